@@ -1,4 +1,4 @@
-/** Makes what all requests of one node share. */
+/** Creates the context shared by all requests of one node. */
 import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
 import { LinkedList } from "../../../base/linked-list.ts";
@@ -36,12 +36,12 @@ export function createContext(
   };
   if (options.tls === undefined) return context;
   const urlOf = (who: string): string | undefined => options.urlOf(who)?.replace(/^https:/, "http:");
-  // The copy inherits everything else, also later changes.
+  // The plain-HTTP context inherits all other fields, including later changes to them.
   const plain: HttpContext = Object.create(context, { options: { value: { ...options, urlOf } } });
   return Object.assign(context, { plain });
 }
 
-/** The context for the scheme of this connection. */
+/** Returns the context that matches the connection's scheme (http or https). */
 export function contextFor(context: HttpContext, socket: Socket): HttpContext {
   return isSecure(socket) ? context : (context.plain ?? context);
 }

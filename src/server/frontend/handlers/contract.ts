@@ -1,87 +1,102 @@
-/** The options and the interface of the HTTP server. It knows the node only through `node/contract.ts`. */
+/** Options and interface of the HTTP server. The server accesses the node only through `node/contract.ts`. */
 import type { Caller } from "../../../api/access.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import type { GateOptions } from "../listener/authenticate.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
 
-/** Something that was done with the rights of an operator, or refused for lack of rights. */
+/** Records an operator action, or a request that was rejected for lack of permissions. */
 export interface AuditEntry {
   readonly caller: Caller;
-  /** The address that it came from. */
+  /** The client's address. */
   readonly from: string;
-  /** The id of the route, and the name or id in its path. */
+  /** The route ID (`did`), and the name or ID in the request path (`on`). */
   readonly did: string;
   readonly on: string;
   readonly status: number;
   readonly requestId: string;
 }
 
-/** The way to the other members for requests of clients (`forwarding.ts`). */
+/** Transport for forwarding client requests to other members (`forwarding.ts`). */
 export interface OtherMembers {
-  /** While another node leads: how many new clients are redirected to it in ten seconds. The others stay. */
+  /**
+   * How many new clients a follower redirects to the leader per 10 seconds. Further clients stay connected to
+   * the follower.
+   */
   readonly redirectedClients: number;
-  /** The id of the member that leads, if this node is connected to it. `takesClients`: it answers clients of other members. */
+  /**
+   * Returns the leader's member ID if this node is connected to the leader. `takesClients` is true if the
+   * leader accepts forwarded clients.
+   */
   leader(): { readonly member: string; readonly takesClients: boolean } | undefined;
-  /** False when the text was not sent. A text that was sent arrives, or `cut` is called on both sides. */
-  send(member: string, text: string): boolean;
+  /**
+   * Returns false if the message was not sent. A sent message is either delivered, or `handlePeerDisconnect`
+   * is called on both sides.
+   */
+  send(member: string, message: string): boolean;
 }
 
 export interface HttpServerOptions extends GateOptions {
   /** This node's name. */
   readonly name: string;
-  /** The node, once it takes part in a cluster. Before that, requests that need it are answered with 503. */
+  /** Returns the node once it has joined a cluster. Until then, requests that need the node get 503. */
   node(): HoldfastNode | undefined;
-  /** Why `node()` is undefined, for a person: "waiting for n2, n3". */
+  /** Returns a human-readable reason why `node()` is undefined, such as "waiting for n2, n3". */
   starting(): string;
-  /** The text of `GET /metrics`; empty without it. */
+  /** Supplies the body of `GET /metrics`, which is empty if this option is omitted. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
-  /** A request was answered; `route` is an id of the table, or `none`. */
+  /** Called after each response. `route` is an ID from the route table, or `none`. */
   answered?(route: string, status: number, ms: number): void;
-  /** A refusal with this code is being answered, alone or inside of the answer to a batch. */
+  /** Called for each error response, including errors inside a batch response. */
   refused?(code: string): void;
-  /** True when the process is about to end. It still answers requests, but `/readyz` says that it is not ready. */
+  /**
+   * Returns true if the process is about to exit. The node still serves requests, but `/readyz` reports not
+   * ready.
+   */
   isStopping?(): boolean;
-  /** The URL of a member for clients, by its id or, for redirects, by its name. With `tls` it begins with https. Undefined if unknown. */
+  /**
+   * Returns a member's client URL, given its ID or (for redirects) its name, or undefined if unknown. The
+   * scheme is https if `tls` is set.
+   */
   urlOf(who: string): string | undefined;
   /**
-   * True for a host name of this cluster, in lower case: one of the cluster file, or of a member as the cluster knows it. IP addresses and
-   * `localhost` are accepted anyway. Without this method no other name is.
+   * Returns true if the lowercase host name appears in the cluster file or in a member's address. IP
+   * addresses and `localhost` are always accepted. If this method is omitted, all other names are rejected.
    */
   isKnownHost?(name: string): boolean;
   audit?(entry: AuditEntry): void;
-  /** The signed form of a sequencer. Undefined while this node has no key for it. */
+  /** Returns the signed form of a sequencer, or undefined if this node has no signing key. */
   sign?(sequencer: string): string | undefined;
-  /** Without it, each client of `GET /v1/connect` must find the leader. */
+  /** If omitted, clients of `GET /v1/connect` are not forwarded and must find the leader themselves. */
   readonly otherMembers?: OtherMembers;
-  /** Serves the connections on this port that do not speak HTTP. */
+  /** Handles non-HTTP connections on the same port. */
   readonly others?: OtherProtocol;
   readonly listen: { readonly host: string; readonly port: number };
   readonly bodyBytes: number;
-  /** Size limit of a batch's body. */
+  /** Maximum body size of a batch request. */
   readonly batchBytes: number;
   readonly connections: number;
-  /** The memory budget of all notes while this node leads. Default: none. */
+  /** Memory budget for all notes, enforced while this node is the leader. Default: unlimited. */
   readonly noteBytesMax?: number;
   /** The cluster's name, for `GET /v1/cluster`. */
   readonly clusterName?: string;
   /**
-   * Called when a bug was found: `error` was thrown where nothing may be thrown. An InvariantError means that this node's state cannot be
-   * trusted any more: end the process. Without this method, an InvariantError is thrown outside of every handler, and any other error is
-   * a warning of the process.
+   * Called on an unexpected exception, which indicates a bug. After an InvariantError the node's state cannot
+   * be trusted, so the process must exit. If this method is omitted, an InvariantError is rethrown as an
+   * uncaught exception, and any other error is emitted as a process warning.
    */
   internalError?(error: unknown, requestId: string): void;
 }
 
 export interface HttpServer {
   readonly port: number;
-  /** How many clients are connected. */
+  /** Number of connected clients. */
   readonly connections: number;
-  /** How many requests for changes are not answered yet. */
+  /** Number of pending watch requests (`GET /v1/changes`). */
   readonly watchers: number;
-  /** A text of another member, which it gave to `OtherMembers.send`. */
-  hear(member: string, text: string): void;
-  /** A connection with this member has ended. */
+  /** Handles a message that another member passed to `OtherMembers.send`. */
+  hear(member: string, message: string): void;
+  /** Handles the loss of a connection to the given member. */
   cut(member: string): void;
-  /** Answers what is under way with 503 `shutting-down`, closes every connection. May be called twice. */
+  /** Fails in-flight requests with 503 `shutting-down` and closes all connections. Idempotent. */
   close(): Promise<void>;
 }

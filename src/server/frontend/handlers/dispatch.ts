@@ -1,8 +1,9 @@
 /**
- * The one way from a request to its answer, for HTTP, the frames of a connection, the status page, and the members of test clusters. Each of
- * them finds the route (`targets.ts`) and says who asks (`admit`). What happens from there on is the same for all.
+ * The single path from a request to its response, shared by HTTP, WebSocket frames, the status page and test
+ * cluster members. Each transport finds the route (`targets.ts`) and identifies the caller (`authorize`). The
+ * remaining steps are the same for all:
  *
- *   may the caller? ─▶ do body and query fit? ─▶ does a node run here? ─▶ is there room? ─▶ the handler of the route ─▶ `respond`
+ *    authorized? ─▶ body and query valid? ─▶ node started? ─▶ within capacity? ─▶ route handler ─▶ `respond`
  */
 import { type RouteId, routeOf } from "../../../api/routes.ts";
 import { ownerOf } from "../listener/fair-share.ts";
@@ -12,13 +13,13 @@ import { notStarted, type Problem, tooManyRequests } from "./render/problems.ts"
 import { refuseConfirmed } from "./request/authorize.ts";
 import { handlers } from "./routes/table.ts";
 
-export const answer: Answer = (context, asked) => {
+export const answer: Answer = (context, incoming) => {
   const { options } = context;
-  const { request, match, target, admitted, identify } = asked;
-  const { problem, isDoubtful } = admitted;
+  const { request, match, target, admitted: authorization, identify } = incoming;
+  const { problem, isDoubtful } = authorization;
   if (problem !== undefined) return problem;
-  const fault = isDoubtful ? undefined : faultOf(match.id, request);
-  if (fault !== undefined) return fault;
+  const validationError = isDoubtful ? undefined : faultOf(match.id, request);
+  if (validationError !== undefined) return validationError;
   if (context.isClosing) return shuttingDown;
   const node = options.node();
   if (node === undefined) {
@@ -27,24 +28,26 @@ export const answer: Answer = (context, asked) => {
   }
   const caller = ownerOf(request.caller);
   if (!context.places.take(caller)) return tooManyRequests;
-  const exchange = new Exchange(context, asked, { node, target, param: match.param });
+  const exchange = new Exchange(context, incoming, { node, target, param: match.param });
   exchange.onEnd(() => context.places.giveBack(caller));
   if (isDoubtful) refuseConfirmed(exchange, identify, match);
-  else exchange.guard(() => handlers[match.id](exchange, answer, asked));
+  else exchange.guard(() => handlers[match.id](exchange, answer, incoming));
   return undefined;
 };
 
 export const shuttingDown: Problem = {
   code: "shutting-down",
-  detail: "This node is stopping; ask another one.",
+  detail: "This node is shutting down. Retry on another node.",
 };
 
-/** The fault of the body and query of a request for this route. */
+/**
+ * Validates the request's body and query against the route's schemas. Returns the validation error, if any.
+ */
 export function faultOf(
   id: RouteId,
   { body, query, validateRequest }: Pick<HttpRequest, "body" | "query" | "validateRequest">,
 ): Problem | undefined {
   const route = routeOf(id);
-  const fault = route.body === undefined ? undefined : validateRequest(body, route.body);
-  return fault ?? validateRequest(query, route.query, "query");
+  const validationError = route.body === undefined ? undefined : validateRequest(body, route.body);
+  return validationError ?? validateRequest(query, route.query, "query");
 }

@@ -1,7 +1,8 @@
 /**
- * One request and its one answer. A handler may answer at any time, from any callback. A second answer is dropped, and so is one for a
- * client that hung up. A request that this node cannot decide is sent to the leader: 307, or 503 when nobody leads. The content of answers
- * is the handlers' business.
+ * One request and its single response. A handler may respond at any time, from any callback. A second
+ * response is dropped, as is a response to a client that has disconnected. A request that this node cannot
+ * decide is redirected to the leader (307), or gets 503 if there is no leader. Response bodies are built by
+ * the handlers.
  */
 import type { Readable } from "node:stream";
 import { type Caller, hasRole } from "../../../api/access.ts";
@@ -31,45 +32,54 @@ import {
   unreadProblem,
 } from "./render/problems.ts";
 
-/** The functions that handlers need beside the node. The simulator has its own. */
+/** Timers and randomness for handlers. The simulator supplies its own implementation. */
 export interface HttpHost {
   /** Runs `run` after `ms` milliseconds. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void;
-  /** Random bytes that nobody can guess, as two hex digits each. */
+  /** Returns cryptographically secure random bytes, hex-encoded. */
   randomHex(bytes: number): string;
 }
 
-/** A request as its handler sees it: parsed, and held to the schema of its route. */
+/** A request as passed to its handler: parsed and validated against the route's schema. */
 export interface HttpRequest {
   readonly id: string;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly query: unknown;
   readonly body: unknown;
-  /** The sender. Its right to this route has been checked. */
+  /** The caller, already authorized for this route. */
   readonly caller: Caller;
   /**
-   * Called when the requested claim waits in the queue. Present only where a request may stay unanswered for any time, as on a WebSocket.
-   * Without it, a request is held only as long as proxies allow.
+   * Called when the requested claim is queued. Present only on transports where a request may stay pending
+   * indefinitely, such as a WebSocket. Otherwise a request is held open only as long as proxies allow.
    */
   readonly queued?: () => void;
-  /** Present for an operation of a batch. */
-  readonly part?: Part;
-  /** Holds a part of the request to a schema. Undefined when it has no fault. Default for `where`: the body. */
+  /** Present if the request is an operation within a batch. */
+  readonly part?: BatchPart;
+  /**
+   * Validates part of the request against a schema. Returns undefined if it is valid. `where` defaults to
+   * "body".
+   */
   readonly validateRequest: (part: unknown, schema: object, where?: "body" | "query") => Problem | undefined;
 }
 
-/** What an operation shares with the other operations of its batch. */
-interface Part {
-  /** The request for the whole batch, which ends later. */
+/** State shared by all operations of a batch. */
+interface BatchPart {
+  /** The enclosing batch request, which outlives this operation. */
   readonly whole: Exchange;
   readonly room: AnswerBudget;
-  /** Takes the ids of live claims that the answer to this operation names. Their clients learn of them from the answer to the batch. */
+  /**
+   * Records a live claim that this operation's response mentions. The client learns of the claim only from
+   * the batch response.
+   */
   readonly names: (claimId: string) => void;
-  /** The refusal of a read when the other results are so long already that its own would be refused, too. */
+  /**
+   * Returns the error for a read if the batch's results are already so large that the read's result would be
+   * rejected anyway.
+   */
   readonly noRoom: () => Problem | undefined;
 }
 
-/** Writes the one answer: a text, or bytes as they come. */
+/** Writes the response. The body is a string or a stream. */
 export type Respond = (
   status: number,
   headers: Readonly<Record<string, string>>,
@@ -81,41 +91,47 @@ export interface HttpContext {
   readonly options: HttpServerOptions;
   readonly limits: ListenerLimits;
   readonly host: HttpHost;
-  /** Requests, and confirmed reads whose answers can be made. */
+  /** Schedules incoming requests, and confirmed reads that are ready to respond. */
   readonly inbox: Pick<Inbox, "take">;
   readonly inFlight: LinkedList<Exchange>;
-  /** The places of the requests under way. */
+  /** Slots for in-flight requests, shared fairly between callers. */
   readonly places: FairShare;
-  /** The requests under way, by connection. When a connection closes, all its requests have lost their client. */
+  /**
+   * In-flight requests by connection. When a connection closes, all its requests are treated as disconnected.
+   */
   readonly connections: WeakMap<object, ClientConnection>;
-  /** The length of all large bodies that have begun to arrive and are not answered. */
+  /** Total size of the large request bodies that have started to arrive and have no response yet. */
   bodyBytes: number;
   isClosing: boolean;
-  /** The context of clients that came without TLS to a node that speaks TLS. They are redirected to http addresses. */
+  /**
+   * Context for plain-HTTP clients of a node that also serves TLS. These clients are redirected to http URLs.
+   */
   readonly plain?: HttpContext;
 }
 
-/** The requests under way on one connection. */
+/** The in-flight requests of one connection. */
 export class ClientConnection extends LinkedList<Exchange> {
   readonly #unsent: () => number;
-  /** Bytes of results that wait for the others of their batch. */
+  /** Size of the batch results that are buffered until their batch completes. */
   heldBytes = 0;
-  /** Its searches through all locks or sessions that have not begun (`scan-scheduler.ts`). */
+  /**
+   * Number of this connection's full scans of locks or sessions that are still queued (`scan-scheduler.ts`).
+   */
   searches = 0;
 
-  /** `unsent`: bytes of complete answers that the client has not taken yet. */
+  /** `unsent` returns the size of the completed responses that the client has not read yet. */
   constructor(unsent: () => number = () => 0) {
     super();
     this.#unsent = unsent;
   }
 
-  /** Bytes of answers that the client has not read yet. */
+  /** Response bytes that the client has not read yet. */
   get unread(): number {
     return this.heldBytes + this.#unsent();
   }
 }
 
-/** The outcome of a proposal, and the state right after it. */
+/** The outcome of a proposal, and the state immediately after it was applied. */
 export interface Applied {
   readonly outcome: Outcome;
   readonly revision: number;
@@ -130,14 +146,14 @@ export class Exchange {
   readonly context: HttpContext;
   readonly request: HttpRequest;
   readonly node: HoldfastNode;
-  /** Path and query as they came, and the undecoded `{name}` or `{id}`. */
+  /** The raw path and query (`target`), and the undecoded `{name}` or `{id}` (`param`). */
   readonly target: string;
   readonly param: string;
   #isOver = false;
   #hasHungUp = false;
   /** True while the outcome of a write is unknown. */
   #isWriting = false;
-  /** Present once something was proposed. It has the ids that this node made for the request. */
+  /** Server-generated IDs for this request. Set once a proposal has been submitted. */
   #made: Facts | undefined;
   #headers: Record<string, string> = {};
   readonly #cleanUps: (() => void)[] = [];
@@ -145,16 +161,16 @@ export class Exchange {
   #shutDown: (() => void) | undefined;
   readonly #respond: Respond;
   readonly connection: ClientConnection;
-  /** Its links in the chain of all requests, and in that of its connection. */
+  /** This request's nodes in the server-wide list and in its connection's list. */
   readonly #links: readonly [ListNode<Exchange>, ListNode<Exchange>];
 
-  /** For the texts of the answer, and for names that it may tell this caller. */
+  /** Returns the budget that limits the response's size and the names that it may reveal to this caller. */
   room(): AnswerBudget {
     const { part, caller } = this.request;
     return part?.room ?? new AnswerBudget((name) => hasRole(caller, "read", name));
   }
 
-  /** `connection`: the requests under way on the same one. */
+  /** `connection` holds the in-flight requests of the same connection. */
   constructor(
     context: HttpContext,
     from: {
@@ -162,19 +178,19 @@ export class Exchange {
       readonly respond: Respond;
       readonly connection: ClientConnection;
     },
-    asked: { readonly node: HoldfastNode; readonly target: string; readonly param: string },
+    route: { readonly node: HoldfastNode; readonly target: string; readonly param: string },
   ) {
     this.context = context;
     this.request = from.request;
     this.#respond = from.respond;
     this.connection = from.connection;
-    this.node = asked.node;
-    this.target = asked.target;
-    this.param = asked.param;
+    this.node = route.node;
+    this.target = route.target;
+    this.param = route.param;
     this.#links = [context.inFlight.add(this), this.connection.add(this)];
   }
 
-  /** Answered, or the client is gone. */
+  /** True once the response has been sent or the client has disconnected. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -191,83 +207,89 @@ export class Exchange {
     return this.request.id;
   }
 
-  /** From here on the outcome of a write is unknown. `made`: ids that this node made, and that the client needs to repeat the request. */
-  beginWrite(made: Facts = {}): void {
+  /**
+   * Marks the start of a write whose outcome is unknown. `generatedIds` are server-generated IDs that the
+   * client needs in order to retry.
+   */
+  beginWrite(generatedIds: Facts = {}): void {
     this.#isWriting = true;
-    this.#made = made;
+    this.#made = generatedIds;
   }
 
-  /** True when somebody still waits for the answer. */
+  /** Marks the end of the write. Returns true if the client is still waiting for the response. */
   endWrite(): boolean {
     this.#isWriting = false;
     return !this.#isOver;
   }
 
   /**
-   * Proposes, and passes the outcome to `answer` if the client still waits. A proposal that was not applied is answered here. `made` as in
-   * `beginWrite`. `unheard` gets the outcome in place of `answer` when the client hung up before.
+   * Submits a proposal and passes its outcome to `onApplied` if the client is still waiting. If the proposal
+   * is not applied, sends the error response itself. If the client has disconnected, passes the outcome to
+   * `onDisconnected` instead. For `generatedIds`, see `beginWrite`.
    */
   write(
     proposal: Proposal,
-    answer: (applied: Applied) => void,
+    onApplied: (applied: Applied) => void,
     {
-      made,
-      unheard,
+      made: generatedIds,
+      unheard: onDisconnected,
     }: { readonly made?: Facts | undefined; readonly unheard?: (outcome: Outcome) => void } = {},
   ): void {
     const { node } = this;
-    this.beginWrite(made);
+    this.beginWrite(generatedIds);
     node.propose(proposal, (reply) =>
       this.guard(() => {
         if (!this.endWrite()) {
-          if (this.#hasHungUp && reply.kind === "applied") unheard?.(reply.outcome);
+          if (this.#hasHungUp && reply.kind === "applied") onDisconnected?.(reply.outcome);
           return;
         }
-        if (reply.kind !== "applied") return this.sendUnapplied(reply, made);
+        if (reply.kind !== "applied") return this.sendUnapplied(reply, generatedIds);
         const { outcome, revision } = reply;
-        answer({ outcome, revision, view: node.staleView() });
+        onApplied({ outcome, revision, view: node.staleView() });
       }),
     );
   }
 
   /**
-   * Calls `show` with the applied state. A majority has confirmed it, unless the client accepts a stale state and `isEnough` finds in it
-   * what was asked for. A stale view never denies anything: the leader is asked instead (SEMANTICS rule 1).
+   * Calls `render` with the applied state. The read is confirmed by a quorum, unless the client accepts stale
+   * state and `isEnough` finds the requested data in it. A stale view is never used for a negative result:
+   * the read goes to the leader instead (SEMANTICS rule 1).
    */
-  read(show: (view: View) => void, isEnough: (view: View) => boolean): void {
+  read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;
     if ((request.query as ReadQuery).consistency === "stale") {
       const { quietMs } = node.status();
       const view = node.leaderView() ?? node.staleView();
-      // A node that never heard of a leader cannot say how old its state is.
+      // A node that has never been in contact with a leader cannot report how stale its state is.
       if (quietMs !== undefined && isEnough(view)) {
         this.setHeader("holdfast-staleness-ms", String(Math.round(quietMs)));
-        show(view);
+        render(view);
         return;
       }
     }
-    this.readConfirmed(show);
+    this.readConfirmed(render);
   }
 
   /**
-   * Like `read`, but always confirmed by a majority. Nothing is shown to a client that hung up. One round confirms any number of reads. So
-   * `show` may have to wait for its turn, and then gets the state of that time.
+   * Like `read`, but always confirmed by a quorum. Skips `render` if the client has disconnected. One round
+   * confirms any number of reads, so `render` may be queued, in which case it gets the state at the time it
+   * runs.
    */
-  readConfirmed(show: (view: View) => void): void {
+  readConfirmed(render: (view: View) => void): void {
     const { context, node } = this;
     node.read((reply) => {
       if (reply.kind === "not-leader") return this.guard(() => this.sendToLeader(reply));
       let confirmed: View | undefined = reply.view;
-      const answer = (): void => {
+      const finishRead = (): void => {
         if (this.#isOver) return;
-        const noRoom = this.request.part?.noRoom();
+        const budgetProblem = this.request.part?.noRoom();
         const notLeading = confirmed === undefined ? node.notLeading() : undefined;
-        if (noRoom !== undefined) this.problem(noRoom);
+        if (budgetProblem !== undefined) this.problem(budgetProblem);
         else if (notLeading !== undefined) this.sendToLeader(notLeading);
-        else show(confirmed ?? node.leaderView() ?? node.staleView());
+        else render(confirmed ?? node.leaderView() ?? node.staleView());
       };
       context.inbox.take(false, {
-        handle: () => this.guard(answer),
+        handle: () => this.guard(finishRead),
         refuse: () => this.problem(tooManyRequests),
       });
       confirmed = undefined;
@@ -275,8 +297,9 @@ export class Exchange {
   }
 
   /**
-   * Calls `then` when every member knows this version of the lock machine. A command of this version would end a member with an older
-   * release, and that member could not start again. `what`: the subject and verb of the refusal.
+   * Calls `then` if every member supports this lock machine version, and rejects the request otherwise. A
+   * command of this version would crash a member with an older release and prevent it from restarting. `what`
+   * is the subject and verb of the error message.
    */
   whenAllKnow(version: number, what: string, then: (state: View["state"]) => void): void {
     this.readConfirmed(({ state }) => {
@@ -286,8 +309,8 @@ export class Exchange {
   }
 
   /**
-   * The settings in force; undefined when the request was sent on to the leader. A follower may not know their last change yet, and must
-   * not refuse a request because of an old value.
+   * Returns the current settings, or undefined if the request was redirected to the leader. A follower may
+   * have missed the latest change, and must not reject a request based on a stale value.
    */
   settings(): Settings | undefined {
     const notLeading = this.node.notLeading();
@@ -297,55 +320,66 @@ export class Exchange {
     }
     const { settings } = this.node.staleView().state;
     if (settings !== undefined) return settings;
-    throw new ProblemError({ code: "no-leader", detail: "The cluster is being founded; try again shortly." });
+    throw new ProblemError({ code: "no-leader", detail: "The cluster is still bootstrapping. Retry shortly." });
   }
 
-  /** Runs once, just before the answer is written or when the client hangs up. Runs at once if that has happened already. */
+  /**
+   * Registers a callback that runs once, just before the response is written or when the client disconnects.
+   * Runs it immediately if the request has already ended.
+   */
   onEnd(cleanUp: () => void): void {
     if (this.#isOver) cleanUp();
     else this.#cleanUps.push(cleanUp);
   }
 
-  /** Runs when the client hung up before it was answered, after the clean-up. */
+  /** Registers a callback that runs after cleanup if the client disconnects before the response is sent. */
   onHangUp(hungUp: () => void): void {
     this.#hungUp = hungUp;
   }
 
-  /** When this node stops while a write is under way, `shutDown` answers. Without it, the answer is that the outcome is unknown. */
+  /**
+   * Registers a callback that responds if the node shuts down during a write. By default the response is
+   * `indeterminate`.
+   */
   onShutDown(shutDown: () => void): void {
     this.#shutDown = shutDown;
   }
 
-  /** Must be called when the client is gone. Does nothing when the request is already answered. */
+  /** Must be called when the client disconnects. Does nothing if the response has already been sent. */
   handleHangUp(): void {
     if (!this.#end()) return;
     this.#hasHungUp = true;
     this.#hungUp?.();
   }
 
-  /** Sets a header of the answer, also if the answer is a refusal. */
+  /** Sets a response header. Also applies to error responses. */
   setHeader(name: string, value: string): void {
     this.#headers[name] = value;
   }
 
-  /** `named`: the live claims that the answer names. Their client knows of them from then on. */
+  /**
+   * Sends a JSON response. `named` lists the live claims that it mentions, which count as known to their
+   * client from then on.
+   */
   answer(status: number, body: object, named?: readonly string[]): void {
     if (this.#isOver) return;
-    // The request counts as answered only after this: if the body cannot be written, its client gets a 500.
+    // Serialize before ending the request, so that the client still gets a 500 if serialization fails.
     this.guard(() => this.answerText(status, JSON.stringify(body), named));
   }
 
-  /** `text` is JSON. */
-  answerText(status: number, text: string, named: readonly string[] = []): void {
+  /** Like `respond`, for a body that is already serialized. */
+  answerText(status: number, json: string, named: readonly string[] = []): void {
     if (!this.#end()) return;
     const { part } = this.request;
     for (const claimId of named)
       if (part === undefined) this.node.noteAnswered(claimId);
       else part.names(claimId);
-    this.#write(status, jsonType, text);
+    this.#write(status, jsonType, json);
   }
 
-  /** `bytes`: the length of the body. A client that gets less knows that it was cut off. */
+  /**
+   * Streams the response. `bytes` is sent as the content length, so that the client can detect truncation.
+   */
   stream(type: string, bytes: number, body: Readable): void {
     if (!this.#end()) {
       body.destroy();
@@ -359,17 +393,20 @@ export class Exchange {
   problem(problem: Problem): void {
     if (this.#isOver) return;
     const body = problemBody(problem, this.requestId, this.context.options);
-    const text = JSON.stringify(body);
+    const json = JSON.stringify(body);
     this.#end();
     Object.assign(this.#headers, headersFor(problem.code));
-    this.#write(body.status, problemType, text);
+    this.#write(body.status, problemType, json);
   }
 
-  refuse(code: Problem["code"], detail: string, facts?: Facts): void {
-    this.problem({ code, detail, ...(facts === undefined ? undefined : { facts }) });
+  refuse(code: Problem["code"], detail: string, fields?: Facts): void {
+    this.problem({ code, detail, ...(fields === undefined ? undefined : { facts: fields }) });
   }
 
-  /** Nothing was done here, so the client is redirected to the leader with the same request. Without a known leader the answer is 503. */
+  /**
+   * Redirects the client to the leader; the request has had no effect here. Responds with 503 if no leader is
+   * known.
+   */
   sendToLeader(reply: NotLeading): void {
     const url = leaderUrl(this.context.options, reply);
     if (url !== undefined) {
@@ -379,24 +416,27 @@ export class Exchange {
     this.problem(unappliedProblem(this.context.options, reply));
   }
 
-  /** Answers a proposal that was not applied. */
-  sendUnapplied(reply: Unapplied, made?: Facts): void {
+  /** Sends the error response for a proposal that was not applied. */
+  sendUnapplied(reply: Unapplied, generatedIds?: Facts): void {
     if (reply.kind === "not-leader") this.sendToLeader(reply);
-    else this.problem(unappliedProblem(this.context.options, reply, made));
+    else this.problem(unappliedProblem(this.context.options, reply, generatedIds));
   }
 
-  /** This node stops. The answer depends on whether a write may have happened. */
+  /**
+   * Fails the request because the node is shutting down. The error code depends on whether a write may have
+   * taken effect.
+   */
   sendShuttingDown(): void {
     this.setHeader("connection", "close");
     if (this.#isWriting && this.#shutDown !== undefined) this.#shutDown();
     else if (this.#isWriting) this.sendUnapplied({ kind: "indeterminate" }, this.#made);
-    else this.refuse("shutting-down", "This node is stopping; ask another one.");
+    else this.refuse("shutting-down", "This node is shutting down. Retry on another node.");
   }
 
   /**
-   * Runs a part of a handler inside a callback of the node, which must not throw: a bug here answers 500 and the node goes on. A broken
-   * invariant is thrown on, because it must end the process. A client that does not read its answers gets a short refusal, and `work` does
-   * not make another answer for it.
+   * Runs handler code inside a node callback, which must not throw: a bug results in a 500 and the node keeps
+   * running. An invariant violation is rethrown, because it must crash the process. If the client has too
+   * many unread responses, skips `work` and sends a short error instead.
    */
   guard(work: () => void): void {
     if (!this.#isOver && this.connection.unread >= this.context.limits.answersBytes)
@@ -419,10 +459,10 @@ export class Exchange {
     return true;
   }
 
-  #write(status: number, type: string, text: string): void {
+  #write(status: number, type: string, json: string): void {
     const headers = commonHeaders(this.context.options, this.requestId);
     Object.assign(headers, this.#headers);
     headers["content-type"] = type;
-    this.#respond(status, headers, text);
+    this.#respond(status, headers, json);
   }
 }

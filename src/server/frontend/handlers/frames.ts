@@ -1,10 +1,11 @@
 /**
- * The requests of one connection (`GET /v1/connect`): each request is a frame with a number. Its answer is a frame with the same number,
- * and is sent as soon as it is known. The requests are the same as over HTTP, and the same handlers answer them.
+ * Multiplexes requests over one connection (`GET /v1/connect`). Each request is a numbered frame. Its
+ * response carries the same number and is sent as soon as it is ready. Requests and handlers are the same as
+ * for HTTP.
  *
- *   {"n":2,"method":"POST","path":"/v1/locks/a:acquire","body":{…}}  ─▶  exchange  ─▶  {"n":2,"status":200,"body":{…}}
+ *    {"n":2,"method":"POST","path":"/v1/locks/a:acquire","body":{…}}  ─▶  exchange  ─▶  {"n":2,"status":200,"body":{…}}
  *
- * Nothing here knows what carries the frames: `websockets.ts` does.
+ * This module is independent of the transport, which is in `websockets.ts`.
  */
 import { parse as parseJson } from "secure-json-parse";
 import { errorEntry } from "../../../api/errors.ts";
@@ -21,35 +22,35 @@ import { routeOfTarget } from "./request/targets.ts";
 import { validateRequest } from "./request/validate.ts";
 
 export interface FrameCarrier {
-  /** By a clock that never goes back. */
+  /** Monotonic time. */
   nowMs(): number;
   send(text: string): void;
-  /** Runs `run` at the end of this turn of the event loop. */
+  /** Runs `run` at the end of the current event loop iteration. */
   afterTurn(run: () => void): void;
-  /** Bytes of answers that the client has not taken yet. */
+  /** Returns the number of response bytes that the client has not read yet. */
   unread(): number;
   close(code: number, reason: string): void;
 }
 
 /** The client that opened the connection. */
 export interface FrameCaller {
-  /** Called again for each request, because a token may have lost rights or been deleted. */
+  /** Called for every request, because the token may have lost permissions or been deleted. */
   readonly identify: () => Identified;
   readonly address: string;
 }
 
-/** The close code of RFC 6455 for a frame that cannot be answered, because it does not say which number the answer should have. */
+/** RFC 6455 close code for a frame without a usable request number, to which no response can be addressed. */
 const unreadableCode = 1008;
 
-/** Answers of one turn are sent together, up to about this many characters. */
+/** Responses from one event loop iteration are sent in one frame of up to about this many characters. */
 const frameCharacters = 1 << 18;
 
-/** The reason of a close has no room for more (RFC 6455 §5.5). */
+/** Maximum length of a close reason (RFC 6455 §5.5). */
 const reasonBytesMax = 123;
 
 const renewal = /^\{"n":-?\d+,"method":"POST","path":"\/v1\/sessions\/[^"/]+:keepalive"/;
 
-/** True for a frame that only renews a session, in the form in which our clients write it. */
+/** Returns true if the frame is a single session renewal, serialized the way our clients serialize it. */
 export function isRenewal(frame: string): boolean {
   return renewal.test(frame);
 }
@@ -58,16 +59,16 @@ export class Frames {
   readonly #context: HttpContext;
   readonly #carrier: FrameCarrier;
   readonly #from: FrameCaller;
-  /** The beginning of its request ids. */
+  /** Prefix of this connection's request IDs. */
   readonly #id: string;
   readonly #underWay = new ClientConnection(() => this.#carrier.unread() + this.#characters);
   readonly #unanswered = new Set<number>();
-  /** Answers of this turn. */
+  /** Responses buffered during the current event loop iteration. */
   #answers: string[] = [];
-  /** The number of characters in `#answers`. */
+  /** Total length of `#responses`, in characters. */
   #characters = 0;
   #isClosed = false;
-  /** The URL of the leader, if the last answer was a redirect to it. */
+  /** The leader's URL, if the last response was a redirect. */
   #leaderUrl: string | undefined;
 
   constructor(context: HttpContext, carrier: FrameCarrier, id: string, from: FrameCaller) {
@@ -77,57 +78,60 @@ export class Frames {
     this.#id = id;
   }
 
-  /** True when every request has its answer, and the answers have left. */
+  /** True if no request is pending and all responses have been sent. */
   get isIdle(): boolean {
     return this.#unanswered.size === 0 && this.#answers.length === 0;
   }
 
-  /** One frame: a request, or a list of them. `isTooMuch`: this node has no time for it, and refuses each of its requests. */
-  take(text: string, isTooMuch = false): void {
-    let given: unknown;
+  /**
+   * Handles one frame, which holds a request or an array of requests. If `isOverloaded` is set, rejects each
+   * request.
+   */
+  take(text: string, isOverloaded = false): void {
+    let parsed: unknown;
     try {
-      given = parseJson(text);
+      parsed = parseJson(text);
     } catch {
-      return this.#close(unreadableCode, "a frame is JSON: a request, or a list of them");
+      return this.#close(unreadableCode, "a frame must be JSON: a request or an array of requests");
     }
-    const list: readonly unknown[] = Array.isArray(given) ? given : [given];
-    if (list.length > batchMax) return this.#close(unreadableCode, `a list has at most ${batchMax} requests`);
+    const list: readonly unknown[] = Array.isArray(parsed) ? parsed : [parsed];
+    if (list.length > batchMax) return this.#close(unreadableCode, `a frame may contain at most ${batchMax} requests`);
     for (const each of list) {
-      // The client relies on it that nothing is done after the connection was closed.
+      // Clients rely on no request being executed after the connection has closed.
       if (this.#isClosed) return;
-      this.#takeOne(each, isTooMuch);
+      this.#takeOne(each, isOverloaded);
     }
   }
 
-  /** The client is gone, and nobody waits for the answers any more. */
+  /** Handles a client disconnect by abandoning all pending requests. */
   handleClose(): void {
     this.#isClosed = true;
     for (const exchange of this.#underWay) exchange.handleHangUp();
   }
 
   /**
-   * The way to the client is lost, and the client may still be there. So its waiting claims keep their places, as long as after the death of a
-   * leader.
+   * Handles the loss of the link to a client that may still be alive. Its waiting claims keep their queue
+   * positions for as long as they would after a leader failure.
    */
   handleCut(): void {
     this.#isClosed = true;
     for (const exchange of this.#underWay) exchange.sendShuttingDown();
   }
 
-  #takeOne(given: unknown, isTooMuch: boolean): void {
-    const { n } = (given ?? {}) as Partial<FrameAsked>;
+  #takeOne(parsed: unknown, isOverloaded: boolean): void {
+    const { n } = (parsed ?? {}) as Partial<FrameAsked>;
     if (typeof n !== "number" || !Number.isSafeInteger(n) || this.#unanswered.has(n)) {
-      const reason = "each request has an integer n that no unanswered request of the connection has";
+      const reason = "each request needs an integer n that is unique among the connection's pending requests";
       return this.#close(unreadableCode, reason);
     }
     this.#unanswered.add(n);
-    if (isTooMuch) return this.#refuse(n, tooManyRequests);
-    const fault = validateRequest(given, frameAsked);
-    if (fault !== undefined) return this.#refuse(n, fault);
-    const asked = given as FrameAsked;
-    const found = routeOfTarget(asked.method, asked.path, this.#context.limits.urlCharacters);
+    if (isOverloaded) return this.#refuse(n, tooManyRequests);
+    const validationError = validateRequest(parsed, frameAsked);
+    if (validationError !== undefined) return this.#refuse(n, validationError);
+    const request = parsed as FrameAsked;
+    const found = routeOfTarget(request.method, request.path, this.#context.limits.urlCharacters);
     if ("problem" in found) this.#refuse(n, found.problem);
-    else this.#handle(asked, found.match, found.query);
+    else this.#handle(request, found.match, found.query);
   }
 
   #handle(
@@ -139,10 +143,10 @@ export class Frames {
     const { identify, address: from } = this.#from;
     const { id } = match;
     const requestId = this.#idOf(n);
-    const admitted = authorize(identify(), match);
-    const { caller, problem: refusal } = admitted;
-    if (refusal !== undefined)
-      audit(this.#context, match, { caller, from, status: errorEntry(refusal.code).status, requestId });
+    const authorization = authorize(identify(), match);
+    const { caller, problem: rejection } = authorization;
+    if (rejection !== undefined)
+      audit(this.#context, match, { caller, from, status: errorEntry(rejection.code).status, requestId });
     const startedMs = this.#carrier.nowMs();
     const isFull = this.#underWay.size >= this.#context.limits.framesUnanswered;
     const problem = isFull
@@ -159,7 +163,7 @@ export class Frames {
           },
           match,
           target,
-          admitted,
+          admitted: authorization,
           identify,
           connection: this.#underWay,
           respond: (status, headers, text) => {
@@ -189,7 +193,10 @@ export class Frames {
     this.#say(`{"n":${n},"status":${status}${at},"body":${body}}`);
   }
 
-  /** All answers of a turn leave together: a frame costs more than what is in it. */
+  /**
+   * Buffers a response until the end of the event loop iteration, because the per-frame overhead exceeds the
+   * cost of the payload.
+   */
   #say(text: string): void {
     this.#answers.push(text);
     this.#characters += text.length;
@@ -198,13 +205,14 @@ export class Frames {
   }
 
   #flush(): void {
-    const answers = this.#answers;
+    const responses = this.#answers;
     this.#answers = [];
     this.#characters = 0;
-    if (this.#isClosed || answers.length === 0) return;
-    this.#carrier.send(answers.length === 1 ? (answers[0] as string) : `[${answers.join(",")}]`);
+    if (this.#isClosed || responses.length === 0) return;
+    this.#carrier.send(responses.length === 1 ? (responses[0] as string) : `[${responses.join(",")}]`);
     const url = this.#leaderUrl;
-    // If the URL does not fit, the connection stays open, and each answer names the leader.
+    // If the URL is too long for a close reason, the connection stays open and each response names the
+    // leader.
     if (url !== undefined && this.#unanswered.size === 0 && Buffer.byteLength(url) <= reasonBytesMax)
       this.#close(movedCode, url);
   }

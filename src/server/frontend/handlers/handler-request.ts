@@ -1,11 +1,11 @@
-/** A request on its way to its handler through `dispatch.ts`. A batch makes one for each of its operations. */
+/** The request that `dispatch.ts` passes to a handler. A batch creates one per operation. */
 import type { RouteId, RouteMatch } from "../../../api/routes.ts";
 import type { Identified } from "../listener/authenticate.ts";
 import type { ClientConnection, HttpContext, HttpRequest, Respond } from "./exchange.ts";
 import type { Problem } from "./render/problems.ts";
 import type { Authorization } from "./request/authorize.ts";
 
-/** All routes but those that the process answers itself, with or without a node. */
+/** The routes that need a node. The process serves the other routes even before the node has started. */
 export type NodeRoute = Exclude<
   RouteId,
   "livez" | "readyz" | "get-metrics" | "get-openapi" | "get-page" | "get-page-file"
@@ -14,16 +14,19 @@ export type NodeRoute = Exclude<
 export interface HandlerRequest {
   readonly request: HttpRequest;
   readonly match: Extract<RouteMatch, { readonly kind: "route" }> & { readonly id: NodeRoute };
-  /** Path and query as they came. */
+  /** The raw path and query. */
   readonly target: string;
-  /** What `admit` says of the caller. */
+  /** The result of `authorize` for the caller. */
   readonly admitted: Authorization;
-  /** Called again when the caller seems to lack a right. */
+  /** Called again if the caller appears to lack a permission. */
   readonly identify: () => Identified;
-  /** The requests under way on the same connection. */
+  /** The in-flight requests of the same connection. */
   readonly connection: ClientConnection;
   readonly respond: Respond;
 }
 
-/** Returns the problem that keeps the request from its handler. If there is none, `respond` gets the answer, now or later. */
-export type Answer = (context: HttpContext, asked: HandlerRequest) => Problem | undefined;
+/**
+ * Returns a problem if the request is rejected before it reaches its handler. Otherwise `respond` is called
+ * with the response, now or later.
+ */
+export type Answer = (context: HttpContext, request: HandlerRequest) => Problem | undefined;

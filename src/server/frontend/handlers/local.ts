@@ -1,6 +1,6 @@
 /**
- * Requests that come over no socket: those of the status page for its own data, and those to the members of test clusters. The same handlers
- * answer them.
+ * In-process requests, made by the status page for its own data and by test clusters. They use the same
+ * handlers as network requests.
  */
 import type { Identified } from "../listener/authenticate.ts";
 import { answer } from "./dispatch.ts";
@@ -17,23 +17,26 @@ export interface LocalRequest {
   readonly headers?: HttpRequest["headers"];
   readonly body?: unknown;
   readonly identify: () => Identified;
-  /** Default: the request has no fault. */
+  /** Default: no validation. */
   readonly validateRequest?: HttpRequest["validateRequest"];
 }
 
-/** Calls `respond` once, unless the returned function hangs up before. Throws when there is no such route. */
-export function askHere(context: HttpContext, asked: LocalRequest, respond: Respond): () => void {
-  const { id, method, target, headers = {}, body = {}, identify, validateRequest = () => undefined } = asked;
+/**
+ * Dispatches a request in-process and calls `respond` once, unless the returned function is called first to
+ * simulate a disconnect. Throws if the route does not exist.
+ */
+export function askHere(context: HttpContext, localRequest: LocalRequest, respond: Respond): () => void {
+  const { id, method, target, headers = {}, body = {}, identify, validateRequest = () => undefined } = localRequest;
   const found = routeOfTarget(method, target, Infinity);
   if ("problem" in found) throw new Error(`${method} ${target}: ${found.problem.detail}`);
   const { match, query } = found;
-  const admitted = authorize(identify(), match);
+  const authorization = authorize(identify(), match);
   const connection = new ClientConnection();
-  const request = { id, headers, query, body, caller: admitted.caller, validateRequest };
-  const problem = answer(context, { request, match, target, admitted, identify, connection, respond });
+  const request = { id, headers, query, body, caller: authorization.caller, validateRequest };
+  const problem = answer(context, { request, match, target, admitted: authorization, identify, connection, respond });
   if (problem !== undefined) {
-    const said = problemBody(problem, id, context.options);
-    respond(said.status, commonHeaders(context.options, id), JSON.stringify(said));
+    const errorBody = problemBody(problem, id, context.options);
+    respond(errorBody.status, commonHeaders(context.options, id), JSON.stringify(errorBody));
   }
   return () => {
     for (const exchange of connection) exchange.handleHangUp();

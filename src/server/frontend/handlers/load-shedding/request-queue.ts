@@ -1,43 +1,50 @@
 /**
- * Lets requests wait when many come at once. A turn of the event loop handles them for a few milliseconds, so that the node also hears its
- * peers, writes to its disk and keeps its time: a leader that is busy with clients for a second loses its leadership. Renewals come first,
- * because nobody may lose a lock while others ask for new ones. When the others have waited too long, more of them are refused.
+ * Queues requests under load. Each event loop iteration handles requests for only a few milliseconds, so that
+ * peer messages, disk writes and timers also run: a leader that is busy with clients for a second loses
+ * leadership. Renewals have priority, so that a burst of acquires cannot cost a holder its lock. Other
+ * requests are rejected once the oldest queued one has waited too long.
  */
 import { LinkedList } from "../../../../base/linked-list.ts";
 
 const turnMs = 10;
-/** Clients begin to give up after a few seconds, and then ask again. A node that answered them late would only do work for nobody. */
+/** Clients time out and retry after a few seconds, so a later response would be wasted work. */
 const waitMsMax = 1_000;
 
-/** One of both is called, at once or later. They must not throw. */
+/** Exactly one of the two methods is called, immediately or later. Neither may throw. */
 export interface Arrival {
   handle(): void;
-  /** There is no time for it. */
+  /** Called if the node is overloaded. */
   refuse(): void;
 }
 
-interface Waiting {
+interface QueuedRequest {
   readonly handle: () => void;
   readonly sinceMs: number;
 }
 
 export class Inbox {
-  readonly #renewals = new LinkedList<Waiting>();
-  readonly #others = new LinkedList<Waiting>();
+  readonly #renewals = new LinkedList<QueuedRequest>();
+  readonly #others = new LinkedList<QueuedRequest>();
   #sinceMs = Number.NEGATIVE_INFINITY;
-  /** `#next` runs when this turn of the event loop ends. Invariant: true while requests wait. */
+  /**
+   * True if `#next` is scheduled for the end of this event loop iteration. Invariant: true while any request
+   * is queued.
+   */
   #isTurnWatched = false;
 
-  take(isRenewal: boolean, arrival: Arrival): void {
+  take(isRenewal: boolean, request: Arrival): void {
     const isFirst = this.#renewals.size === 0 && (isRenewal || this.#others.size === 0);
     const nowMs = performance.now();
-    if (isFirst && this.#hasTime(nowMs)) return arrival.handle();
+    if (isFirst && this.#hasTime(nowMs)) return request.handle();
     const { oldest } = this.#others;
-    if (!isRenewal && oldest !== undefined && nowMs - oldest.sinceMs > waitMsMax) return arrival.refuse();
-    (isRenewal ? this.#renewals : this.#others).add({ handle: () => arrival.handle(), sinceMs: nowMs });
+    if (!isRenewal && oldest !== undefined && nowMs - oldest.sinceMs > waitMsMax) return request.refuse();
+    (isRenewal ? this.#renewals : this.#others).add({ handle: () => request.handle(), sinceMs: nowMs });
   }
 
-  /** False when this turn has taken too long. The time may have begun in an earlier turn: to watch every turn would slow down all requests. */
+  /**
+   * Returns false if this iteration has used up its time slice. The slice may have started in an earlier
+   * iteration, because tracking every iteration would slow down all requests.
+   */
   #hasTime(nowMs: number): boolean {
     if (nowMs - this.#sinceMs < turnMs) return true;
     if (this.#isTurnWatched) return false;
@@ -57,16 +64,19 @@ export class Inbox {
     this.#sinceMs = performance.now();
     this.#watchTurn();
     while (this.#renewals.size > 0 && this.#hasTime(performance.now())) handleOldest(this.#renewals);
-    // At least one other request is handled: it may be a release for which somebody waits.
+    // Always handle at least one non-renewal request: it may be a release that unblocks a waiter.
     do handleOldest(this.#others);
     while (this.#others.size > 0 && this.#hasTime(performance.now()));
   }
 }
 
-/** For virtual time, in which no turn takes too long: nothing waits. */
+/**
+ * A queue that runs every request immediately. Used with virtual time, where an iteration never runs too
+ * long.
+ */
 export const atOnce: Pick<Inbox, "take"> = { take: (_isRenewal, { handle }) => handle() };
 
-function handleOldest(waiting: LinkedList<Waiting>): void {
+function handleOldest(waiting: LinkedList<QueuedRequest>): void {
   const { oldest } = waiting;
   waiting.removeOldest();
   oldest?.handle();

@@ -1,21 +1,24 @@
 /**
- * Limits on what an answer shows. Its length: clients choose the texts in it, and a leader that writes hundreds of megabytes serves nobody else.
- * All claims of one answer share a number of characters. When these are used up, a list ends. A claim that the answer must name even
- * then is shown without its metadata, the only long text.
+ * Limits the size of a response. Clients control the strings in it, and a leader that serializes hundreds of
+ * megabytes starves other clients. All claims in a response share one character budget. Once it is exhausted,
+ * lists are truncated, and claims that must still be included are rendered without their metadata, the only
+ * large field.
  */
 import type { Metadata } from "../../../../core/locks/commands.ts";
 
 const budgetCharacters = 800_000;
-/** The rough length of all that is shown of a claim or session besides its label and metadata. */
-const factsCharacters = 200;
-/** Texts with fewer characters are not measured exactly. In JSON a character may become six. */
+/** Approximate serialized length of a claim or session, excluding its label and metadata. */
+const overheadCharacters = 200;
+/**
+ * Strings up to this length are not measured exactly, although JSON escaping can turn one character into six.
+ */
 const shortCharacters = 100;
 
-/** The most waits of holders that one answer explains. */
+/** Maximum number of `waitsFor` entries in one response. */
 const waitsMax = 24;
 
 export class AnswerBudget {
-  /** True when the caller may read about this name. By default nobody may. */
+  /** Returns true if the caller may read this resource name. By default no name is readable. */
   readonly mayRead: (name: string) => boolean;
   #left = budgetCharacters;
   #waitsLeft = waitsMax;
@@ -25,22 +28,25 @@ export class AnswerBudget {
     this.mayRead = mayRead;
   }
 
-  /** True when there is room to explain one more wait. */
+  /** Reserves one `waitsFor` entry. Returns false if the limit has been reached. */
   takeWait(): boolean {
     return this.#waitsLeft-- > 0;
   }
 
-  /** True once a claim or session did not fit. */
+  /** True once a claim or session has exceeded the budget. */
   get isUsedUp(): boolean {
     return this.#isUsedUp;
   }
 
-  /** True when there is room for one more claim or session with these texts. If there is none, leave out its metadata. */
+  /**
+   * Charges one claim or session to the budget. Returns false if it does not fit, in which case its metadata
+   * must be omitted.
+   */
   take(label: string, metadata: Metadata): boolean {
     let characters = label.length;
     for (const [name, value] of metadata) characters += name.length + value.length;
     if (characters > shortCharacters) characters = JSON.stringify([label, metadata]).length;
-    characters += factsCharacters;
+    characters += overheadCharacters;
     if (characters > this.#left) {
       this.#isUsedUp = true;
       return false;
@@ -50,17 +56,17 @@ export class AnswerBudget {
   }
 }
 
-/** The first items for which an answer has room. At least one, if there is any. */
+/** Renders the leading items that fit in the budget. The first item is always included. */
 export function showWithinRoom<T, V>(
   items: readonly T[],
-  show: (item: T, room: AnswerBudget) => V,
-  room = new AnswerBudget(),
+  render: (item: T, budget: AnswerBudget) => V,
+  budget = new AnswerBudget(),
 ): readonly V[] {
-  const shown: V[] = [];
+  const rendered: V[] = [];
   for (const item of items) {
-    const view = show(item, room);
-    if (room.isUsedUp && shown.length > 0) break;
-    shown.push(view);
+    const view = render(item, budget);
+    if (budget.isUsedUp && rendered.length > 0) break;
+    rendered.push(view);
   }
-  return shown;
+  return rendered;
 }

@@ -1,6 +1,7 @@
 /**
- * Searches through all locks or sessions, one at a time. After each there is a pause as long as it took, so lists take at most half of the
- * leader's time, however many clients ask for them. Callers take turns.
+ * Runs full scans of locks or sessions one at a time. Each scan is followed by a pause of equal length, so
+ * listing uses at most half of the leader's time regardless of the number of clients. Callers are served
+ * round-robin.
  */
 
 import type { View } from "../../../node/contract.ts";
@@ -8,25 +9,25 @@ import { ownerOf, RoundRobinQueue } from "../../listener/fair-share.ts";
 import type { Exchange, HttpContext, HttpHost, ReadQuery } from "../exchange.ts";
 import { tooManyUnanswered } from "../render/problems.ts";
 
-/** There is no pause after shorter searches, so a client with few locks never waits. */
+/** Scans shorter than this need no pause, so listing a small number of locks is never delayed. */
 const shortMs = 0.5;
 
 export class ScanScheduler {
   readonly #nowMs: () => number;
   readonly #after: HttpHost["after"];
   readonly #waiting = new RoundRobinQueue<() => void>();
-  /** True while a search runs, and in the pause after it. */
+  /** True during a scan and the pause that follows it. */
   #isBusy = false;
 
-  /** `nowMs`: a clock that never goes back. */
+  /** `nowMs` must be monotonic. */
   constructor(nowMs: () => number, after: HttpHost["after"]) {
     this.#nowMs = nowMs;
     this.#after = after;
   }
 
-  /** Runs the search at once, or when it is the turn of its caller. It must not throw. */
-  take(caller: string, search: () => void): void {
-    this.#waiting.add(caller, search);
+  /** Runs the scan immediately, or queues it until the caller's turn. `scan` must not throw. */
+  take(caller: string, scan: () => void): void {
+    this.#waiting.add(caller, scan);
     if (!this.#isBusy) this.#goOn();
   }
 
@@ -45,31 +46,31 @@ export class ScanScheduler {
   }
 }
 
-/** One for each server. */
-const turns = new WeakMap<HttpContext["connections"], ScanScheduler>();
+/** One scheduler per server. */
+const schedulers = new WeakMap<HttpContext["connections"], ScanScheduler>();
 
 /**
- * Calls `search` at once with `view`, which a read has shown. If `search` must wait for others, it gets the state that this node has at its
- * turn. That state has everything that was confirmed for the read.
+ * Calls `scan` immediately with `view`, the result of a read. If the scan is queued behind others, it gets
+ * the node's state at the time it runs, which includes everything that the read confirmed.
  */
-export function searchInTurn(exchange: Exchange, view: View, search: (view: View) => void): void {
+export function searchInTurn(exchange: Exchange, view: View, scan: (view: View) => void): void {
   const { connection, context, node, request } = exchange;
   const { connections, host, limits } = context;
-  // Others wait for the searches before theirs.
+  // Limit the queued scans per connection, because they delay other callers.
   if (connection.searches >= limits.requestsPerConnection) return exchange.problem(tooManyUnanswered);
   connection.searches++;
-  const all = turns.get(connections) ?? new ScanScheduler(() => performance.now(), host.after);
-  turns.set(connections, all);
+  const scheduler = schedulers.get(connections) ?? new ScanScheduler(() => performance.now(), host.after);
+  schedulers.set(connections, scheduler);
   const isStale = (request.query as ReadQuery).consistency === "stale";
   let hasWaited = false;
-  all.take(ownerOf(request.caller), () => {
+  scheduler.take(ownerOf(request.caller), () => {
     connection.searches--;
     exchange.guard(() => {
       if (exchange.isOver) return;
-      if (!hasWaited) search(view);
-      // This reads the state again, because the answer says how old it is.
-      else if (isStale) exchange.read(search, () => true);
-      else search(node.leaderView() ?? node.staleView());
+      if (!hasWaited) scan(view);
+      // Read the state again, because the response reports its staleness.
+      else if (isStale) exchange.read(scan, () => true);
+      else scan(node.leaderView() ?? node.staleView());
     });
   });
   hasWaited = true;

@@ -1,6 +1,6 @@
 /**
- * Turns the outcomes of the state machine that are refusals into problems. The facts come from the outcome, because the state may have
- * changed since.
+ * Converts rejections by the state machine into problems. Details are taken from the outcome, because the
+ * state may have changed since.
  */
 import { unreachable } from "../../../../base/assert.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
@@ -14,48 +14,51 @@ import { claimView, endedSessionView, obstacleView } from "./views.ts";
 
 export const sessionUnknown: Problem = {
   code: "not-found",
-  detail: "No session has this id, or it ended too long ago to be remembered; open a new one.",
+  detail: "No session with this ID exists, or it ended too long ago. Open a new session.",
 };
 
 export const claimUnknown: Problem = {
   code: "not-found",
-  detail: "No claim has this id, or it ended too long ago to be remembered.",
+  detail: "No claim with this ID exists, or it ended too long ago.",
 };
 
 export function semaphoreUnknown(name: string): Problem {
   return {
     code: "not-found",
-    detail: `No semaphore is named ${name}: make it with a PUT, or name its capacity in the acquire.`,
+    detail: `No semaphore named "${name}" exists. Create it with PUT, or pass its capacity when acquiring.`,
   };
 }
 
 export function kindMismatch(name: string, is: string): Problem {
   return {
     code: "kind-mismatch",
-    detail: `${name} is a ${is} as long as it is used; choose another name.`,
+    detail: `"${name}" is in use as a ${is}. Use a different name.`,
     facts: { name, is },
   };
 }
 
-/** `next`: the advice for this client. */
-export function sessionEnded(session: Session, next = "Open a new one."): Problem {
+/** `advice` tells the client what to do next. */
+export function sessionEnded(session: Session, advice = "Open a new session."): Problem {
   const ended = endedSessionView(session);
   const how = ended === undefined ? "ended" : `${ended.reason} at ${ended.endedAt}`;
   return {
     code: "session-expired",
-    detail: `The session ${session.ref} is gone (${how}): nothing of it is held any more. ${next}`,
+    detail: `Session ${session.ref} has ended (${how}) and no longer holds anything. ${advice}`,
     facts: { ended },
   };
 }
 
-/** Throws for an outcome that is no refusal: its handler should have shown it. `room` as for `claimView`. */
-export function refusedOutcome(outcome: Outcome, view: View, room?: AnswerBudget): Problem {
+/**
+ * Converts a rejection into a problem. Throws for a successful outcome, which the handler should have
+ * rendered. For `budget`, see `claimView`.
+ */
+export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudget): Problem {
   switch (outcome.kind) {
     case "session-conflict":
       return {
         code: "session-conflict",
         detail:
-          "A session has this id already, with another ttl, lock-delay, label or metadata; use a new id.",
+          "A session with this ID already exists with a different TTL, lock-delay, label or metadata. Use a new ID.",
       };
     case "session-ended":
       return sessionEnded(outcome.session);
@@ -66,12 +69,12 @@ export function refusedOutcome(outcome: Outcome, view: View, room?: AnswerBudget
         ? {
             code: "claim-conflict",
             detail:
-              "This claim id was used before and is too old to be remembered; nothing was done. Use a new id.",
+              "This claim ID was used before and is too old to check, so the request had no effect. Use a new ID.",
             facts: { forgotten: true },
           }
         : {
             code: "claim-conflict",
-            detail: "This claim id stands for another session's claim or for another request; use a new id.",
+            detail: "This claim ID is already used by another session or for a different request. Use a new ID.",
             facts: { forgotten: false },
           };
     case "claim-ended":
@@ -81,19 +84,19 @@ export function refusedOutcome(outcome: Outcome, view: View, room?: AnswerBudget
     case "not-holder":
       return {
         code: "not-holder",
-        detail: "Another session made this claim; only that one may end or change it.",
+        detail: "This claim belongs to another session. Only that session can release or change it.",
       };
     case "quota": {
       const { limit, max, token } = outcome;
-      const whose = token === undefined ? "" : ` for the token ${token}`;
-      const more = token === undefined ? "" : ", or let an operator raise it with `holdfast token set`";
+      const tokenSuffix = token === undefined ? "" : ` for token "${token}"`;
+      const more = token === undefined ? "" : ", or ask an operator to raise the limit with `holdfast token set`";
       const remedy =
         limit === "noteBytes"
-          ? "remove notes that are no longer needed with `holdfast notes remove`"
-          : `release or close something first${more}`;
+          ? "Remove unneeded notes with `holdfast notes remove`"
+          : `Release claims or close sessions first${more}`;
       return {
         code: "quota",
-        detail: `The limit ${limit} of ${max}${whose} is reached; ${remedy}.`,
+        detail: `Quota exceeded: ${limit} is limited to ${max}${tokenSuffix}. ${remedy}.`,
         facts: { limit, max },
       };
     }
@@ -102,41 +105,41 @@ export function refusedOutcome(outcome: Outcome, view: View, room?: AnswerBudget
     case "already-held":
       return {
         code: "already-held",
-        detail: `${holderIn(outcome.claim)} holds this already; go on under that claim.`,
+        detail: `${describeHolder(outcome.claim)} already holds this lock. Use the existing claim.`,
         facts: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view) },
       };
     case "already-waiting":
       return {
         code: "already-waiting",
-        detail: `${holderIn(outcome.claim)} waits already, and may wait for one thing at a time.`,
-        facts: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view, room) },
+        detail: `${describeHolder(outcome.claim)} is already waiting, and can have only one waiting claim.`,
+        facts: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view, budget) },
       };
     case "not-shrinkable":
       return {
         code: "invalid",
-        detail: "Only a held claim of a semaphore can be shrunk, and only to fewer permits than it has.",
+        detail: "Only a held semaphore claim can be shrunk, and only to fewer permits than it holds.",
         facts: {
           claim: claimView(outcome.claim, view),
-          errors: [{ path: "/permits", message: "must not be more than the claim has" }],
+          errors: [{ path: "/permits", message: "must not exceed the permits that the claim holds" }],
         },
       };
     case "note-conflict":
       return {
         code: "note-conflict",
-        detail: "The claim has changed since the revision in `seen`, so nothing was written.",
+        detail: "The note was not written, because the claim changed after the revision in `seen`.",
         facts: { claim: claimView(outcome.claim, view) },
       };
     case "note-changed":
       return {
         code: "note-changed",
-        detail: "The note differs from `replaces`, so nothing was written.",
+        detail: "The note was not written, because the current note does not match `replaces`.",
         facts: { claim: claimView(outcome.claim, view) },
       };
     case "not-writable":
       return {
         code: "invalid",
         detail:
-          "Only an exclusive hold of a lock can write its note. If a claim has several things, name one.",
+          "Writing a note requires an exclusive hold on the lock. If the claim has multiple resources, specify the lock.",
         facts: {
           claim: claimView(outcome.claim, view),
           errors: [{ path: "/lock", message: "must be a lock that the claim holds exclusively" }],
@@ -149,27 +152,27 @@ export function refusedOutcome(outcome: Outcome, view: View, room?: AnswerBudget
     case "token-unknown":
       return {
         code: "not-found",
-        detail: `No token is named ${outcome.name}: \`GET /v1/tokens\` lists them.`,
+        detail: `Token "${outcome.name}" does not exist. List the tokens with \`GET /v1/tokens\`.`,
       };
     case "token-conflict":
-      return { code: "config-conflict", detail: `The token ${outcome.name} has the same secret.` };
+      return { code: "config-conflict", detail: `Token "${outcome.name}" already uses this secret.` };
     case "exceeds-capacity":
       return {
         code: "exceeds-capacity",
-        detail: `The semaphore has ${outcome.capacity} permits in all; ${outcome.permits} can never be granted.`,
+        detail: `Cannot grant ${outcome.permits} permits: the semaphore's capacity is ${outcome.capacity}.`,
         facts: { permits: outcome.permits, capacity: outcome.capacity },
       };
     case "capacity-conflict":
       return {
         code: "capacity-conflict",
-        detail: `${outcome.name} has the capacity ${outcome.capacity}; name that one or none.`,
+        detail: `Semaphore "${outcome.name}" has capacity ${outcome.capacity}. Pass the same capacity, or omit it.`,
         facts: { capacity: outcome.capacity },
       };
     case "in-use": {
       const { name, holders, queue } = outcome.semaphore;
       return {
         code: "in-use",
-        detail: `${name} has ${holders.size} holders and ${queue.size} waiting claims.`,
+        detail: `Semaphore "${name}" is in use (holders: ${holders.size}, waiters: ${queue.size}).`,
         facts: { holders: holders.size, queueLength: queue.size },
       };
     }
@@ -180,7 +183,7 @@ export function refusedOutcome(outcome: Outcome, view: View, room?: AnswerBudget
         facts: { errors: outcome.faults.map(({ name, what }) => ({ path: `/${name}`, message: what })) },
       };
     case "not-founded":
-      return { code: "no-leader", detail: "The cluster is being founded; try again shortly." };
+      return { code: "no-leader", detail: "The cluster is still bootstrapping. Retry shortly." };
     case "done":
     case "session":
     case "session-closed":
@@ -200,100 +203,103 @@ export function refusedOutcome(outcome: Outcome, view: View, room?: AnswerBudget
     case "token-deleted":
     case "keys-changed":
     case "keys-moved":
-      throw new Error(`this request cannot end as ${outcome.kind}`);
+      throw new Error(`unexpected outcome for this request: ${outcome.kind}`);
     default:
       return unreachable(outcome);
   }
 }
 
-/** The answer to an acquire whose claim has ended and was never known to be held. `room` as for `claimView`. */
-export function endedClaim(claim: Claim, view: View, room?: AnswerBudget): Problem {
+/**
+ * Returns the error for an acquire whose claim ended without the client learning of a grant. For `budget`,
+ * see `claimView`.
+ */
+export function endedClaim(claim: Claim, view: View, budget?: AnswerBudget): Problem {
   const { denial } = claim.end ?? {};
   const hold = denial?.kind === "already-held" ? view.state.claims.get(denial.claimId) : undefined;
-  if (hold?.state === "held") return refusedOutcome({ kind: "already-held", claim: hold }, view, room);
+  if (hold?.state === "held") return refusedOutcome({ kind: "already-held", claim: hold }, view, budget);
   if (claim.end?.reason === "refused" || claim.end?.reason === "wait-timeout")
-    return refusedClaim(claim, view, room);
+    return rejectedClaim(claim, view, budget);
   if (claim.end?.reason === "exceeds-capacity") return shrunkBelow(claim);
-  if (claim.end?.reason === "superseded") return superseded(claim, claim.end.refusal, view, room);
+  if (claim.end?.reason === "superseded") return superseded(claim, claim.end.refusal, view, budget);
   return claim.session.end === undefined ? claimEnded(claim, view) : sessionEnded(claim.session);
 }
 
-function refusedClaim(claim: Claim, view: View, room?: AnswerBudget): Problem {
+function rejectedClaim(claim: Claim, view: View, budget?: AnswerBudget): Problem {
   const isTimeout = claim.end?.reason === "wait-timeout";
-  const refusal = claim.end?.refusal;
-  if (refusal?.reason === "deadlock") return deadlock(claim, refusal, view, room);
+  const rejection = claim.end?.refusal;
+  if (rejection?.reason === "deadlock") return deadlock(claim, rejection, view, budget);
   const obstacle =
-    refusal === undefined
+    rejection === undefined
       ? { reason: "timeout", blockedBy: [], queueLength: 0, delayedBy: undefined }
-      : obstacleView(claim, refusal, view, room);
+      : obstacleView(claim, rejection, view, budget);
   const { blockedBy, delayedBy } = obstacle;
   const [first] = blockedBy;
-  const who =
+  const blockerSuffix =
     first !== undefined
-      ? `, ${first.label || first.sessionRef} is in the way`
+      ? `, blocked by ${first.label || first.sessionRef}`
       : delayedBy !== undefined
-        ? ` after a hold of ${delayedBy.label || delayedBy.sessionRef}`
+        ? `, last held by ${delayedBy.label || delayedBy.sessionRef}`
         : "";
   return {
     code: isTimeout ? "wait-timeout" : "locked",
     detail: isTimeout
-      ? `It was not free within waitMs (${obstacle.reason}${who}).`
-      : `It is not free (${obstacle.reason}${who}); name a waitMs to wait for it.`,
+      ? `The resource did not become available within waitMs (${obstacle.reason}${blockerSuffix}).`
+      : `The resource is not available (${obstacle.reason}${blockerSuffix}). Set waitMs to wait for it.`,
     facts: { claimId: chosenClaimId(claim), ...obstacle },
   };
 }
 
-function deadlock(claim: Claim, refusal: Refusal, view: View, room?: AnswerBudget): Problem {
-  const blockedBy = obstacleView(claim, refusal, view, room).blockedBy.map((shown, i) => {
-    const heldAt = refusal.blockedBy[i]?.heldAt;
+function deadlock(claim: Claim, rejection: Refusal, view: View, budget?: AnswerBudget): Problem {
+  const blockedBy = obstacleView(claim, rejection, view, budget).blockedBy.map((shown, i) => {
+    const heldAt = rejection.blockedBy[i]?.heldAt;
     if (shown.name !== undefined) return shown;
-    // The caller may not read this name. It learns nothing by which it could ask for the claim.
+    // The caller may not read this name, so omit the claim ID that would let it look up the claim.
     const held = heldAt === undefined ? undefined : { heldMs: Math.max(0, view.clusterTimeMs - heldAt) };
     return { ...shown, claimId: "", ...held };
   });
   const others = blockedBy.slice(0, -1).map(({ label, sessionRef, name, heldMs }, i) => {
-    const has = heldMs === undefined ? "waits before you for" : "has";
+    const has = heldMs === undefined ? "is queued ahead of you for" : "holds";
     return `${label || sessionRef} ${has} ${name ?? unreadable} and waits for ${blockedBy[i + 1]?.name ?? unreadable}`;
   });
   const own = blockedBy.at(-1)?.name ?? unreadable;
-  const circle = others.length === 0 ? `you have ${own} already` : `${others.join(", ")}, which you have`;
+  const cycle = others.length === 0 ? `you already hold ${own}` : `${others.join(", ")}, which you hold`;
   const { label, isOneHolder } = claim.session;
-  const isOwnFault = isOneHolder && others.length === 0;
+  const isSelfDeadlock = isOneHolder && others.length === 0;
   return {
     code: "deadlock",
-    detail: isOwnFault
-      ? `This wait would never end: ${label} has ${own} already, and keeps it until its end.`
-      : `This wait would never end: ${circle}. Take them in the same order everywhere, or together in one claim.`,
+    detail: isSelfDeadlock
+      ? `Deadlock: ${label} already holds ${own}, and keeps it until its session ends.`
+      : `Deadlock: ${cycle}. Acquire locks in the same order everywhere, or together in one claim.`,
     facts: { claimId: chosenClaimId(claim), reason: "deadlock", blockedBy },
   };
 }
 
-function holderIn({ session, terms }: Claim): string {
-  return session.isOneHolder ? session.label || "The name" : `The owner ${terms.owner ?? ""}`;
+function describeHolder({ session, terms }: Claim): string {
+  return session.isOneHolder ? session.label || "The named holder" : `Owner "${terms.owner ?? ""}"`;
 }
 
-/** In place of a name that the caller may not read. */
-const unreadable = "something else";
+/** Placeholder for a name that the caller may not read. */
+const unreadable = "another resource";
 
-function superseded(claim: Claim, refusal: Refusal | undefined, view: View, room?: AnswerBudget): Problem {
-  const { blockedBy } = refusal === undefined ? { blockedBy: [] } : obstacleView(claim, refusal, view, room);
+function superseded(claim: Claim, rejection: Refusal | undefined, view: View, budget?: AnswerBudget): Problem {
+  const { blockedBy } = rejection === undefined ? { blockedBy: [] } : obstacleView(claim, rejection, view, budget);
   const [newer] = blockedBy;
   return {
     code: "superseded",
-    detail: `A newer claim${newer && ` of ${newer.label || newer.sessionRef}`} wants the same, and waits in its place.`,
+    detail: `A newer claim${newer && ` from ${newer.label || newer.sessionRef}`} with the same \`latest\` key replaced this one in the queue.`,
     facts: { claimId: chosenClaimId(claim), reason: "superseded", blockedBy },
   };
 }
 
-/** The claim waited for more permits than the semaphore has since its capacity was lowered. */
+/** Returns the error for a waiting claim that needs more permits than the semaphore's reduced capacity. */
 function shrunkBelow(claim: Claim): Problem {
-  const [asked] = claim.asked;
+  const [requested] = claim.asked;
   return {
     code: "exceeds-capacity",
-    detail: "While it waited, the semaphore was given fewer permits than it asked for.",
+    detail: "While the claim was waiting, the semaphore's capacity was reduced below the requested permits.",
     facts: {
       claimId: chosenClaimId(claim),
-      ...(asked?.kind === "semaphore" ? { permits: asked.permits } : undefined),
+      ...(requested?.kind === "semaphore" ? { permits: requested.permits } : undefined),
     },
   };
 }
@@ -301,7 +307,7 @@ function shrunkBelow(claim: Claim): Problem {
 function claimEnded(claim: Claim, view: View): Problem {
   return {
     code: "claim-ended",
-    detail: `This claim was ${claim.end?.reason ?? "ended"}; an ended claim is never granted again. Use a new id.`,
+    detail: `This claim has already ended (${claim.end?.reason ?? "ended"}) and cannot be granted again. Use a new ID.`,
     facts: { claimId: chosenClaimId(claim), reason: claim.end?.reason, claim: claimView(claim, view) },
   };
 }
@@ -309,22 +315,26 @@ function claimEnded(claim: Claim, view: View): Problem {
 function claimLost(claim: Claim, view: View): Problem {
   return {
     code: "claim-lost",
-    detail: `This claim was held and then lost (${claim.end?.reason}): work done under it may have run unprotected.`,
+    detail: `The hold was lost (${claim.end?.reason}). Work done under this claim may have run unprotected.`,
     facts: { claimId: chosenClaimId(claim), reason: claim.end?.reason, claim: claimView(claim, view) },
   };
 }
 
-// ---- proposals that were not applied -----------------------------------------------------------------------------------
+// ---- proposals that were not applied
+// -----------------------------------------------------------------------------------
 
 export type Unapplied = Exclude<Reply<unknown>, { kind: "applied" }>;
 
-/** The address for clients of the member that leads. */
+/** Returns the leader's client URL, if known. */
 export function leaderUrl(options: HttpServerOptions, { leader }: NotLeading): string | undefined {
   return leader === undefined ? undefined : options.urlOf(leader)?.replace(/\/+$/, "");
 }
 
-/** Why a proposal was not decided here. `made`: ids that this node made, and that the client needs to repeat the request. */
-export function unappliedProblem(options: HttpServerOptions, reply: Unapplied, made?: Facts): Problem {
+/**
+ * Returns the error for a proposal that was not applied. `generatedIds` are server-generated IDs that the
+ * client needs in order to retry.
+ */
+export function unappliedProblem(options: HttpServerOptions, reply: Unapplied, generatedIds?: Facts): Problem {
   switch (reply.kind) {
     case "not-leader": {
       const url = leaderUrl(options, reply);
@@ -332,11 +342,11 @@ export function unappliedProblem(options: HttpServerOptions, reply: Unapplied, m
       return url === undefined
         ? {
             code: "no-leader",
-            detail: "No leader is known at the moment; try again shortly, here or at another node.",
+            detail: "No leader is currently known. Retry shortly, on this node or another.",
           }
         : {
             code: "not-leader",
-            detail: `${leader} leads: repeat the request at ${url}.`,
+            detail: `The leader is ${leader}. Resend the request to ${url}.`,
             facts: { leader, leaderUrl: url },
           };
     }
@@ -344,20 +354,20 @@ export function unappliedProblem(options: HttpServerOptions, reply: Unapplied, m
       return {
         code: "indeterminate",
         detail:
-          "Leadership was lost while this was under way; repeat it with the same ids to learn what happened.",
-        ...(made === undefined ? undefined : { facts: made }),
+          "Leadership was lost mid-request, so the outcome is unknown. Retry with the same IDs.",
+        ...(generatedIds === undefined ? undefined : { facts: generatedIds }),
       };
     case "unwritable":
-      return bugFound(options, new Error("a request was let in that the log cannot carry"), "");
+      return bugFound(options, new Error("accepted a request that cannot be encoded as a log entry"), "");
     default:
-      return { code: "overloaded", detail: overloadText[reply.reason], facts: { reason: reply.reason } };
+      return { code: "overloaded", detail: overloadMessages[reply.reason], facts: { reason: reply.reason } };
   }
 }
 
-const overloadText = {
-  queue: "Too many requests wait in this node; slow down and try again.",
+const overloadMessages = {
+  queue: "This node's request queue is full. Back off and retry.",
   notes:
-    "The labels and metadata of all sessions and claims take all the memory that the nodes have for them. Use shorter ones, or end claims.",
-  claims: "Live claims take all the memory that the nodes have for them. End some, or give the nodes more.",
-  "log-full": "The log of this node has reached its limit; releases still work. Its operator must make room.",
+    "Labels and metadata of sessions and claims have reached their memory limit. Use shorter ones, or release claims.",
+  claims: "Live claims have reached their memory limit. Release some, or give the nodes more memory.",
+  "log-full": "This node's log has reached its size limit; releases still work. An operator must free up space.",
 } as const;

@@ -1,6 +1,6 @@
 /**
- * Pages of a collection, in the order of its keys. The cursor is the last key of the page before, so no item is skipped or repeated when
- * others are added or removed between two requests.
+ * Paginates a collection in key order. The cursor is the last key of the previous page, so concurrent inserts
+ * and deletes never cause other items to be skipped or repeated.
  */
 import { compareText } from "../../../../base/order.ts";
 import type { View } from "../../../node/contract.ts";
@@ -10,7 +10,7 @@ import { searchInTurn } from "../load-shedding/scan-scheduler.ts";
 import { invalid } from "./problems.ts";
 
 export interface Page {
-  /** Keys greater than this; undefined is from the start. */
+  /** Exclusive lower bound for keys. Undefined for the first page. */
   readonly after: string | undefined;
   readonly limit: number;
 }
@@ -18,34 +18,34 @@ export interface Page {
 const limitDefault = 100;
 const limitMax = 1_000;
 
-function pageAsked(exchange: Exchange): Page {
+function parsePage(exchange: Exchange): Page {
   const { cursor, limit } = exchange.request.query as { readonly cursor?: string; readonly limit?: string };
   const count = limit === undefined ? limitDefault : Number(limit);
-  if (count < 1 || count > limitMax) throw invalid("limit", `must be 1 … ${limitMax}`);
+  if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
   return { after: cursor === undefined ? undefined : keyOfCursor(cursor), limit: count };
 }
 
-/** Calls `see` with each item, in any order. Those whose key `mayShow` refuses may be left out. */
-type Walk<T> = (see: (item: T) => void, mayShow: (key: string) => boolean) => void;
+/** Calls `visit` for each item, in any order. May skip items for whose key `mayShow` returns false. */
+type Walk<T> = (visit: (item: T) => void, mayShow: (key: string) => boolean) => void;
 
-/** Answers with the requested page of the items that `walk` finds in a view. */
+/** Responds with the requested page of the items that `walk` finds in a view. */
 export function answerPage<T>(
   exchange: Exchange,
   list: {
     readonly walk: (view: View) => Walk<T>;
     readonly keyOf: (item: T) => string;
-    readonly show: (item: T, view: View, room: AnswerBudget) => object;
+    readonly show: (item: T, view: View, budget: AnswerBudget) => object;
   },
 ): void {
-  const page = pageAsked(exchange);
+  const page = parsePage(exchange);
   exchange.read(
     (found) =>
       searchInTurn(exchange, found, (view) => {
         const { items, cursor } = pageOf(list.walk(view), list.keyOf, page);
-        const shown = showWithinRoom(items, (item, room) => list.show(item, view, room), exchange.room());
+        const shown = showWithinRoom(items, (item, budget) => list.show(item, view, budget), exchange.room());
         const last = items[shown.length - 1];
-        const isCut = shown.length < items.length && last !== undefined;
-        const next = isCut ? cursorOf(list.keyOf(last)) : cursor;
+        const isTruncated = shown.length < items.length && last !== undefined;
+        const next = isTruncated ? cursorOf(list.keyOf(last)) : cursor;
         exchange.answer(200, { items: shown, ...(next === undefined ? undefined : { cursor: next }) });
       }),
     () => true,
@@ -53,8 +53,8 @@ export function answerPage<T>(
 }
 
 /**
- * The `limit` first items after the cursor, and the cursor of the next page. Linear in the number of all items, which may be a million. So
- * `walk` calls a function for each item, which is faster than a generator.
+ * Returns the first `limit` items after the cursor, and the cursor for the next page. Takes time linear in
+ * the total number of items, which can be a million, so `walk` uses a callback instead of a slower generator.
  */
 export function pageOf<T>(
   walk: Walk<T>,
@@ -63,7 +63,7 @@ export function pageOf<T>(
 ): { readonly items: readonly T[]; readonly cursor: string | undefined } {
   const order = (a: T, b: T): number => compareText(keyOf(a), keyOf(b));
   let first: T[] = [];
-  // One more than asked for tells whether there is a next page; sorting now and then keeps the candidates few.
+  // One extra item shows whether a next page exists. Periodic sorting keeps the candidate list small.
   const keep = limit + 1;
   let bound: string | undefined;
   const mayShow = (key: string): boolean =>
@@ -92,6 +92,6 @@ function cursorOf(key: string): string {
 function keyOfCursor(cursor: string): string {
   const key = Buffer.from(cursor, "base64url").toString("utf8");
   if (key === "" || cursorOf(key) !== cursor)
-    throw invalid("cursor", "must be the cursor of an answer before");
+    throw invalid("cursor", "must be a cursor from a previous response");
   return key;
 }

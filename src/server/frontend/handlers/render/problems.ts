@@ -1,6 +1,6 @@
 /**
- * Errors as clients get them: RFC 9457 problem documents, and the headers of every answer. Status and title of an error come from the
- * catalogue in `api/errors.ts`.
+ * Error responses as RFC 9457 problem documents, and the headers common to all responses. Status codes and
+ * titles come from the catalog in `api/errors.ts`.
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import { type ErrorCode, errorEntry, errorType } from "../../../../api/errors.ts";
@@ -14,15 +14,18 @@ export const jsonType = "application/json; charset=utf-8";
 
 export type Facts = Readonly<Record<string, unknown>>;
 
-/** A refusal that belongs to no request yet. `problemBody` and the exchange make an answer of it. */
+/** An error that is not yet tied to a request. `problemBody` and the exchange turn it into a response. */
 export interface Problem {
   readonly code: ErrorCode;
-  /** A sentence for a person that says what to do. */
+  /** A human-readable message that says what happened and what to do. */
   readonly detail: string;
   readonly facts?: Facts;
 }
 
-/** Thrown by code that reads a request, and answered by the error handler. Never used for outcomes of the cluster. */
+/**
+ * Thrown while parsing a request, and converted into a response by the error handler. Never used for state
+ * machine outcomes.
+ */
 export class ProblemError extends Error {
   override readonly name = "ProblemError";
   readonly problem: Problem;
@@ -33,7 +36,7 @@ export class ProblemError extends Error {
   }
 }
 
-/** A body, query or path that is not what the endpoint takes. */
+/** Creates a validation error for a field of the body, query or path. */
 export function invalid(path: string, message: string): ProblemError {
   const errors: readonly FieldError[] = [{ path, message }];
   return new ProblemError({ code: "invalid", detail: `${path} ${message}`, facts: { errors } });
@@ -43,42 +46,48 @@ export function badRequest(detail: string): ProblemError {
   return new ProblemError({ code: "bad-request", detail });
 }
 
-/** The answer of a node that takes no part in a cluster yet. The reason names members, so it needs the same role as `GET /v1/cluster`. */
+/**
+ * Returns the error message for a node that has not joined a cluster yet. The reason names members, so it is
+ * included only for callers with the role required by `GET /v1/cluster`.
+ */
 export function notStarted(options: HttpServerOptions, caller: Caller): string {
   const reason = hasRole(caller, "monitor") ? `: ${options.starting()}` : "";
-  return `${options.name} takes no part in a cluster yet${reason}.`;
+  return `Node ${options.name} has not joined a cluster yet${reason}.`;
 }
 
-/** The refusal when a member may not know a command of this release. `what`: the subject and verb of its text. */
+/**
+ * Returns the error for a command that some member may not support. `what` is the subject and verb of the
+ * message, such as "a note requires".
+ */
 export function olderMembers(what: string): Problem {
-  const detail = `Nothing was done: ${what} this release of Holdfast on every member, and one has an older one or was not heard of yet.`;
+  const detail = `Nothing was changed: ${what} this release of Holdfast on every member, but a member runs an older release or has not reported its version yet.`;
   return { code: "config-conflict", detail, facts: { reason: "version" } };
 }
 
 export const tooManyRequests: Problem = {
   code: "overloaded",
-  detail: "Too many requests wait for this node's answers; slow down and try again.",
+  detail: "This node has too many pending requests. Back off and retry.",
   facts: { reason: "requests" },
 };
 
 export const tooManyUnanswered: Problem = {
   code: "overloaded",
-  detail: "Too many requests of this connection await their answers.",
+  detail: "This connection has too many pending requests. Wait for responses before sending more.",
   facts: { reason: "connection" },
 };
 
 /**
- * For a client that does not read its answers. `made`: present when something was proposed for the request, with the ids that this node made.
- * Its outcome is not told, because an answer that names it may be long.
+ * Returns the error for a client that is not reading its responses. `generatedIds` is present if a proposal
+ * was submitted for the request. The outcome is withheld, because the response that reports it may be large.
  */
-export function unreadProblem(made: Facts | undefined): Problem {
-  const why = "The answers that this connection has not read take all the memory that it may use.";
-  return made === undefined
-    ? { code: "overloaded", detail: `${why} Read them, then ask again.`, facts: { reason: "connection" } }
-    : { code: "indeterminate", detail: `${why} Repeat the request to learn what came of it.`, facts: made };
+export function unreadProblem(generatedIds: Facts | undefined): Problem {
+  const why = "Unread responses on this connection have reached their memory limit.";
+  return generatedIds === undefined
+    ? { code: "overloaded", detail: `${why} Read them, then retry.`, facts: { reason: "connection" } }
+    : { code: "indeterminate", detail: `${why} Retry the request to learn its outcome.`, facts: generatedIds };
 }
 
-/** Reports a bug to the operator of this node and to the client. */
+/** Reports a bug to the node's operator, and returns the error for the client. */
 export function bugFound(options: HttpServerOptions, error: unknown, requestId: string): Problem {
   if (options.internalError !== undefined) options.internalError(error, requestId);
   else if (error instanceof InvariantError) {
@@ -86,12 +95,12 @@ export function bugFound(options: HttpServerOptions, error: unknown, requestId: 
       throw error;
     });
   } else process.emitWarning(error instanceof Error ? error : String(error));
-  return { code: "internal", detail: "This is a bug in the server; please report it with the request id." };
+  return { code: "internal", detail: "Internal server error. Please report this bug with the request ID." };
 }
 
 /**
- * Runs work that belongs to no single request, and returns false after a bug, which is reported. A broken invariant is thrown on, because it
- * must end the process.
+ * Runs work that is not tied to a single request. If it throws, reports the bug and returns false. An
+ * invariant violation is rethrown, because it must crash the process.
  */
 export function runsWithoutBug(options: HttpServerOptions, requestId: string, work: () => void): boolean {
   try {
@@ -104,9 +113,9 @@ export function runsWithoutBug(options: HttpServerOptions, requestId: string, wo
   }
 }
 
-/** The body of an answer. Refusals are counted here. */
+/** Builds the body of an error response, and counts the error in the metrics. */
 export function problemBody(
-  { code, detail, facts }: Problem,
+  { code, detail, facts: fields }: Problem,
   requestId: string,
   options: HttpServerOptions,
 ): ProblemBody {
@@ -116,24 +125,27 @@ export function problemBody(
     type: errorType(code),
     title,
     status,
-    // It may name labels of other clients, and programs print it as it is.
+    // The message may contain other clients' labels, and applications print it verbatim.
     detail: printable(detail),
     instance: requestId,
     code,
     retryable,
     ...(retryAfterMs === undefined ? undefined : { retryAfterMs }),
-    ...facts,
+    ...fields,
   };
 }
 
-/** The headers that belong to a code. `Retry-After` has whole seconds only; the body has the milliseconds. */
+/**
+ * Returns the headers for an error code. `Retry-After` is in whole seconds; the body has the value in
+ * milliseconds.
+ */
 export function headersFor(code: ErrorCode): Record<string, string> {
   if (code === "unauthenticated") return { "www-authenticate": "Bearer" };
   const { retryAfterMs } = errorEntry(code);
   return retryAfterMs === undefined ? {} : { "retry-after": String(Math.ceil(retryAfterMs / 1000)) };
 }
 
-/** The headers of every answer: the node, its term, and its last applied revision. */
+/** Returns the headers common to all responses, including the node's name, term and last applied revision. */
 export function commonHeaders(options: HttpServerOptions, requestId: string): Record<string, string> {
   const headers: Record<string, string> = {
     "cache-control": "no-store",

@@ -1,6 +1,4 @@
-/**
- * Locks and semaphores as they look on the wire. Reads only, and synchronously, as in render.ts.
- */
+/** Renders locks and semaphores in their wire format. Read-only and synchronous, like `views.ts`. */
 import type { HolderView, LockView, PermitHolderView, SemaphoreView } from "../../../../api/types.ts";
 import { barrierBlock, freePermits } from "../../../../core/locks/barriers.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
@@ -19,13 +17,13 @@ import {
 } from "./views.ts";
 
 const queueShown = 100;
-/** The most holders that are shown of a shared lock or a semaphore. */
+/** Maximum number of holders listed for a shared lock or a semaphore. */
 const holdersShown = 100;
 
-/** A lock that nobody uses is free, never absent. */
+/** Renders an unused lock, which is reported as free rather than as not found. */
 export function freeLockView(name: string, { state, revision }: View): LockView {
-  const facts = { lock: name, state: "free", holders: [], queue: [], queueLength: 0 } as const;
-  return { ...facts, ...noteOf(state, name), revision };
+  const fields = { lock: name, state: "free", holders: [], queue: [], queueLength: 0 } as const;
+  return { ...fields, ...noteOf(state, name), revision };
 }
 
 function noteOf(
@@ -40,28 +38,28 @@ export function lockStateOf(lock: Lock, clusterTimeMs: number): LockView["state"
   return lock.mode !== undefined ? "held" : availableInMs(lock, clusterTimeMs) > 0 ? "delayed" : "free";
 }
 
-/** Milliseconds until no lock-delay or hand-back keeps the resource closed. */
+/** Returns the milliseconds until all lock-delays and hand-backs on the resource have ended. */
 function availableInMs(resource: Resource, clusterTimeMs: number): number {
   if (resource.barriers.size === 0) return 0;
   return Math.max(0, barrierBlock(resource, Infinity).availableAt - clusterTimeMs);
 }
 
-/** A lock or semaphore as lists show it. */
-export function summaryOf(resource: Resource, view: View, room: AnswerBudget): LockView | SemaphoreView {
+/** Renders a lock or semaphore as a list item. */
+export function summaryOf(resource: Resource, view: View, budget: AnswerBudget): LockView | SemaphoreView {
   return resource.kind === "lock"
-    ? lockSummary(resource, view, room)
-    : semaphoreSummary(resource, view, room);
+    ? lockSummary(resource, view, budget)
+    : semaphoreSummary(resource, view, budget);
 }
 
-/** A lock as lists show it, without its queue. */
-export function lockSummary(lock: Lock, view: View, room: AnswerBudget): LockView {
+/** Renders a lock as a list item, without its queue. */
+export function lockSummary(lock: Lock, view: View, budget: AnswerBudget): LockView {
   const { clusterTimeMs } = view;
   const leftMs = availableInMs(lock, clusterTimeMs);
   return {
     lock: lock.name,
     state: lockStateOf(lock, clusterTimeMs),
     ...(lock.mode === undefined ? undefined : { mode: lock.mode }),
-    holders: first(lock.holders, holdersShown, (claim) => holderView(claim, view, room)),
+    holders: first(lock.holders, holdersShown, (claim) => holderView(claim, view, budget)),
     queueLength: lock.queue.size,
     ...waited(lock, clusterTimeMs),
     ...(leftMs > 0 ? { availableInMs: leftMs } : undefined),
@@ -69,22 +67,22 @@ export function lockSummary(lock: Lock, view: View, room: AnswerBudget): LockVie
   };
 }
 
-export function lockView(lock: Lock, view: View, room: AnswerBudget): LockView {
+export function lockView(lock: Lock, view: View, budget: AnswerBudget): LockView {
   const queue = first(lock.queue, queueShown, (claim) => ({
     ...queuedView(claim, view.clusterTimeMs),
     mode: standingOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
   }));
   const isDelayed = lockStateOf(lock, view.clusterTimeMs) === "delayed";
   return {
-    ...lockSummary(lock, view, room),
+    ...lockSummary(lock, view, budget),
     queue,
     ...(isDelayed ? delayedBy(lock, view) : undefined),
     ...noteOf(view.state, lock.name),
   };
 }
 
-/** A semaphore as lists show it, without its queue. */
-export function semaphoreSummary(semaphore: Semaphore, view: View, room: AnswerBudget): SemaphoreView {
+/** Renders a semaphore as a list item, without its queue. */
+export function semaphoreSummary(semaphore: Semaphore, view: View, budget: AnswerBudget): SemaphoreView {
   return {
     semaphore: semaphore.name,
     capacity: semaphore.capacity,
@@ -95,7 +93,7 @@ export function semaphoreSummary(semaphore: Semaphore, view: View, room: AnswerB
       const claimed = standingOf(claim, semaphore);
       const part =
         claimed?.mode === "permits" ? { permits: claimed.kept, ...slotsView(claimed) } : { permits: 0 };
-      return { ...holderView(claim, view, room), ...part };
+      return { ...holderView(claim, view, budget), ...part };
     }),
     queueLength: semaphore.queue.size,
     ...waited(semaphore, view.clusterTimeMs),
@@ -103,7 +101,7 @@ export function semaphoreSummary(semaphore: Semaphore, view: View, room: AnswerB
   };
 }
 
-export function semaphoreView(semaphore: Semaphore, view: View, room: AnswerBudget): SemaphoreView {
+export function semaphoreView(semaphore: Semaphore, view: View, budget: AnswerBudget): SemaphoreView {
   const queue = first(semaphore.queue, queueShown, (claim) => {
     const claimed = standingOf(claim, semaphore);
     return {
@@ -111,14 +109,14 @@ export function semaphoreView(semaphore: Semaphore, view: View, room: AnswerBudg
       permits: claimed?.mode === "permits" ? claimed.permits : 0,
     };
   });
-  return { ...semaphoreSummary(semaphore, view, room), queue };
+  return { ...semaphoreSummary(semaphore, view, budget), queue };
 }
 
-function holderView(claim: Claim, view: View, room: AnswerBudget): HolderView {
+function holderView(claim: Claim, view: View, budget: AnswerBudget): HolderView {
   const { clusterTimeMs } = view;
   const { ref: sessionRef, label } = claim.session;
   const { owner, metadata } = claim.terms;
-  const hasRoom = room.take(label, metadata);
+  const fitsBudget = budget.take(label, metadata);
   return {
     claimId: claim.id,
     sessionRef,
@@ -126,10 +124,10 @@ function holderView(claim: Claim, view: View, room: AnswerBudget): HolderView {
     label,
     fence: claim.grant?.fence ?? 0,
     heldMs: Math.max(0, clusterTimeMs - (claim.grant?.at ?? clusterTimeMs)),
-    metadata: hasRoom ? holdMetadataView(sessionRef, metadata) : {},
-    ...(hasRoom ? undefined : { metadataOmitted: true }),
-    ...(claim.revocation && { revoke: revokeView(claim, clusterTimeMs, room) }),
-    ...waitsForView(claim.session, owner, view, room),
+    metadata: fitsBudget ? holdMetadataView(sessionRef, metadata) : {},
+    ...(fitsBudget ? undefined : { metadataOmitted: true }),
+    ...(claim.revocation && { revoke: revokeView(claim, clusterTimeMs, budget) }),
+    ...waitsForView(claim.session, owner, view, budget),
   };
 }
 
@@ -151,11 +149,11 @@ function queuedView(
   };
 }
 
-function first<T>(claims: Iterable<Claim>, max: number, show: (claim: Claim) => T): readonly T[] {
+function first<T>(claims: Iterable<Claim>, max: number, render: (claim: Claim) => T): readonly T[] {
   const shown: T[] = [];
   for (const claim of claims) {
     if (shown.length === max) break;
-    shown.push(show(claim));
+    shown.push(render(claim));
   }
   return shown;
 }

@@ -1,6 +1,6 @@
 /**
- * Records of the state machine as they look on the wire. Reads only, and synchronously: records are valid only inside the node's callback.
- * Nothing here shows the id of a session, because it is the secret of its client.
+ * Renders state machine records in their wire format. Read-only and synchronous, because records are valid
+ * only inside the node's callback. Session IDs are client secrets and are never included.
  */
 import { isUtf8 } from "node:buffer";
 import { encodeSequencer } from "../../../../api/sequencer.ts";
@@ -40,14 +40,17 @@ import type { View } from "../../../node/contract.ts";
 import { AnswerBudget } from "../load-shedding/response-budget.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
 
-/** A claim of several resources counts once for each. */
+/** Maximum number of claims listed for a session. A multi-resource claim counts once per resource. */
 const claimsShown = 100;
 
 function metadataView(metadata: Metadata): WireMetadata {
   return Object.fromEntries(metadata);
 }
 
-/** The value of a Redis client is bytes, and is kept with one character for each byte. If the bytes are a text, that text is shown. */
+/**
+ * Renders a hold's metadata. Values from Redis clients are bytes, stored as Latin-1; they are decoded if they
+ * are valid UTF-8.
+ */
 export function holdMetadataView(sessionRef: string, metadata: Metadata): WireMetadata {
   if (sessionRef !== keysSessionId) return metadataView(metadata);
   return metadataView(
@@ -62,15 +65,19 @@ export function wallTime(wallMs: number): string {
   return new Date(wallMs).toISOString();
 }
 
-// ---- sessions ------------------------------------------------------------------------------------------------------
+// ---- sessions
+// ------------------------------------------------------------------------------------------------------
 
 /**
- * Others may close the session of a name, and open it anew. Its clients must learn that while the cluster remembers the end, which is an hour
- * by default.
+ * Upper bound on the renewal interval. Another client may close and reopen a named holder's session. Its
+ * clients must notice while the cluster still remembers the ended session, which is one hour by default.
  */
 const renewalMsMax = 20 * 60_000;
 
-/** The lease as its client counts it. The times of renewals vary, so that clients that began together do not renew together for ever. */
+/**
+ * Returns the lease as the client counts it. The renewal interval is jittered, so that clients that start
+ * together do not keep renewing in lockstep.
+ */
 function leaseView(
   { ttlMs, ref }: Session,
   revision: number,
@@ -80,12 +87,15 @@ function leaseView(
   readonly renewAfterMs: number;
 } {
   const thirdMs = Math.min(ttlMs / 3, renewalMsMax);
-  const renewAfterMs = Math.floor(thirdMs * (0.85 + 0.15 * spreadOf(ref, revision)));
+  const renewAfterMs = Math.floor(thirdMs * (0.85 + 0.15 * jitterOf(ref, revision)));
   return { ttlMs, leaseMs: Math.max(0, ttlMs - marginMs(ttlMs)), renewAfterMs };
 }
 
-/** A number from 0 to 1 that differs between sessions and between renewals. It is a hash, so it needs no random source. */
-function spreadOf(ref: string, revision: number): number {
+/**
+ * Returns a jitter value between 0 and 1 that varies by session and by renewal. It is a hash, so no random
+ * source is needed.
+ */
+function jitterOf(ref: string, revision: number): number {
   let bits = Math.imul(Number.parseInt(ref.slice(0, 8), 16) ^ revision, 0x9e3779b1);
   bits = Math.imul(bits ^ (bits >>> 15), 0x85ebca6b);
   return ((bits ^ (bits >>> 13)) >>> 0) / 0x100000000;
@@ -109,14 +119,14 @@ export function sessionView(session: Session, view: View, revision: number): Ses
 export function sessionClaims(
   session: Session,
   view: View,
-  room: AnswerBudget,
+  budget: AnswerBudget,
 ): { readonly claims: readonly ClaimView[]; readonly claimCount: number } {
   const claims: ClaimView[] = [];
   let shown = 0;
   for (const claim of session.claims.values()) {
     if (shown >= claimsShown) break;
     shown += claim.resources.length;
-    claims.push(claimView(claim, view, room));
+    claims.push(claimView(claim, view, budget));
   }
   return { claims, claimCount: session.claims.size };
 }
@@ -124,62 +134,69 @@ export function sessionClaims(
 export function endedSessionView(session: Session): EndedSessionView | undefined {
   if (session.end === undefined) return undefined;
   const { reason, wallMs, revision, note, lost } = session.end;
-  const facts = { ...(note === "" ? undefined : { note }), ...(lost && { lostHolds: true }) };
+  const fields = { ...(note === "" ? undefined : { note }), ...(lost && { lostHolds: true }) };
   const createdAt = wallTime(session.createdWallMs);
   const endedAt = wallTime(wallMs);
-  return { sessionRef: session.ref, state: "ended", reason, ...facts, createdAt, endedAt, revision };
+  return { sessionRef: session.ref, state: "ended", reason, ...fields, createdAt, endedAt, revision };
 }
 
 export function endedHolds(ends: readonly Claim[]): readonly EndedHold[] {
   return ends.map((claim) => ({
     claimId: chosenClaimId(claim),
-    reason: present(claim.end, "an end").reason,
+    reason: present(claim.end, "the claim's end").reason,
     revision: claim.revision,
     ...(claim.revocation && { note: claim.revocation.note }),
-    // A program that goes on under a name does not know its earlier claims.
+    // A process that resumes a named holder's session does not know the session's earlier claims.
     ...(claim.session.id.startsWith("as.") ? { names: claim.asked.map(({ name }) => name) } : undefined),
   }));
 }
 
-/** The holds of this session that operators end soon. The holder must learn of each, but not every reason if they are many and long. */
+/**
+ * Lists the session's holds that have a pending revocation. Every hold is reported, but reasons are omitted
+ * once they exceed the budget.
+ */
 export function revokesOf(session: Session, view: View): KeepAliveView["revokes"] {
-  const room = new AnswerBudget();
-  const soon = Array.from(view.state.revoked.get(session) ?? [], (claim) => {
-    return { claimId: chosenClaimId(claim), ...revokeView(claim, view.clusterTimeMs, room) };
+  const budget = new AnswerBudget();
+  const pending = Array.from(view.state.revoked.get(session) ?? [], (claim) => {
+    return { claimId: chosenClaimId(claim), ...revokeView(claim, view.clusterTimeMs, budget) };
   });
-  return [...soon, ...takenFromName(session, view)];
+  return [...pending, ...revokedFromNamedHolder(session, view)];
 }
 
 /**
- * The revoked holds of a name whose ends one of its programs has acknowledged. The others learn of them here, until the lease is over on
- * which they may rely.
+ * Lists a named holder's revoked holds whose end one of its processes has already acknowledged. They are
+ * still reported for its other processes, until the lease that those may rely on has expired.
  */
-function takenFromName(session: Session, { state, clusterTimeMs }: View): KeepAliveView["revokes"] {
+function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View): KeepAliveView["revokes"] {
   if (!session.id.startsWith("as.") || state.barriers.size === 0) return [];
-  const told = new Set(session.unseenEnds.map(({ id }) => id));
-  const taken = new Set<string>();
+  const reported = new Set(session.unseenEnds.map(({ id }) => id));
+  const revoked = new Set<string>();
   let isAnyUnknown = false;
   for (const { claimId, session: of, handBackUntil } of state.barriers.values()) {
     if (handBackUntil <= clusterTimeMs) continue;
     if (claimId === undefined) isAnyUnknown = true;
-    else if (of === session && !told.has(claimId)) taken.add(claimId);
+    else if (of === session && !reported.has(claimId)) revoked.add(claimId);
   }
-  // A snapshot from before `barrierClaimsVersion` does not say whose barrier it is. The remembered claims do.
+  // Snapshots older than `barrierClaimsVersion` do not record a barrier's claim, so search the remembered
+  // claims.
   for (const { id, grant, end } of isAnyUnknown ? session.claims.ended() : []) {
     const { handBackUntil = 0 } = state.barriers.get(grant?.fence ?? 0) ?? {};
-    if (end?.reason === "revoked" && handBackUntil > clusterTimeMs) taken.add(id);
+    if (end?.reason === "revoked" && handBackUntil > clusterTimeMs) revoked.add(id);
   }
-  return Array.from(taken, (id) => ({ claimId: chosenClaimId({ id, session }), leftMs: 0, reason: "" }));
+  return Array.from(revoked, (id) => ({ claimId: chosenClaimId({ id, session }), leftMs: 0, reason: "" }));
 }
 
-/** When an operator ends this hold, and why. Without enough room, the reason is left out. */
+/**
+ * Returns the time left until a hold is revoked, and the reason. The reason is omitted if it exceeds the
+ * budget.
+ */
 export function revokeView(
   { revocation }: Claim,
   clusterTimeMs: number,
-  room = new AnswerBudget(),
+  budget = new AnswerBudget(),
 ): { readonly leftMs: number; readonly reason: string } {
   const { until, note } = present(revocation, "a revocation");
-  return { leftMs: Math.max(0, until - clusterTimeMs), reason: room.take(note, []) ? note : "" };
+  return { leftMs: Math.max(0, until - clusterTimeMs), reason: budget.take(note, []) ? note : "" };
 }
 
 export function keepAliveView(
@@ -198,15 +215,18 @@ export function keepAliveView(
   };
 }
 
-// ---- claims --------------------------------------------------------------------------------------------------------
+// ---- claims
+// --------------------------------------------------------------------------------------------------------
 
-/** `room`: for the claims that block this one. All claims of an answer share one room. */
-export function claimView(claim: Claim, view: View, room?: AnswerBudget): ClaimView {
+/**
+ * Renders a claim. `budget` applies to the claims that block it, and is shared by all claims in a response.
+ */
+export function claimView(claim: Claim, view: View, budget?: AnswerBudget): ClaimView {
   const { grant, end, session } = claim;
   const { clusterTimeMs } = view;
   if (end !== undefined) {
     const held = grant === undefined ? undefined : { fence: grant.fence, heldMs: end.at - grant.at };
-    // `...held` must not come first: V8 would make a new hidden class for each such object, and keep it for long.
+    // `...held` must not come first: V8 would create a long-lived hidden class for each such object.
     return {
       claimId: chosenClaimId(claim),
       sessionRef: session.ref,
@@ -216,14 +236,14 @@ export function claimView(claim: Claim, view: View, room?: AnswerBudget): ClaimV
       revision: claim.revision,
     };
   }
-  if (grant === undefined) return waitingView(claim, view, room);
+  if (grant === undefined) return waitingView(claim, view, budget);
   const { owner } = claim.terms;
   const untilMs = ownDeadline(claim);
   return {
     claimId: chosenClaimId(claim),
     sessionRef: session.ref,
     state: "held",
-    resources: claim.resources.map((claimed) => heldView(claim, claimed, view, room)),
+    resources: claim.resources.map((claimed) => heldView(claim, claimed, view, budget)),
     fence: grant.fence,
     ...ownerView(owner),
     waitedMs: grant.at - claim.enqueuedAt,
@@ -235,7 +255,7 @@ export function claimView(claim: Claim, view: View, room?: AnswerBudget): ClaimV
   };
 }
 
-function waitingView(claim: Claim, view: View, room?: AnswerBudget): WaitingClaimView {
+function waitingView(claim: Claim, view: View, budget?: AnswerBudget): WaitingClaimView {
   const { clusterTimeMs } = view;
   return {
     claimId: chosenClaimId(claim),
@@ -246,7 +266,7 @@ function waitingView(claim: Claim, view: View, room?: AnswerBudget): WaitingClai
     position: positionOf(claim),
     waitedMs: Math.max(0, clusterTimeMs - claim.enqueuedAt),
     waitLeftMs: Math.max(0, (claim.waitDeadline ?? clusterTimeMs) - clusterTimeMs),
-    ...obstacleView(claim, refusalFor(claim) ?? notLookedAt(claim), view, room),
+    ...obstacleView(claim, refusalFor(claim) ?? overdueReason(claim), view, budget),
     revision: claim.revision,
   };
 }
@@ -258,12 +278,12 @@ function resourceView(claimed: ClaimedResource): ResourceView {
     : { lock: name, mode: claimed.mode };
 }
 
-/** A held resource with its sequencer. Only a grant has one. */
+/** Renders a held resource with its sequencer. Only granted claims have sequencers. */
 function heldView(
   { id, grant }: Claim,
   claimed: ClaimedResource,
   { state }: View,
-  room = new AnswerBudget(),
+  budget = new AnswerBudget(),
 ): ResourceView {
   const { mode } = claimed;
   const { name } = claimed.resource;
@@ -276,18 +296,18 @@ function heldView(
   });
   return mode === "permits"
     ? { semaphore: name, permits: claimed.kept, ...slotsView(claimed), sequencer }
-    : { lock: name, mode, sequencer, ...noteIn(state, name, room) };
+    : { lock: name, mode, sequencer, ...noteIn(state, name, budget) };
 }
 
-/** The note of the lock. A flag stands in its place if the answer has no room for it. */
+/** Returns the lock's note, or the `noteOmitted` flag if the note exceeds the budget. */
 function noteIn(
   state: View["state"],
   name: string,
-  room: AnswerBudget,
+  budget: AnswerBudget,
 ): { readonly note?: string; readonly noteOmitted?: true } | undefined {
   const note = visibleNote(state, name);
   if (note === undefined) return undefined;
-  return room.take(note.text, []) ? { note: note.text } : { noteOmitted: true };
+  return budget.take(note.text, []) ? { note: note.text } : { noteOmitted: true };
 }
 
 export function slotsView({ slots }: ClaimedPermits): { readonly slots: readonly number[] } | undefined {
@@ -298,23 +318,29 @@ export function ownerView(owner: string | undefined): { readonly owner: string }
   return owner === undefined ? undefined : { owner };
 }
 
-/** The highest of the claim's positions in its queues. At most this many grants come until its own. */
+/**
+ * Returns the claim's highest position across its queues, an upper bound on the number of grants up to its
+ * own.
+ */
 function positionOf(claim: Claim): number {
   return Math.max(1, ...claim.resources.map(({ resource }) => resource.queue.position(claim) ?? 1));
 }
 
-/** For a waiting claim that nothing keeps out: it is due, and its end is not handled yet. */
-function notLookedAt({ resources }: Claim): Refusal {
+/**
+ * Returns a fallback wait reason for a waiting claim that nothing blocks: its deadline has passed but has not
+ * been processed yet.
+ */
+function overdueReason({ resources }: Claim): Refusal {
   const queueLength = resources[0]?.resource.queue.size ?? 0;
   return { reason: "queue-ahead", blockedBy: [], queueLength, availableAt: undefined };
 }
 
-/** Why a claim is not granted now, for waiting claims and for refusals. */
+/** Explains why a waiting or rejected claim cannot be granted now. */
 export function obstacleView(
-  { asked: [asked] }: Claim,
+  { asked: [requested] }: Claim,
   { reason, blockedBy, queueLength, availableAt, name }: Refusal,
   view: View,
-  room = new AnswerBudget(),
+  budget = new AnswerBudget(),
 ): {
   readonly reason: string;
   readonly blockedBy: readonly BlockerView[];
@@ -322,11 +348,11 @@ export function obstacleView(
   readonly availableInMs?: number;
   readonly delayedBy?: EndedHolderView;
 } {
-  const isClosed = availableAt !== undefined && availableAt > view.clusterTimeMs;
-  const resource = isClosed ? view.state.resources.get(name ?? asked?.name ?? "") : undefined;
+  const isDelayed = availableAt !== undefined && availableAt > view.clusterTimeMs;
+  const resource = isDelayed ? view.state.resources.get(name ?? requested?.name ?? "") : undefined;
   return {
     reason,
-    blockedBy: blockedBy.map((blocker) => blockerView(blocker, view, room, name)),
+    blockedBy: blockedBy.map((blocker) => blockerView(blocker, view, budget, name)),
     queueLength,
     ...(availableAt === undefined
       ? undefined
@@ -336,16 +362,20 @@ export function obstacleView(
 }
 
 /**
- * The last hold of closed locks, by the barrier that it left. A barrier from a snapshot does not name its claim. The search for that claim
- * takes long, and many clients may ask for the same lock, so the result is kept.
+ * Caches the last hold of each lock in lock-delay, keyed by the barrier that the hold left. A barrier
+ * restored from a snapshot does not name its claim. Finding that claim is slow, and many clients may request
+ * the same lock.
  */
 const lastHolds = new WeakMap<Barrier, { readonly delayedBy?: EndedHolderView }>();
 
-/** The ended hold after which a lock is closed. Empty when its claim is forgotten. */
+/**
+ * Returns the ended hold that put the lock in lock-delay, or an empty object if its claim is no longer
+ * remembered.
+ */
 export function delayedBy(lock: Lock, { state }: View): { readonly delayedBy?: EndedHolderView } {
   const { barriers } = lock;
   if (barriers.size === 0) return {};
-  // `barrierBlock` sorts the barriers, unless they are sorted already.
+  // Called for its side effect: `barrierBlock` sorts the barriers if necessary.
   barrierBlock(lock, 1);
   const barrier = present(barriers.byEnd?.at(-1), "the last barrier");
   const known = lastHolds.get(barrier);
@@ -359,55 +389,58 @@ export function delayedBy(lock: Lock, { state }: View): { readonly delayedBy?: E
 function endedHolderView({ id, session, terms }: Claim, reason: string): EndedHolderView {
   const { ref: sessionRef, label } = session;
   const note = endedSessionView(session)?.note;
-  const said = note === undefined ? undefined : { note };
-  return { claimId: id, sessionRef, ...ownerView(terms.owner), label, reason, ...said };
+  const noteField = note === undefined ? undefined : { note };
+  return { claimId: id, sessionRef, ...ownerView(terms.owner), label, reason, ...noteField };
 }
 
-/** `wanted`: the name for which it is in the way, when the waiting claim asks for several. */
-function blockerView(blocker: Blocker, view: View, room: AnswerBudget, wanted?: string): BlockerView {
+/** `wanted` is the resource on which the blocker conflicts, if the waiting claim requests several. */
+function blockerView(blocker: Blocker, view: View, budget: AnswerBudget, wanted?: string): BlockerView {
   const { state, clusterTimeMs } = view;
   const { name = wanted } = blocker;
   const { claimId, sessionRef, label, owner, heldAt } = blocker;
-  // A circle may lead through names of other people.
-  if (blocker.name !== undefined && !room.mayRead(blocker.name))
+  // A wait-for cycle may include resources that the caller may not read.
+  if (blocker.name !== undefined && !budget.mayRead(blocker.name))
     return { claimId, sessionRef, label: "", metadata: {} };
-  // A remembered refusal has no metadata of its own (`locks/memory-usage.ts`).
+  // A remembered rejection does not store its blockers' metadata (`locks/memory-usage.ts`).
   const claim = blocker.metadata.length > 0 ? undefined : state.claims.get(claimId);
   const metadata = claim?.session.ref === sessionRef ? claim.terms.metadata : blocker.metadata;
-  const hasRoom = room.take(label, metadata);
+  const fitsBudget = budget.take(label, metadata);
   return {
     claimId,
     sessionRef,
     label,
     ...ownerView(owner),
     ...(heldAt === undefined ? undefined : { heldMs: Math.max(0, clusterTimeMs - heldAt) }),
-    metadata: hasRoom ? holdMetadataView(sessionRef, metadata) : {},
-    ...(hasRoom ? undefined : { metadataOmitted: true }),
+    metadata: fitsBudget ? holdMetadataView(sessionRef, metadata) : {},
+    ...(fitsBudget ? undefined : { metadataOmitted: true }),
     ...(name !== undefined && { name }),
-    // Each claim of a circle waits for what the next one has, so they need no more words.
-    ...(blocker.name === undefined && waitsForView(state.sessionsByRef.get(sessionRef), owner, view, room)),
+    // In a wait-for cycle each claim waits for the next one, so `waitsFor` would be redundant.
+    ...(blocker.name === undefined && waitsForView(state.sessionsByRef.get(sessionRef), owner, view, budget)),
   };
 }
 
-/** The wait of a holder, with those in its way and their own waits. Undefined when its `owner` does not wait. */
+/**
+ * Describes what a holder is itself waiting for, including its blockers and their waits. Returns undefined if
+ * the holder's `owner` is not waiting.
+ */
 export function waitsForView(
   session: Session | undefined,
   owner: string | undefined,
   view: View,
-  room: AnswerBudget,
+  budget: AnswerBudget,
 ): { readonly waitsFor?: WaitsForView } | undefined {
   const claim = session && waitOf(session, owner);
-  const refusal = claim && refusalFor(claim);
+  const rejection = claim && refusalFor(claim);
   const resource = claim?.resources.find(
-    ({ resource: { name } }) => name === (refusal?.name ?? name),
+    ({ resource: { name } }) => name === (rejection?.name ?? name),
   )?.resource;
-  if (claim === undefined || refusal === undefined || resource === undefined) return undefined;
-  if (!room.mayRead(resource.name) || !room.takeWait()) return undefined;
+  if (claim === undefined || rejection === undefined || resource === undefined) return undefined;
+  if (!budget.mayRead(resource.name) || !budget.takeWait()) return undefined;
   return {
     waitsFor: {
       ...(resource.kind === "lock" ? { lock: resource.name } : { semaphore: resource.name }),
       waitedMs: Math.max(0, view.clusterTimeMs - claim.enqueuedAt),
-      ...obstacleView(claim, refusal, view, room),
+      ...obstacleView(claim, rejection, view, budget),
     },
   };
 }

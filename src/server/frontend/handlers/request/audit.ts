@@ -1,6 +1,6 @@
 /**
- * Reports who used the rights of an operator, and who was refused for lack of rights. A report never contains a secret, and no request
- * waits for it.
+ * Audits operator actions and requests that were rejected for lack of permissions. Audit entries never
+ * contain secrets, and never delay a request.
  */
 import { isAllowed } from "../../../../api/access.ts";
 import { type RouteId, type RouteMatch, routeOf } from "../../../../api/routes.ts";
@@ -11,18 +11,21 @@ import { keptSessionId, refOf } from "./session-ref.ts";
 export function audit(
   { options }: HttpContext,
   { id, param }: Extract<RouteMatch, { kind: "route" }>,
-  facts: Omit<AuditEntry, "did" | "on">,
+  fields: Omit<AuditEntry, "did" | "on">,
 ): void {
-  const isOperators = isAllowed(routeOf(id).needs, "operate");
-  if (isOperators || facts.status === 401 || facts.status === 403)
+  const isOperatorRoute = isAllowed(routeOf(id).needs, "operate");
+  if (isOperatorRoute || fields.status === 401 || fields.status === 403)
     options.audit?.({
-      ...facts,
+      ...fields,
       did: id,
-      on: isSecret(id) ? refOf(keptSessionId(facts.caller, param)) : param,
+      on: isSecret(id) ? refOf(keptSessionId(fields.caller, param)) : param,
     });
 }
 
-/** The id of a session is its client's secret. An operator names sessions by their refs. */
+/**
+ * Returns true if the route's path contains a session ID, which is a client secret. Operators identify
+ * sessions by ref instead.
+ */
 function isSecret(id: RouteId): boolean {
   return routeOf(id).path.startsWith("/v1/sessions/{id}") && id !== "kill-session";
 }

@@ -1,5 +1,6 @@
 /**
- * Decides whether a caller may ask for a route, and for a name. `listener/authenticate.ts` says who the caller is and what it may do.
+ * Decides whether a caller may access a route and a resource name. `listener/authenticate.ts` determines the
+ * caller's identity and permissions.
  */
 import { allNames, type Caller, hasRole, type Role } from "../../../../api/access.ts";
 import { decodePathPart } from "../../../../api/names.ts";
@@ -15,18 +16,21 @@ import {
 import type { Exchange } from "../exchange.ts";
 import { type Problem, ProblemError } from "../render/problems.ts";
 
-const justLearned: Problem = {
+const tokensJustSynced: Problem = {
   code: "no-leader",
-  detail: "This node has only now learned of all tokens; try again.",
+  detail: "This node has only just caught up on the cluster's tokens. Retry the request.",
 };
 
-/** What is known of a caller before its request is read. */
+/** The authorization result, determined before the request body is read. */
 export interface Authorization {
-  /** A caller that was not identified has no rights. */
+  /** An unidentified caller has no permissions. */
   readonly caller: Caller;
-  /** Why it may not ask for this route. */
+  /** The reason why the caller may not access this route, if any. */
   readonly problem: Problem | undefined;
-  /** True when the caller seems to lack a right. The request is refused once a confirmed read shows that this is so (`refuseConfirmed`). */
+  /**
+   * True if the caller appears to lack a permission. The request is rejected only after a confirmed read
+   * (`rejectAfterConfirmedRead`).
+   */
   readonly isDoubtful: boolean;
 }
 
@@ -41,10 +45,10 @@ export function authorize(
   return { caller, problem: isDoubtful ? undefined : problem, isDoubtful };
 }
 
-/** Why a caller may not ask for a route. */
+/** The reason why a caller may not access a route. */
 export interface Refusal {
   readonly problem: Problem;
-  /** True when the refusal depends on what this node knows of a token, which may be out of date. */
+  /** True if the rejection depends on this node's copy of the token, which may be stale. */
   readonly isDoubtful: boolean;
 }
 
@@ -53,17 +57,17 @@ export function refusalOf(
   match: Extract<RouteMatch, { kind: "route" }>,
 ): Refusal | undefined {
   const { by } = routeAnswers[match.id];
-  const isClusters = by === "read" || by === "write";
+  const needsCluster = by === "read" || by === "write";
   const { isUnsure = false, realm } = caller;
-  const lacking = shortfall(caller, match);
-  if (lacking === undefined && !(isUnsure && isClusters)) return undefined;
-  const problem = isUnsure && realm === undefined ? unknownToken : (lacking ?? justLearned);
-  return { problem, isDoubtful: isClusters && (isUnsure || realm !== undefined) };
+  const lacking = missingPermission(caller, match);
+  if (lacking === undefined && !(isUnsure && needsCluster)) return undefined;
+  const problem = isUnsure && realm === undefined ? unknownToken : (lacking ?? tokensJustSynced);
+  return { problem, isDoubtful: needsCluster && (isUnsure || realm !== undefined) };
 }
 
 /**
- * Decides a doubtful refusal. It is final once a majority has confirmed that this node leads and knows all tokens.
- * Otherwise the leader decides.
+ * Resolves a rejection that may be based on stale tokens. It becomes final once a quorum confirms that this
+ * node is the leader and so knows all tokens. Otherwise the request is redirected to the leader.
  */
 export function refuseConfirmed(
   exchange: Exchange,
@@ -72,14 +76,14 @@ export function refuseConfirmed(
 ): void {
   exchange.readConfirmed(() => {
     const identified = identify();
-    const refusal = "problem" in identified ? identified : refusalOf(identified.caller, match);
-    exchange.problem(refusal?.problem ?? justLearned);
+    const rejection = "problem" in identified ? identified : refusalOf(identified.caller, match);
+    exchange.problem(rejection?.problem ?? tokensJustSynced);
   });
 }
 
 /**
- * The caller of a request that was held open, as it is now. Undefined when it may not ask for this any more, for example because its token was
- * deleted. Then the request is refused.
+ * Re-identifies the caller of a long-running request. If the caller is no longer authorized, for example
+ * because its token was deleted, rejects the request and returns undefined.
  */
 export function callerNow(
   exchange: Exchange,
@@ -94,31 +98,34 @@ export function callerNow(
   const identified = identify();
   if ("caller" in identified) {
     const { caller } = identified;
-    const isExpired = hasExpired(caller) && !forHolders.has(match.id);
+    const isExpired = hasExpired(caller) && !holderRoutes.has(match.id);
     if (!isExpired && hasRole(caller, routeOf(match.id).needs)) return caller;
   }
   refuseConfirmed(exchange, identify, match);
   return undefined;
 }
 
-/** Undefined when the caller may ask for this route. Names in a body are judged where they are read (`demandRole`). */
-function shortfall(
+/**
+ * Returns an error if the caller lacks the role for this route. Names in the body are checked when they are
+ * parsed (`demandRole`).
+ */
+function missingPermission(
   caller: Caller,
   { id, param }: Extract<RouteMatch, { kind: "route" }>,
 ): Problem | undefined {
   const { needs, path, isOfAll = false } = routeOf(id);
   if (needs === "none") return undefined;
-  if (hasExpired(caller) && !forHolders.has(id)) return expiredToken;
+  if (hasExpired(caller) && !holderRoutes.has(id)) return expiredToken;
   const isNamed = path.includes("{name}");
-  // The handler finds the names of a claim.
+  // For claim routes, the handler checks the claim's resource names.
   const isOfClaim = path.startsWith("/v1/claims/");
   if (isOfAll || needs === "admin" || (needs === "operate" && !isNamed && !isOfClaim))
     return lackOf(caller, needs, allNames);
   return lackOf(caller, needs, isNamed ? (decodePathPart(param) ?? "") : undefined);
 }
 
-/** Allowed with an expired token, so that nobody loses a lock because of a date. */
-const forHolders: ReadonlySet<RouteId> = new Set([
+/** Routes that accept an expired token, so that token expiry never costs a holder its lock. */
+const holderRoutes: ReadonlySet<RouteId> = new Set([
   "whoami",
   "get-session",
   "keep-alive",
@@ -133,15 +140,18 @@ const forHolders: ReadonlySet<RouteId> = new Set([
   "batch",
 ]);
 
-/** Throws a ProblemError unless the caller may still acquire this name, which it holds. It may do so with an expired token. */
+/**
+ * Throws a ProblemError unless the caller still has the `acquire` role for a name that it holds. Accepts an
+ * expired token.
+ */
 export function demandOfHolder(caller: Caller, name: string): void {
   const lacking = lackOf(caller, "acquire", name);
   if (lacking !== undefined) throw new ProblemError(lacking);
 }
 
 /**
- * Throws a ProblemError unless the caller has this role, for this name if there is one. An expired token has no role for a name: a request
- * with a name asks for something new.
+ * Throws a ProblemError unless the caller has the role, for `name` if given. An expired token is rejected if
+ * `name` is given, because such a request starts something new.
  */
 export function demandRole(caller: Caller, needed: Role, name?: string): void {
   const lacking = name !== undefined && hasExpired(caller) ? expiredToken : lackOf(caller, needed, name);

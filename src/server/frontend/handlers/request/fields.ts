@@ -1,6 +1,7 @@
 /**
- * Reads the parts of a request that its schema cannot check: names and ids in the path, the session, durations that settings bound,
- * Unicode. Throws a ProblemError. All that the cluster has to decide is left to the cluster.
+ * Parses and validates the parts of a request that its schema cannot check: names and IDs in the path, the
+ * session, durations bounded by settings, and Unicode. Throws a ProblemError on invalid input. Checks that
+ * depend on cluster state are left to the state machine.
  */
 import { type Caller, rightTo } from "../../../../api/access.ts";
 import {
@@ -34,25 +35,26 @@ import { badRequest, invalid, olderMembers, ProblemError } from "../render/probl
 import { demandRole } from "./authorize.ts";
 import { keptClaimId, keptSessionId } from "./session-ref.ts";
 
-// ---- path, query and headers -----------------------------------------------------------------------------------------
+// ---- path, query and headers
+// -----------------------------------------------------------------------------------------
 
-/** The `pollMs` of the query: how long this request may be held. */
+/** Returns the `pollMs` query parameter: how long the request may be held open. */
 export function pollMsAsked(exchange: Exchange): number {
-  const { pollMs: asked } = exchange.request.query as { readonly pollMs?: string };
-  const pollMs = asked === undefined ? pollMsMax : Number(asked);
+  const { pollMs: requested } = exchange.request.query as { readonly pollMs?: string };
+  const pollMs = requested === undefined ? pollMsMax : Number(requested);
   if (pollMs > pollMsMax) throw invalid("pollMs", `must be at most ${pollMsMax}`);
   return pollMs;
 }
 
-/** The `{name}` of the path, decoded and checked. */
+/** Returns the decoded and validated `{name}` path parameter. */
 export function nameParam(exchange: Exchange): string {
   const name = decodedParam(exchange);
-  const fault = lockNameFault(name);
-  if (fault !== undefined) throw invalid("name", fault);
+  const error = lockNameFault(name);
+  if (error !== undefined) throw invalid("name", error);
   return name;
 }
 
-/** The `{id}` of a path as its client gave it. */
+/** Returns the session ID in the path, as sent by the client. */
 export function sessionIdParam(exchange: Exchange): string {
   const id = decodedParam(exchange);
   if (!isSessionId(id)) throw invalid("id", sessionIdRule);
@@ -63,7 +65,9 @@ export function ownSessionId({ request }: Exchange, sessionId: string): string {
   return keptSessionId(request.caller, sessionId);
 }
 
-/** The id by which the cluster knows the client's claim. `state`: the newest state that this node knows. */
+/**
+ * Returns the cluster's internal ID for the caller's claim. `state` is the latest state known to this node.
+ */
 export function ownClaimId(
   { request, node }: Exchange,
   claimId: string,
@@ -74,7 +78,8 @@ export function ownClaimId(
 }
 
 /**
- * The caller's own claim of this id, else anybody's. A caller that may not read all names of the claim is told that there is none.
+ * Finds the caller's own claim with this ID, or else any claim with it. Returns undefined if the caller may
+ * not read all of the claim's resources.
  */
 export function claimAsked(exchange: Exchange, claimId: string, { state }: View): Claim | undefined {
   const claim = state.claims.get(ownClaimId(exchange, claimId, state)) ?? state.claims.get(claimId);
@@ -82,36 +87,42 @@ export function claimAsked(exchange: Exchange, claimId: string, { state }: View)
   return claim?.asked.every(({ name }) => mayRead(name)) === true ? claim : undefined;
 }
 
-/** The `{id}` of a path as its client gave it. */
+/** Returns the claim ID in the path, as sent by the client. */
 export function claimIdParam(exchange: Exchange): string {
   const id = decodedParam(exchange);
   if (!isClaimId(id)) throw invalid("id", claimIdRule);
   return id;
 }
 
-/** The `{name}` or `{id}` of the path, decoded. */
+/** Returns the decoded `{name}` or `{id}` path parameter. */
 export function decodedParam(exchange: Exchange): string {
   const text = decodePathPart(exchange.param);
-  if (text === undefined) throw badRequest("The path is not percent-encoded UTF-8.");
+  if (text === undefined) throw badRequest("The path is not valid percent-encoded UTF-8.");
   return text;
 }
 
-/** The session that asks: header `Holdfast-Session`, or the body. Naming two different ones is a mistake. */
+/**
+ * Returns the requesting session, from the `Holdfast-Session` header or the body. Throws if they disagree.
+ */
 export function presentedSession(exchange: Exchange, inBody: string | undefined): string {
   const inHeader = exchange.request.headers["holdfast-session"];
   const sessionId = inBody ?? inHeader;
   if (sessionId === undefined)
-    throw badRequest("Say which session asks: header Holdfast-Session, or sessionId in the body.");
+    throw badRequest("A session ID is required. Send it in the Holdfast-Session header or as sessionId in the body.");
   if (typeof sessionId !== "string" || !isSessionId(sessionId))
-    throw badRequest(`Holdfast-Session is no session id: it ${sessionIdRule}.`);
+    throw badRequest(`Holdfast-Session is not a valid session ID: it ${sessionIdRule}.`);
   if (inBody !== undefined && inHeader !== undefined && inBody !== inHeader)
-    throw badRequest("The header Holdfast-Session and sessionId in the body name different sessions.");
+    throw badRequest("The Holdfast-Session header does not match sessionId in the body.");
   return ownSessionId(exchange, sessionId);
 }
 
-// ---- values in a body ------------------------------------------------------------------------------------------------
+// ---- values in a body
+// ------------------------------------------------------------------------------------------------
 
-/** A duration that a setting bounds. −0 becomes 0, so that equal requests are equal bytes. */
+/**
+ * Checks a duration against the limit from a setting. Normalizes −0 to 0, so that equal requests encode to
+ * equal bytes.
+ */
 export function atMost(path: string, value: number, max: number): number {
   if (value > max) throw invalid(path, `must be at most ${max}`);
   return value + 0;
@@ -132,53 +143,58 @@ export function metadataOf(
     }
   }
   if (bytes > settings.metadataBytes)
-    throw invalid(path, `must have at most ${settings.metadataBytes} bytes`);
+    throw invalid(path, `must be at most ${settings.metadataBytes} bytes`);
   return pairs;
 }
 
-/** The fault of a text that is also shown in logs and on terminals, worded as the end of a sentence. Undefined when there is none. */
+/**
+ * Validates a string that will appear in logs and terminals. Returns the error as a sentence fragment ("must
+ * be …"), or undefined if the string is valid.
+ */
 export function plainTextFault(text: string): string | undefined {
   const isPlain = isWellFormed(text) && !/\p{Cc}/u.test(text);
   return isPlain ? undefined : "must be well-formed Unicode without control characters";
 }
 
-// ---- an acquire ------------------------------------------------------------------------------------------------------
+// ---- acquire requests ----------------------------------------------------------------------------------
 
-/** What the body names: one `lock` or `semaphore`, or several inside of `resources`. */
+/**
+ * Returns the resources requested in the body: a single `lock` or `semaphore`, or the entries of `resources`.
+ */
 export function resourcesOf(body: ClaimBody): readonly ResourceRequest[] {
   const { resources } = body;
   if (resources === undefined) return [requestOf(body, "")];
   const fields = ["lock", "mode", "semaphore", "permits", "capacity", "slots"] as const;
-  const doubled = fields.find((field) => body[field] !== undefined);
-  if (doubled !== undefined) throw invalid(`/${doubled}`, "belongs into each of the resources");
+  const misplaced = fields.find((field) => body[field] !== undefined);
+  if (misplaced !== undefined) throw invalid(`/${misplaced}`, "must be set per entry when resources is given");
   const names = new Set<string>();
-  return resources.map((asked, i) => {
-    const request = requestOf(asked, `/resources/${i}`);
+  return resources.map((requested, i) => {
+    const request = requestOf(requested, `/resources/${i}`);
     if (names.size === names.add(trimName(request.name)).size)
-      throw invalid(`/resources/${i}/${request.kind}`, `names ${request.name} a second time`);
+      throw invalid(`/resources/${i}/${request.kind}`, `duplicates "${request.name}"`);
     return request;
   });
 }
 
-function requestOf(asked: ResourceAsked, at: string): ResourceRequest {
-  const { lock, mode, semaphore } = asked;
+function requestOf(requested: ResourceAsked, at: string): ResourceRequest {
+  const { lock, mode, semaphore } = requested;
   if ((lock === undefined) === (semaphore === undefined)) {
-    throw invalid(`${at}/lock`, "or semaphore must be there, not both");
+    throw invalid(`${at}/lock`, "or semaphore is required, but not both");
   }
   if (lock !== undefined) {
-    const stray = (["permits", "capacity", "slots"] as const).find((field) => asked[field] !== undefined);
-    if (stray !== undefined) throw invalid(`${at}/${stray}`, "is for semaphores");
+    const stray = (["permits", "capacity", "slots"] as const).find((field) => requested[field] !== undefined);
+    if (stray !== undefined) throw invalid(`${at}/${stray}`, "is valid only for semaphores");
     return { kind: "lock", name: checkedName(lock, `${at}/lock`), mode: mode ?? "exclusive" };
   }
-  if (mode !== undefined) throw invalid(`${at}/mode`, "is for locks");
+  if (mode !== undefined) throw invalid(`${at}/mode`, "is valid only for locks");
   const name = checkedName(semaphore ?? "", `${at}/semaphore`);
-  return permitsOf(name, asked, at);
+  return permitsOf(name, requested, at);
 }
 
-/** The most permits that one claim may have numbered. */
+/** Maximum number of permits in a claim that requests slots. */
 const numberedMax = 64;
 
-/** `at`: where the fields stand in the body. */
+/** Parses a semaphore request. `at` is the JSON pointer to its fields in the body. */
 export function permitsOf(
   name: string,
   { permits = 1, capacity, slots }: Pick<ResourceAsked, "permits" | "capacity" | "slots">,
@@ -191,12 +207,15 @@ export function permitsOf(
 }
 
 export function checkedName(name: string, path: string): string {
-  const fault = lockNameFault(name);
-  if (fault !== undefined) throw invalid(path, fault);
+  const error = lockNameFault(name);
+  if (error !== undefined) throw invalid(path, error);
   return name;
 }
 
-/** The command, with every default resolved. `isKept`: whether the claim stays when the client hangs up, if the body does not say. */
+/**
+ * Builds the acquire command with all defaults resolved. `isKept` is the default for whether the claim
+ * survives a client disconnect.
+ */
 export function acquireProposal(
   body: AcquireBody,
   known: {
@@ -207,7 +226,7 @@ export function acquireProposal(
     readonly resources: readonly ResourceRequest[];
     readonly settings: Settings;
     readonly isKept: boolean;
-    /** The version of the lock machine. */
+    /** The lock machine version. */
     readonly version: number;
   },
 ): Proposal {
@@ -215,17 +234,17 @@ export function acquireProposal(
   for (const { name } of resources) demandRole(caller, "acquire", name);
   const { lockDelayMs, minHoldMs, owner, latest, latestSince, latestNumber, onDisconnect } = body;
   if (minHoldMs !== undefined && known.version < minHoldVersion)
-    throw new ProblemError(olderMembers("`minHoldMs` takes"));
+    throw new ProblemError(olderMembers("`minHoldMs` requires"));
   if ((resources.length > 1 || beside !== undefined) && known.version < severalVersion)
     throw new ProblemError(
-      olderMembers(beside === undefined ? "a claim of several things takes" : "`beside` takes"),
+      olderMembers(beside === undefined ? "a multi-resource claim requires" : "`beside` requires"),
     );
   const isNumbered = resources.some((one) => one.kind === "semaphore" && one.isNumbered === true);
-  if (isNumbered && known.version < slotsVersion) throw new ProblemError(olderMembers("`slots` takes"));
+  if (isNumbered && known.version < slotsVersion) throw new ProblemError(olderMembers("`slots` requires"));
   if (latest !== undefined && known.version < latestVersion)
-    throw new ProblemError(olderMembers("`latest` takes"));
+    throw new ProblemError(olderMembers("`latest` requires"));
   if (latestNumber !== undefined && known.version < notesVersion)
-    throw new ProblemError(olderMembers("`latestNumber` takes"));
+    throw new ProblemError(olderMembers("`latestNumber` requires"));
   checkWord("/owner", owner);
   checkWord("/latest", latest);
   return {
@@ -248,13 +267,13 @@ export function acquireProposal(
   };
 }
 
-/** An `owner` or a `latest`. */
+/** Validates an `owner` or `latest` value. */
 function checkWord(path: string, word: string | undefined): void {
   if (word === undefined) return;
-  // A schema counts characters, the log's format UTF-16 code units.
+  // The schema counts code points, but the log format counts UTF-16 code units.
   const isLong = word.length > wordUnitsMax;
-  const fault = isLong ? `must have at most ${wordUnitsMax} UTF-16 code units` : plainTextFault(word);
-  if (fault !== undefined) throw invalid(path, fault);
+  const error = isLong ? `must be at most ${wordUnitsMax} UTF-16 code units` : plainTextFault(word);
+  if (error !== undefined) throw invalid(path, error);
 }
 
 const wordUnitsMax = 128;

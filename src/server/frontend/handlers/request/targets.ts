@@ -6,7 +6,7 @@ import type { HandlerRequest } from "../handler-request.ts";
 import type { Problem } from "../render/problems.ts";
 import { handlers } from "../routes/table.ts";
 
-/** The route of a request that comes without HTTP, and its query. */
+/** Resolves the route and query of a request that does not arrive over HTTP. */
 export function routeOfTarget(
   method: string,
   target: string,
@@ -18,43 +18,43 @@ export function routeOfTarget(
   const match = matchRoute(method, question < 0 ? target : target.slice(0, question));
   if (match.kind !== "route") return { problem: unmatched(match, method) };
   if (!Object.hasOwn(handlers, match.id) || httpOnly.has(match.id)) {
-    const detail = `${method} ${target} is answered over HTTP, not on a connection.`;
+    const detail = `${method} ${target} is available only over HTTP, not over a WebSocket.`;
     return { problem: { code: "bad-request", detail } };
   }
   const query = question < 0 ? {} : { ...parseQuery(target.slice(question + 1)) };
   return { match: match as HandlerRequest["match"], query };
 }
 
-/** Routes with a handler that are answered over HTTP only. */
+/** Routes that have a handler but are served only over HTTP. */
 const httpOnly: ReadonlySet<string> = new Set(["connect", "get-backup"]);
 
-/** `target`: path and query as they came. */
+/** Validates a request target (the raw path and query). */
 export function targetFault(target: string, charactersMax: number): Problem | undefined {
   if (target.length > charactersMax)
-    return { code: "uri-too-long", detail: `The URL has more than ${charactersMax} characters.` };
-  // A redirected client drops what follows a "#", so one URL would mean two names.
+    return { code: "uri-too-long", detail: `The URL exceeds ${charactersMax} characters.` };
+  // Clients drop everything after "#" when following a redirect, so one URL could refer to two names.
   if (target.includes("#"))
-    return { code: "bad-request", detail: 'A "#" in a URL is written %23; use encodeURIComponent.' };
+    return { code: "bad-request", detail: "A \"#\" in a URL must be encoded as %23. Use encodeURIComponent." };
   if (decodePathPart(target) === undefined)
-    return { code: "bad-request", detail: "The URL is not percent-encoded UTF-8; use encodeURIComponent." };
+    return { code: "bad-request", detail: "The URL is not valid percent-encoded UTF-8. Use encodeURIComponent." };
   return undefined;
 }
 
-/** Why there is no route. */
+/** Returns the error for a request that matches no route. */
 export function unmatched(match: Exclude<RouteMatch, { kind: "route" }>, method: string): Problem {
   switch (match.kind) {
     case "none":
-      return { code: "not-found", detail: `There is no ${method} at this path; see docs/API.md.` };
+      return { code: "not-found", detail: `No route matches ${method} at this path. See docs/API.md.` };
     case "unknown-verb":
       return {
         code: "not-found",
-        detail: `A POST here ends in one of ${match.verbs.map((verb) => `:${verb}`).join(" ")}.`,
+        detail: `A POST to this path must end in one of ${match.verbs.map((verb) => `:${verb}`).join(" ")}.`,
         facts: { verbs: match.verbs },
       };
     default:
       return {
         code: "method-not-allowed",
-        detail: `This path has ${match.allow.join(", ")}, not ${method}.`,
+        detail: `This path does not support ${method}. Allowed: ${match.allow.join(", ")}.`,
         facts: { allow: match.allow },
       };
   }

@@ -1,6 +1,6 @@
 /**
- * Holds the parts of a request to the schemas of its route. A schema is compiled when it is first needed: compiling all of them would make
- * a start longer by a third of a second.
+ * Validates requests against the schemas of their routes. Schemas are compiled lazily, because compiling all
+ * of them would add about 300 ms to startup.
  */
 import { Ajv, type ErrorObject, type ValidateFunction } from "ajv";
 import { claimIdPattern, claimIdRule, sessionIdPattern, sessionIdRule } from "../../../../api/names.ts";
@@ -8,7 +8,10 @@ import { routeIds, routeOf } from "../../../../api/routes.ts";
 import type { FieldError } from "../../../../api/types.ts";
 import type { Problem } from "../render/problems.ts";
 
-/** Requests are only checked: nothing is added to them, removed or converted. Tests check the schemas themselves. */
+/**
+ * Validation never modifies a request: no defaults, removals or coercion. The schemas themselves are
+ * validated in tests.
+ */
 const ajv = new Ajv({ validateSchema: false });
 const compiled = new WeakMap<object, ValidateFunction>();
 
@@ -20,7 +23,7 @@ function compile(schema: object): ValidateFunction {
   return validate;
 }
 
-/** The fault of a body, a query, or a part of one. Undefined when there is none. */
+/** Validates a body, a query, or part of either. Returns undefined if it is valid. */
 export function validateRequest(
   part: unknown,
   schema: object,
@@ -30,14 +33,15 @@ export function validateRequest(
   return validate(part) ? undefined : invalidFields(validate.errors ?? [], where);
 }
 
-/** The pause between two schemas that are compiled ahead. */
+/** Delay between schemas during precompilation. */
 const compileEveryMs = 20;
 
 let isAhead = false;
 
 /**
- * Compiles all schemas, one after the other, once in a process. All clients send their requests to a new leader at the same time, so it
- * should have compiled them before. `after` runs a function after a number of milliseconds.
+ * Precompiles all schemas in the background, once per process. All clients reach a new leader at the same
+ * time, so its schemas should already be compiled. `after` schedules a function after a delay in
+ * milliseconds.
  */
 export function compileAhead(after: (ms: number, run: () => void) => void): void {
   if (isAhead) return;
@@ -55,13 +59,13 @@ export function compileAhead(after: (ms: number, run: () => void) => void): void
   after(compileEveryMs, () => compileFrom(0));
 }
 
-function invalidFields(faults: readonly ErrorObject[], where: string): Problem {
-  const errors = faults.map((fault) => fieldError(fault, where));
+function invalidFields(schemaErrors: readonly ErrorObject[], where: string): Problem {
+  const errors = schemaErrors.map((error) => fieldError(error, where));
   const detail = errors.map(({ path, message }) => `${path} ${message}`).join("; ");
   return { code: "invalid", detail, facts: { errors } };
 }
 
-/** Descriptions that take the place of regular expressions in messages. */
+/** Human-readable rules that replace regular expressions in error messages. */
 const rules: ReadonlyMap<string, string> = new Map([
   [sessionIdPattern, sessionIdRule],
   [claimIdPattern, claimIdRule],
@@ -72,12 +76,12 @@ function fieldError({ instancePath, keyword, params, message }: ErrorObject, whe
   const path = keyword === "additionalProperties" ? `${instancePath}/${String(extra)}` : instancePath;
   const allowed = params["allowedValues"];
   const rule = rules.get(String(params["pattern"]));
-  const text =
+  const description =
     keyword === "additionalProperties"
       ? "is not a field of this request"
       : Array.isArray(allowed)
         ? `must be ${allowed.join(" or ")}`
         : (rule ?? message ?? "is not valid");
-  // Query parameters are named as they are written, fields of a body as JSON pointers.
-  return { path: where === "body" ? path || "/" : path.slice(1), message: text };
+  // Query parameters are reported by name, and body fields as JSON pointers.
+  return { path: where === "body" ? path || "/" : path.slice(1), message: description };
 }

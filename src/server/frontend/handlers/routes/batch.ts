@@ -1,7 +1,7 @@
 /**
- * POST /v1/batch: up to 256 independent operations in one request. Each is a request of its own (`dispatch.ts`), with its own status and
- * body. A batch is not atomic, and is answered when the last operation is decided. No operation is held open: a claim that waits is
- * answered with 202 at once.
+ * POST /v1/batch: up to 256 independent operations in one request. Each is dispatched as a separate request
+ * (`dispatch.ts`) and has its own status and body. A batch is not atomic, and completes when its last
+ * operation is decided. Operations never long-poll: a queued claim gets 202 immediately.
  */
 import { type BatchBody, batchMax, batchOperations } from "../../../../api/schemas.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
@@ -14,18 +14,18 @@ type Operation = Readonly<Record<string, unknown>> & {
   readonly op: "acquire" | "release" | "keepalive" | "get";
 };
 
-/** The request that an operation stands for. */
-interface Meant {
+/** The request that a batch operation translates to. */
+interface OperationRequest {
   readonly id: HandlerRequest["match"]["id"];
   readonly param: string;
   readonly body?: object;
   readonly query?: object;
 }
 
-const meanings: Readonly<Record<Operation["op"], (operation: Operation) => Meant>> = {
+const translators: Readonly<Record<Operation["op"], (operation: Operation) => OperationRequest>> = {
   acquire(operation) {
     const { pollMs = 0, onDisconnect = "keep" } = operation;
-    if (pollMs !== 0) throw badRequest("In a batch pollMs is 0.");
+    if (pollMs !== 0) throw badRequest("pollMs must be 0 in a batch.");
     return { id: "claim", param: "", body: { ...operation, pollMs, onDisconnect } };
   },
   release: ({ claimId, sessionId }) => ({
@@ -37,48 +37,51 @@ const meanings: Readonly<Record<Operation["op"], (operation: Operation) => Meant
   get: ({ claimId }) => ({ id: "get-claim", param: String(claimId), query: { pollMs: "0" } }),
 };
 
-export function batch(exchange: Exchange, answer: Answer): void {
+export function batch(exchange: Exchange, dispatch: Answer): void {
   const { operations } = exchange.request.body as BatchBody;
   if (operations.length > batchMax) {
-    const detail = `A batch has at most ${batchMax} operations, not ${operations.length}.`;
+    const detail = `A batch may contain at most ${batchMax} operations, but this one has ${operations.length}.`;
     throw new ProblemError({ code: "too-large", detail });
   }
-  if (exchange.settings() !== undefined) new RunningBatch(exchange, answer).start(operations as Operation[]);
+  if (exchange.settings() !== undefined) new RunningBatch(exchange, dispatch).start(operations as Operation[]);
 }
 
 /**
- * The most characters that the results of a batch may have together. A single result may have more, and so may those of operations that take
- * or release something: they are about as long as the request.
+ * Maximum combined length of a batch's results. A single result may exceed it, as may acquire and release
+ * results, which are about as long as their requests.
  */
 const resultsCharacters = 800_000;
 
 const tooLong: Problem = {
   code: "indeterminate",
-  detail: "The results of this batch are longer than one answer may be; ask for this one by itself.",
+  detail: "The batch's results exceed the response size limit. Send this operation separately.",
 };
 
 class RunningBatch {
   readonly #exchange: Exchange;
   readonly #answer: Answer;
-  /** The operations that are not decided yet. */
+  /** Operations that are still pending. */
   readonly #underWay = new ClientConnection(() => this.#exchange.connection.unread);
-  /** The result of each operation as JSON, in the order of the request. */
+  /** Each operation's result as JSON, in request order. */
   readonly #results: string[] = [];
   #missing = 0;
-  /** Live claims that the answer names, and those of them that this batch asked for. */
+  /**
+   * Live claims that the response mentions (`#named`), and the subset that this batch requested
+   * (`#acquired`).
+   */
   readonly #named: string[] = [];
   readonly #acquired: string[] = [];
   readonly #renewed = new Set<unknown>();
-  /** The length of all results. */
+  /** Total length of the results. */
   #characters = 0;
   readonly #room: AnswerBudget;
-  /** False once an operation was decided here. Until then the whole request may be redirected. */
+  /** True while every completed operation was a redirect, in which case the whole batch may be redirected. */
   #isSentOn = true;
 
-  constructor(exchange: Exchange, answer: Answer) {
+  constructor(exchange: Exchange, dispatch: Answer) {
     this.#exchange = exchange;
     this.#room = exchange.room();
-    this.#answer = answer;
+    this.#answer = dispatch;
   }
 
   start(operations: readonly Operation[]): void {
@@ -87,11 +90,11 @@ class RunningBatch {
     exchange.beginWrite();
     exchange.onEnd(() => this.#letGo());
     exchange.onHangUp(() => {
-      for (const each of this.#underWay) each.handleHangUp();
+      for (const pending of this.#underWay) pending.handleHangUp();
       for (const claimId of this.#acquired) exchange.node.abandon(claimId);
     });
     exchange.onShutDown(() => {
-      for (const each of this.#underWay) each.sendShuttingDown();
+      for (const pending of this.#underWay) pending.sendShuttingDown();
     });
     for (const [i, operation] of operations.entries()) {
       try {
@@ -104,21 +107,21 @@ class RunningBatch {
     }
   }
 
-  /** Returns the problem that prevents the operation. */
+  /** Starts one operation. Returns a problem if it is rejected before reaching its handler. */
   #begin(operation: Operation, i: number): Problem | undefined {
     const { request, target } = this.#exchange;
     const { op } = operation;
-    // Own names only: every object has a "constructor".
-    if (typeof op !== "string" || !Object.hasOwn(meanings, op))
-      throw invalid("/op", `must be one of ${Object.keys(meanings).join(", ")}`);
-    const fault = request.validateRequest(operation, batchOperations[op] as object);
-    if (fault !== undefined) return fault;
+    // Check own properties only, because every object inherits "constructor".
+    if (typeof op !== "string" || !Object.hasOwn(translators, op))
+      throw invalid("/op", `must be one of ${Object.keys(translators).join(", ")}`);
+    const validationError = request.validateRequest(operation, batchOperations[op] as object);
+    if (validationError !== undefined) return validationError;
     if (op === "keepalive") {
       const { sessionId } = operation;
-      if (this.#renewed.has(sessionId)) throw invalid("/sessionId", "is renewed once in a batch, not twice");
+      if (this.#renewed.has(sessionId)) throw invalid("/sessionId", "must not be renewed twice in one batch");
       this.#renewed.add(sessionId);
     }
-    const { id, param, body = {}, query = {} } = meanings[op](operation);
+    const { id, param, body = {}, query = {} } = translators[op](operation);
     const match: HandlerRequest["match"] = { kind: "route", id, param };
     const identified = { caller: request.caller };
     return this.#answer(this.#exchange.context, {
@@ -144,7 +147,8 @@ class RunningBatch {
       connection: this.#underWay,
       respond: (status, _headers, text) => {
         const body = String(text);
-        // Nothing is lost: what a renewal tells is told again until the client has seen it.
+        // Dropping a renewal's result is safe: its notifications are resent until the client acknowledges
+        // them.
         const isRepeatable = op === "get" || op === "keepalive";
         const isLong = this.#characters > 0 && this.#characters + body.length > resultsCharacters;
         if (isRepeatable && isLong && status === 200) this.#refuse(i, tooLong);
@@ -153,7 +157,7 @@ class RunningBatch {
     });
   }
 
-  /** From here on, the results count as an answer. */
+  /** Stops counting the results as buffered, because they now count as an unsent response. */
   #letGo(): void {
     this.#exchange.connection.heldBytes -= this.#characters;
     this.#characters = 0;

@@ -1,9 +1,10 @@
 /**
- * Claims over HTTP: acquire, look (and wait), release, shrink. A claim that still waits ends with the request that asked for it: a client
- * that hangs up before it was answered gives the claim up, unless it asked to keep it (SEMANTICS §3).
+ * Claim routes: acquire, get (with long polling), release and shrink. A waiting claim is tied to the request
+ * that created it: if the client disconnects before the response, the claim is cancelled, unless the client
+ * asked to keep it (SEMANTICS §3).
  *
- *   acquire ─▶ propose ─▶ held 200 · refused 423 · waiting ─▶ watch ─▶ 200 · 423 · 410
- *                                                              └ pollMs over ─▶ confirmed read ─▶ 202 + Location
+ *    acquire ─▶ propose ─▶ held 200 · rejected 423 · waiting ─▶ watch ─▶ 200 · 423 · 410
+ *                                                                └ pollMs elapsed ─▶ confirmed read ─▶ 202 + Location
  */
 import { hasRole } from "../../../../api/access.ts";
 import { isSessionId, pollMsMax } from "../../../../api/names.ts";
@@ -54,7 +55,7 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
   const settings = exchange.settings();
   if (settings === undefined) return;
   const sessionId = presentedSession(exchange, body.sessionId);
-  const claimId = body.claimId === undefined ? madeClaimId(exchange) : ownClaimId(exchange, body.claimId);
+  const claimId = body.claimId === undefined ? generateClaimId(exchange) : ownClaimId(exchange, body.claimId);
   const proposal = acquireProposal(body, {
     caller: exchange.request.caller,
     sessionId,
@@ -66,42 +67,45 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
     version: exchange.node.staleView().state.version,
   });
   const { node } = exchange;
-  const made = body.claimId === undefined ? { claimId } : undefined;
+  const generatedIds = body.claimId === undefined ? { claimId } : undefined;
   attach(exchange, sessionId, claimId);
-  const answer = ({ outcome, view }: Applied): void => {
-    // This client relies on that hold now, whoever asked for it.
+  const onApplied = ({ outcome, view }: Applied): void => {
+    // This client now relies on the existing hold, regardless of which client acquired it.
     if (outcome.kind === "already-held") node.noteAnswered(outcome.claim.id);
     if (outcome.kind !== "claim") return exchange.problem(refusedOutcome(outcome, view, exchange.room()));
     if (outcome.claim.state !== "waiting" || body.pollMs === 0)
-      return answerAcquire(exchange, outcome.claim, view);
+      return respondToAcquire(exchange, outcome.claim, view);
     exchange.onHangUp(() => node.abandon(claimId));
     exchange.request.queued?.();
     longPoll(exchange, outcome.claim, {
       pollMs: body.pollMs ?? (exchange.request.queued === undefined ? pollMsMax : undefined),
-      show: (changed, then) => answerAcquire(exchange, changed, then),
-      // The client does not know an id that this node made. If it were redirected, the same request would make a second claim.
-      movedKeepsId: made !== undefined,
+      show: (changed, then) => respondToAcquire(exchange, changed, then),
+      // The client does not know a server-generated ID, so following a redirect would create a second claim.
+      movedKeepsId: generatedIds !== undefined,
     });
   };
-  // Called when the client hung up before the claim was applied. Only the outcome shows that the claim is this client's own, and not that
-  // of another session with the same id. So the claim is given up here.
-  const unheard = (outcome: Outcome): void => {
+  // Called if the client disconnected before the claim was applied. The claim can be abandoned only now,
+  // because only the outcome shows that it belongs to this client and not to another session with the same
+  // claim ID.
+  const onDisconnected = (outcome: Outcome): void => {
     if (outcome.kind === "claim") node.abandon(claimId);
   };
-  exchange.write(proposal, answer, { made, unheard });
+  exchange.write(proposal, onApplied, { made: generatedIds, unheard: onDisconnected });
 }
 
-/** The id has 96 random bits: nobody can guess it, and no other node makes the same one. */
-function madeClaimId({ context }: Exchange): string {
+/** Generates a claim ID with 96 random bits, so it is unguessable and unique across nodes. */
+function generateClaimId({ context }: Exchange): string {
   return `c_${context.host.randomHex(12)}`;
 }
 
-function answerAcquire(exchange: Exchange, claim: Claim, view: View): void {
+function respondToAcquire(exchange: Exchange, claim: Claim, view: View): void {
   if (claim.state === "ended") exchange.problem(endedClaim(claim, view, exchange.room()));
   else answerClaim(exchange, claim, view);
 }
 
-/** Answers 202 while the claim waits, with the path at which the client can go on waiting. */
+/**
+ * Responds with the claim. A waiting claim gets 202 and a `Location` at which the client can keep polling.
+ */
 export function answerClaim(exchange: Exchange, claim: Claim, view: View): void {
   const isWaiting = claim.state === "waiting";
   if (isWaiting) exchange.setHeader("location", `/v1/claims/${claim.id}`);
@@ -109,32 +113,36 @@ export function answerClaim(exchange: Exchange, claim: Claim, view: View): void 
 }
 
 export function getClaim(exchange: Exchange): void {
-  const asked = claimIdParam(exchange);
+  const requestedId = claimIdParam(exchange);
   const { consistency } = exchange.request.query as ReadQuery;
   const pollMs = pollMsAsked(exchange);
   const presented = pollingSession(exchange);
   if (consistency !== "stale" && presented !== undefined)
-    attach(exchange, presented, ownClaimId(exchange, asked));
+    attach(exchange, presented, ownClaimId(exchange, requestedId));
   exchange.read(
     (view) => {
-      const found = claimAsked(exchange, asked, view);
+      const found = claimAsked(exchange, requestedId, view);
       if (found === undefined) return exchange.problem(claimUnknown);
-      // A client must not act on a stale answer. So such a read does not wait, and does not count as telling the client of its claim.
+      // A client must not act on a stale response, so a stale read neither waits nor counts as notifying the
+      // client of its claim.
       if (consistency === "stale") return exchange.answer(200, claimView(found, view, exchange.room()));
-      if (found.state !== "waiting" || pollMs === 0) return answerPoll(exchange, found, view);
+      if (found.state !== "waiting" || pollMs === 0) return respondToPoll(exchange, found, view);
       exchange.onHangUp(() => leavePoll(exchange, found));
       longPoll(exchange, found, {
         pollMs,
-        show: (changed, then) => answerPoll(exchange, changed, then),
+        show: (changed, then) => respondToPoll(exchange, changed, then),
         movedKeepsId: false,
       });
     },
-    (view) => claimAsked(exchange, asked, view) !== undefined,
+    (view) => claimAsked(exchange, requestedId, view) !== undefined,
   );
 }
 
-/** A program whose wait ended because its name has got the same by another claim is sent to that hold. */
-function answerPoll(exchange: Exchange, claim: Claim, view: View): void {
+/**
+ * Responds to a poll. If the wait ended because the same named holder acquired the resource through another
+ * claim, points the client to that hold.
+ */
+function respondToPoll(exchange: Exchange, claim: Claim, view: View): void {
   const isServed = claim.end?.denial !== undefined && claim.end.reason === "cancelled";
   if (isServed && pollingSession(exchange) === claim.session.id)
     exchange.problem(endedClaim(claim, view, exchange.room()));
@@ -160,58 +168,66 @@ export function shrinkClaim(exchange: Exchange): void {
   });
 }
 
-// ---- waiting -------------------------------------------------------------------------------------------------------
+// ---- waiting
+// -------------------------------------------------------------------------------------------------------
 
-interface Waiting {
-  /** Undefined: waits until the claim is decided. */
+interface LongPollOptions {
+  /** If undefined, waits until the claim is decided. */
   readonly pollMs: number | undefined;
-  /** Answers with the claim as it is: granted, over, or still waiting when the time is up. */
+  /** Responds with the claim's current state: granted, ended, or still waiting when the poll times out. */
   readonly show: (claim: Claim, view: View) => void;
-  /** The answer to the client when the leadership ends. True: that the claim still waits. False: a redirect to the next leader. */
+  /**
+   * Selects the response when leadership is lost. If true, reports that the claim is still waiting. If false,
+   * redirects to the new leader.
+   */
   readonly movedKeepsId: boolean;
 }
 
-/** Holds the request until the claim changes or `pollMs` is over. Must be called in the callback that showed the claim as waiting. */
-function longPoll(exchange: Exchange, { id }: Claim, { pollMs, show, movedKeepsId }: Waiting): void {
+/**
+ * Holds the request open until the claim changes or `pollMs` elapses. Must be called from the callback that
+ * observed the claim as waiting.
+ */
+function longPoll(exchange: Exchange, { id }: Claim, { pollMs, show: respond, movedKeepsId }: LongPollOptions): void {
   const { node } = exchange;
   const stop = node.watchClaim(id, (changed, view) =>
     exchange.guard(() => {
-      if (changed !== undefined) return show(changed, view);
+      if (changed !== undefined) return respond(changed, view);
       const known = view.state.claims.get(id);
-      if (movedKeepsId && known?.state === "waiting") return show(known, view);
+      if (movedKeepsId && known?.state === "waiting") return respond(known, view);
       exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
     }),
   );
-  // A majority must also confirm that the claim still waits. A grant that comes before that is answered instead.
-  const lookAgain = (): void =>
+  // "Still waiting" must also be confirmed by a quorum. A grant that arrives first is returned instead.
+  const recheck = (): void =>
     exchange.readConfirmed((view) => {
       const still = view.state.claims.get(id);
       if (still === undefined) exchange.problem(claimUnknown);
-      else show(still, view);
+      else respond(still, view);
     });
-  const callOff = pollMs === undefined ? undefined : exchange.context.host.after(pollMs, lookAgain);
+  const cancelTimer = pollMs === undefined ? undefined : exchange.context.host.after(pollMs, recheck);
   exchange.onEnd(() => {
-    callOff?.();
+    cancelTimer?.();
     stop();
   });
 }
 
-/** Tells the node that a request of this session asks for the claim, until it is answered or its client hangs up. */
+/** Marks the claim as polled by this session until the response is sent or the client disconnects. */
 function attach(exchange: Exchange, sessionId: string, claimId: string): void {
   const { whole = exchange } = exchange.request.part ?? {};
   whole.onEnd(exchange.node.attend(sessionId, claimId));
 }
 
 /**
- * Handles a poll whose client hung up. Anybody may poll, because reading needs no session. Only a poll that presents the claim's own
- * session gives the claim up. After any other one, the claim is cancelled only if nobody polls it for a while.
+ * Handles a disconnect during a poll. Reading needs no session, so any client may poll, but only a poll that
+ * presents the claim's own session abandons the claim. Otherwise the claim is cancelled only if it goes
+ * unpolled for a while.
  */
 function leavePoll(exchange: Exchange, { id, session }: Claim): void {
   if (pollingSession(exchange) === session.id) exchange.node.abandon(id);
   else exchange.node.noteAnswered(id);
 }
 
-/** The session that a poll presents. A caller that may only read has none. */
+/** Returns the session presented by a poll. Read-only callers have none. */
 function pollingSession(exchange: Exchange): string | undefined {
   const { headers, caller } = exchange.request;
   const presented = headers["holdfast-session"];

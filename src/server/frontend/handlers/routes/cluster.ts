@@ -1,5 +1,6 @@
 /**
- * /v1/cluster, /livez, /readyz: this node's own view of itself and the cluster. Only a removed node redirects `/v1/cluster`.
+ * /v1/cluster, /livez and /readyz: this node's local view of itself and the cluster. Only a removed node
+ * redirects `/v1/cluster`.
  */
 import type { TransferLeadershipBody } from "../../../../api/schemas.ts";
 import type { ClusterView, ConfigurationView, JoinerView, MemberView } from "../../../../api/types.ts";
@@ -88,15 +89,16 @@ function joinerView({ member, peer, http }: NodeStatus["joiners"][number]): Join
 }
 
 /**
- * Starts a hand-over and answers with its target. When it is done, `GET /v1/cluster` names the new leader. The request is handled after a
- * confirmed read, so that a deposed leader does not refuse what the new one would do.
+ * Starts a leadership transfer and responds with its target. `GET /v1/cluster` shows the new leader once the
+ * transfer completes. Runs after a confirmed read, so that a deposed leader does not reject a request that
+ * the new leader would accept.
  */
 export function transferLeadership(exchange: Exchange): void {
   const { to } = exchange.request.body as TransferLeadershipBody;
   const { node } = exchange;
   const names = node.status().members.map(({ name }) => name);
   if (to !== undefined && !names.includes(to))
-    throw invalid("/to", `must be one of ${names.join(", ")}, and is ${JSON.stringify(to)}`);
+    throw invalid("/to", `must be one of ${names.join(", ")}, but is ${JSON.stringify(to)}`);
   exchange.readConfirmed(() => {
     if (to === node.status().name) return exchange.answer(200, { state: "done", target: to });
     const result = node.transferLeadership(to);
@@ -106,7 +108,7 @@ export function transferLeadership(exchange: Exchange): void {
       case "not-leader":
         return exchange.sendToLeader(result);
       case "refused":
-        return exchange.refuse("config-conflict", `No hand-over now: ${result.reason}.`, {
+        return exchange.refuse("config-conflict", `Cannot transfer leadership now: ${result.reason}.`, {
           reason: result.reason,
         });
       default:
@@ -115,38 +117,41 @@ export function transferLeadership(exchange: Exchange): void {
   });
 }
 
-/** Why this node should get no requests; empty when it is ready. */
+/** Returns the reasons why this node should not receive requests. The list is empty if the node is ready. */
 export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): readonly string[] {
-  if (isClosing || options.isStopping?.() === true) return ["this node is stopping"];
+  if (isClosing || options.isStopping?.() === true) return ["this node is shutting down"];
   const node = options.node();
   if (node === undefined) return [options.starting()];
   const status = node.status();
-  if (status.isRemoved === true) return ["this node is no member any more"];
+  if (status.isRemoved === true) return ["this node has been removed from the cluster"];
   const { leader, isFounded, role, isServing, missing, fetching } = status;
   const reasons: string[] = [];
-  if (leader === undefined) reasons.push(leaderlessText(status));
+  if (leader === undefined) reasons.push(describeLeaderless(status));
   if (!isFounded) reasons.push("the cluster's settings have not arrived yet");
-  else if (role === "leader" && !isServing) reasons.push("this leader has not committed in its term yet");
-  if (fetching !== undefined) reasons.push(fetchText(fetching));
-  else if (missing > 0) reasons.push(`${missing} committed entries are not applied yet`);
+  else if (role === "leader" && !isServing) reasons.push("this leader has not yet committed an entry in its term");
+  if (fetching !== undefined) reasons.push(describeFetch(fetching));
+  else if (missing > 0) reasons.push(`${missing} committed entries have not been applied yet`);
   return reasons;
 }
 
-/** Why no leader is known. Either there is no majority, or this node may have moved, and the others look for it at its old address. */
-function leaderlessText({ name, members, configuration }: NodeStatus): string {
-  const silent = members.filter(({ state }) => state === "down").map((member) => member.name);
-  if (silent.length > 0 && members.length - silent.length < configuration.quorum)
-    return `no leader is known, and ${silent.join(", ")} cannot be reached`;
+/**
+ * Explains why no leader is known: either quorum is lost, or this node's address may have changed without its
+ * peers knowing.
+ */
+function describeLeaderless({ name, members, configuration }: NodeStatus): string {
+  const unreachableNames = members.filter(({ state }) => state === "down").map((member) => member.name);
+  if (unreachableNames.length > 0 && members.length - unreachableNames.length < configuration.quorum)
+    return `no leader is known, and ${unreachableNames.join(", ")} cannot be reached`;
   if (members.length <= 1) return "no leader is known";
   return (
-    "no leader is known. If that lasts, the others may not reach this node. Has it moved? Then tell a member where it is: " +
+    "no leader is known. If this persists, peers may be unable to reach this node. If its address changed, update it with: " +
     `holdfast cluster add ${name} --peer HOST:PORT --http HOST:PORT`
   );
 }
 
-function fetchText({ index, from, bytes, total }: FetchStatus): string {
+function describeFetch({ index, from, bytes, total }: FetchStatus): string {
   const size = total === undefined ? "" : ` of ${mebibytes(total)}`;
-  return `it fetches a snapshot from ${from}, up to entry ${index}: ${mebibytes(bytes)}${size} MiB are here`;
+  return `fetching a snapshot up to entry ${index} from ${from}: ${mebibytes(bytes)}${size} MiB received`;
 }
 
 function mebibytes(bytes: number): string {

@@ -1,7 +1,7 @@
 /**
- * /v1/cluster/members: changes the members at an operator's request. Answers as soon as the request is in the leader's
- * log; `GET /v1/cluster` shows the progress. It is handled after a confirmed read, so that a deposed leader does not
- * refuse what the new one would do.
+ * /v1/cluster/members: membership changes requested by an operator. Responds as soon as the change is in the
+ * leader's log; `GET /v1/cluster` shows its progress. Runs after a confirmed read, so that a deposed leader
+ * does not reject a request that the new leader would accept.
  */
 import type { MembersBody, RemoveMemberBody } from "../../../../api/schemas.ts";
 import type { MembersChange } from "../../../../api/types.ts";
@@ -16,13 +16,13 @@ export function postMembers(exchange: Exchange): void {
   const body = exchange.request.body as MembersBody;
   const { id, replaces, incarnation, peer, http } = body;
   if ((peer === undefined) !== (http === undefined))
-    throw invalid(peer === undefined ? "/peer" : "/http", "must be given together with the other one");
-  const coming = { incarnation, peer, http };
+    throw invalid(peer === undefined ? "/peer" : "/http", "is required: peer and http must be given together");
+  const joiner = { incarnation, peer, http };
   change(
     exchange,
     replaces === undefined
-      ? { kind: "add", name: id, ...coming }
-      : { kind: "replace", name: replaces, by: id, ...coming },
+      ? { kind: "add", name: id, ...joiner }
+      : { kind: "replace", name: replaces, by: id, ...joiner },
     body,
   );
 }
@@ -34,29 +34,29 @@ export function deleteMember(exchange: Exchange): void {
 
 function change(
   exchange: Exchange,
-  ask: MembershipRequest,
+  request: MembershipRequest,
   { configuration, dryRun }: RemoveMemberBody,
 ): void {
   const { node } = exchange;
   exchange.readConfirmed(() => {
-    const answer = node.changeMembers(ask, { expected: configuration, isDryRun: dryRun });
-    switch (answer.kind) {
+    const result = node.changeMembers(request, { expected: configuration, isDryRun: dryRun });
+    switch (result.kind) {
       case "started":
-        return exchange.answer(202, view(answer));
+        return exchange.answer(202, changeView(result));
       case "done":
       case "dry-run":
-        return exchange.answer(200, view(answer));
+        return exchange.answer(200, changeView(result));
       case "not-leader":
-        return exchange.sendToLeader(answer);
+        return exchange.sendToLeader(result);
       case "refused":
-        return refuse(exchange, ask, answer);
+        return rejectChange(exchange, request, result);
       default:
-        return unreachable(answer);
+        return unreachable(result);
     }
   });
 }
 
-function view({
+function changeView({
   kind,
   index,
   before,
@@ -74,59 +74,59 @@ function quorumView({ voters, quorum, mayFail }: QuorumFacts): MembersChange["be
   return { members: voters, quorum, mayFail };
 }
 
-function refuse(
+function rejectChange(
   exchange: Exchange,
-  ask: MembershipRequest,
+  request: MembershipRequest,
   { reason, names }: Extract<MembersAnswer, { readonly kind: "refused" }>,
 ): void {
   if (reason === "unknown")
-    return exchange.refuse("not-found", `No member is named ${ask.name}: they are ${names.join(", ")}.`);
-  const isLeadersOwn = ask.kind === "replace" && (ask.by ?? ask.name) === exchange.node.status().name;
-  const text =
+    return exchange.refuse("not-found", `Member "${request.name}" does not exist. Current members: ${names.join(", ")}.`);
+  const isLeadersOwn = request.kind === "replace" && (request.by ?? request.name) === exchange.node.status().name;
+  const detail =
     reason === "not-waiting" && isLeadersOwn
-      ? `${ask.name} leads, and does not hear who waits under its own name. Hand over first: holdfast cluster transfer-leadership. Then ask again.`
-      : textOf(ask, reason, names);
-  exchange.refuse("config-conflict", text, { reason });
+      ? `${request.name} is the leader, and cannot see a node waiting to join under its own name. Run holdfast cluster transfer-leadership first, then retry.`
+      : describeRejection(request, reason, names);
+  exchange.refuse("config-conflict", detail, { reason });
 }
 
 type Reason = Exclude<Extract<MembersAnswer, { readonly kind: "refused" }>["reason"], "unknown">;
 
-function textOf(ask: MembershipRequest, reason: Reason, names: readonly string[]): string {
-  const coming = ask.kind === "replace" ? (ask.by ?? ask.name) : ask.name;
+function describeRejection(request: MembershipRequest, reason: Reason, names: readonly string[]): string {
+  const joiner = request.kind === "replace" ? (request.by ?? request.name) : request.name;
   switch (reason) {
     case "not-waiting":
       return (
-        `No node named ${coming} waits to join, as far as the leader sees (${names.length === 0 ? "nobody does" : names.join(", ")}). ` +
-        `Make its data directory and start it: holdfast init --join --config FILE --id ${coming} --data NEW-DIR; ` +
-        `holdfast server --config FILE --id ${coming} --data NEW-DIR. Then ask again.`
+        `The leader sees no node named ${joiner} waiting to join (waiting: ${names.length === 0 ? "none" : names.join(", ")}). ` +
+        `Initialize its data directory and start it: holdfast init --join --config FILE --id ${joiner} --data NEW-DIR; ` +
+        `holdfast server --config FILE --id ${joiner} --data NEW-DIR. Then retry.`
       );
     case "ambiguous":
-      return `${names.length} nodes named ${coming} wait to join: ${names.join(", ")}. Stop all but one, or name its incarnation.`;
+      return `${names.length} nodes named ${joiner} are waiting to join: ${names.join(", ")}. Stop all but one, or specify the incarnation.`;
     case "name-taken":
       return (
-        `${coming} is a member already, as ${names.join(", ")}. To put the node that waits in its place: ` +
+        `${joiner} is already a member (${names.join(", ")}). To replace it with the waiting node, run: ` +
         `holdfast cluster replace ${names.map(memberName).join(" ")}.`
       );
     case "stale":
-      return "The members have changed since you looked: look again with holdfast cluster status, then decide anew.";
+      return "The membership has changed since you last read it. Check holdfast cluster status before retrying.";
     case "changing":
-      return "Another change of the members is being made. holdfast cluster status shows when it is done; then ask again.";
+      return "Another membership change is in progress. Retry when holdfast cluster status shows that it has completed.";
     case "not-ready":
-      return "The leader has just begun, is handing over, or its log is full. Ask again in a moment.";
+      return "The leader was just elected, is transferring leadership, or has a full log. Retry shortly.";
     case "no-quorum":
       return (
-        "Of the members that there would be, a majority does not answer now: the cluster would stand still. " +
-        "Start those that are down (holdfast cluster status), then ask again."
+        "A quorum of the new membership is not reachable, so the change would make the cluster unavailable. " +
+        "Start the members that are down (see holdfast cluster status), then retry."
       );
     case "too-many":
-      return "A cluster has at most 15 members.";
+      return "A cluster can have at most 15 members.";
     case "nobody":
-      return `${ask.name} is the only member: a cluster needs one. To end it, stop the node and keep or delete its directory.`;
+      return `Cannot remove ${request.name}, the only member. To shut down the cluster, stop the node and keep or delete its data directory.`;
     case "unchanged":
-      return "The members are those already.";
+      return "The cluster already has this membership.";
     case "no-id":
     case "twice":
-      return `These are no members (${reason}).`;
+      return `The member list is invalid (${reason}).`;
     default:
       return unreachable(reason);
   }

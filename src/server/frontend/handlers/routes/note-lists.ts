@@ -1,4 +1,7 @@
-/** GET /v1/notes and POST /v1/notes:remove: an operator finds notes by lock, prefix, token and age, and frees their memory. */
+/**
+ * GET /v1/notes and POST /v1/notes:remove: let an operator find notes by lock, prefix, token and age, and
+ * remove them to free memory.
+ */
 import { firstToken } from "../../../../api/access.ts";
 import type { RemoveNotesBody } from "../../../../api/schemas.ts";
 import type { NoteView } from "../../../../api/types.ts";
@@ -14,7 +17,7 @@ import { answerPage } from "../render/pagination.ts";
 import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
 
-/** So many names of the greatest length fit into one log entry. */
+/** The number of maximum-length names that fit in one log entry. */
 const removedMax = 1_000;
 
 export function listNotes(exchange: Exchange): void {
@@ -23,12 +26,12 @@ export function listNotes(exchange: Exchange): void {
   answerPage<LockNote>(exchange, {
     walk:
       ({ state }) =>
-      (see) => {
-        for (const note of state.notes.values()) if (matches(note)) see(note);
+      (visit) => {
+        for (const note of state.notes.values()) if (matches(note)) visit(note);
       },
     keyOf: ({ name }) => name,
-    show: (note, _view, room) => {
-      room.take(note.text, []);
+    show: (note, _view, budget) => {
+      budget.take(note.text, []);
       return noteView(note);
     },
   });
@@ -39,7 +42,7 @@ export function removeNotes(exchange: Exchange): void {
   if (Object.keys(filters).length === 0)
     throw invalid("/prefix", 'or another filter is required; to remove all notes, send "prefix": ""');
   const matches = matcherOf(filters);
-  exchange.whenAllKnow(onceVersion, "the removal of notes takes", (state) => {
+  exchange.whenAllKnow(onceVersion, "removing notes requires", (state) => {
     const notes: Pick<LockNote, "name" | "wallMs">[] = [];
     for (const note of state.notes.values()) {
       if (matches(note) && !isBlank(note)) notes.push({ name: note.name, wallMs: note.wallMs });
@@ -64,7 +67,7 @@ function matcherOf({
     (wanted === undefined || name === wanted) &&
     name.startsWith(prefix) &&
     wallMs <= writtenBy &&
-    // The first token shares its sessions with callers without a token.
+    // The first token shares its sessions with callers that have no token.
     (token === undefined || token === (realm === undefined ? firstToken : tokenNameIn(realm)));
 }
 

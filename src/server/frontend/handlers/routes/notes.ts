@@ -1,4 +1,6 @@
-/** POST /v1/claims/{id}:note and :reserve-note: the holder of a lock writes its note, or reserves space for it. */
+/**
+ * POST /v1/claims/{id}:note and :reserve-note: let a holder write the lock's note, or reserve space for it.
+ */
 import { isWellFormed, utf8Length } from "../../../../api/names.ts";
 import type { NoteBody, ReserveNoteBody } from "../../../../api/schemas.ts";
 import { meantName } from "../../../../core/locks/names.ts";
@@ -20,12 +22,12 @@ export function writeNote(exchange: Exchange): void {
   const fields = checkedFields(exchange, isPlain ? notesVersion : onceVersion);
   if (fields === undefined) return;
   if (replaces !== undefined && (!isWellFormed(replaces) || replaces.length > noteLengthMax))
-    throw invalid("/replaces", "must be a text that a note can have");
+    throw invalid("/replaces", "must be a valid note");
   if (once === true && fields.text === "") throw invalid("/note", "must not be empty with `once`");
   const view = exchange.node.staleView();
   const { noteBytesMax: bytesMax } = exchange.context.options;
   const isOlder = view.state.version < onceVersion;
-  // Older members do not know the budget, so during an upgrade the leader alone checks it, and only roughly.
+  // Older members do not support the budget, so during an upgrade only the leader checks it, approximately.
   if (isOlder && bytesMax !== undefined && fields.text !== "" && view.state.noteBytes > bytesMax)
     return reject(exchange, { kind: "quota", limit: "noteBytes", max: bytesMax }, view);
   const newer = isOlder ? undefined : { bytesMax, isKey: once || undefined, replaces };
@@ -48,7 +50,7 @@ export function reserveNote(exchange: Exchange): void {
   });
 }
 
-/** The upper bound of the setting `metadataBytes`. A note may be longer than the setting is now. */
+/** Upper bound of the `metadataBytes` setting. An existing note may exceed the setting's current value. */
 const noteLengthMax = 65_536;
 
 interface NoteFields {
@@ -58,7 +60,10 @@ interface NoteFields {
   readonly text: string;
 }
 
-/** Undefined if the request was redirected to the leader. `version`: the first one of the lock machine that supports the request. */
+/**
+ * Parses and validates a note request. Returns undefined if it was redirected to the leader. `version` is the
+ * first lock machine version that supports the request.
+ */
 function checkedFields(exchange: Exchange, version: number): NoteFields | undefined {
   const { node, request } = exchange;
   const settings = exchange.settings();
@@ -67,14 +72,14 @@ function checkedFields(exchange: Exchange, version: number): NoteFields | undefi
   const { note: text, lock, ...body } = request.body as NoteBody | ReserveNoteBody;
   const sessionId = presentedSession(exchange, body.sessionId);
   const { state } = node.staleView();
-  if (state.version < version) throw new ProblemError(olderMembers("a note takes"));
-  // `holdfast run` gives the note to its command as a variable, which cannot have a NUL.
+  if (state.version < version) throw new ProblemError(olderMembers("a note requires"));
+  // `holdfast run` passes the note in an environment variable, which cannot contain NUL.
   if (!isWellFormed(text) || text.includes("\0"))
     throw invalid("/note", "must be well-formed Unicode without NUL");
   if (utf8Length(text) > settings.metadataBytes)
-    throw invalid("/note", `must have at most ${settings.metadataBytes} bytes`);
-  const asked = state.claims.get(claimId)?.asked.map((one) => one.name);
-  const names = lock === undefined ? asked : [checkedName(lock, "/lock")];
+    throw invalid("/note", `must be at most ${settings.metadataBytes} bytes`);
+  const claimedNames = state.claims.get(claimId)?.asked.map((one) => one.name);
+  const names = lock === undefined ? claimedNames : [checkedName(lock, "/lock")];
   for (const name of names ?? []) demandOfHolder(request.caller, name);
   return { sessionId, claimId, name: lock, text };
 }
@@ -84,6 +89,6 @@ function reject(exchange: Exchange, outcome: Outcome, view: View): void {
     return exchange.problem(refusedOutcome(outcome, view));
   const { claim } = outcome;
   const { reason } = claim.end ?? {};
-  const detail = `The claim is not held any more (${reason}), so the note was not written.`;
+  const detail = `The note was not written, because the claim is no longer held (${reason}).`;
   exchange.refuse("claim-lost", detail, { claimId: chosenClaimId(claim), reason });
 }

@@ -1,4 +1,7 @@
-/** GET /v1/oldest: the locks and semaphores that are held longest, waited for longest, and closed after a lost holder. */
+/**
+ * GET /v1/oldest: the locks and semaphores with the oldest holds and the oldest waiters, and those in
+ * lock-delay after a lost holder.
+ */
 import { rightTo } from "../../../../api/access.ts";
 import type { LockView, OldestView, SemaphoreView } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
@@ -16,49 +19,49 @@ const limitDefault = 20;
 const limitMax = 100;
 
 /**
- * With very many locks a search takes long, and status pages ask often. So an answer is used again for this time, but a read that is not
- * stale uses it only while the revision is the same.
+ * Cache lifetime of a response. Scanning many locks is slow, and status pages poll often. A linearizable read
+ * uses a cached response only if the revision is unchanged.
  */
 const freshMs = 1_000;
-const keptMax = 20;
+const cacheEntriesMax = 20;
 
-interface Kept {
+interface CacheEntry {
   readonly atMs: number;
   readonly answer: OldestView;
 }
 
-/** The last answers, by the rights of the caller and the length of the lists. */
-const kept = new WeakMap<HttpContext["connections"], Map<string, Kept>>();
+/** Cached responses, keyed by the caller's permissions and the list length. */
+const caches = new WeakMap<HttpContext["connections"], Map<string, CacheEntry>>();
 
 export function getOldest(exchange: Exchange): void {
   const { query, caller } = exchange.request;
   const { limit, consistency } = query as ReadQuery & { readonly limit?: string };
   const count = Number(limit ?? limitDefault);
-  if (count < 1 || count > limitMax) throw invalid("limit", `must be 1 … ${limitMax}`);
+  if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
   const { connections } = exchange.context;
-  const answers = kept.get(connections) ?? new Map<string, Kept>();
-  kept.set(connections, answers);
+  const cache = caches.get(connections) ?? new Map<string, CacheEntry>();
+  caches.set(connections, cache);
   const key = JSON.stringify([caller.grants, count]);
-  const freshAnswer = ({ revision }: View): OldestView | undefined => {
-    const before = answers.get(key);
+  const cachedResponse = ({ revision }: View): OldestView | undefined => {
+    const before = cache.get(key);
     const isSame = consistency === "stale" || before?.answer.revision === revision;
     return before !== undefined && isSame && performance.now() - before.atMs < freshMs
       ? before.answer
       : undefined;
   };
-  const answer = (view: View): void => {
-    let found = freshAnswer(view);
+  const respond = (view: View): void => {
+    let found = cachedResponse(view);
     if (found === undefined) {
       found = oldestOf(view, { count, isWanted: rightTo(caller, "read") });
-      if (answers.size >= keptMax) answers.clear();
-      answers.set(key, { atMs: performance.now(), answer: found });
+      if (cache.size >= cacheEntriesMax) cache.clear();
+      cache.set(key, { atMs: performance.now(), answer: found });
     }
     exchange.answer(200, found);
   };
   exchange.read(
     (view) => {
-      if (freshAnswer(view) === undefined) searchInTurn(exchange, view, answer);
-      else answer(view);
+      if (cachedResponse(view) === undefined) searchInTurn(exchange, view, respond);
+      else respond(view);
     },
     () => true,
   );
@@ -68,27 +71,30 @@ function oldestOf(view: View, wanted: Wanted): OldestView {
   const { state, clusterTimeMs, revision } = view;
   const holds = resourcesOf(oldestHolds(state, wanted), wanted);
   const waits = resourcesOf(oldestWaits(state, wanted), wanted);
-  const show = (resource: Resource, room: AnswerBudget): LockView | SemaphoreView =>
-    summaryOf(resource, view, room);
-  const [held, waited] = [showWithinRoom(holds, show), showWithinRoom(waits, show)];
-  const closed = showWithinRoom(closedResources(state, wanted), show);
-  const isCut = held.length < holds.length || waited.length < waits.length;
+  const render = (resource: Resource, budget: AnswerBudget): LockView | SemaphoreView =>
+    summaryOf(resource, view, budget);
+  const [held, waited] = [showWithinRoom(holds, render), showWithinRoom(waits, render)];
+  const closed = showWithinRoom(closedResources(state, wanted), render);
+  const isTruncated = held.length < holds.length || waited.length < waits.length;
   return {
     held,
     waited,
     closed,
     clusterTimeMs: Math.floor(clusterTimeMs),
     revision,
-    ...(isCut ? { more: true } : undefined),
+    ...(isTruncated ? { more: true } : undefined),
   };
 }
 
-/** One resource for each claim: the one that it waits for, or else its first. Each resource once, at the place of its oldest claim. */
+/**
+ * Maps each claim to the resource that it waits for, or else to its first resource. Each resource appears
+ * once, at the position of its oldest claim.
+ */
 function resourcesOf(claims: readonly Claim[], { isWanted }: Wanted): readonly Resource[] {
   const resources = claims.map((claim) => {
     const seen = claim.resources.filter(({ resource }) => isWanted(resource.name));
     const awaited = claim.state === "waiting" && seen.find((claimed) => refusalIn(claimed, claim));
-    return present(awaited || seen[0], "a resource that the caller may see").resource;
+    return present(awaited || seen[0], "a resource that the caller may read").resource;
   });
   return [...new Set(resources)];
 }

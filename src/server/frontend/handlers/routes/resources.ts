@@ -1,6 +1,6 @@
 /**
- * /v1/locks and /v1/semaphores: what they are doing, which are in use, and what operators set. A lock that nobody uses
- * is free, never absent; a semaphore that nobody made is unknown.
+ * /v1/locks and /v1/semaphores: get and list resources, and configure semaphores. An unused lock is reported
+ * as free, whereas a semaphore that was never created is not found.
  */
 import { type Caller, rightTo, singleNames } from "../../../../api/access.ts";
 import type { SetSemaphoreBody } from "../../../../api/schemas.ts";
@@ -21,30 +21,30 @@ import {
 import { nameParam } from "../request/fields.ts";
 
 export function getLock(exchange: Exchange): void {
-  const asked = nameParam(exchange);
+  const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
-      const name = meantName(view.state, asked);
+      const name = meantName(view.state, requestedName);
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.answer(200, freeLockView(name, view));
       else if (found.kind === "lock") exchange.answer(200, lockView(found, view, exchange.room()));
       else exchange.problem(kindMismatch(name, found.kind));
     },
-    (view) => view.state.resources.get(meantName(view.state, asked))?.kind !== "semaphore",
+    (view) => view.state.resources.get(meantName(view.state, requestedName))?.kind !== "semaphore",
   );
 }
 
 export function getSemaphore(exchange: Exchange): void {
-  const asked = nameParam(exchange);
+  const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
-      const name = meantName(view.state, asked);
+      const name = meantName(view.state, requestedName);
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.problem(semaphoreUnknown(name));
       else if (found.kind === "semaphore") exchange.answer(200, semaphoreView(found, view, exchange.room()));
       else exchange.problem(kindMismatch(name, found.kind));
     },
-    (view) => view.state.resources.get(meantName(view.state, asked))?.kind === "semaphore",
+    (view) => view.state.resources.get(meantName(view.state, requestedName))?.kind === "semaphore",
   );
 }
 
@@ -58,20 +58,20 @@ export function listLocks(exchange: Exchange): void {
   answerPage<Lock | LockNote>(exchange, {
     walk:
       ({ state: { resources, notes }, clusterTimeMs }) =>
-      (see, mayShow) => {
+      (visit, mayShow) => {
         const isWanted = (name: string): boolean => name.startsWith(prefix) && mayRead(name) && mayShow(name);
-        for (const found of namedTo(caller, resources, isWanted) ?? resources.values(isWanted))
+        for (const found of readableByName(caller, resources, isWanted) ?? resources.values(isWanted))
           if (found.kind === "lock" && (state === undefined || lockStateOf(found, clusterTimeMs) === state))
-            see(found);
-        // A lock that nobody uses has no record. If it has a note, it can be found as a free one.
+            visit(found);
+        // An unused lock has no record, but is listed as free if it has a note.
         if (state !== "free") return;
         for (const note of notes.values())
-          if (note.text !== "" && isWanted(note.name) && resources.get(note.name) === undefined) see(note);
+          if (note.text !== "" && isWanted(note.name) && resources.get(note.name) === undefined) visit(note);
       },
     keyOf: ({ name }) => name,
-    show: (found, view, room) => {
-      if ("kind" in found) return lockSummary(found, view, room);
-      room.take(found.text, []);
+    show: (found, view, budget) => {
+      if ("kind" in found) return lockSummary(found, view, budget);
+      budget.take(found.text, []);
       return freeLockView(found.name, view);
     },
   });
@@ -84,18 +84,21 @@ export function listSemaphores(exchange: Exchange): void {
   answerPage<Semaphore>(exchange, {
     walk:
       ({ state: { resources } }) =>
-      (see) => {
+      (visit) => {
         const isWanted = (name: string): boolean => name.startsWith(prefix) && mayRead(name);
-        for (const found of namedTo(caller, resources, isWanted) ?? resources.busy())
-          if (found.kind === "semaphore" && isWanted(found.name)) see(found);
+        for (const found of readableByName(caller, resources, isWanted) ?? resources.busy())
+          if (found.kind === "semaphore" && isWanted(found.name)) visit(found);
       },
     keyOf: ({ name }) => name,
     show: semaphoreSummary,
   });
 }
 
-/** The resources that the caller may read, found without a search through all. Undefined when its grants have prefixes. */
-function namedTo(
+/**
+ * Looks up the resources that the caller may read by name, avoiding a full scan. Returns undefined if the
+ * caller's grants include prefixes.
+ */
+function readableByName(
   caller: Caller,
   resources: ReadableState["resources"],
   isWanted: (name: string) => boolean,

@@ -1,4 +1,4 @@
-/** An operator takes one hold back, or ends one wait (SEMANTICS §8). */
+/** Lets an operator revoke one hold or cancel one waiting claim (SEMANTICS §8). */
 import type { Caller } from "../../../../api/access.ts";
 import type { RevokeBody } from "../../../../api/schemas.ts";
 import { revokeVersion } from "../../../../core/locks/versions.ts";
@@ -9,19 +9,19 @@ import { claimView } from "../render/views.ts";
 import { demandRole } from "../request/authorize.ts";
 import { claimAsked, claimIdParam, plainTextFault } from "../request/fields.ts";
 
-/** With the name of the operator's token, so that the holder knows whom to ask. */
+/** Appends the name of the operator's token to the reason, so that the holder knows whom to contact. */
 function reasonOf({ name }: Caller, reason: string): string {
   return name === undefined ? reason : `${reason} (${name})`;
 }
 
 export function revokeClaim(exchange: Exchange): void {
-  const asked = claimIdParam(exchange);
+  const requestedId = claimIdParam(exchange);
   const { reason, inMs = 0, holderIsGone = false } = exchange.request.body as RevokeBody;
-  const fault = plainTextFault(reason);
-  if (fault !== undefined) throw invalid("/reason", fault);
+  const error = plainTextFault(reason);
+  if (error !== undefined) throw invalid("/reason", error);
   exchange.readConfirmed((confirmed) => {
-    if (confirmed.state.version < revokeVersion) return exchange.problem(olderMembers("`:revoke` takes"));
-    const claim = claimAsked(exchange, asked, confirmed);
+    if (confirmed.state.version < revokeVersion) return exchange.problem(olderMembers("`:revoke` requires"));
+    const claim = claimAsked(exchange, requestedId, confirmed);
     if (claim === undefined) return exchange.problem(claimUnknown);
     for (const { name } of claim.asked) demandRole(exchange.request.caller, "operate", name);
     const command = {

@@ -1,7 +1,7 @@
 /**
- * Sequencers are signed for their holder, and checked for the resource that the holder uses. Both answers come from a read that a majority
- * confirmed. A resource must refuse a sequencer with any status but `current`. A client must not base its belief in a hold on such an
- * answer, because the hold may be over when the answer arrives.
+ * Signs sequencers for their holder, and checks them for the protected resource. Both use a quorum-confirmed
+ * read. A resource must reject a sequencer with any status other than `current`. A client must not derive its
+ * lease validity from these responses, because the hold may have ended by the time they arrive.
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import type { CheckBody, SessionBody } from "../../../../api/schemas.ts";
@@ -20,44 +20,47 @@ export function checkSequencers(exchange: Exchange): void {
   const { caller } = exchange.request;
   exchange.read(
     (view) => {
-      const results = sequencers.map((text) => checkView(text, view, caller));
+      const results = sequencers.map((encoded) => checkView(encoded, view, caller));
       exchange.answer(200, { results, revision: view.revision });
     },
     () => false,
   );
 }
 
-/** Only the session of a claim gets signatures for it: others can read sequencers, and must not make them look like their own. */
+/**
+ * Signs a claim's sequencers, for its own session only. Other clients can read sequencers, and must not be
+ * able to pass them off as their own.
+ */
 export function signClaim(exchange: Exchange): void {
-  const asked = claimIdParam(exchange);
+  const requestedId = claimIdParam(exchange);
   const sessionId = presentedSession(exchange, (exchange.request.body as SessionBody).sessionId);
   exchange.readConfirmed((view) => {
-    const claim = claimAsked(exchange, asked, view);
+    const claim = claimAsked(exchange, requestedId, view);
     if (claim === undefined) return exchange.problem(claimUnknown);
     if (claim.session.id !== sessionId) return exchange.problem(refusedOutcome({ kind: "not-holder" }, view));
     if (claim.state === "ended") return exchange.problem(endedClaim(claim, view));
     const held = claimView(claim, view);
     if (held.state !== "held")
-      return exchange.problem(impossible("This claim still waits; what is held can be signed."));
+      return exchange.problem(cannotSign("This claim is still waiting. Only a held claim can be signed."));
     const resources: ResourceView[] = [];
     for (const resource of held.resources) {
       const sequencer = exchange.context.options.sign?.(resource.sequencer ?? "");
-      if (sequencer === undefined) return exchange.problem(impossible(keyless));
+      if (sequencer === undefined) return exchange.problem(cannotSign(noSigningKey));
       resources.push({ ...resource, sequencer });
     }
     exchange.answer(200, { ...held, resources });
   });
 }
 
-const keyless =
-  "This node has no key for signatures: run `holdfast cert --config FILE`, copy the node's folder, and set `security.tls`.";
+const noSigningKey =
+  "This node has no signing key. Run `holdfast cert --config FILE`, copy the node's directory, and set `security.tls`.";
 
-function impossible(detail: string): Problem {
+function cannotSign(detail: string): Problem {
   return { code: "invalid", detail, facts: { errors: [{ path: "", message: detail }] } };
 }
 
-function checkView(text: string, { state }: View, caller: Caller): CheckView {
-  const sequencer = parseSequencer(text);
+function checkView(encoded: string, { state }: View, caller: Caller): CheckView {
+  const sequencer = parseSequencer(encoded);
   if (sequencer === undefined) return { status: "malformed" };
   const { name, fence } = sequencer;
   if (!hasRole(caller, "read", name)) return { status: "unknown", name, fence };

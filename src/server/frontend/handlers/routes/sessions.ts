@@ -1,4 +1,7 @@
-/** /v1/sessions: open, renew, close, look. The id is its client's secret: an answer shows it only to a client that has named it. */
+/**
+ * /v1/sessions: open, renew, close and get. A session ID is a client secret, so a response includes it only
+ * if the request supplied or created it.
+ */
 import { allNames, hasRole } from "../../../../api/access.ts";
 import { isNamedSessionId, isWellFormed } from "../../../../api/names.ts";
 import type {
@@ -33,11 +36,11 @@ export function openSession(exchange: Exchange): void {
   if (settings === undefined) return;
   const label = body.label ?? "";
   if (!isWellFormed(label)) throw invalid("/label", "must be well-formed Unicode");
-  const asked = body.sessionId ?? exchange.context.host.randomHex(16);
+  const requestedId = body.sessionId ?? exchange.context.host.randomHex(16);
   const { version } = exchange.node.staleView().state;
-  if (isNamedSessionId(asked) && version < namesVersion)
-    throw new ProblemError(olderMembers("the session of a name takes"));
-  const sessionId = ownSessionId(exchange, asked);
+  if (isNamedSessionId(requestedId) && version < namesVersion)
+    throw new ProblemError(olderMembers("a named holder's session requires"));
+  const sessionId = ownSessionId(exchange, requestedId);
   const proposal: Proposal = {
     kind: "open-session",
     sessionId,
@@ -51,11 +54,11 @@ export function openSession(exchange: Exchange): void {
     metadata: metadataOf("/metadata", body.metadata, settings),
     realm: version < sharesVersion ? undefined : exchange.request.caller.realm,
   };
-  const answer = ({ outcome, revision, view }: Applied): void => {
+  const onApplied = ({ outcome, revision, view }: Applied): void => {
     if (outcome.kind === "session") {
       const { session, created } = outcome;
-      const own = { sessionId: asked, ...sessionView(session, view, revision) };
-      // A create that finds its session is a renewal, so its answer has the fields of one.
+      const own = { sessionId: requestedId, ...sessionView(session, view, revision) };
+      // Opening an existing session renews it, so the response includes the renewal fields.
       const renewal = created
         ? undefined
         : { ended: endedHolds(session.unseenEnds), revokes: revokesOf(session, view) };
@@ -63,15 +66,15 @@ export function openSession(exchange: Exchange): void {
     } else if (outcome.kind === "session-ended") {
       const next =
         outcome.session.end?.lost === undefined
-          ? "Its id is not used again: choose another `sessionId`, or name none."
-          : "Others may have worked in the place of this name since. Close the session to say that you know: then the name can be used again.";
+          ? "Session IDs cannot be reused. Choose another `sessionId`, or omit it."
+          : "Other clients may have acquired this named holder's locks since then. Close the session to acknowledge the loss; the name can then be reused.";
       exchange.problem(sessionEnded(outcome.session, next));
     } else if (outcome.kind === "token-unknown") {
-      const detail = `The token ${outcome.name} was deleted.`;
+      const detail = `Token "${outcome.name}" has been deleted.`;
       exchange.problem({ code: "unauthenticated", detail, facts: { reason: "unknown" } });
     } else exchange.problem(refusedOutcome(outcome, view));
   };
-  exchange.write(proposal, answer, { made: { sessionId: asked } });
+  exchange.write(proposal, onApplied, { made: { sessionId: requestedId } });
 }
 
 export function keepAlive(exchange: Exchange): void {
@@ -82,13 +85,13 @@ export function keepAlive(exchange: Exchange): void {
   node.keepAlive({ sessionId, seen }, (reply) =>
     exchange.guard(() => {
       if (!exchange.endWrite()) return;
-      if (reply.kind === "applied") answerRenewal(exchange, reply);
+      if (reply.kind === "applied") respondToRenewal(exchange, reply);
       else exchange.sendUnapplied(reply);
     }),
   );
 }
 
-function answerRenewal(
+function respondToRenewal(
   exchange: Exchange,
   { outcome, revision }: { readonly outcome: KeepAliveOutcome; readonly revision: number },
 ): void {
@@ -100,7 +103,7 @@ function answerRenewal(
     case "seen-ahead":
       throw invalid(
         "/seen",
-        `must be the revision of an answer to this session, at most ${outcome.lastRenewal}`,
+        `must be a revision from a previous response to this session, at most ${outcome.lastRenewal}`,
       );
     case "session-ended":
       return exchange.problem(sessionEnded(outcome.session));
@@ -116,32 +119,35 @@ export function closeSession(exchange: Exchange): void {
   const { sessionId: named, createdAt } = exchange.request.body as CloseSessionBody;
   const presented = named ?? exchange.request.headers["holdfast-session"];
   if (presented !== undefined && presented !== sessionId)
-    throw badRequest("The path and Holdfast-Session or the body name different sessions.");
+    throw badRequest("The session ID in the path does not match the one in Holdfast-Session or the body.");
   const own = ownSessionId(exchange, sessionId);
   const createdWallMs = createdAt === undefined ? undefined : Date.parse(createdAt);
   if (Number.isNaN(createdWallMs)) throw invalid("/createdAt", "must be the `createdAt` of the session");
   const life = isNamedSessionId(sessionId) ? createdWallMs : undefined;
   exchange.write({ kind: "close-session", sessionId: own, createdWallMs: life }, (applied) =>
-    answerEnd(exchange, "session-closed", applied),
+    respondToEnd(exchange, "session-closed", applied),
   );
 }
 
-/** An operator ends a session by its ref: nobody needs its id for that, and nobody learns it. */
+/** Kills a session by its ref, so the operator neither needs nor learns the session ID. */
 export function killSession(exchange: Exchange): void {
   const sessionRef = sessionIdParam(exchange);
   const { reason, holderIsGone = false } = exchange.request.body as KillSessionBody;
-  const fault = plainTextFault(reason);
-  if (fault !== undefined) throw invalid("/reason", fault);
+  const error = plainTextFault(reason);
+  if (error !== undefined) throw invalid("/reason", error);
   const kill = (kind: "kill-session" | "kill-gone-session"): void =>
     exchange.write({ kind, sessionRef, note: reason }, (applied) =>
-      answerEnd(exchange, "session-killed", applied),
+      respondToEnd(exchange, "session-killed", applied),
     );
   if (!holderIsGone) return kill("kill-session");
-  exchange.whenAllKnow(killGoneVersion, "`holderIsGone` takes", () => kill("kill-gone-session"));
+  exchange.whenAllKnow(killGoneVersion, "`holderIsGone` requires", () => kill("kill-gone-session"));
 }
 
-/** `end` is the kind of end that was asked for, now or before. If the session ended in another way, the answer says so. */
-function answerEnd(
+/**
+ * Responds to a close or kill. `end` is the requested kind of end. If the session already ended in a
+ * different way, responds with an error that says how.
+ */
+function respondToEnd(
   exchange: Exchange,
   end: "session-closed" | "session-killed",
   { outcome, view }: Applied,
@@ -152,14 +158,15 @@ function answerEnd(
   exchange.answer(200, { ...endedSessionView(outcome.session), ...exclusion });
 }
 
-/** By id or by ref. The answer to a request by id shows the id of a live session, because that client knows it. */
+/** Gets a session by ID or by ref. The response includes the ID only if the request used it. */
 export function getSession(exchange: Exchange): void {
-  const asked = sessionIdParam(exchange);
-  const ownId = ownSessionId(exchange, asked);
-  // Refs are looked up first. Otherwise a client could hide another session by choosing its ref as an id.
-  const isForAll = hasRole(exchange.request.caller, "read", allNames);
+  const requestedId = sessionIdParam(exchange);
+  const ownId = ownSessionId(exchange, requestedId);
+  // Look up refs first. Otherwise a client could hide another session by choosing that session's ref as its
+  // ID.
+  const mayReadAll = hasRole(exchange.request.caller, "read", allNames);
   const find = ({ sessionsByRef, sessions, tombstones }: ReadableState): Session | undefined =>
-    (isForAll ? sessionsByRef.get(asked) : undefined) ?? sessions.get(ownId) ?? tombstones.get(ownId);
+    (mayReadAll ? sessionsByRef.get(requestedId) : undefined) ?? sessions.get(ownId) ?? tombstones.get(ownId);
   exchange.read(
     (view) => {
       const session = find(view.state);
@@ -167,7 +174,7 @@ export function getSession(exchange: Exchange): void {
       if (session.end !== undefined) return exchange.problem(sessionEnded(session));
       const { unseenEnds } = session;
       const ended = unseenEnds.length === 0 ? undefined : { ended: endedHolds(unseenEnds) };
-      const id = session.id === ownId ? { sessionId: asked, ...ended } : undefined;
+      const id = session.id === ownId ? { sessionId: requestedId, ...ended } : undefined;
       const shown = sessionView(session, view, view.revision);
       exchange.answer(200, { ...id, ...shown, ...sessionClaims(session, view, exchange.room()) });
     },
@@ -182,14 +189,15 @@ export function listSessions(exchange: Exchange): void {
   answerPage<Session>(exchange, {
     walk:
       ({ state }) =>
-      (see) =>
+      (visit) =>
         state.sessions.forEach((session) => {
-          // The session that has the keys of all Redis clients never ends, and no client can ask for it.
-          if (session.id !== keysSessionId) see(session);
+          // Skip the internal session that holds the keys of all Redis clients. It never ends, and clients
+          // cannot address it.
+          if (session.id !== keysSessionId) visit(session);
         }),
     keyOf: ({ ref }) => ref,
-    show: (session, view, room) => {
-      room.take(session.label, session.metadata);
+    show: (session, view, budget) => {
+      budget.take(session.label, session.metadata);
       return sessionView(session, view, view.revision);
     },
   });

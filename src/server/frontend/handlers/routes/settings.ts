@@ -1,6 +1,6 @@
 /**
- * /v1/cluster/settings: shows the replicated settings, and changes several at once or none. Sessions and claims keep what they were granted
- * under the old values.
+ * /v1/cluster/settings: gets the replicated settings, or changes several of them atomically. Existing
+ * sessions and claims keep the terms that they were granted under the old values.
  */
 import type { SettingsBody } from "../../../../api/schemas.ts";
 import { isSettingName, settingBounds, settingNames } from "../../../../core/locks/settings.ts";
@@ -22,9 +22,9 @@ export function getSettings(exchange: Exchange): void {
 export function putSettings(exchange: Exchange): void {
   const changes = Object.entries(exchange.request.body as SettingsBody).map(([name, value]) => {
     if (!isSettingName(name))
-      throw invalid(`/${name}`, `is no setting; there are ${settingNames.join(", ")}`);
+      throw invalid(`/${name}`, `is not a setting. Valid settings: ${settingNames.join(", ")}`);
     const { min, max } = settingBounds[name];
-    if (value < min || value > max) throw invalid(`/${name}`, `must be from ${min} to ${max}`);
+    if (value < min || value > max) throw invalid(`/${name}`, `must be between ${min} and ${max}`);
     return [name, value + 0] as const;
   });
   exchange.write({ kind: "set-settings", changes }, ({ outcome, revision, view }) => {

@@ -1,4 +1,7 @@
-/** Which function answers which route. Neither this file nor the handlers use fastify, because the simulator calls the same handlers. */
+/**
+ * Maps routes to handlers. Neither this file nor the handlers depend on Fastify, because the simulator calls
+ * the same handlers.
+ */
 
 import type { Exchange } from "../exchange.ts";
 import type { Answer, HandlerRequest, NodeRoute } from "../handler-request.ts";
@@ -29,9 +32,9 @@ import { endTokenSessions } from "./token-sessions.ts";
 import { deleteToken, listTokens, setToken } from "./tokens.ts";
 import { whoami } from "./whoami.ts";
 
-type Handler = (exchange: Exchange, answer: Answer) => void;
-/** It looks at its caller again before it answers. */
-type PollHandler = (exchange: Exchange, answer: Answer, asked: HandlerRequest) => void;
+type Handler = (exchange: Exchange, dispatch: Answer) => void;
+/** A handler that re-authorizes its caller before responding. */
+type PollHandler = (exchange: Exchange, dispatch: Answer, request: HandlerRequest) => void;
 
 export const handlers: Readonly<
   Record<Exclude<NodeRoute, "get-changes">, Handler> & Record<"get-changes", PollHandler>

@@ -1,6 +1,7 @@
 /**
- * POST /v1/tokens/{name}:end-sessions kills all sessions of a token, and of earlier tokens of the same name. Each session ends by an entry
- * of its own, so no entry takes long. The request may be repeated at any time.
+ * POST /v1/tokens/{name}:end-sessions kills all sessions of a token, including those of earlier tokens with
+ * the same name. Each session is killed by its own log entry, so that no entry is slow to apply. The request
+ * is safe to retry.
  */
 import { firstToken } from "../../../../api/access.ts";
 import type { KillSessionBody } from "../../../../api/schemas.ts";
@@ -13,23 +14,25 @@ import { invalid } from "../render/problems.ts";
 import { plainTextFault } from "../request/fields.ts";
 import { tokenParam } from "./tokens.ts";
 
-/** One request ends at most this many sessions, so that it is answered in time. */
+/** Maximum number of sessions killed per request, so that the request completes in time. */
 const endedMax = 10_000;
-/** The number of ends that are proposed at the same time. It is small, so that other requests need not wait long behind them. */
-const endedAtOnce = 100;
+/**
+ * Maximum number of concurrent kill proposals. Kept small so that other requests do not queue behind them.
+ */
+const concurrentKillsMax = 100;
 
 export function endTokenSessions(exchange: Exchange): void {
   const name = tokenParam(exchange);
   if (name === firstToken)
     throw invalid(
       "name",
-      "is that of the first token, which shares its sessions with callers without a token",
+      "must not be the first token, which shares its sessions with callers that have no token",
     );
   const { reason, holderIsGone = false } = exchange.request.body as KillSessionBody;
-  const fault = plainTextFault(reason);
-  if (fault !== undefined) throw invalid("/reason", fault);
+  const error = plainTextFault(reason);
+  if (error !== undefined) throw invalid("/reason", error);
   const kind = holderIsGone ? "kill-gone-session" : "kill-session";
-  exchange.whenAllKnow(sharesVersion, "the end of all sessions of a token takes", (state) => {
+  exchange.whenAllKnow(sharesVersion, "ending all sessions of a token requires", (state) => {
     const refs = sessionsOf(state, name);
     endAll(exchange, refs.slice(0, endedMax), { kind, note: reason }, (ended) =>
       exchange.answer(200, { name, ended, left: Math.max(0, refs.length - endedMax) }),
@@ -37,7 +40,7 @@ export function endTokenSessions(exchange: Exchange): void {
   });
 }
 
-/** The refs of all live sessions of the tokens of this name. */
+/** Returns the refs of all live sessions of any token with this name. */
 function sessionsOf({ sessions, shares }: View["state"], name: string): readonly string[] {
   const realms = new Set([...shares.keys()].filter((realm) => tokenNameIn(realm) === name));
   const refs: string[] = [];
@@ -47,7 +50,10 @@ function sessionsOf({ sessions, shares }: View["state"], name: string): readonly
   return refs;
 }
 
-/** Calls `then` with the number of sessions that were ended. If one cannot be proposed, the others are left and the answer says why. */
+/**
+ * Kills the sessions and calls `then` with the number killed. If a proposal is not applied, skips the
+ * remaining sessions and responds with the error.
+ */
 function endAll(
   exchange: Exchange,
   refs: readonly string[],
@@ -55,25 +61,25 @@ function endAll(
   then: (ended: number) => void,
 ): void {
   const left = refs.values();
-  let underWay = 0;
+  let inFlight = 0;
   let ended = 0;
   let failure: Unapplied | undefined;
   exchange.beginWrite();
   const endNext = (): void => {
-    while (underWay < endedAtOnce && failure === undefined && !exchange.isOver) {
+    while (inFlight < concurrentKillsMax && failure === undefined && !exchange.isOver) {
       const { value: sessionRef } = left.next();
       if (sessionRef === undefined) break;
-      underWay++;
+      inFlight++;
       exchange.node.propose({ ...how, sessionRef }, (reply) =>
         exchange.guard(() => {
-          underWay--;
+          inFlight--;
           if (reply.kind !== "applied") failure = reply;
           else if (reply.outcome.kind === "session-killed") ended++;
           endNext();
         }),
       );
     }
-    if (underWay > 0 || !exchange.endWrite()) return;
+    if (inFlight > 0 || !exchange.endWrite()) return;
     if (failure === undefined) then(ended);
     else exchange.sendUnapplied(failure);
   };

@@ -1,4 +1,7 @@
-/** /v1/tokens: who may do what. The secret of a token is only in the answer to the request that made it. The cluster keeps its hash. */
+/**
+ * /v1/tokens: manages access tokens and their roles. A token's secret appears only in the response that
+ * creates it; the cluster stores its hash.
+ */
 import { createHash } from "node:crypto";
 import { allNames, firstToken, type Role } from "../../../../api/access.ts";
 import { lockNameFault } from "../../../../api/names.ts";
@@ -29,24 +32,25 @@ export function listTokens(exchange: Exchange): void {
 export function setToken(exchange: Exchange): void {
   const name = tokenParam(exchange);
   if (name === firstToken)
-    throw invalid("name", "is that of the first token: `holdfast cert --new-admin` changes it");
+    throw invalid("name", "must not be the first token. Change that one with `holdfast cert --new-admin`");
   const body = exchange.request.body as SetTokenBody;
-  const { grants: asked, newSecret = false, expiresAt, oldSecretMs = 0 } = body;
-  const given = asked && grantsAsked(asked);
+  const { grants: requested, newSecret = false, expiresAt, oldSecretMs = 0 } = body;
+  const given = requested && parseGrants(requested);
   const until = expiresAt === undefined || expiresAt === "never" ? undefined : Date.parse(expiresAt);
   if (until !== undefined && !(until >= 0))
-    throw invalid("/expiresAt", "must be a time, as 2027-01-31T00:00:00Z");
+    throw invalid("/expiresAt", "must be a timestamp such as 2027-01-31T00:00:00Z");
   const isLimited = body.sessionsMax !== undefined || body.claimsMax !== undefined;
   const needed = isLimited ? sharesVersion : tokensVersion;
-  exchange.whenAllKnow(needed, isLimited ? "limits of tokens take" : "tokens take", (state) => {
+  exchange.whenAllKnow(needed, isLimited ? "token limits require" : "tokens require", (state) => {
     const known = state.tokens.get(name);
     const { sessionsMax = known?.sessionsMax, claimsMax = known?.claimsMax } = body;
     const grants = given ?? known?.grants;
     const expiresWallMs = expiresAt === undefined ? known?.expiresWallMs : until;
-    if (grants === undefined) throw invalid("/grants", "must say what the new token may do");
+    if (grants === undefined) throw invalid("/grants", "is required for a new token");
     const secret = tokenOf(Buffer.from(exchange.context.host.randomHex(tokenBytes), "hex"));
     const hash = createHash("sha256").update(secret).digest("hex");
-    // An old secret that is still accepted keeps its end, unless the request asks for a new secret or names another time.
+    // An old secret that is still accepted keeps its expiry, unless the request rotates the secret or sets
+    // `oldSecretMs`.
     const isKept = !newSecret && body.oldSecretMs === undefined;
     const oldSecretUntilWallMs = isKept
       ? known?.oldSecret?.untilWallMs
@@ -75,7 +79,7 @@ export function setToken(exchange: Exchange): void {
 
 export function deleteToken(exchange: Exchange): void {
   const name = tokenParam(exchange);
-  exchange.whenAllKnow(tokensVersion, "tokens take", () =>
+  exchange.whenAllKnow(tokensVersion, "tokens require", () =>
     exchange.write({ kind: "delete-token", name }, ({ outcome, revision, view }) => {
       if (outcome.kind === "token-deleted") exchange.answer(200, { name, state: "deleted", revision });
       else exchange.problem(refusedOutcome(outcome, view));
@@ -86,20 +90,20 @@ export function deleteToken(exchange: Exchange): void {
 export function tokenParam(exchange: Exchange): string {
   const name = decodedParam(exchange);
   if (/^[A-Za-z0-9._-]{1,64}$/.test(name)) return name;
-  throw invalid("name", "must have 1 to 64 characters of A-Z a-z 0-9 . _ -");
+  throw invalid("name", "must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
 }
 
-/** The grants, in the order in which the cluster keeps them. */
-function grantsAsked(asked: readonly GrantAsked[]): Metadata {
+/** Validates the requested grants and returns them in the cluster's storage order. */
+function parseGrants(requested: readonly GrantAsked[]): Metadata {
   const grants = new Map<string, Role>();
-  for (const [i, { role, names }] of asked.entries()) {
+  for (const [i, { role, names }] of requested.entries()) {
     const at = `/grants/${i}/names`;
     if (names !== allNames && names.includes("*"))
-      throw invalid(at, `must end with "/" for all names below it, or be ${allNames} for all`);
-    const fault = names === allNames ? undefined : lockNameFault(names.replace(/\/$/, ""));
-    if (fault !== undefined) throw invalid(at, fault);
-    if (grants.has(names)) throw invalid(at, "has a role already: the higher one is enough");
-    if (role === "admin" && names !== allNames) throw invalid(at, `must be ${allNames} for the role admin`);
+      throw invalid(at, `must end with "/" to match a prefix, or be ${allNames} to match all names`);
+    const error = names === allNames ? undefined : lockNameFault(names.replace(/\/$/, ""));
+    if (error !== undefined) throw invalid(at, error);
+    if (grants.has(names)) throw invalid(at, "is listed twice. Keep only the higher role");
+    if (role === "admin" && names !== allNames) throw invalid(at, `must be ${allNames} for the admin role`);
     grants.set(names, role);
   }
   return [...grants].sort(([a], [b]) => compareText(a, b));

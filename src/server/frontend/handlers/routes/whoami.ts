@@ -1,9 +1,9 @@
-/** GET /v1/whoami: the rights of the caller, to see whether a token is the right one. */
+/** GET /v1/whoami: returns the caller's identity and permissions, so that a client can verify its token. */
 import type { Exchange } from "../exchange.ts";
 import { expiryOf } from "./tokens.ts";
 
 export function whoami(exchange: Exchange): void {
   const { name, id, grants, expiresWallMs } = exchange.request.caller;
-  const who = name === undefined ? undefined : { name, id };
-  exchange.answer(200, { ...who, grants, ...expiryOf(expiresWallMs) });
+  const identity = name === undefined ? undefined : { name, id };
+  exchange.answer(200, { ...identity, grants, ...expiryOf(expiresWallMs) });
 }

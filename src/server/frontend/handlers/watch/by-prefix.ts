@@ -1,4 +1,4 @@
-/** Items by the beginning of the names that they are for. */
+/** A collection of items indexed by the name prefix that each one watches. */
 export class ByPrefix<T> {
   readonly #all = new Map<string, Set<T>>();
   #size = 0;
@@ -15,7 +15,7 @@ export class ByPrefix<T> {
     this.#size++;
   }
 
-  /** False when it was not there. */
+  /** Returns false if the item was not present. */
   remove(prefix: string, item: T): boolean {
     const items = this.#all.get(prefix);
     if (items?.delete(item) !== true) return false;
@@ -25,15 +25,15 @@ export class ByPrefix<T> {
   }
 
   /**
-   * Removes the items for these names, and returns them. In sorted order, the names with a prefix follow the place of the prefix. So each
-   * prefix is compared with few names, however many and long they are.
+   * Removes and returns the items whose prefix matches any of the names. The names are sorted, so each prefix
+   * needs only a binary search, regardless of how many names there are or how long they are.
    */
   take(names: Iterable<string>): readonly T[] {
     if (this.#size === 0) return [];
     const sorted = [...new Set(names)].sort();
     const taken: T[] = [];
     for (const [prefix, items] of this.#all) {
-      if (sorted[placeOf(prefix, sorted)]?.startsWith(prefix) !== true) continue;
+      if (sorted[lowerBound(prefix, sorted)]?.startsWith(prefix) !== true) continue;
       for (const item of items) taken.push(item);
       this.#size -= items.size;
       this.#all.delete(prefix);
@@ -41,7 +41,7 @@ export class ByPrefix<T> {
     return taken;
   }
 
-  /** Removes all items, and returns them. */
+  /** Removes and returns all items. */
   takeAll(): readonly T[] {
     const taken = [...this.#all.values()].flatMap((items) => [...items]);
     this.#all.clear();
@@ -50,13 +50,13 @@ export class ByPrefix<T> {
   }
 }
 
-/** The place of the first text that does not come before this one. */
-function placeOf(text: string, sorted: readonly string[]): number {
+/** Returns the index of the first string in `sorted` that is not less than `value`. */
+function lowerBound(value: string, sorted: readonly string[]): number {
   let from = 0;
   let to = sorted.length;
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if ((sorted[middle] as string) < text) from = middle + 1;
+    if ((sorted[middle] as string) < value) from = middle + 1;
     else to = middle;
   }
   return from;

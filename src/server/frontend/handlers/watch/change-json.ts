@@ -1,35 +1,35 @@
-/** Changes as they look on the wire. Most watchers want the same ones, so the text of a change is made once and kept for a while. */
+/** Serializes changes to their wire format. Most watchers receive the same changes, so the JSON is cached. */
 import type { ChangeView, NotedView, TakenBackView } from "../../../../api/types.ts";
 import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Change } from "../../../node/change-feed.ts";
 import { ownerView, wallTime } from "../render/views.ts";
 
-const keptCharacters = 4_000_000;
+const cacheCharactersMax = 4_000_000;
 
 export class ChangeTexts {
   readonly #kept = new Map<Change, string>();
   #characters = 0;
 
-  /** The change as JSON, with those of its resources that the caller may know of. */
+  /** Returns the change as JSON, including only the resources that the caller may read. */
   textOf(change: Change, to: { mayKnow(name: string): boolean }): string {
     const mayKnow = ({ name }: ResourceRequest): boolean => to.mayKnow(name);
     if (!change.asked.every(mayKnow)) return JSON.stringify(changeView(change, change.asked.filter(mayKnow)));
-    let text = this.#kept.get(change);
-    if (text !== undefined) return text;
-    text = JSON.stringify(changeView(change, change.asked));
-    this.#characters += text.length;
-    if (this.#characters > keptCharacters) {
+    let json = this.#kept.get(change);
+    if (json !== undefined) return json;
+    json = JSON.stringify(changeView(change, change.asked));
+    this.#characters += json.length;
+    if (this.#characters > cacheCharactersMax) {
       this.#kept.clear();
-      this.#characters = text.length;
+      this.#characters = json.length;
     }
-    this.#kept.set(change, text);
-    return text;
+    this.#kept.set(change, json);
+    return json;
   }
 }
 
 function changeView(change: Change, shown: Change["asked"]): ChangeView | TakenBackView | NotedView {
   const { revision, wallMs, state, claimId, sessionRef, label, owner, fence, reason, note, leftMs } = change;
-  const who = {
+  const holder = {
     resources: shown.map((one) => resourceView(one, change)),
     label,
     ...ownerView(owner),
@@ -45,7 +45,7 @@ function changeView(change: Change, shown: Change["asked"]): ChangeView | TakenB
   }
   if (leftMs !== undefined) {
     const revoke = { leftMs, reason: note ?? "" };
-    return { revision, at, state: "revoked", revoke, ...who, claimId, sessionRef };
+    return { revision, at, state: "revoked", revoke, ...holder, claimId, sessionRef };
   }
   return {
     revision,
@@ -53,7 +53,7 @@ function changeView(change: Change, shown: Change["asked"]): ChangeView | TakenB
     state,
     ...(reason === undefined ? undefined : { reason }),
     ...(note === undefined ? undefined : { note }),
-    ...who,
+    ...holder,
     ...(state === "ended" && fence !== undefined ? { heldMs: change.lastedMs } : undefined),
     ...(state === "held" || fence === undefined ? { waitedMs: change.lastedMs } : undefined),
     claimId,
@@ -61,9 +61,9 @@ function changeView(change: Change, shown: Change["asked"]): ChangeView | TakenB
   };
 }
 
-function resourceView(asked: ResourceRequest, { state, permits }: Change): ChangeView["resources"][number] {
-  if (asked.kind === "lock") return { lock: asked.name, mode: asked.mode };
+function resourceView(requested: ResourceRequest, { state, permits }: Change): ChangeView["resources"][number] {
+  if (requested.kind === "lock") return { lock: requested.name, mode: requested.mode };
   return state === "ended"
-    ? { semaphore: asked.name }
-    : { semaphore: asked.name, permits: permits ?? asked.permits };
+    ? { semaphore: requested.name }
+    : { semaphore: requested.name, permits: permits ?? requested.permits };
 }

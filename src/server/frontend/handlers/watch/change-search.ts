@@ -1,6 +1,7 @@
 /**
- * Finds the changes that a request asks for and its caller may know of. A claim may have many names, and a node remembers many changes, so
- * one look ends after a while. The next one goes on from there.
+ * Finds the changes that match a watch request and that its caller may read. A claim can have many names and
+ * a node retains many changes, so the work of one scan is bounded, and the next scan resumes where it
+ * stopped.
  */
 import { type Caller, rightTo } from "../../../../api/access.ts";
 import type { ChangesQuery } from "../../../../api/schemas.ts";
@@ -8,33 +9,36 @@ import { trimName } from "../../../../base/trim-name.ts";
 import type { Change, Changes } from "../../../node/change-feed.ts";
 import type { ChangeTexts } from "./change-json.ts";
 
-/** An answer ends at the first revision that brings it to this length. */
-const answerCharacters = 200_000;
-/** A look ends at the first revision that brings the names it has met to this number. */
-const lookNames = 20_000;
+/** A response ends with the first revision at which it reaches this length. */
+const responseCharactersMax = 200_000;
+/** A scan ends with the first revision at which it has checked this many names. */
+const scanNamesMax = 20_000;
 
 export interface Found {
   readonly texts: Texts;
-  /** The length of these texts together. */
+  /** Total length of the serialized changes. */
   readonly characters: number;
-  /** The number of names that were looked at. */
+  /** Number of names checked. */
   readonly names: number;
-  /** The next look begins after this one. */
+  /** The next scan starts after this revision. */
   readonly revision: number;
-  /** There are changes that were not looked at yet. */
+  /** True if some changes have not been scanned yet. */
   readonly hasMore: boolean;
   readonly isForgotten: boolean;
 }
 
-/** The changes in an answer. Holds that are taken back, and notes, have lists of their own: older clients would show each as a new hold. */
+/**
+ * The serialized changes of one response. Revocations and notes go in separate lists, because older clients
+ * would display them as new holds.
+ */
 export class Texts {
   readonly changes: string[] = [];
   readonly revoked: string[] = [];
   readonly notes: string[] = [];
 
-  add({ leftMs, noted }: Change, text: string): void {
-    if (noted !== undefined) this.notes.push(text);
-    else (leftMs === undefined ? this.changes : this.revoked).push(text);
+  add({ leftMs, noted }: Change, json: string): void {
+    if (noted !== undefined) this.notes.push(json);
+    else (leftMs === undefined ? this.changes : this.revoked).push(json);
   }
 
   get count(): number {
@@ -42,7 +46,7 @@ export class Texts {
   }
 }
 
-/** The changes that a caller has asked for and may know of. */
+/** Matches the changes that a caller requested and may read. */
 export class ChangeFilter {
   readonly #prefix: string;
   readonly #names: ReadonlySet<string> | undefined;
@@ -64,22 +68,22 @@ export class ChangeFilter {
   }
 }
 
-/** Gathers the texts of one look, and counts its work. */
+/** Collects one scan's serialized changes and tracks its cost. */
 class ScanPass {
   readonly texts = new Texts();
   characters = 0;
   names = 0;
 
-  meet(change: Change, wanted: ChangeFilter, kept: ChangeTexts): void {
+  meet(change: Change, filter: ChangeFilter, cache: ChangeTexts): void {
     this.names += change.asked.length;
-    if (!wanted.has(change)) return;
-    const text = kept.textOf(change, wanted);
-    this.texts.add(change, text);
-    this.characters += text.length;
+    if (!filter.has(change)) return;
+    const json = cache.textOf(change, filter);
+    this.texts.add(change, json);
+    this.characters += json.length;
   }
 }
 
-/** Where a search begins, and the revision that the node has applied. */
+/** The revision after which a scan starts, and the node's last applied revision. */
 export interface Range {
   readonly since: number;
   readonly now: number;
@@ -88,33 +92,36 @@ export interface Range {
 export function changesAfter(
   changes: Changes,
   { since, now }: Range,
-  wanted: ChangeFilter,
-  kept: ChangeTexts,
+  filter: ChangeFilter,
+  cache: ChangeTexts,
 ): Found {
   const { list, completeAfter } = changes;
-  const look = new ScanPass();
+  const scan = new ScanPass();
   let to = changes.placeAfter(since);
   for (; to < list.length; to++) {
     const change = list[to] as Change;
-    const isLong = look.characters >= answerCharacters || look.names >= lookNames;
+    const isLong = scan.characters >= responseCharactersMax || scan.names >= scanNamesMax;
     if (isLong && change.revision !== list[to - 1]?.revision) break;
-    look.meet(change, wanted, kept);
+    scan.meet(change, filter, cache);
   }
-  const { texts, characters, names } = look;
+  const { texts: serialized, characters, names } = scan;
   const hasMore = to < list.length;
   const revision = hasMore ? (list[to - 1] as Change).revision : Math.max(since, now);
-  return { texts, characters, names, revision, hasMore, isForgotten: since < completeAfter };
+  return { texts: serialized, characters, names, revision, hasMore, isForgotten: since < completeAfter };
 }
 
-/** The newest changes. It is looked for them from the end of the list. */
+/** Scans backwards for the latest changes. */
 export class Newest {
   readonly #count: number;
   readonly #now: number;
-  /** The newest comes first. Their texts are made in the last look, because many requests may be in the middle of theirs. */
+  /**
+   * Matching changes, newest first. Their JSON is collected only in the final scan, because many requests may
+   * be mid-scan at the same time.
+   */
   readonly #found: Change[] = [];
-  /** The length of their texts. */
+  /** Total serialized length of `#found`. */
   #characters = 0;
-  /** All changes from this revision on were looked at. */
+  /** All changes from this revision onward have been scanned. */
   #seenFrom = Number.POSITIVE_INFINITY;
 
   constructor(count: number, now: number) {
@@ -122,27 +129,27 @@ export class Newest {
     this.#now = now;
   }
 
-  /** Has no texts until the last look. */
-  goOn(changes: Changes, wanted: ChangeFilter, kept: ChangeTexts): Found {
+  /** Continues the scan. The result contains no changes until the final call. */
+  goOn(changes: Changes, filter: ChangeFilter, cache: ChangeTexts): Found {
     const { list } = changes;
     const before = this.#characters;
     let names = 0;
     let from = changes.placeAfter(this.#seenFrom - 1);
     let hasMore = false;
-    while (from > 0 && this.#found.length < this.#count && this.#characters < answerCharacters) {
+    while (from > 0 && this.#found.length < this.#count && this.#characters < responseCharactersMax) {
       const change = list[from - 1] as Change;
-      hasMore = names >= lookNames && change.revision !== list[from]?.revision;
+      hasMore = names >= scanNamesMax && change.revision !== list[from]?.revision;
       if (hasMore) break;
       names += change.asked.length;
-      if (wanted.has(change)) {
+      if (filter.has(change)) {
         this.#found.push(change);
-        this.#characters += kept.textOf(change, wanted).length;
+        this.#characters += cache.textOf(change, filter).length;
       }
       from--;
     }
     this.#seenFrom = list[from]?.revision ?? this.#seenFrom;
     return {
-      texts: hasMore ? new Texts() : this.#textsOf(wanted, kept),
+      texts: hasMore ? new Texts() : this.#textsOf(filter, cache),
       characters: this.#characters - before,
       names,
       revision: this.#now,
@@ -151,11 +158,14 @@ export class Newest {
     };
   }
 
-  /** The oldest comes first. The rights of the caller may have changed since these were found. */
-  #textsOf(wanted: ChangeFilter, kept: ChangeTexts): Texts {
-    const texts = new Texts();
+  /**
+   * Serializes the matches, oldest first. Filters them again, because the caller's permissions may have
+   * changed.
+   */
+  #textsOf(filter: ChangeFilter, cache: ChangeTexts): Texts {
+    const serialized = new Texts();
     for (const change of this.#found.toReversed())
-      if (wanted.has(change)) texts.add(change, kept.textOf(change, wanted));
-    return texts;
+      if (filter.has(change)) serialized.add(change, cache.textOf(change, filter));
+    return serialized;
   }
 }

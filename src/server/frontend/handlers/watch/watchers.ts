@@ -1,6 +1,7 @@
 /**
- * The requests for changes that a node has not answered yet. They may be many, and each answer brings the next request, so a node answers
- * only so many in a while. A change is told at once as long as few ask for it, and later if there are more. The locks come first.
+ * Tracks a node's pending watch requests. There can be many, and each response triggers another request, so
+ * responses are rate-limited: changes are delivered immediately to a few watchers, and with a delay to many.
+ * Lock operations take priority.
  */
 
 import type { Changes } from "../../../node/change-feed.ts";
@@ -11,68 +12,80 @@ import { ByPrefix } from "./by-prefix.ts";
 import { ChangeTexts } from "./change-json.ts";
 
 export interface Watcher {
-  /** Tells whose request it is. */
+  /** Identifies the caller, for fair scheduling. */
   readonly caller: string;
-  /** The beginning of the names that it is for. */
+  /** The name prefix being watched. */
   readonly about: string;
-  /** It needs no change up to this revision. */
+  /** The watcher needs only changes after this revision. */
   since: number;
-  /** Looks at the changes after `since`, and answers if there is something to tell. */
+  /** Scans the changes after `since`, and responds if any match. */
   look(): Looked;
-  /** Lets it answer, also when nothing has changed. */
+  /** Makes the watcher respond even if nothing has changed. */
   end(): void;
 }
 
 export interface Looked {
-  /** In characters of answers. A clock would say it better, but simulated runs must be the same each time. */
+  /**
+   * Cost of the scan, in response characters. Elapsed time would be more accurate, but simulation runs must
+   * be deterministic.
+   */
   readonly work: number;
-  /** `more`: it has not looked at all changes yet. `wait`: it needs to look again when there are others. */
+  /** `more`: unscanned changes remain. `wait`: scan again when new changes arrive. */
   readonly next: "over" | "more" | "wait";
 }
 
-/** The requests of one node that may wait for changes at the same time. As many others may be answered at once. */
+/**
+ * Maximum number of long-polling watch requests per node. The same limit applies separately to non-waiting
+ * requests.
+ */
 export const watchersMax = 1_000;
 
-/** Changes within this time are told together: many locks are held for a moment only. */
+/** Changes within this window are delivered together, because many locks are held only briefly. */
 const gatherMs = 20;
-/** After this much work there is a pause. */
+/** Maximum work between pauses. */
 const workMax = 400_000;
-/** The pause is so long that all watchers together cause less work than this in a millisecond. That is less than a tenth of a processor. */
+/**
+ * Pauses limit the total work of all watchers to this much per millisecond, which is under 10% of one CPU
+ * core.
+ */
 const workPerMs = 8_000;
-/** How often a node with watchers looks whether it knows another leader, or whether a member has come or gone. */
-const factsEveryMs = 1_000;
+/** How often a node with watchers checks for a change of leader or member status. */
+const clusterCheckEveryMs = 1_000;
 
 export class Watchers {
-  /** Most watchers want the same changes. */
+  /** Shared, because most watchers receive the same changes. */
   readonly texts = new ChangeTexts();
-  /** The places of those who wait for a change. */
+  /** Slots for long-polling requests. */
   readonly waiting = new FairShare(watchersMax);
-  /** The places of those who are answered when it is their turn. */
+  /** Slots for requests that do not wait for changes. */
   readonly atOnce = new FairShare(watchersMax);
   readonly #changes: Changes;
   readonly #after: HttpHost["after"];
-  /** Those who have something to look at. */
+  /** Watchers that have changes to scan. */
   readonly #due = new RoundRobinQueue<Watcher>();
-  /** Those who wait for a change after the revision `#seen`. */
+  /** Watchers waiting for a change after revision `#seen`. */
   readonly #idle = new ByPrefix<Watcher>();
   #seen = 0;
   #isListening = false;
   #isPausing = false;
-  /** What the node knows of its cluster. When that changes, watchers are told: they may want to ask another node. */
+  /**
+   * Returns a summary of the leader and members. When it changes, idle watchers get a response, so that they
+   * can switch to another node.
+   */
   readonly #factsNow: () => string;
   #facts: string | undefined;
 
-  constructor(changes: Changes, after: HttpHost["after"], facts: () => string) {
+  constructor(changes: Changes, after: HttpHost["after"], summarize: () => string) {
     this.#changes = changes;
     this.#after = after;
-    this.#factsNow = facts;
+    this.#factsNow = summarize;
   }
 
   get size(): number {
     return this.#due.size + this.#idle.size;
   }
 
-  /** Lets it look now, or after those who are before it. */
+  /** Schedules a scan for the watcher, immediately or behind those already queued. */
   add(watcher: Watcher): void {
     if (!this.#isListening) this.#listen();
     if (this.#idle.remove(watcher.about, watcher)) watcher.since = Math.max(watcher.since, this.#seen);
@@ -87,7 +100,7 @@ export class Watchers {
     if (this.#facts === undefined) return;
     if (before !== undefined && before !== this.#facts)
       for (const watcher of this.#idle.takeAll()) watcher.end();
-    this.#after(factsEveryMs, () => this.#watchFacts());
+    this.#after(clusterCheckEveryMs, () => this.#watchFacts());
   }
 
   remove(watcher: Watcher): void {
@@ -100,10 +113,10 @@ export class Watchers {
     while (work < workMax) {
       const watcher = this.#due.next();
       if (watcher === undefined) break;
-      const looked = watcher.look();
-      work += looked.work;
-      if (looked.next === "more") this.#due.add(watcher.caller, watcher);
-      else if (looked.next === "wait") this.#idle.add(watcher.about, watcher);
+      const progress = watcher.look();
+      work += progress.work;
+      if (progress.next === "more") this.#due.add(watcher.caller, watcher);
+      else if (progress.next === "wait") this.#idle.add(watcher.about, watcher);
     }
     if (work === 0) return;
     this.#isPausing = true;
@@ -113,7 +126,10 @@ export class Watchers {
     });
   }
 
-  /** Call it while nobody is idle, or all that changed so far was looked at. */
+  /**
+   * Subscribes to the next change. Call only if no watcher is idle, or all changes so far have been
+   * processed.
+   */
   #listen(): void {
     this.#isListening = true;
     this.#seen = this.#newest;
@@ -140,21 +156,22 @@ export class Watchers {
   }
 }
 
-function factsOf(node: HoldfastNode): string {
+/** Summarizes the leader and the state of each member, for change detection. */
+function summarizeCluster(node: HoldfastNode): string {
   const { leader, members } = node.status();
   return [leader, ...members.map(({ member, role, state }) => `${member} ${role} ${state}`)].join();
 }
 
-/** One for each server. */
-const all = new WeakMap<HttpContext["connections"], Watchers>();
+/** One instance per server. */
+const instances = new WeakMap<HttpContext["connections"], Watchers>();
 
-/** Requests for changes that are not answered yet. */
+/** Returns the number of pending watch requests. */
 export function countWatchers({ connections }: HttpContext): number {
-  return all.get(connections)?.size ?? 0;
+  return instances.get(connections)?.size ?? 0;
 }
 
 export function watchersOf({ connections, host }: HttpContext, node: HoldfastNode): Watchers {
-  const watchers = all.get(connections) ?? new Watchers(node.changes, host.after, () => factsOf(node));
-  all.set(connections, watchers);
+  const watchers = instances.get(connections) ?? new Watchers(node.changes, host.after, () => summarizeCluster(node));
+  instances.set(connections, watchers);
   return watchers;
 }
