@@ -1,11 +1,12 @@
 /**
- * The fastify app: how a raw request becomes an exchange, and how everything that goes wrong before that is answered.
+ * The Fastify app. Turns a raw request into an exchange, and responds to every error that occurs before that
+ * point.
  *
- *   bytes ─▶ node:http limits ─▶ route table (api/routes.ts) ─▶ body, schema ─▶ handler ─▶ node
- *            408 431 400 close    421 403 404 405 414 503        400 413 415 422
+ *    bytes ─▶ node:http limits ─▶ route table (api/routes.ts) ─▶ body, schema ─▶ handler ─▶ node
+ *             408 431 400 close    421 403 404 405 414 503        400 413 415 422
  *
- * Our own table matches the raw URL, because a name is everything after its prefix and may hold "/" and ":"; fastify
- * then knows each route by its id. Nothing here knows what a lock is.
+ * Our own route table matches the raw URL, because a name is everything after the route's prefix and may
+ * contain "/" and ":". Fastify sees only the route ID. This module contains no lock logic.
  */
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
@@ -55,25 +56,25 @@ import { answerPage, answerPageFile, loadPage } from "./page.ts";
 import { answerHealth, answerMetrics, answerOpenApi } from "./probes.ts";
 import { problemOfError } from "./request-errors.ts";
 
-/** The result of the route table for a request, kept until its handler runs. */
+/** A request's route match, kept until its handler runs. */
 interface Target {
   readonly target: string;
-  /** Host and port of a target that is an absolute URL: they take the place of the header `Host` (RFC 9112 §3.2.2). */
+  /** Host and port of an absolute-form target, which override the `Host` header (RFC 9112 §3.2.2). */
   readonly authority?: string;
   readonly match: RouteMatch;
-  /** The address of the client. The socket no longer has it when the client has hung up. */
+  /** The client's address, saved because the socket drops it on disconnect. */
   readonly address?: string | undefined;
 }
 
-const asked = Symbol("asked");
-const from = Symbol("from");
+const targetKey = Symbol("target");
+const authorizationKey = Symbol("authorization");
 
-type Message = IncomingMessage & { [asked]?: Target; [from]?: Authorization };
+type Message = IncomingMessage & { [targetKey]?: Target; [authorizationKey]?: Authorization };
 
-const nobody: Authorization = { caller: { grants: [] }, problem: undefined, isDoubtful: false };
+const anonymous: Authorization = { caller: { grants: [] }, problem: undefined, isDoubtful: false };
 
-/** `errands`: absent where no other member can be asked. */
-export function createApp(context: HttpContext, errands?: LeaderProxy): FastifyInstance {
+/** Creates the app. `proxy` is undefined if requests cannot be forwarded to other members. */
+export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyInstance {
   const { options, limits } = context;
   const boot = randomBytes(4).toString("hex");
   let requests = 0;
@@ -91,57 +92,58 @@ export function createApp(context: HttpContext, errands?: LeaderProxy): FastifyI
       headersTimeout: limits.headersMs,
       requestTimeout: limits.requestMs,
       connectionsCheckingInterval: limits.checkMs,
-      // `hasOneHost` refuses such a request, with a problem document.
+      // `hasOneHost` checks this instead, so that the error is a problem document.
       requireHostHeader: false,
       ...upgrades,
     },
-    // `checks.ts` holds requests to their schemas: fastify's own compilers need not be loaded.
+    // `validate.ts` validates requests, so Fastify's schema compilers need not be loaded.
     schemaController: { compilersFactory: { buildValidator: unused, buildSerializer: unused } },
     genReqId: () => `${boot}-${(++requests).toString(36)}`,
     rewriteUrl: (message) => route(message),
-    frameworkErrors: (error, request, reply) => answerError(context, error, request, reply),
+    frameworkErrors: (error, request, reply) => sendError(context, error, request, reply),
     clientErrorHandler: (error, socket) => handleClientError(context, error, socket),
   });
   readBodiesAsJson(app);
   loadPage();
   app.addHook("onRequest", (request, reply, done) => {
     noteRequest(request.raw, reply.raw);
-    noteAsked(context);
-    const { match } = askedOf(request);
-    // A supervisor that gets no answer would end this node when it is needed most.
+    maybePrecompile(context);
+    const { match } = targetOf(request);
+    // Health checks have priority: a supervisor that gets no response would kill the node when it is needed
+    // most.
     const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
     context.inbox.take(isUrgent, {
       handle() {
-        const problem = problemBeforeBody(context, request) ?? noteBody(context, request, reply);
+        const problem = problemBeforeBody(context, request) ?? reserveBody(context, request, reply);
         if (problem === undefined) done();
-        else answerProblem(context, problem, request, reply);
+        else sendProblem(context, problem, request, reply);
       },
-      refuse: () => answerProblem(context, tooManyRequests, request, reply),
+      refuse: () => sendProblem(context, tooManyRequests, request, reply),
     });
   });
   app.addHook("onResponse", (request, reply, done) => {
     try {
-      noteAnswer(context, request, reply);
+      recordResponse(context, request, reply);
     } catch (error) {
-      // The client has its answer already, and fastify would ignore the error.
+      // The response has already been sent, and Fastify would swallow the error.
       bugFound(options, error, request.id);
     }
     done();
   });
-  app.setErrorHandler((error, request, reply) => answerError(context, error, request, reply));
-  for (const id of routeIds) addRoute(app, context, id, errands);
+  app.setErrorHandler((error, request, reply) => sendError(context, error, request, reply));
+  for (const id of routeIds) addRoute(app, context, id, proxy);
   return app;
 }
 
-function noteAnswer(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
-  const { match, address = "?" } = askedOf(request);
+function recordResponse(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
+  const { match, address = "?" } = targetOf(request);
   const { statusCode: status, elapsedTime } = reply;
   context.options.answered?.(match.kind === "route" ? match.id : "none", status, elapsedTime);
   if (match.kind === "route")
-    audit(context, match, { caller: fromOf(request).caller, from: address, status, requestId: request.id });
+    audit(context, match, { caller: authorizationOf(request).caller, from: address, status, requestId: request.id });
 }
 
-/** Everything that is not a route of the table goes to a path that fastify does not have. */
+/** Rewrites the URL to the matching route's ID. Unmatched requests go to a path that has no Fastify route. */
 function route(message: Message): string {
   const target = message.url ?? "/";
   const [start = "", authority] = /^https?:\/\/([^/?]*)/i.exec(target) ?? [];
@@ -150,56 +152,59 @@ function route(message: Message): string {
   const rawPath = question < 0 ? path : path.slice(0, question);
   const match = matchRoute(message.method ?? "GET", rawPath);
   const address = message.socket.remoteAddress;
-  message[asked] = { target: path, match, address, ...(authority === undefined ? undefined : { authority }) };
+  message[targetKey] = { target: path, match, address, ...(authority === undefined ? undefined : { authority }) };
   if (match.kind !== "route") return "/";
   return `/${match.id}${question < 0 ? "" : path.slice(question)}`;
 }
 
-function askedOf(request: FastifyRequest): Target {
-  return (request.raw as Message)[asked] ?? { target: "/", match: { kind: "none" } };
+function targetOf(request: FastifyRequest): Target {
+  return (request.raw as Message)[targetKey] ?? { target: "/", match: { kind: "none" } };
 }
 
-function fromOf(request: FastifyRequest): Authorization {
-  return (request.raw as Message)[from] ?? nobody;
+function authorizationOf(request: FastifyRequest): Authorization {
+  return (request.raw as Message)[authorizationKey] ?? anonymous;
 }
 
-/** The problems that can be found before a body is read. */
+/** Runs the checks that do not need the request body. */
 function problemBeforeBody(context: HttpContext, request: FastifyRequest): Problem | undefined {
   const { isClosing, limits } = context;
-  const { target, match } = askedOf(request);
+  const { target, match } = targetOf(request);
   const message: Message = request.raw;
   const identified = (isHealthCheck(match) ? identifyAnybody : identifyCaller)(context.options, message);
   if ("problem" in identified && identified.problem.code === "tls-required") return identified.problem;
-  if (!hasOneHost(message)) return { code: "bad-request", detail: "HTTP/1.1 wants one Host header." };
+  if (!hasOneHost(message)) return { code: "bad-request", detail: "An HTTP/1.1 request must have exactly one Host header." };
   if ("caller" in identified)
-    message[from] = { caller: identified.caller, problem: undefined, isDoubtful: false };
+    message[authorizationKey] = { caller: identified.caller, problem: undefined, isDoubtful: false };
   if (!isHealthCheck(match)) {
     if ("problem" in identified) return identified.problem;
-    const fault = identified.caller.id === undefined ? faultOfCaller(context, request.raw) : undefined;
-    if (fault !== undefined && !(fault.code === "foreign-origin" && isPageFile(match))) return fault;
+    const error = identified.caller.id === undefined ? checkBrowserRequest(context, request.raw) : undefined;
+    if (error !== undefined && !(error.code === "foreign-origin" && isPageFile(match))) return error;
   }
   if (hasNoRoom(message.socket) && !isHealthCheck(match)) return tooManyClients(context.options);
-  const wrong = targetFault(target, limits.urlCharacters);
-  if (wrong !== undefined) return wrong;
+  const targetError = targetFault(target, limits.urlCharacters);
+  if (targetError !== undefined) return targetError;
   if (match.kind !== "route") return unmatched(match, request.method);
   if ("caller" in identified) {
-    const admitted = authorize(identified, match);
-    if (admitted.problem !== undefined) return admitted.problem;
-    message[from] = admitted;
+    const authorization = authorize(identified, match);
+    if (authorization.problem !== undefined) return authorization.problem;
+    message[authorizationKey] = authorization;
   }
   return isClosing && !isHealthCheck(match) ? shuttingDown : undefined;
 }
 
-/** Shorter bodies are not counted, because they take little memory. */
+/** Smaller bodies do not count toward the memory limit. */
 const largeBodyBytes = 16_384;
 
-/** Counts a large body until its request is answered. Refuses it when the large bodies of other requests already take too much memory. */
-function noteBody(context: HttpContext, request: FastifyRequest, { raw }: FastifyReply): Problem | undefined {
+/**
+ * Counts a large body toward the memory limit until its request completes. Returns an error if the limit
+ * would be exceeded.
+ */
+function reserveBody(context: HttpContext, request: FastifyRequest, { raw }: FastifyReply): Problem | undefined {
   const { headers, routeOptions } = request;
   const isOfUnknownLength = headers["transfer-encoding"] !== undefined;
   const bytes = isOfUnknownLength ? routeOptions.bodyLimit : Number(headers["content-length"] ?? 0);
   if (!(bytes > largeBodyBytes)) return undefined;
-  const { caller, isDoubtful } = fromOf(request);
+  const { caller, isDoubtful } = authorizationOf(request);
   if (isDoubtful && caller.name === undefined) return notKnownYet;
   if (context.bodyBytes + bytes > context.limits.keptBytes) return tooManyBytes;
   context.bodyBytes += bytes;
@@ -210,7 +215,7 @@ function noteBody(context: HttpContext, request: FastifyRequest, { raw }: Fastif
 }
 
 function tooManyClients({ connections }: HttpServerOptions): Problem {
-  const detail = `This node has as many client connections as it may (${connections}). Ask another node, or raise node.connections.`;
+  const detail = `This node has reached its limit of ${connections} client connections. Try another node, or raise node.connections.`;
   return {
     code: "overloaded",
     detail,
@@ -221,75 +226,81 @@ function tooManyClients({ connections }: HttpServerOptions): Problem {
 const notKnownYet: Problem = {
   code: "no-leader",
   detail:
-    "This node does not know the token, or not yet. Show that it is valid with a smaller request, then try again.",
+    "This node does not recognize the token, possibly because it is new. Authenticate with a smaller request first, then retry.",
 };
 
 const tooManyBytes: Problem = {
   code: "overloaded",
-  detail: "The requests that this node reads take all the memory that it has for them.",
+  detail: "Request bodies in flight on this node have reached their memory limit. Back off and retry.",
   facts: { reason: "memory" },
 };
 
 /**
- * Whether the request opens a connection here: `GET /v1/connect` of a WebSocket client, at the node that leads. `mayStay` is asked last: true
- * when such a client may stay at this node although another one leads.
+ * Returns true if the request should open a WebSocket here: it is a valid upgrade of `GET /v1/connect`, and
+ * this node is the leader or `mayStay` allows the client to stay on a follower. `mayStay` is called last.
  */
 export function isConnecting(
   context: HttpContext,
   request: IncomingMessage,
   mayStay: () => boolean,
 ): boolean {
-  if (!asksForWebSocket(request)) return false;
+  if (!isWebSocketUpgrade(request)) return false;
   const node = context.options.node();
   if (context.isClosing || node === undefined) return false;
-  noteAsked(context);
+  maybePrecompile(context);
   if (!hasOneHost(request)) return false;
   const identified = identifyCaller(context.options, request);
   const { caller, problem, isDoubtful } = authorize(identified, { kind: "route", id: "connect", param: "" });
   if (hasNoRoom(request.socket)) return false;
   if (problem !== undefined || isDoubtful) return false;
-  if (caller.id === undefined && faultOfCaller(context, request) !== undefined) return false;
+  if (caller.id === undefined && checkBrowserRequest(context, request) !== undefined) return false;
   if (node.notLeading() === undefined) return true;
-  // A client without TLS can be redirected, and then it learns the address that begins with https.
+  // Always redirect a plain-HTTP client of a TLS node, so that it learns the https URL.
   return (context.options.tls === undefined || isSecure(request.socket)) && mayStay();
 }
 
 const pathOfConnect = routeOf("connect").path;
 
-/** Only a request without a body can open a WebSocket: the next byte after its headers must be the first one of a frame. */
-function asksForWebSocket({ method, url, headers }: IncomingMessage): boolean {
+/**
+ * Returns true for a WebSocket upgrade request. It must have no body, because the first frame starts right
+ * after the headers.
+ */
+function isWebSocketUpgrade({ method, url, headers }: IncomingMessage): boolean {
   const hasBody = Number(headers["content-length"] ?? 0) !== 0 || headers["transfer-encoding"] !== undefined;
   return method === "GET" && url === pathOfConnect && /^websocket$/i.test(headers.upgrade ?? "") && !hasBody;
 }
 
 /**
- * Since Node.js 24.9 the server itself goes on with all other requests that ask for an upgrade. An older one passes them to `websockets.ts`. The
- * types of Node.js 20 do not have this option.
+ * Since Node.js 24.9, this option makes the server treat all other upgrade requests as plain requests. Older
+ * versions pass them to `websockets.ts`. The option is missing from the Node.js 20 types.
  */
-const upgrades = { shouldUpgradeCallback: asksForWebSocket };
+const upgrades = { shouldUpgradeCallback: isWebSocketUpgrade };
 
-/** Health checks are answered for every caller, and until the process ends. */
+/** Health checks are served to every caller, until the process exits. */
 function isHealthCheck(match: RouteMatch): boolean {
   return match.kind === "route" && (match.id === "livez" || match.id === "readyz");
 }
 
 /**
- * The status page's static files contain no data, so any origin may load them. Browsers send `Origin` for module scripts, and it does not
- * match `Host` behind a proxy that rewrites `Host`.
+ * The status page's static files contain no data, so any origin may load them. Browsers send `Origin` for
+ * module scripts, and it does not match `Host` behind a proxy that rewrites `Host`.
  */
 function isPageFile(match: RouteMatch): boolean {
   return match.kind === "route" && match.id === "get-page-file";
 }
 
-/** The fault of a request that a browser may have sent for a page of another site. Undefined for every other request. */
-function faultOfCaller({ options }: HttpContext, request: Message): Problem | undefined {
+/** Returns an error if a browser may have sent the request on behalf of another site. */
+function checkBrowserRequest({ options }: HttpContext, request: Message): Problem | undefined {
   const { host, origin, "sec-fetch-site": fetchSite } = request.headers;
-  const { authority = host } = request[asked] ?? {};
+  const { authority = host } = request[targetKey] ?? {};
   const caller = { authority, origin, fetchSite: fetchSite?.toString() };
   return callerFault(caller, (name) => options.isKnownHost?.(name) === true);
 }
 
-/** False with two `Host` headers, and in HTTP/1.1 with none: a proxy in front of this server may have read another host (RFC 9112 §3.2). */
+/**
+ * Returns false for multiple `Host` headers, or for none in HTTP/1.1, because a proxy in front of this server
+ * may have used a different host (RFC 9112 §3.2).
+ */
 function hasOneHost({ httpVersion, rawHeaders }: IncomingMessage): boolean {
   let count = 0;
   for (let i = 0; i < rawHeaders.length; i += 2) {
@@ -300,11 +311,11 @@ function hasOneHost({ httpVersion, rawHeaders }: IncomingMessage): boolean {
 }
 
 function unused(): never {
-  throw new Error("no route gives fastify a schema");
+  throw new Error("unreachable: no route registers a schema with Fastify");
 }
 
-/** The first request to a started node begins the compilation of the schemas. */
-function noteAsked({ options, host }: HttpContext): void {
+/** Starts schema precompilation on the first request after the node has started. */
+function maybePrecompile({ options, host }: HttpContext): void {
   if (options.node() !== undefined) compileAhead(host.after);
 }
 
@@ -312,7 +323,7 @@ function addRoute(
   app: FastifyInstance,
   context: HttpContext,
   id: RouteId,
-  errands: LeaderProxy | undefined,
+  proxy: LeaderProxy | undefined,
 ): void {
   app.route({
     method: [...methodsOf(id)],
@@ -322,81 +333,85 @@ function addRoute(
       // A missing body counts as an empty one.
       if (routeOf(id).body !== undefined && request.body === undefined) request.body = {};
       if (Object.hasOwn(handlers, id))
-        return answerRoute(context, { id: id as NodeRoute, errands }, request, reply);
+        return serveNodeRoute(context, { id: id as NodeRoute, errands: proxy }, request, reply);
       const { query, body } = request;
-      const fault = fromOf(request).isDoubtful ? undefined : faultOf(id, { query, body, validateRequest });
-      if (fault !== undefined) answerProblem(context, fault, request, reply);
-      else answerByProcess(context, id, request, reply);
+      const error = authorizationOf(request).isDoubtful ? undefined : faultOf(id, { query, body, validateRequest });
+      if (error !== undefined) sendProblem(context, error, request, reply);
+      else serveProcessRoute(context, id, request, reply);
     },
   });
 }
 
-/** Routes that need no node. */
-function answerByProcess(
+/** Serves the routes that do not need a node. */
+function serveProcessRoute(
   context: HttpContext,
   id: RouteId,
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
-  const failed = (error: unknown): void => answerError(context, error, request, reply);
-  const { match } = askedOf(request);
+  const failed = (error: unknown): void => sendError(context, error, request, reply);
+  const { match } = targetOf(request);
   if (id === "get-openapi") answerOpenApi(context, request, reply);
   else if (id === "get-metrics") answerMetrics(context, request, reply, failed);
-  else if (id === "get-page") answerPage(context, fromOf(request).caller, request, reply, failed);
+  else if (id === "get-page") answerPage(context, authorizationOf(request).caller, request, reply, failed);
   else if (id === "livez" || id === "readyz") {
-    const isStranger = faultOfCaller(context, request.raw) !== undefined;
-    answerHealth(context, { id, isStranger }, request, reply);
+    const isForeign = checkBrowserRequest(context, request.raw) !== undefined;
+    answerHealth(context, { id, isStranger: isForeign }, request, reply);
   } else if (match.kind !== "route" || !answerPageFile(context, match.param, request, reply))
-    answerProblem(context, { code: "not-found", detail: "The page has no such file." }, request, reply);
+    sendProblem(context, { code: "not-found", detail: "The status page has no such file." }, request, reply);
 }
 
-/** These routes make a snapshot. With many locks this takes minutes, in which no byte is sent. The connection must stay open meanwhile. */
+/**
+ * These routes take a snapshot, which can take minutes with many locks. The connection must stay open
+ * although no bytes are sent.
+ */
 const longRoutes: ReadonlySet<RouteId> = new Set(["make-snapshot", "get-backup"]);
 
-/** Sets the time without a byte after which the connection is closed. 0 means never. */
-function setPatience(socket: Partial<Pick<Socket, "setTimeout">>, ms: number): void {
-  // A request that came over no connection has nothing to close.
+/** Sets the socket's idle timeout. 0 disables it. */
+function setIdleTimeout(socket: Partial<Pick<Socket, "setTimeout">>, ms: number): void {
+  // Injected requests have no real socket.
   socket.setTimeout?.(ms);
 }
 
-function answerRoute(
+function serveNodeRoute(
   context: HttpContext,
-  { id, errands }: { readonly id: NodeRoute; readonly errands: LeaderProxy | undefined },
+  { id, errands: proxy }: { readonly id: NodeRoute; readonly errands: LeaderProxy | undefined },
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
   const { socket } = request.raw;
   const connection = connectionOf(context, socket);
-  // This check is not in a hook: all requests of one packet pass the hooks before the first of them is handled.
+  // Checked here rather than in a hook, because all pipelined requests in a packet pass the hooks before the
+  // first is handled.
   if (connection.size >= context.limits.requestsPerConnection)
-    return answerProblem(context, tooManyUnanswered, request, reply);
+    return sendProblem(context, tooManyUnanswered, request, reply);
   const isLong = longRoutes.has(id);
-  if (isLong) setPatience(socket, 0);
-  const { target, match, address = "?" } = askedOf(request);
-  const asks = requestOf(request, id);
-  const errand = { id, method: request.method, target, request: asks, address };
+  if (isLong) setIdleTimeout(socket, 0);
+  const { target, match, address = "?" } = targetOf(request);
+  const httpRequest = requestOf(request, id);
+  const proxied = { id, method: request.method, target, request: httpRequest, address };
   const problem = answer(contextFor(context, socket), {
-    request: asks,
+    request: httpRequest,
     match: match as HandlerRequest["match"],
     target,
-    admitted: fromOf(request),
+    admitted: authorizationOf(request),
     identify: () => identifyCaller(context.options, request.raw),
     connection,
     respond: (status, headers, text) => {
-      // While another request is under way on the connection, the limit stays off.
-      if (isLong && connection.size === 0) setPatience(socket, context.limits.stalledMs);
-      if (status === 307 && errands?.mayTake(errand) === true)
-        return passOn(errands, errand, reply, { status, headers, text: String(text) });
+      // Leave the idle timeout disabled while another request is in flight on this connection.
+      if (isLong && connection.size === 0) setIdleTimeout(socket, context.limits.stalledMs);
+      if (status === 307 && proxy?.mayTake(proxied) === true)
+        return passOn(proxy, proxied, reply, { status, headers, text: String(text) });
       reply.code(status).headers(headers).send(text);
     },
   });
-  if (problem !== undefined) answerProblem(context, problem, request, reply);
+  if (problem !== undefined) sendProblem(context, problem, request, reply);
   if (socket.destroyed) for (const exchange of connection) exchange.handleHangUp();
 }
 
 function requestOf(request: FastifyRequest, route: RouteId): HttpRequest {
   const { id, headers, body } = request;
-  // A HEAD request never waits for a change.
+  // HEAD requests never long-poll.
   const isUnheld = request.method === "HEAD" && routeOf(route).query.properties?.["pollMs"] !== undefined;
   const query = isUnheld ? { ...(request.query as object), pollMs: "0" } : request.query;
   return {
@@ -404,14 +419,14 @@ function requestOf(request: FastifyRequest, route: RouteId): HttpRequest {
     headers,
     query,
     body,
-    caller: fromOf(request).caller,
+    caller: authorizationOf(request).caller,
     validateRequest,
   };
 }
 
 /**
- * The requests under way on a connection. One listener for its close serves all of them, because Node reports no close to a response that
- * waits for an earlier one.
+ * Returns the connection's in-flight requests. They share one close listener on the socket, because Node.js
+ * does not emit `close` on a pipelined response that is queued behind another.
  */
 function connectionOf({ connections }: HttpContext, socket: Socket): ClientConnection {
   const known = connections.get(socket);
@@ -424,16 +439,16 @@ function connectionOf({ connections }: HttpContext, socket: Socket): ClientConne
   return exchanges;
 }
 
-function answerProblem(
+function sendProblem(
   context: HttpContext,
   problem: Problem,
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
   const body = problemBody(problem, request.id, context.options);
-  const { match } = askedOf(request);
+  const { match } = targetOf(request);
   if (match.kind === "wrong-method") reply.header("allow", match.allow.join(", "));
-  // If the connection closed while the client still sends, the client might not get the answer.
+  // Keep the connection open: closing it while the client is still sending could lose the response.
   if (problem.code === "too-large") reply.removeHeader("connection");
   if (context.isClosing || hasNoRoom(request.raw.socket)) reply.header("connection", "close");
   reply
@@ -442,23 +457,23 @@ function answerProblem(
     .headers(headersFor(problem.code))
     .type(problemType);
   const send = (): void => void reply.send(JSON.stringify(body));
-  if (problem.code === "too-large" && !request.raw.complete && isLast(request.raw))
+  if (problem.code === "too-large" && !request.raw.complete && wantsClose(request.raw))
     afterBody(request.raw, send);
   else send();
 }
 
-/** The client wants the connection to close after the answer. */
-function isLast({ headers, httpVersion }: IncomingMessage): boolean {
+/** Returns true if the client wants the connection closed after the response. */
+function wantsClose({ headers, httpVersion }: IncomingMessage): boolean {
   return httpVersion === "1.0" || /\bclose\b/i.test(headers.connection ?? "");
 }
 
-/** Reads the rest of a body without keeping it. `limits.requestMs` bounds how long that takes. */
+/** Discards the rest of the body, then calls `run`. `limits.requestMs` bounds the time this takes. */
 function afterBody(message: IncomingMessage, run: () => void): void {
   message.once("end", run).resume();
 }
 
-/** Answers an error that was thrown by a handler, or on the way to it. */
-function answerError(
+/** Responds to an error thrown by a handler or earlier in the request pipeline. */
+function sendError(
   context: HttpContext,
   error: unknown,
   request: FastifyRequest,
@@ -466,11 +481,11 @@ function answerError(
 ): void {
   const known =
     error instanceof ProblemError ? error.problem : problemOfError(error as FastifyError, context);
-  if (known !== undefined) return answerProblem(context, known, request, reply);
-  answerProblem(context, bugFound(context.options, error, request.id), request, reply);
+  if (known !== undefined) return sendProblem(context, known, request, reply);
+  sendProblem(context, bugFound(context.options, error, request.id), request, reply);
 }
 
-/** JSON in UTF-8 is the only body there is; other bytes are refused, never guessed at. */
+/** Accepts only UTF-8 JSON bodies. Other encodings are rejected rather than guessed. */
 function readBodiesAsJson(app: FastifyInstance): void {
   const decoder = new TextDecoder("utf-8", { fatal: true });
   const parse = app.getDefaultJsonParser("error", "error");
@@ -481,7 +496,7 @@ function readBodiesAsJson(app: FastifyInstance): void {
     try {
       text = decoder.decode(bytes);
     } catch {
-      return done(new ProblemError({ code: "bad-request", detail: "The body is not UTF-8." }));
+      return done(new ProblemError({ code: "bad-request", detail: "The request body is not valid UTF-8." }));
     }
     parse(request, text, done);
   });

@@ -1,7 +1,7 @@
 /**
- * Answers a client whose bytes are no request, come too slowly, or are too many. The answer is written to the bare socket, which is then
- * closed. A socket on which a complete request still awaits its answer is closed without one, because the client would take a 400 for the
- * answer to that request.
+ * Handles requests that are malformed, too slow or too large for the HTTP parser. The error response is
+ * written directly to the socket, which is then closed. If a complete request is still pending on the socket,
+ * it is closed without a response, because the client would mistake the 400 for the response to that request.
  */
 
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
@@ -11,15 +11,15 @@ import { commonHeaders, type Problem, problemBody, problemType } from "../handle
 
 let count = 0;
 
-interface Unanswered {
+interface PendingRequest {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
 }
 
-/** The newest requests of each connection. An answered one is removed when the next request comes. */
-const requests = new WeakMap<Socket, readonly Unanswered[]>();
+/** The most recent requests of each connection. Completed ones are removed when the next request arrives. */
+const requests = new WeakMap<Socket, readonly PendingRequest[]>();
 
-/** Notes a request when its headers have arrived, also if it never reaches a handler. */
+/** Records a request once its headers have arrived, even if it never reaches a handler. */
 export function noteRequest(request: IncomingMessage, response: ServerResponse): void {
   const before = requests
     .get(request.socket)
@@ -27,7 +27,7 @@ export function noteRequest(request: IncomingMessage, response: ServerResponse):
   requests.set(request.socket, [...(before ?? []), { request, response }]);
 }
 
-/** The bytes of answers that wait for the answer to an earlier request of the connection. */
+/** Returns the size of the pipelined responses that are queued behind an earlier response. */
 export function heldBytes(socket: Socket): number {
   let bytes = 0;
   for (const { response } of requests.get(socket) ?? [])
@@ -35,17 +35,23 @@ export function heldBytes(socket: Socket): number {
   return bytes;
 }
 
-/** True while a complete request awaits its answer. The last request may be the broken one, which is not complete. */
+/**
+ * Returns true if a complete request is awaiting its response. The last request may be the malformed one,
+ * which is incomplete.
+ */
 function isAwaited(socket: Socket): boolean {
   const known = requests.get(socket) ?? [];
   return known.some(({ request, response }) => request.complete && !response.writableEnded);
 }
 
-/** Runs `run` when the requests that came before on the connection have their answers; not at all when it closes before. */
+/**
+ * Calls `run` once all earlier requests on the connection have been responded to. Never calls it if the
+ * connection closes first.
+ */
 export function afterAnswers(socket: Socket, run: () => void): void {
   const open = requests.get(socket)?.find(({ response }) => !response.writableFinished);
   if (open === undefined) return run();
-  // No other listener for errors exists meanwhile, and an error closes the socket anyway.
+  // The socket has no other error listener at this point, and an error closes it anyway.
   const ignore = (): void => undefined;
   socket.on("error", ignore);
   open.response.once("close", () => {
@@ -59,25 +65,25 @@ export function handleClientError(context: HttpContext, error: NodeJS.ErrnoExcep
   if (isAwaited(socket)) return void socket.destroy();
   const requestId = `raw-${(++count).toString(36)}`;
   const body = problemBody(problemOf(error, context), requestId, context.options);
-  const text = JSON.stringify(body);
+  const json = JSON.stringify(body);
   const headers = {
     ...commonHeaders(context.options, requestId),
     "content-type": problemType,
-    "content-length": String(Buffer.byteLength(text)),
+    "content-length": String(Buffer.byteLength(json)),
     connection: "close",
   };
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   const head = `HTTP/1.1 ${body.status} ${STATUS_CODES[body.status]}\r\n${lines.join("")}\r\n`;
-  socket.end(head + text, () => socket.destroy());
+  socket.end(head + json, () => socket.destroy());
 }
 
 function problemOf({ code }: NodeJS.ErrnoException, { limits }: HttpContext): Problem {
   if (code === "ERR_HTTP_REQUEST_TIMEOUT")
     return {
       code: "request-timeout",
-      detail: `Headers must arrive within ${limits.headersMs} ms, the whole request within ${limits.requestMs} ms.`,
+      detail: `Headers must arrive within ${limits.headersMs} ms, and the whole request within ${limits.requestMs} ms.`,
     };
   if (code === "HPE_HEADER_OVERFLOW")
-    return { code: "headers-too-large", detail: `The headers have more than ${limits.headerBytes} bytes.` };
-  return { code: "bad-request", detail: "These bytes are not an HTTP/1.1 request." };
+    return { code: "headers-too-large", detail: `The request headers exceed ${limits.headerBytes} bytes.` };
+  return { code: "bad-request", detail: "The request is not valid HTTP/1.1." };
 }

@@ -1,6 +1,6 @@
 /**
- * The leader answers the frames that other members pass on for their clients (`forwarding.ts`). Each client has its own `Frames`, as if it
- * were connected here. The answers of all clients take turns on the way to their member.
+ * The leader's side of client forwarding (`forwarding.ts`). Each forwarded client gets its own `Frames`, as
+ * if it were connected directly. Responses to a member's clients are sent round-robin.
  */
 
 import type { OtherMembers } from "../handlers/contract.ts";
@@ -11,27 +11,33 @@ import { identifyCaller, VouchedFor } from "../listener/authenticate.ts";
 import type { ForwardedAnswers, ForwardedCaller, ForwardedFrames } from "./forwarding.ts";
 import type { SocketsParts } from "./websockets.ts";
 
-/** The close code of RFC 6455 for an error of the server. */
+/** RFC 6455 close code for an internal server error. */
 const internalErrorCode = 1011;
 
-type Answer = ForwardedAnswers["answers"][number];
+type ForwardedResponse = ForwardedAnswers["answers"][number];
 
 interface RemoteClient {
   readonly frames: Frames;
-  /** How many of its frames came. */
+  /** Number of frames received from this client. */
   taken: number;
-  /** Answers that have not left yet. */
-  readonly answers: Answer[];
-  /** The characters of all its answers, and of those that it has read as far as its member has said. */
+  /** Responses that have not been sent yet. */
+  readonly answers: ForwardedResponse[];
+  /**
+   * Response characters produced for this client (`produced`), and read by it according to its member
+   * (`read`).
+   */
   said: number;
   read: number;
 }
 
-/** One text to a member has about this many characters, so a short answer never waits for all the long ones of other clients. */
-const partCharacters = 1 << 18;
+/**
+ * Approximate size of one message to a member, so that a short response never waits behind all of other
+ * clients' long ones.
+ */
+const messageCharacters = 1 << 18;
 
-/** While a member does not read, it is tried again after this time. Then either it reads, or the connection ends. */
-const againMs = 50;
+/** Retry interval while a member is not reading. Eventually it either reads or the connection closes. */
+const retryMs = 50;
 
 type Parts = Pick<SocketsParts, "newId">;
 
@@ -47,18 +53,18 @@ export class ForwardedClients {
     this.#parts = parts;
   }
 
-  hear(member: string, said: ForwardedFrames): void {
-    const { link } = said;
+  hear(member: string, message: ForwardedFrames): void {
+    const { link } = message;
     let from = this.#links.get(member);
     if (from?.number !== link) {
       from?.end();
       from = new LinkFrom(this.#context, link, this.#parts, (text) => this.#members.send(member, text));
       this.#links.set(member, from);
     }
-    from.hear(said);
+    from.hear(message);
   }
 
-  /** A connection with this member has ended. It passes its clients on anew. */
+  /** Handles the loss of a connection to the member, which will register its clients again. */
   cut(member: string): void {
     this.#links.get(member)?.end();
     this.#links.delete(member);
@@ -71,17 +77,17 @@ class LinkFrom {
   readonly #newId: () => string;
   readonly #send: (text: string) => boolean;
   readonly #clients = new Map<number, RemoteClient>();
-  /** Functions of the clients that run at the end of this turn of the event loop. */
+  /** Client callbacks to run at the end of this event loop iteration. */
   #turn: (() => void)[] = [];
   #isTurnDue = false;
-  /** Clients with answers that have not left yet, in the order of their turns. */
+  /** Clients with unsent responses, in round-robin order. */
   readonly #speaking = new Set<RemoteClient>();
-  /** The characters of these answers. */
+  /** Total length of the unsent responses. */
   #characters = 0;
-  /** The next text to the member. It is kept until the member takes it. */
+  /** The next message to the member, kept until it is sent successfully. */
   #part: string | undefined;
   #isWaiting = false;
-  /** True when the member says how much its clients have read. One of an older release does not. */
+  /** True if the member reports how much its clients have read. Older releases do not. */
   #tellsRead = false;
 
   constructor(context: HttpContext, number: number, { newId }: Parts, send: (text: string) => boolean) {
@@ -92,16 +98,16 @@ class LinkFrom {
   }
 
   hear({ frames, read }: ForwardedFrames): void {
-    // The member will hear who leads now, and ask there.
+    // This node is no longer the leader. The member will discover the new leader and forward there.
     if (this.#isAway) return this.end();
     this.#tellsRead ||= read !== undefined;
     for (const [id, characters] of read ?? []) {
       const client = this.#clients.get(id);
       if (client !== undefined) client.read = characters;
     }
-    for (const [id, text, who] of frames) {
-      const client = this.#clients.get(id) ?? (who && this.#add(id, who));
-      // A client that was closed here may have sent more before it knew.
+    for (const [id, text, caller] of frames) {
+      const client = this.#clients.get(id) ?? (caller && this.#add(id, caller));
+      // A client that was closed here may have sent more frames before it was notified.
       if (client === undefined) continue;
       if (text === null) {
         this.#clients.delete(id);
@@ -109,9 +115,9 @@ class LinkFrom {
         this.#forget(client);
         continue;
       }
-      const take = (isTooMuch: boolean): void => {
+      const take = (isOverloaded: boolean): void => {
         client.taken++;
-        this.#guard(id, () => client.frames.take(text, isTooMuch));
+        this.#guard(id, () => client.frames.take(text, isOverloaded));
       };
       this.#context.inbox.take(isRenewal(text), { handle: () => take(false), refuse: () => take(true) });
     }
@@ -148,23 +154,26 @@ class LinkFrom {
     return client;
   }
 
-  /** When the member itself does not read, none of its clients may have more answers. */
-  #unread({ answers, said, read }: RemoteClient): number {
+  /**
+   * Returns the client's unread response size. If the member itself is not reading, all its clients are
+   * treated as over the limit.
+   */
+  #unread({ answers: responses, said: produced, read }: RemoteClient): number {
     if (this.#characters > 2 * this.#context.limits.answersBytes) return Infinity;
-    if (this.#tellsRead) return said - read;
-    return answers.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
+    if (this.#tellsRead) return produced - read;
+    return responses.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
   }
 
-  #answer(client: RemoteClient, answer: Answer): void {
-    const characters = answer[1]?.length ?? 0;
-    client.answers.push(answer);
+  #answer(client: RemoteClient, response: ForwardedResponse): void {
+    const characters = response[1]?.length ?? 0;
+    client.answers.push(response);
     client.said += characters;
     this.#characters += characters;
     this.#speaking.add(client);
     this.#endTurnSoon();
   }
 
-  /** The client is gone, and its answers need not leave any more. */
+  /** Drops the unsent responses of a disconnected client. */
   #forget(client: RemoteClient): void {
     if (!this.#speaking.delete(client)) return;
     for (const [, text] of client.answers) this.#characters -= text?.length ?? 0;
@@ -196,24 +205,24 @@ class LinkFrom {
     setTimeout(() => {
       this.#isWaiting = false;
       this.#endTurnSoon();
-    }, againMs);
+    }, retryMs);
   }
 
-  /** The oldest answer of each client in turn. */
+  /** Builds the next message from each client's oldest response, round-robin. */
   #nextPart(): string | undefined {
-    const answers: Answer[] = [];
+    const responses: ForwardedResponse[] = [];
     const before = this.#characters;
     for (const client of this.#speaking) {
-      const answer = client.answers.shift() as Answer;
-      answers.push(answer);
-      this.#characters -= answer[1]?.length ?? 0;
+      const response = client.answers.shift() as ForwardedResponse;
+      responses.push(response);
+      this.#characters -= response[1]?.length ?? 0;
       this.#speaking.delete(client);
-      // This loop comes to it again after the others.
+      // Re-adding moves the client to the end of the set, where this loop reaches it again.
       if (client.answers.length > 0) this.#speaking.add(client);
-      if (before - this.#characters >= partCharacters) break;
+      if (before - this.#characters >= messageCharacters) break;
     }
-    const part: ForwardedAnswers = { link: this.number, answers };
-    return answers.length === 0 ? undefined : JSON.stringify(part);
+    const part: ForwardedAnswers = { link: this.number, answers: responses };
+    return responses.length === 0 ? undefined : JSON.stringify(part);
   }
 
   #close(id: number, client: RemoteClient, code: number, reason: string): void {
@@ -221,12 +230,12 @@ class LinkFrom {
     this.#answer(client, [id, null, code, reason]);
   }
 
-  /** An error outside of a request ends the connection of its client, and nothing else. */
+  /** Runs client code so that an error outside a request closes only that client's connection. */
   #guard(id: number, run: () => void): void {
     if (runsWithoutBug(this.#context.options, "connection", run)) return;
     const client = this.#clients.get(id);
     if (client === undefined) return;
     client.frames.handleClose();
-    this.#close(id, client, internalErrorCode, "a bug in the leader");
+    this.#close(id, client, internalErrorCode, "internal error on the leader");
   }
 }

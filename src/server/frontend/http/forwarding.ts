@@ -1,23 +1,28 @@
 /**
- * Lets clients of `GET /v1/connect` stay at a node that does not lead. It passes their frames on to the leader, all over one connection, and
- * gives them the answers. When the leader changes, most clients notice nothing. `forwarded-clients.ts` is the other end.
+ * Lets clients of `GET /v1/connect` stay connected to a follower. The follower forwards their frames to the
+ * leader over a single connection and relays the responses, so most clients do not notice a leader change.
+ * The leader's side is `forwarded-clients.ts`.
  *
- *   client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
- *   client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
+ *    client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
+ *    client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
  *
- * The leader itself answers sooner. So while few clients come, they are redirected to it, as all other requests are.
+ * A direct connection to the leader has lower latency, so while few clients are connecting they are
+ * redirected, like all other requests.
  */
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { isRenewal } from "../handlers/frames.ts";
 
-/** The facts about a client that the leader gets from the member that passes its frames on. */
+/** The client details that a forwarding member sends to the leader. */
 export interface ForwardedCaller {
   readonly address: string;
   readonly headers: { readonly authorization?: string; readonly "holdfast-token"?: string };
 }
 
-/** One text of `forwarded-clients.ts` to this end. `done`: the number of frames to which the client has its answers, while it awaits none. */
+/**
+ * A message from the leader to a forwarding member. `done` is the number of frames that the leader has fully
+ * responded to, if the client has no pending request, and otherwise 0.
+ */
 export interface ForwardedAnswers {
   readonly link: number;
   readonly answers: readonly (
@@ -26,14 +31,17 @@ export interface ForwardedAnswers {
   )[];
 }
 
-/** One text to that end. A frame without a text: the client is gone. `who` comes with the first frame of each client. */
+/**
+ * A message from a forwarding member to the leader. A null `text` means that the client has disconnected.
+ * `who` is sent with each client's first frame.
+ */
 export interface ForwardedFrames {
   readonly link: number;
   readonly frames: readonly (readonly [client: number, text: string | null, who?: ForwardedCaller])[];
   /**
-   * How many characters of answers these clients have read since the link began. The leader makes no more answers for a client that does not
-   * read. The first text of a link has this list in any case, which tells the leader that it will be told. Members of older releases leave it
-   * out.
+   * How many response characters each client has read since the link was established. The leader stops
+   * producing responses for a client that does not read. The first message on a link always includes this
+   * list, to signal that reports will follow. Older releases omit it.
    */
   readonly read?: readonly (readonly [client: number, characters: number])[];
 }
@@ -43,47 +51,47 @@ export interface ConnectedClient {
   readonly who: ForwardedCaller;
   /** True for a client that cannot be redirected. */
   readonly mustStay?: boolean;
-  /** Takes a frame for the client. */
+  /** Sends a response frame to the client. */
   answer(text: string): void;
-  /** True when the client has read nearly all of its answers. */
+  /** Returns true if the client has read nearly all of its responses. */
   isReading(): boolean;
   close(code: number, reason: string): void;
-  /** Stops reading from it, or goes on. */
+  /** Pauses or resumes reading from the client. */
   pause(): void;
   resume(): void;
-  /** Ends its connection. It cannot be known whether its unanswered requests were carried out. */
+  /** Terminates the connection. The outcome of its pending requests is unknown. */
   cutOff(): void;
-  /** From now on this node answers the client by itself, beginning with these frames. */
+  /** Stops forwarding and serves the client locally, starting with these frames. */
   serveHere(frames: readonly string[]): void;
 }
 
-/** Passes the frames of one client on. */
+/** Forwards one client's frames. */
 export interface Forwarder {
-  /** A frame of the client. */
+  /** Handles a frame from the client. */
   take(text: string): void;
-  /** The client is gone. */
+  /** Handles the client's disconnect. */
   end(): void;
 }
 
-const looksEveryMs = 50;
-/** The interval while no client is passed on. An idle node must not be woken often. */
-const restsMs = 1_000;
-/** Without a leader, frames wait so long for the next one. An election is usually over by then. */
-const patienceMs = 1_500;
-const sentOnInMs = 10_000;
-/** One text to the leader has about this many characters at most. */
+const pollEveryMs = 50;
+/** Poll interval while no client is being forwarded, so that an idle node rarely wakes up. */
+const idlePollMs = 1_000;
+/** How long frames wait for a new leader. Elections usually finish within this time. */
+const leaderWaitMs = 1_500;
+const redirectWindowMs = 10_000;
+/** Approximate maximum size of one message to the leader. */
 const charactersMax = 1 << 18;
 
-/** The leader hears each time that a client has read this many characters. */
+/** Read progress is reported to the leader each time a client has read this many characters. */
 const readCharacters = 1 << 17;
 
-/** A node keeps at most this many unanswered renewals of one client. */
-const keptMax = 8;
+/** Maximum number of pending renewals kept per client for resending. */
+const resendableMax = 8;
 
-/** The node that answers clients: this one, another member, or none yet. */
-type Answering = "here" | "nobody" | { readonly member: string; readonly term: number };
+/** The node that serves clients: this one, another member, or none yet. */
+type ServingNode = "here" | "none" | { readonly member: string; readonly term: number };
 
-/** One leadership of another member, as the connection to it lasts. */
+/** A forwarding link to one leader. It lasts for one term, or until the connection is lost. */
 interface Link {
   readonly number: number;
   readonly member: string;
@@ -98,21 +106,21 @@ export class Forwarding {
   readonly #clients = new Map<number, ForwardedClient>();
   #looking: NodeJS.Timeout | undefined;
   #lookedMs = Number.NEGATIVE_INFINITY;
-  /** The result of the last look. */
-  #seen: Answering = "here";
+  /** Result of the last poll. */
+  #seen: ServingNode = "here";
   #lastId = 0;
   #link: Link | undefined;
   #lastLink: number;
   #outbox: Frame[] = [];
   #characters = 0;
-  /** True once the leader has got a text over this link. */
+  /** True once a message has been sent over this link. */
   #isBegun = false;
-  /** Clients with long answers of which the leader has not heard yet that they were read. */
+  /** Clients with large responses whose read progress has not been reported to the leader yet. */
   readonly #readers = new Set<number>();
   #isFlushDue = false;
-  /** True when the leader reads too slowly. */
+  /** True while the leader is not reading fast enough (backpressure). */
   #isStuck = false;
-  /** When there was a leader last. */
+  /** The last time a leader was known. */
   #ledMs = Number.NEGATIVE_INFINITY;
   #sentOn = 0;
   #sentOnSinceMs = Number.NEGATIVE_INFINITY;
@@ -120,53 +128,56 @@ export class Forwarding {
   constructor(context: HttpContext, members: OtherMembers) {
     this.#context = context;
     this.#members = members;
-    // After a restart, this node uses other numbers.
+    // Start at a random number, so that link numbers differ after a restart.
     this.#lastLink = Number.parseInt(context.host.randomHex(5), 16);
-    this.#lookAfter(looksEveryMs);
+    this.#lookAfter(pollEveryMs);
   }
 
   #lookAfter(ms: number): void {
     clearTimeout(this.#looking);
     this.#looking = setTimeout(() => {
       this.#look();
-      this.#lookAfter(this.#clients.size > 0 ? looksEveryMs : restsMs);
+      this.#lookAfter(this.#clients.size > 0 ? pollEveryMs : idlePollMs);
     }, ms).unref();
   }
 
-  /** This node stops. Its clients go on elsewhere, so the leader must not hear that they are gone. */
+  /**
+   * Stops forwarding at shutdown. Clients will reconnect elsewhere, so the leader must not be told that they
+   * disconnected.
+   */
   close(): void {
     clearTimeout(this.#looking);
     this.#clients.clear();
   }
 
   /**
-   * False when this node should answer the client by itself, which may send it to the leader. Each call counts as a client that comes, while
-   * another node leads.
+   * Returns false if this node should serve the client itself, which may mean redirecting it to the leader.
+   * While another node is the leader, each call counts as one new client.
    */
   mayStay(): boolean {
-    if (performance.now() - this.#lookedMs > 2 * looksEveryMs) this.#look();
-    return this.#seen === "nobody" || (this.#seen !== "here" && !this.#isSentOn());
+    if (performance.now() - this.#lookedMs > 2 * pollEveryMs) this.#look();
+    return this.#seen === "none" || (this.#seen !== "here" && !this.#isSentOn());
   }
 
-  /** True for the first clients of a while. */
+  /** Counts a new client, and returns true if it is within the current window's redirect quota. */
   #isSentOn(): boolean {
     const nowMs = performance.now();
-    if (nowMs - this.#sentOnSinceMs > sentOnInMs) {
+    if (nowMs - this.#sentOnSinceMs > redirectWindowMs) {
       this.#sentOnSinceMs = nowMs;
       this.#sentOn = 0;
     }
     return ++this.#sentOn <= this.#members.redirectedClients;
   }
 
-  /** Takes a client for which `mayStay` was true. */
+  /** Starts forwarding a client for which `mayStay` returned true. */
   add(connected: ConnectedClient): Forwarder {
     const id = ++this.#lastId;
-    const client = new ForwardedClient(connected, (text, who, isPatient) =>
-      this.#send(who === undefined ? [id, text] : [id, text, who], isPatient),
+    const client = new ForwardedClient(connected, (text, who, isDeferrable) =>
+      this.#send(who === undefined ? [id, text] : [id, text, who], isDeferrable),
     );
     this.#clients.set(id, client);
-    if (this.#clients.size === 1) this.#lookAfter(looksEveryMs);
-    // The caller needs the result before the client may be told to leave.
+    if (this.#clients.size === 1) this.#lookAfter(pollEveryMs);
+    // Deferred, because the caller needs the return value before the client can be told to leave.
     if (this.#link === undefined) setImmediate(() => this.#look());
     return {
       take: (text) => client.take(text),
@@ -176,30 +187,30 @@ export class Forwarding {
     };
   }
 
-  #answering(): Answering {
+  #answering(): ServingNode {
     const node = this.#context.options.node();
     const nowMs = performance.now();
     if (node === undefined) return "here";
     const leader = node.notLeading() === undefined ? "here" : this.#members.leader();
-    if (leader === undefined) return nowMs - this.#ledMs < patienceMs ? "nobody" : "here";
+    if (leader === undefined) return nowMs - this.#ledMs < leaderWaitMs ? "none" : "here";
     this.#ledMs = nowMs;
-    // An older leader accepts no passed-on frames, so its clients are redirected.
+    // An older leader does not accept forwarded frames, so its clients are redirected.
     if (leader === "here" || !leader.takesClients) return "here";
     return { member: leader.member, term: node.term };
   }
 
   #look(): void {
-    const answering = this.#answering();
-    this.#seen = answering;
+    const serving = this.#answering();
+    this.#seen = serving;
     this.#lookedMs = performance.now();
     const link = this.#link;
-    if (typeof answering === "object" && answering.member === link?.member && answering.term === link.term)
+    if (typeof serving === "object" && serving.member === link?.member && serving.term === link.term)
       return this.#goOn();
     this.#unlink();
-    if (answering === "nobody") return;
-    if (answering !== "here") this.#link = { number: ++this.#lastLink, ...answering };
+    if (serving === "none") return;
+    if (serving !== "here") this.#link = { number: ++this.#lastLink, ...serving };
     for (const [id, client] of this.#clients) {
-      // Those that came while nobody led learn only now where they belong.
+      // Clients that connected while there was no leader are only now assigned to be forwarded or redirected.
       const isLeaving =
         this.#link === undefined ||
         (client.isNew && client.isWaiting && !client.mustStay && this.#isSentOn());
@@ -228,24 +239,27 @@ export class Forwarding {
     for (const client of this.#clients.values()) client.goOn();
   }
 
-  /** A connection with this member has ended, and frames or answers may be lost. */
+  /** Handles the loss of a connection to the member. Frames or responses may have been lost. */
   cut(member: string): void {
     if (this.#link?.member === member) this.#unlink();
   }
 
-  hear(member: string, { link, answers }: ForwardedAnswers): void {
+  hear(member: string, { link, answers: responses }: ForwardedAnswers): void {
     if (this.#link?.member !== member || this.#link.number !== link) return;
-    for (const answer of answers) {
-      const client = this.#clients.get(answer[0]);
-      client?.hear(answer);
-      if (client !== undefined && client.unreported >= readCharacters) this.#readers.add(answer[0]);
+    for (const response of responses) {
+      const client = this.#clients.get(response[0]);
+      client?.hear(response);
+      if (client !== undefined && client.unreported >= readCharacters) this.#readers.add(response[0]);
     }
   }
 
-  /** False when the frame must wait. `isPatient`: it may go with the next look, and others leave with it. */
-  #send(frame: Frame, isPatient = false): boolean {
+  /**
+   * Queues a frame for the leader. Returns false if the client must hold it back. If `isDeferrable` is set,
+   * no flush is scheduled: the frame goes out with the next poll or with other frames.
+   */
+  #send(frame: Frame, isDeferrable = false): boolean {
     if (this.#link === undefined || this.#isStuck) return false;
-    if (!isPatient && !this.#isFlushDue) {
+    if (!isDeferrable && !this.#isFlushDue) {
       this.#isFlushDue = true;
       setImmediate(() => this.#flush());
     }
@@ -261,9 +275,9 @@ export class Forwarding {
     const { number: link, member } = this.#link;
     const read = this.#read();
     if (this.#outbox.length === 0 && read.length === 0) return;
-    const isTold = !this.#isBegun || read.length > 0;
-    const passed: ForwardedFrames = { link, frames: this.#outbox, ...(isTold && { read }) };
-    this.#isStuck = !this.#members.send(member, JSON.stringify(passed));
+    const includesRead = !this.#isBegun || read.length > 0;
+    const message: ForwardedFrames = { link, frames: this.#outbox, ...(includesRead && { read }) };
+    this.#isStuck = !this.#members.send(member, JSON.stringify(message));
     if (this.#isStuck) return;
     this.#isBegun = true;
     for (const [id] of read) {
@@ -286,24 +300,24 @@ export class Forwarding {
   }
 }
 
-type Send = (text: string, who: ForwardedCaller | undefined, isPatient: boolean) => boolean;
+type Send = (text: string, who: ForwardedCaller | undefined, isDeferrable: boolean) => boolean;
 
-/** A client whose frames are passed on. */
+/** A client whose frames are forwarded to the leader. */
 class ForwardedClient {
   readonly #connected: ConnectedClient;
   readonly #send: Send;
-  /** The leader knows the client. */
+  /** True if the leader knows this client. */
   isKnown = false;
-  /** No frame of the client was passed on yet. */
+  /** True until the client's first frame has been forwarded. */
   isNew = true;
-  /** Frames that are not sent yet. */
+  /** Frames that have not been sent yet. */
   #waiting: string[] = [];
-  /** The number of frames that were sent over this link. */
+  /** Number of frames sent over this link. */
   #sent = 0;
-  /** The characters of all answers over this link, and of those that the leader knows to be read. */
+  /** Response characters received over this link, and those reported to the leader as read. */
   #heard = 0;
   #reported = 0;
-  /** The unanswered ones, if they may be sent again. Undefined when another one is among them. */
+  /** Pending frames, if all of them are safe to resend. Otherwise undefined. */
   #unanswered: string[] | undefined = [];
 
   constructor(connected: ConnectedClient, send: Send) {
@@ -327,15 +341,16 @@ class ForwardedClient {
   }
 
   #pass(text: string): boolean {
-    const isRepeatable = isRenewal(text);
-    // The leader gathers renewals for longer than a look takes to come. One with `seen` may free a lock, so it does not wait.
-    const isPatient = isRepeatable && !text.includes('"seen"');
-    if (!this.#send(text, this.isKnown ? undefined : this.#connected.who, isPatient)) return false;
+    const isResendable = isRenewal(text);
+    // Renewals can wait for the next poll, because the leader batches them for longer than that anyway. A
+    // renewal with `seen` may free a lock, so it is sent immediately.
+    const isDeferrable = isResendable && !text.includes('"seen"');
+    if (!this.#send(text, this.isKnown ? undefined : this.#connected.who, isDeferrable)) return false;
     this.isKnown = true;
     this.isNew = false;
     this.#sent++;
-    // A client that never waits for its answers could make this list long.
-    if (isRepeatable && this.#unanswered !== undefined && this.#unanswered.length < keptMax)
+    // Bound the list, in case a client never waits for its responses.
+    if (isResendable && this.#unanswered !== undefined && this.#unanswered.length < resendableMax)
       this.#unanswered.push(text);
     else this.#unanswered = undefined;
     return true;
@@ -352,7 +367,7 @@ class ForwardedClient {
     return this.#heard - this.#reported;
   }
 
-  /** How much the client has read, once it has read nearly all. */
+  /** Characters that the client has read, or undefined until it has read nearly all of its responses. */
   get read(): number | undefined {
     return this.#connected.isReading() ? this.#heard : undefined;
   }
@@ -361,7 +376,7 @@ class ForwardedClient {
     this.#reported = this.#heard;
   }
 
-  /** There is a way to the leader again. */
+  /** Sends the held-back frames now that the leader is reachable again. */
   goOn(): void {
     if (!this.isWaiting) return;
     const waiting = this.#waiting;
@@ -370,7 +385,10 @@ class ForwardedClient {
     for (const text of waiting) this.take(text);
   }
 
-  /** Called when the link is lost. False: nobody knows what became of its requests, and it is cut off. */
+  /**
+   * Handles the loss of the link. If the outcome of the client's pending requests is unknown, terminates its
+   * connection and returns false.
+   */
   mayGoOn(): boolean {
     if (this.#unanswered === undefined) {
       this.#connected.cutOff();

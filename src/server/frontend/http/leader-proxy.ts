@@ -1,6 +1,7 @@
 /**
- * Asks the leader in place of a client that cannot follow a redirect: a script of a web page may not ask another address than its own. Such a
- * client sends the header `Holdfast-Pass-On`. Only what operators do is passed on, because nothing of it waits.
+ * Proxies requests to the leader for clients that cannot follow a redirect, such as a web page restricted to
+ * its own origin. These clients send the `Holdfast-Pass-On` header. Only operator routes are proxied, because
+ * they never long-poll.
  */
 import type { FastifyReply } from "fastify";
 import { routeOf } from "../../../api/routes.ts";
@@ -11,7 +12,7 @@ import type { NodeRoute } from "../handlers/handler-request.ts";
 import { jsonType, problemBody, problemType } from "../handlers/render/problems.ts";
 import type { ForwardedCaller, Forwarding } from "./forwarding.ts";
 
-/** The clients for whom a node asks at the same time. Others are redirected. */
+/** Maximum number of concurrent proxied requests. Further requests are redirected. */
 const proxiedMax = 64;
 
 export interface ProxiedRequest {
@@ -22,26 +23,26 @@ export interface ProxiedRequest {
   readonly address: string;
 }
 
-/** The answer of the leader. Its body is JSON. */
+/** The leader's response. The body is JSON. */
 interface ProxiedResponse {
   readonly status: number;
   readonly body: string;
 }
 
-/** Answers with what the leader says, or with `redirect` if nobody was asked. */
+/** Responds with the leader's response, or with `redirect` if the request did not reach a leader. */
 export function passOn(
-  errands: LeaderProxy,
-  errand: ProxiedRequest,
+  proxy: LeaderProxy,
+  proxied: ProxiedRequest,
   reply: FastifyReply,
   redirect: { readonly status: number; readonly headers: Record<string, string>; readonly text: string },
 ): void {
   const { location: _, "holdfast-leader": __, ...headers } = redirect.headers;
-  const hungUp = errands.take(errand, (answer) => {
-    const type = (answer?.status ?? 0) < 400 ? jsonType : problemType;
-    if (answer === undefined) reply.code(redirect.status).headers(redirect.headers).send(redirect.text);
-    else reply.code(answer.status).headers(headers).type(type).send(answer.body);
+  const onDisconnect = proxy.take(proxied, (response) => {
+    const type = (response?.status ?? 0) < 400 ? jsonType : problemType;
+    if (response === undefined) reply.code(redirect.status).headers(redirect.headers).send(redirect.text);
+    else reply.code(response.status).headers(headers).type(type).send(response.body);
   });
-  reply.raw.once("close", hungUp);
+  reply.raw.once("close", onDisconnect);
 }
 
 export class LeaderProxy {
@@ -49,32 +50,35 @@ export class LeaderProxy {
   readonly #passing: Forwarding;
   #underWay = 0;
 
-  constructor(options: HttpServerOptions, passing: Forwarding) {
+  constructor(options: HttpServerOptions, forwarding: Forwarding) {
     this.#options = options;
-    this.#passing = passing;
+    this.#passing = forwarding;
   }
 
   mayTake({ id, request }: Pick<ProxiedRequest, "id" | "request">): boolean {
-    const isAsked = request.headers["holdfast-pass-on"] !== undefined;
-    return isAsked && routeOf(id).needs === "operate" && this.#underWay < proxiedMax;
+    const isRequested = request.headers["holdfast-pass-on"] !== undefined;
+    return isRequested && routeOf(id).needs === "operate" && this.#underWay < proxiedMax;
   }
 
-  /** Calls `done` once, with `undefined` if nobody was asked. Returns a function for a client that hangs up. */
-  take(errand: ProxiedRequest, done: (answer: ProxiedResponse | undefined) => void): () => void {
+  /**
+   * Proxies the request and calls `done` once, with undefined if it did not reach a leader. Returns a
+   * function to call if the client disconnects.
+   */
+  take(proxied: ProxiedRequest, done: (response: ProxiedResponse | undefined) => void): () => void {
     this.#underWay++;
-    let isOver = false;
+    let hasEnded = false;
     const end = (then: () => void): void => {
-      if (isOver) return;
-      isOver = true;
+      if (hasEnded) return;
+      hasEnded = true;
       this.#underWay--;
       forwarder.end();
       then();
     };
-    const lose = (): void => end(() => done(this.#lost(errand)));
+    const lose = (): void => end(() => done(this.#lost(proxied)));
     const forwarder = this.#passing.add({
-      who: callerOf(errand),
+      who: callerOf(proxied),
       mustStay: true,
-      answer: (text) => end(() => done(answerIn(text))),
+      answer: (text) => end(() => done(parseResponse(text))),
       isReading: () => true,
       close: lose,
       cutOff: lose,
@@ -82,12 +86,12 @@ export class LeaderProxy {
       pause: () => undefined,
       resume: () => undefined,
     });
-    forwarder.take(frameOf(errand));
+    forwarder.take(frameOf(proxied));
     return () => end(() => undefined);
   }
 
   #lost({ request }: ProxiedRequest): ProxiedResponse {
-    const detail = "The leader was lost while this was under way; repeat it to learn what happened.";
+    const detail = "The connection to the leader was lost mid-request, so the outcome is unknown. Retry the request.";
     const body = problemBody({ code: "indeterminate", detail }, request.id, this.#options);
     return { status: body.status, body: JSON.stringify(body) };
   }
@@ -109,7 +113,7 @@ function frameOf({ method, target, request }: ProxiedRequest): string {
   return JSON.stringify(frame);
 }
 
-function answerIn(text: string): ProxiedResponse | undefined {
+function parseResponse(text: string): ProxiedResponse | undefined {
   const { status, body } = JSON.parse(text) as { readonly status: number; readonly body: unknown };
   // The leader has just changed.
   return status === 307 ? undefined : { status, body: JSON.stringify(body) };

@@ -1,6 +1,7 @@
 /**
- * The status page at `/`: a document that shows the essentials without JavaScript, and the script, style and icon that it names. A caller
- * without rights gets the page too, without data: a browser cannot send a token before the page has asked for one.
+ * Serves the status page at `/`: a document that shows the essentials without JavaScript, plus its scripts,
+ * stylesheet and icon. An unauthorized caller gets the page without data, because a browser cannot send a
+ * token until the page has prompted for one.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import type { FastifyReply, FastifyRequest } from "fastify";
@@ -16,7 +17,7 @@ import { overview } from "../page/location.ts";
 import { type PageData, Refused } from "../page/model.ts";
 import { icon, style } from "../page/style.ts";
 import { htmlOf, part } from "../page/vdom.ts";
-import { pageOf, titleOf } from "../page/view.ts";
+import { pageOf, type Shown, titleOf } from "../page/view.ts";
 
 interface PageFile {
   readonly type: string;
@@ -24,7 +25,8 @@ interface PageFile {
 }
 
 /**
- * The browser loads nothing from other sites and runs no script that is written into the page. So no name of a lock can become a script.
+ * The browser loads nothing from other origins and runs no inline scripts, so a lock name cannot inject a
+ * script.
  */
 const pageHeaders = {
   "content-security-policy":
@@ -36,7 +38,7 @@ const pageHeaders = {
 
 let files: ReadonlyMap<string, PageFile> | undefined;
 
-/** Reads the files once, when the process begins, because they may be replaced while it runs. */
+/** Reads the page's files once at startup, because they may be replaced on disk while the process runs. */
 export function loadPage(): void {
   if (files !== undefined) return;
   const folder = new URL("../page/", import.meta.url);
@@ -45,14 +47,14 @@ export function loadPage(): void {
     ["style.css", { type: "text/css; charset=utf-8", text: style }],
     ["icon.svg", { type: "image/svg+xml", text: icon }],
     ...scripts.map((name): [string, PageFile] => {
-      // The source maps beside the scripts are not served, so the scripts must not name them.
+      // Source maps are not served, so strip the references to them.
       const text = readFileSync(new URL(name, folder), "utf8").replace(/^\/\/# sourceMappingURL=.*$/m, "");
       return [name, { type: "text/javascript; charset=utf-8", text }];
     }),
   ]);
 }
 
-/** False when there is no such file. */
+/** Serves a static file. Returns false if it does not exist. */
 export function answerPageFile(
   { options }: HttpContext,
   name: string,
@@ -65,8 +67,8 @@ export function answerPageFile(
   return true;
 }
 
-/** How long the document waits for the data that it shows. The script asks again at once. */
-const lookMs = 1_000;
+/** Timeout for the data rendered into the document. The script refetches the data as soon as it loads. */
+const loadTimeoutMs = 1_000;
 
 export function answerPage(
   context: HttpContext,
@@ -82,19 +84,19 @@ export function answerPage(
 }
 
 async function documentFor(context: HttpContext, caller: Caller, request: FastifyRequest): Promise<string> {
-  const { seen, refused } = await seenBy(context, caller, request);
+  const { seen, refused } = await loadDataFor(context, caller, request);
   const needsToken = refused?.status === 401;
-  const trouble = refused === undefined || needsToken ? undefined : { title: refused.message, advice: [] };
-  const shown = { seen, at: new Date().toISOString().replace(/\.\d+Z/, "Z"), trouble };
+  const failure = refused === undefined || needsToken ? undefined : { title: refused.message, advice: [] };
+  const state: Shown = { seen, at: new Date().toISOString().replace(/\.\d+Z/, "Z"), trouble: failure };
   const note = needsToken
-    ? "Locks are shown to those with a token, which this page asks for by JavaScript. "
+    ? "Viewing locks requires a token, and entering one requires JavaScript. "
     : "";
   const head = part(
     "head",
     {},
     part("meta", { charset: "utf-8" }),
     part("meta", { name: "viewport", content: "width=device-width, initial-scale=1" }),
-    part("title", {}, titleOf(shown)),
+    part("title", {}, titleOf(state)),
     part("link", { rel: "icon", href: "page/icon.svg" }),
     part("link", { rel: "stylesheet", href: "page/style.css" }),
     part("script", { type: "module", src: "page/main.js" }),
@@ -102,37 +104,38 @@ async function documentFor(context: HttpContext, caller: Caller, request: Fastif
   const body = part(
     "body",
     { "data-needs": needsToken ? "token" : undefined },
-    pageOf(shown),
-    part("noscript", {}, part("p", { class: "panel" }, `${note}Load the page again to see what is newer.`)),
+    pageOf(state),
+    part("noscript", {}, part("p", { class: "panel" }, `${note}Reload the page to update it.`)),
   );
   return `<!doctype html>\n${htmlOf(part("html", { lang: "en" }, head, body))}\n`;
 }
 
-/** Asks this node as a client on a connection would, with the rights of the caller that asked for the page. */
-async function seenBy(
+/** Loads the page's data through in-process requests, with the caller's permissions. */
+async function loadDataFor(
   context: HttpContext,
   caller: Caller,
   { id }: FastifyRequest,
 ): Promise<{ readonly seen?: PageData; readonly refused?: Refused }> {
   const { options, host } = context;
   if (options.node() === undefined) return { refused: new Refused(503, notStarted(options, caller)) };
-  // This is checked here and not by a request, which would write a line to the log for everybody who opens the page of a closed cluster.
-  const refusal = refusalOf(caller, { kind: "route", id: "get-cluster", param: "" });
-  if (refusal !== undefined) return { refused: new Refused(401, refusal.problem.detail) };
-  const ask: Ask = (path) =>
+  // Checked here rather than through a request, which would write an audit entry every time the page of a
+  // secured cluster is opened.
+  const rejection = refusalOf(caller, { kind: "route", id: "get-cluster", param: "" });
+  if (rejection !== undefined) return { refused: new Refused(401, rejection.problem.detail) };
+  const get: Ask = (path) =>
     new Promise((resolve) => {
-      const callOff = host.after(lookMs, () => {
+      const cancelTimer = host.after(loadTimeoutMs, () => {
         hangUp();
-        resolve({ status: 503, body: { detail: "This node cannot say it at the moment." } });
+        resolve({ status: 503, body: { detail: "This node did not respond in time." } });
       });
-      const asked = { id, method: "GET", target: `/${path}`, identify: () => ({ caller }), validateRequest };
-      const hangUp = askHere(context, asked, (status, _headers, text) => {
-        callOff();
+      const localRequest = { id, method: "GET", target: `/${path}`, identify: () => ({ caller }), validateRequest };
+      const hangUp = askHere(context, localRequest, (status, _headers, text) => {
+        cancelTimer();
         resolve({ status, body: JSON.parse(String(text)) });
       });
     });
   try {
-    const seen = await loadPageData(ask, overview);
+    const seen = await loadPageData(get, overview);
     const quietMs = options.node()?.status().quietMs ?? 0;
     const runsOut = seen.cluster.leader === undefined ? "nothing" : "all";
     return { seen: { ...seen, found: later(seen.found, quietMs, runsOut) } };

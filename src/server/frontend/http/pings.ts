@@ -1,45 +1,48 @@
 /**
- * Finds dead WebSockets. Each one is looked at once in `everyMs`: if it has said nothing since the last look, it is pinged, and if it has not
- * taken that ping either, it is ended. The looks are spread over the time, because a node with many clients would be busy with all pings at
- * once for too long.
+ * Detects dead WebSockets. Each socket is checked once per `everyMs`: it is pinged if it has sent nothing
+ * since the last check, and terminated if it has not acknowledged that ping either. Checks are spread over
+ * the interval, because pinging many clients at the same time would block the node for too long.
  */
 import type { WebSocket } from "ws";
 
-/** The time `everyMs` is divided into this many looks, and each of them is at a part of the sockets. */
+/** `everyMs` is divided into this many ticks, each of which checks a portion of the sockets. */
 const portions = 50;
 
 export class Pings {
   readonly #sockets: ReadonlySet<WebSocket>;
   readonly #barred: (socket: WebSocket) => string | undefined;
   readonly #looking: NodeJS.Timeout;
-  /** They have said something since the last look. */
+  /** Sockets that have sent a message since their last check. */
   readonly #lively = new WeakSet<WebSocket>();
-  /** They have not taken the last ping. */
+  /** Sockets that have not acknowledged the last ping. */
   readonly #silent = new WeakSet<WebSocket>();
   #all: Iterator<WebSocket> | undefined;
-  /** The one to look at next. */
+  /** The next socket to check. */
   #next: WebSocket | undefined;
-  /** How many portions there have been, and how many there had been at the last look at each socket. */
+  /** Ticks so far, and the tick at which each socket was last checked. */
   #portions = 0;
   readonly #lookedAt = new WeakMap<WebSocket, number>();
 
-  /** `barred` says why a connection must end now, for example because its token was deleted. */
+  /**
+   * `closeReasonOf` returns a reason if a connection must be closed now, for example because its token was
+   * deleted.
+   */
   constructor(
     sockets: ReadonlySet<WebSocket>,
     everyMs: number,
-    barred: (socket: WebSocket) => string | undefined,
+    closeReasonOf: (socket: WebSocket) => string | undefined,
   ) {
     this.#sockets = sockets;
-    this.#barred = barred;
+    this.#barred = closeReasonOf;
     this.#looking = setInterval(() => this.#lookAtSome(), everyMs / portions).unref();
   }
 
-  /** The client has said something. */
+  /** Records that the client sent a message. */
   heard(socket: WebSocket): void {
     this.#lively.add(socket);
   }
 
-  /** The client still reads. */
+  /** Records that the client is still reading. */
   reads(socket: WebSocket): void {
     this.#silent.delete(socket);
   }
@@ -52,9 +55,9 @@ export class Pings {
     this.#portions++;
     for (let left = Math.ceil(this.#sockets.size / portions); left > 0; left--) {
       if (this.#next === undefined || !this.#sockets.has(this.#next)) this.#next = this.#following();
-      // With few sockets, a portion has more of them than are due.
-      const lookedAt = this.#next && this.#lookedAt.get(this.#next);
-      if (this.#next === undefined || (lookedAt !== undefined && this.#portions < lookedAt + portions))
+      // With few sockets, a tick can reach a socket that is not due yet.
+      const checkedAt = this.#next && this.#lookedAt.get(this.#next);
+      if (this.#next === undefined || (checkedAt !== undefined && this.#portions < checkedAt + portions))
         return;
       this.#lookedAt.set(this.#next, this.#portions);
       this.#look(this.#next);
@@ -62,7 +65,7 @@ export class Pings {
     }
   }
 
-  /** Undefined after the last one. Then it begins with the first one again. */
+  /** Returns the next socket, or undefined after the last one. The following call starts over. */
   #following(): WebSocket | undefined {
     this.#all ??= this.#sockets.values();
     const { value, done } = this.#all.next();

@@ -1,6 +1,6 @@
 /**
- * The routes that the process answers in any state, also without a node: /livez, /readyz, /metrics, /openapi.json. They are never
- * redirected.
+ * Routes that the process serves in any state, even without a node: /livez, /readyz, /metrics and
+ * /openapi.json. They are never redirected.
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { openApiDocument } from "../../../api/openapi.ts";
@@ -10,18 +10,19 @@ import { refusalOf } from "../handlers/request/authorize.ts";
 import { unreadyReasons } from "../handlers/routes/cluster.ts";
 import { identifyAnybody } from "../listener/authenticate.ts";
 
-/** For load balancers and supervisors: small, and answered by any node in any state. */
+/** Serves the health checks for load balancers and supervisors. */
 export function answerHealth(
   context: HttpContext,
-  { id, isStranger }: { readonly id: "livez" | "readyz"; readonly isStranger: boolean },
+  { id, isStranger: isForeign }: { readonly id: "livez" | "readyz"; readonly isStranger: boolean },
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
   const reasons = id === "livez" ? [] : unreadyReasons(context.options, context.isClosing);
   const status = id === "livez" ? "ok" : reasons.length === 0 ? "ready" : "unready";
-  // The reasons name members, as `GET /v1/cluster` does, so they need the same role. A foreign web page must not learn them either.
-  const isTold = reasons.length > 0 && !isStranger && mayMonitor(context, request);
-  const body = reasons.length === 0 ? { status } : { status, reasons: isTold ? reasons : [] };
+  // The reasons name members, so they require the same role as `GET /v1/cluster`. They are also hidden from
+  // cross-origin pages.
+  const showsReasons = reasons.length > 0 && !isForeign && mayMonitor(context, request);
+  const body = reasons.length === 0 ? { status } : { status, reasons: showsReasons ? reasons : [] };
   reply
     .code(reasons.length === 0 ? 200 : 503)
     .headers(commonHeaders(context.options, request.id))
@@ -37,7 +38,7 @@ function mayMonitor({ options }: HttpContext, request: FastifyRequest): boolean 
 
 const noMetrics = { contentType: "text/plain; charset=utf-8", text: async () => "" };
 
-/** For Prometheus and its like. `failed` gets the error when there is no text. */
+/** Serves the Prometheus metrics. Calls `failed` if collecting them fails. */
 export function answerMetrics(
   { options }: HttpContext,
   request: FastifyRequest,
@@ -52,7 +53,7 @@ export function answerMetrics(
 
 let openApi: string | undefined;
 
-/** The document is made once, at the first request. */
+/** Serves the OpenAPI document, which is built on the first request. */
 export function answerOpenApi(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
   openApi ??= JSON.stringify(openApiDocument());
   reply.headers(commonHeaders(context.options, request.id)).type(jsonType).send(openApi);

@@ -1,4 +1,7 @@
-/** Translates fastify's errors about a request into those of the API's catalogue. Any other error is a bug, and is not translated. */
+/**
+ * Translates Fastify's request errors into errors from the API's catalog. Any other error is a bug and is not
+ * translated.
+ */
 import type { FastifyError } from "fastify";
 import type { HttpContext } from "../handlers/exchange.ts";
 import type { Problem } from "../handlers/render/problems.ts";
@@ -13,15 +16,15 @@ export function problemOfError(error: FastifyError, { options }: HttpContext): P
     case "FST_ERR_CTP_BODY_TOO_LARGE":
       return {
         code: "too-large",
-        detail: `The body has more than ${options.bodyBytes} bytes (${options.batchBytes} in a batch).`,
+        detail: `The request body exceeds the limit of ${options.bodyBytes} bytes (${options.batchBytes} for a batch).`,
       };
     case "FST_ERR_CTP_INVALID_CONTENT_LENGTH":
-      return { code: "bad-request", detail: "The body has another length than Content-Length says." };
+      return { code: "bad-request", detail: "The body's length does not match Content-Length." };
     case "FST_ERR_BAD_URL":
       return { code: "bad-request", detail: "The URL is malformed." };
     default:
       if (error.statusCode === 400)
-        return { code: "bad-request", detail: `The body is not JSON: ${error.message}` };
+        return { code: "bad-request", detail: `The request body is not valid JSON: ${error.message}` };
       return undefined;
   }
 }

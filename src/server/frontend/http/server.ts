@@ -1,4 +1,4 @@
-/** The HTTP server: it listens, and gives every request an answer before it stops. */
+/** The HTTP server's lifecycle: listening, and a graceful shutdown that responds to every request. */
 
 import type { AddressInfo, Server } from "node:net";
 import type { FastifyInstance } from "fastify";
@@ -17,10 +17,13 @@ import { type ForwardedAnswers, type ForwardedFrames, Forwarding } from "./forwa
 import { LeaderProxy } from "./leader-proxy.ts";
 import { type Sockets, serveSockets } from "./websockets.ts";
 
-/** The address cannot be used. The message is for a person; the process ends with exit code 71. */
+/**
+ * The server cannot listen on the configured address. The message is user-facing, and the process exits with
+ * 71.
+ */
 export class HttpListenError extends Error {
   override readonly name = "HttpListenError";
-  /** The code of the system call: EADDRINUSE, EACCES… */
+  /** The system error code, such as EADDRINUSE or EACCES. */
   readonly code: string;
 
   constructor(message: string, cause: NodeJS.ErrnoException) {
@@ -29,7 +32,7 @@ export class HttpListenError extends Error {
   }
 }
 
-/** Rejects with HttpListenError. */
+/** Starts the server. Rejects with HttpListenError if it cannot listen. */
 export async function createHttpServer(
   options: HttpServerOptions,
   limits: ListenerLimits = limitsFor(),
@@ -37,39 +40,40 @@ export async function createHttpServer(
   const context = createContext(options, limits);
   const parts = { newId: idsOf(context.host) };
   const { otherMembers } = options;
-  const passing = otherMembers && {
+  const forwarding = otherMembers && {
     on: new Forwarding(context, otherMembers),
     from: new ForwardedClients(context, otherMembers, parts),
   };
-  const app = createApp(context, passing && new LeaderProxy(options, passing.on));
+  const app = createApp(context, forwarding && new LeaderProxy(options, forwarding.on));
   await app.ready();
-  const door = createListener(app.server, options, limits, heldBytes);
-  // The bytes of all headers are limited already. With a limit on their number, Node would leave out the rest, which may
-  // include the length of the body.
+  const listener = createListener(app.server, options, limits, heldBytes);
+  // Total header size is already limited. With a limit on the count, Node.js would silently drop the
+  // remaining headers, which may include Content-Length.
   app.server.maxHeadersCount = 0;
-  // An expectation that is not understood may be ignored (RFC 9110 §10.1.1); the request is answered as any other.
+  // An unknown `Expect` value may be ignored (RFC 9110 §10.1.1), so the request is handled normally.
   app.server.on("checkExpectation", (request, response) => app.server.emit("request", request, response));
-  const sockets = serveSockets(app.server, context, { ...parts, passing: passing?.on });
-  await listen(door.server, options.listen);
-  return new RunningServer(context, app, { door, sockets, passing });
+  const sockets = serveSockets(app.server, context, { ...parts, passing: forwarding?.on });
+  await listen(listener.server, options.listen);
+  return new RunningServer(context, app, { listener, sockets, passing: forwarding });
 }
 
-/** Gives ids to connections. No other start of this node has the same ones. */
+/** Returns a generator of connection IDs that are unique across restarts of this node. */
 function idsOf(host: HttpHost): () => string {
   const boot = host.randomHex(3);
   let count = 0;
   return () => `${boot}${(++count).toString(36)}`;
 }
 
-/** Clients of this node that another one answers, and clients of others that this node answers. */
-interface Passing {
+/** Both directions of client forwarding: to the leader, and from followers. */
+interface Forwarders {
   readonly on: Forwarding;
   readonly from: ForwardedClients;
 }
 
 /**
- * At most this many clients wait to be accepted, and fewer if `net.core.somaxconn` is lower. The system ignores all others, and each of them
- * tries again after 1 s, 3 s and 7 s. When a leader dies, all of its clients come at once.
+ * Length of the accept queue, capped by `net.core.somaxconn`. The kernel drops further connection attempts,
+ * which are retried after 1 s, 3 s and 7 s. The value is high because all clients of a failed leader
+ * reconnect at the same time.
  */
 const backlog = 65_535;
 
@@ -88,9 +92,9 @@ function reasonOf(error: NodeJS.ErrnoException): string {
     case "EADDRINUSE":
       return "the port is in use by another process";
     case "EACCES":
-      return "this user may not use that port";
+      return "permission denied for this port";
     case "EADDRNOTAVAIL":
-      return "this machine has no such address";
+      return "the address is not assigned to this host";
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return "the host name cannot be resolved";
@@ -105,24 +109,24 @@ class RunningServer implements HttpServer {
   readonly #app: FastifyInstance;
   readonly #door: Listener;
   readonly #sockets: Sockets;
-  readonly #passing: Passing | undefined;
+  readonly #passing: Forwarders | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(
     context: HttpContext,
     app: FastifyInstance,
     {
-      door,
+      listener,
       sockets,
-      passing,
-    }: { readonly door: Listener; readonly sockets: Sockets; readonly passing: Passing | undefined },
+      passing: forwarding,
+    }: { readonly listener: Listener; readonly sockets: Sockets; readonly passing: Forwarders | undefined },
   ) {
     this.#context = context;
     this.#app = app;
-    this.#passing = passing;
-    this.#door = door;
+    this.#passing = forwarding;
+    this.#door = listener;
     this.#sockets = sockets;
-    this.port = (door.server.address() as AddressInfo).port;
+    this.port = (listener.server.address() as AddressInfo).port;
   }
 
   get connections(): number {
@@ -133,11 +137,11 @@ class RunningServer implements HttpServer {
     return countWatchers(this.#context);
   }
 
-  hear(member: string, text: string): void {
-    runsWithoutBug(this.#context.options, "passed on", () => {
-      const said = JSON.parse(text) as ForwardedFrames | ForwardedAnswers;
-      if ("frames" in said) this.#passing?.from.hear(member, said);
-      else this.#passing?.on.hear(member, said);
+  hear(member: string, json: string): void {
+    runsWithoutBug(this.#context.options, "forwarded", () => {
+      const message = JSON.parse(json) as ForwardedFrames | ForwardedAnswers;
+      if ("frames" in message) this.#passing?.from.hear(member, message);
+      else this.#passing?.on.hear(member, message);
     });
   }
 
@@ -151,9 +155,7 @@ class RunningServer implements HttpServer {
     return this.#closing;
   }
 
-  /**
-   * Held requests are answered at once. Writes under way get a moment to finish. After that, the answer is that their outcome is unknown.
-   */
+  /** Fails long polls immediately. In-flight writes get a grace period, and then fail as `indeterminate`. */
   async #close(): Promise<void> {
     const { inFlight, limits } = this.#context;
     this.#context.isClosing = true;
@@ -161,7 +163,7 @@ class RunningServer implements HttpServer {
     for (const exchange of inFlight) if (!exchange.isWriting) exchange.sendShuttingDown();
     await this.#writesEnd(limits.closeGraceMs);
     for (const exchange of inFlight) exchange.sendShuttingDown();
-    // The sockets close after the answers, which leave at the end of this turn.
+    // Close the sockets after the responses, which are sent at the end of this event loop iteration.
     setImmediate(() => this.#sockets.close());
     this.#passing?.on.close();
     await withTimeout(closed, limits.closeGraceMs / 2);

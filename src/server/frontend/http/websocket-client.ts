@@ -1,6 +1,7 @@
 /**
- * One client of `GET /v1/connect`. At the leader, `frames.ts` handles its frames. Another node passes them on (`forwarding.ts`). This changes
- * when the leader does. A client that does not read its answers is not read either.
+ * Serves one client of `GET /v1/connect`. The leader handles its frames in `frames.ts`, and a follower
+ * forwards them (`forwarding.ts`); the mode switches when leadership changes. Reading is paused while the
+ * client is not reading its responses.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { WebSocket } from "ws";
@@ -19,9 +20,10 @@ export interface Opened {
 }
 
 export function serve(context: HttpContext, socket: WebSocket, opened: Opened): void {
-  const { from, id, pings, passing } = opened;
+  const { from, id, pings, passing: forwarding } = opened;
   const { unreadBytes } = context.limits;
-  // A client that does not read its answers is not read either, until the ping ends its connection.
+  // Backpressure: a client that does not read its responses stays paused until the ping check terminates its
+  // connection.
   const written = (): void => {
     pings.reads(socket);
     if (socket.isPaused && socket.bufferedAmount < unreadBytes) socket.resume();
@@ -30,7 +32,10 @@ export function serve(context: HttpContext, socket: WebSocket, opened: Opened): 
     socket.send(text, written);
     if (socket.bufferedAmount >= unreadBytes) socket.pause();
   };
-  /** An error outside of a request ends its connection. It must not end the process of one leader after another. */
+  /**
+   * An error outside a request closes only this connection. Otherwise one client could crash each new leader
+   * in turn.
+   */
   const guard = (run: () => void): void => {
     if (!runsWithoutBug(context.options, "connection", run)) socket.terminate();
   };
@@ -42,12 +47,12 @@ export function serve(context: HttpContext, socket: WebSocket, opened: Opened): 
     close,
     send,
   };
-  const isAway = (): boolean => context.options.node()?.notLeading() !== undefined;
+  const isNotLeader = (): boolean => context.options.node()?.notLeading() !== undefined;
   let frames: Frames | undefined;
   let forwarder: Forwarder | undefined;
-  const takeHere = (text: string, isTooMuch = false): void => {
+  const handleLocally = (text: string, isOverloaded = false): void => {
     frames ??= new Frames(context, carrier, id, from);
-    frames.take(text, isTooMuch);
+    frames.take(text, isOverloaded);
   };
   const client: ConnectedClient = {
     get who() {
@@ -66,33 +71,34 @@ export function serve(context: HttpContext, socket: WebSocket, opened: Opened): 
     cutOff: () => socket.terminate(),
     serveHere: (waiting) => {
       forwarder = undefined;
-      for (const text of waiting) guard(() => takeHere(text));
+      for (const text of waiting) guard(() => handleLocally(text));
     },
   };
   const take = (text: string): void => {
-    // It was closed while its frame waited.
+    // The socket closed while this frame was queued.
     if (socket.readyState !== socket.OPEN) return;
-    // Another node leads now. A client that awaits nothing need not go there.
-    if (forwarder === undefined && isAway() && frames?.isIdle !== false && passing?.mayStay())
-      forwarder = passing.add(client);
-    if (forwarder === undefined) takeHere(text);
+    // This node is no longer the leader. A client with no pending requests can be forwarded instead of
+    // reconnecting.
+    if (forwarder === undefined && isNotLeader() && frames?.isIdle !== false && forwarding?.mayStay())
+      forwarder = forwarding.add(client);
+    if (forwarder === undefined) handleLocally(text);
     else forwarder.take(text);
   };
-  if (isAway()) forwarder = passing?.add(client);
+  if (isNotLeader()) forwarder = forwarding?.add(client);
   socket.on("pong", () => pings.reads(socket));
   socket.on("message", (bytes, isBinary) => {
     pings.heard(socket);
-    if (isBinary) return socket.close(1003, "frames are text");
+    if (isBinary) return socket.close(1003, "only text frames are supported");
     const text = bytes.toString();
     context.inbox.take(isRenewal(text), {
       handle: () => guard(() => take(text)),
-      refuse: () => guard(() => takeHere(text, true)),
+      refuse: () => guard(() => handleLocally(text, true)),
     });
   });
   socket.on("close", () => {
     forwarder?.end();
     frames?.handleClose();
   });
-  // `ws` has answered a broken or too large frame, and closes the connection.
+  // `ws` has already handled the malformed or oversized frame and is closing the connection.
   socket.on("error", () => undefined);
 }

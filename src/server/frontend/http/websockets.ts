@@ -1,5 +1,6 @@
 /**
- * Accepts the WebSockets of `GET /v1/connect`, and closes them when this node stops. `websocket-client.ts` serves each of them.
+ * Accepts WebSockets on `GET /v1/connect` and closes them at shutdown. `websocket-client.ts` serves each
+ * connection.
  */
 import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
@@ -17,42 +18,45 @@ import { Pings } from "./pings.ts";
 import { serve } from "./websocket-client.ts";
 
 export interface Sockets {
-  /** Begins to close all connections. */
+  /** Starts a graceful close of all connections. */
   close(): void;
-  /** Ends the connections that are still open. */
+  /** Terminates the connections that are still open. */
   terminate(): void;
 }
 
-/** Clients put several requests into one frame, so this much is accepted even if a node allows less for one request. */
+/**
+ * Lower bound for the frame size limit. Clients batch requests into frames, so this size is accepted even if
+ * the node's body limit is lower.
+ */
 const frameBytesMin = 65_536;
 
 export interface SocketsParts {
-  /** Without it, clients can connect only to the leader. */
+  /** If undefined, clients can connect only to the leader. */
   readonly passing: Forwarding | undefined;
-  /** Gives an id for each connection, which begins the ids of its requests. */
+  /** Generates a connection ID, which prefixes the connection's request IDs. */
   readonly newId: () => string;
 }
 
-/** Requests for an upgrade that may open no WebSocket are answered as plain requests. */
+/** Handles upgrade requests. Those that may not open a WebSocket are served as plain requests. */
 export function serveSockets(
   server: Server,
   context: HttpContext,
-  { passing, newId }: SocketsParts,
+  { passing: forwarding, newId }: SocketsParts,
 ): Sockets {
   const sockets = new WebSocketServer({
     noServer: true,
     maxPayload: Math.max(context.options.bodyBytes, frameBytesMin),
-    // A client that names no protocol is served too.
+    // Clients that offer no subprotocol are accepted too.
     handleProtocols: (offered) => offered.has(frameProtocol) && frameProtocol,
   });
   const callers = new WeakMap<WebSocket, FrameCaller>();
   const upgrade = (request: IncomingMessage, socket: Socket, head: Buffer): void => {
-    if (!isConnecting(context, request, () => passing?.mayStay() === true))
-      return goOnWithout(server, request, socket, head);
+    if (!isConnecting(context, request, () => forwarding?.mayStay() === true))
+      return ignoreUpgrade(server, request, socket, head);
     sockets.handleUpgrade(request, socket, head, (opened) => {
       const from = {
         identify: () => identifyCaller(context.options, request),
-        // Few requests need the address, and the system is asked for it.
+        // Lazy, because it takes a system call and few requests need it.
         get address() {
           return socket.remoteAddress ?? "?";
         },
@@ -63,7 +67,7 @@ export function serveSockets(
         headers: request.headers,
         id: newId(),
         pings,
-        passing,
+        passing: forwarding,
       });
     });
   };
@@ -72,12 +76,12 @@ export function serveSockets(
   );
   const pings = new Pings(sockets.clients, context.limits.pingMs, (socket) => {
     const identified = callers.get(socket)?.identify();
-    return identified !== undefined && isNobody(identified) ? "the token is not valid any more" : undefined;
+    return identified !== undefined && hasLostAccess(identified) ? "the token is no longer valid" : undefined;
   });
   return {
     close() {
       pings.stop();
-      for (const socket of sockets.clients) socket.close(1001, "this node is stopping; ask another one");
+      for (const socket of sockets.clients) socket.close(1001, "this node is shutting down; connect to another node");
     },
     terminate() {
       for (const socket of sockets.clients) socket.terminate();
@@ -85,15 +89,18 @@ export function serveSockets(
   };
 }
 
-/** The token with which the connection was opened is deleted, or the connection must have TLS now. */
-function isNobody(identified: Identified): boolean {
+/** Returns true if the connection's token has been deleted, or the connection now requires TLS. */
+function hasLostAccess(identified: Identified): boolean {
   return (
     "problem" in identified || (identified.caller.isUnsure === true && identified.caller.name === undefined)
   );
 }
 
-/** Handles a request for an upgrade as a plain request. Many programs ask for one that they do not need, as curl does for HTTP/2. */
-function goOnWithout(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
+/**
+ * Handles an upgrade request as a plain request. Many clients request optional upgrades, as curl does for
+ * HTTP/2.
+ */
+function ignoreUpgrade(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
   const { method, url, httpVersion, rawHeaders } = request;
   const lines = [`${method} ${url} HTTP/${httpVersion}`];
   for (let i = 0; i < rawHeaders.length; i += 2) {
