@@ -1,6 +1,7 @@
 /**
- * The one gate in front of every protocol of the port for clients: HTTP, its frames, and Redis. Each protocol asks here, again for each
- * request, whether the connection may be without TLS, who its client is, and what that client may do. The protocols only word the refusals.
+ * Authentication and access control for all protocols on the client port: HTTP, WebSocket frames and Redis.
+ * For every request, this module decides whether TLS is required, who the caller is, and what the caller may
+ * do. Each protocol only formats the resulting errors.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import { TLSSocket } from "node:tls";
@@ -12,44 +13,47 @@ import type { PortTls } from "../../certs/reloader.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import { noteRequestOf } from "./connection-slots.ts";
 
-/** The rights that this node gives. */
+/** This node's access control configuration. */
 export interface AccessOptions {
-  /** SHA-256 of the first token, as hexadecimal digits. Undefined while there is none. */
+  /** Hex-encoded SHA-256 hash of the first token, or undefined if there is none. */
   readonly adminHash: () => string | undefined;
   /** The role of a caller without a token. */
   readonly anonymous: () => Role;
 }
 
 export interface GateOptions {
-  /** The node, once it takes part in a cluster. */
+  /** Returns the node once it has joined a cluster. */
   node(): HoldfastNode | undefined;
-  /** Without it clients are served without TLS. */
+  /** If undefined, clients are served without TLS. */
   readonly tls?: PortTls | undefined;
-  /** Without it, or while it returns undefined, everybody may do everything. */
+  /** If omitted or returning undefined, access control is disabled. */
   access?(): AccessOptions | undefined;
 }
 
-/** Why a caller may not ask. */
+/** The reason why a caller is denied access. */
 export interface Denial {
   readonly code: Extract<ErrorCode, "bad-request" | "forbidden" | "tls-required" | "unauthenticated">;
-  /** A sentence for a person that says what to do. */
+  /** A human-readable message that says what happened and what to do. */
   readonly detail: string;
   readonly facts?: Readonly<Record<string, unknown>>;
 }
 
 export type Identified = { readonly caller: Caller } | { readonly problem: Denial };
 
-/** The parts of a request that tell who sent it. The password of a Redis client stands in the place of the header `Holdfast-Token`. */
+/**
+ * The parts of a request that identify its sender. A Redis client's password is passed as the
+ * `Holdfast-Token` header.
+ */
 export interface Sender {
   readonly headers: {
     readonly authorization?: string | undefined;
     readonly "holdfast-token"?: string | readonly string[] | undefined;
   };
-  /** Its connection. Results are remembered for it. */
+  /** The sender's connection, used as the key for caching results. */
   readonly socket: { readonly remoteAddress?: string | undefined };
 }
 
-/** Stands for the connection of a client at another member, which has held it to the same rules. */
+/** Stands in for the socket of a forwarded client, whose member has already enforced the same TLS rules. */
 export class VouchedFor {
   readonly remoteAddress: string;
 
@@ -58,52 +62,58 @@ export class VouchedFor {
   }
 }
 
-/** Without access control everybody may do everything. */
-const everybody: Caller = { grants: [{ role: "admin", names: allNames }] };
+/** With access control disabled, every caller is an admin. */
+const unrestricted: Caller = { grants: [{ role: "admin", names: allNames }] };
 
 const tlsRequired: Denial = {
   code: "tls-required",
-  detail: "This port speaks TLS: write https:// in place of http://.",
+  detail: "This port requires TLS. Use https:// instead of http://.",
 };
 
 export function isSecure(socket: object): boolean {
   return socket instanceof TLSSocket || socket instanceof VouchedFor;
 }
 
-/** The connection came without TLS, and this node takes only TLS now. */
+/** Returns true if the connection is unencrypted and this node now requires TLS. */
 export function isBarred({ tls }: Pick<GateOptions, "tls">, socket: object): boolean {
   return tls !== undefined && !isSecure(socket) && !tls.isPlainAllowed();
 }
 
-interface Remembered {
-  /** Everything from which `identified` was computed. */
+interface CachedIdentity {
+  /** The inputs from which `identified` was computed. */
   readonly basis: readonly unknown[];
   readonly identified: Identified;
-  /** At this time the result changes, because the client has sent the old secret of its token. */
+  /** When the result expires, if the client sent its token's old secret. */
   readonly untilWallMs: number;
 }
 
-/** The last result of each connection, because most clients send the same token again and again. */
-const remembered = new WeakMap<object, Remembered>();
+/** Caches the last result per connection, because most clients send the same token with every request. */
+const identityCache = new WeakMap<object, CachedIdentity>();
 
-/** Finds out who asks. A client that may do more than a stranger takes one of the places of the port (`connection-slots.ts`). */
+/**
+ * Identifies the caller. A caller with at least the `monitor` role takes one of the port's connection slots
+ * (`connection-slots.ts`).
+ */
 export function identifyCaller(options: GateOptions, sender: Sender): Identified {
-  const identified = recognize(options, sender);
+  const identified = identifyCached(options, sender);
   noteRequestOf(sender.socket, "caller" in identified && hasRole(identified.caller, "monitor"));
   return identified;
 }
 
-/** Like `identifyCaller`, for a request that everybody may send. It gives no right to a place. */
+/** Like `identifyCaller`, for a request that needs no role. Never takes a connection slot. */
 export function identifyAnybody(options: GateOptions, sender: Sender): Identified {
   noteRequestOf(sender.socket, false);
-  return recognize(options, sender);
+  return identifyCached(options, sender);
 }
 
-/** The last result for the connection is used again, unless its token, the known tokens or the rights have changed. */
-function recognize(options: GateOptions, { headers, socket }: Sender): Identified {
+/**
+ * Identifies the caller, reusing the connection's last result unless the token, the known tokens or the
+ * permissions have changed.
+ */
+function identifyCached(options: GateOptions, { headers, socket }: Sender): Identified {
   if (isBarred(options, socket)) return { problem: tlsRequired };
   const access = options.access?.();
-  if (access === undefined) return { caller: everybody };
+  if (access === undefined) return { caller: unrestricted };
   const node = options.node();
   const basis = [
     headers.authorization,
@@ -114,12 +124,12 @@ function recognize(options: GateOptions, { headers, socket }: Sender): Identifie
     node?.notLeading() === undefined,
     node?.isServing,
   ];
-  const before = remembered.get(socket);
+  const before = identityCache.get(socket);
   const isSame = before?.basis.every((value, i) => value === basis[i]) === true;
   if (isSame && (before.untilWallMs === Infinity || before.untilWallMs > Date.now()))
     return before.identified;
   const { untilWallMs = Infinity, ...identified } = identify(access, node, headers);
-  remembered.set(socket, { basis, identified, untilWallMs });
+  identityCache.set(socket, { basis, identified, untilWallMs });
   return identified;
 }
 
@@ -134,22 +144,22 @@ function identify(
     return {
       problem: {
         code: "bad-request",
-        detail: "The headers Authorization and Holdfast-Token name different tokens.",
+        detail: "The Authorization and Holdfast-Token headers contain different tokens.",
       },
     };
   const id = tokenIdOf(token);
   const hash = createHash("sha256").update(token).digest();
   const first = Buffer.from(access.adminHash() ?? "", "hex");
   if (first.length === hash.length && timingSafeEqual(first, hash))
-    return { caller: { ...everybody, name: firstToken, id } };
+    return { caller: { ...unrestricted, name: firstToken, id } };
   const { token: found, untilWallMs = Infinity } = (node && tokenWith(node, hash.toString("hex"))) ?? {};
-  // A new leader may not have heard of the end of a token yet.
+  // A new leader may not have applied a token's deletion yet.
   const isUnsure = node?.notLeading() === undefined && node?.isServing !== true;
   if (found !== undefined && untilWallMs > Date.now())
     return { caller: { ...callerWith(found, id), ...(isUnsure && { isUnsure }) }, untilWallMs };
-  // A known token needs no check of its checksum, so this comes last.
+  // Verify the checksum last, because a known token does not need it.
   if (!isToken(token))
-    return refused("malformed", "This is no whole token: one has 52 characters and begins with hft_.");
+    return unauthenticated("malformed", "The token is malformed. A token is 52 characters long and starts with hft_.");
   return { caller: { grants: [], id, isUnsure: true } };
 }
 
@@ -158,7 +168,9 @@ function callerWith(token: Token, id: string): Caller {
   return { name, id, grants: grantsOf(token), realm: realmOf(token), expiresWallMs };
 }
 
-/** The token of a request. Undefined without one, empty when two headers name different ones. */
+/**
+ * Returns the request's token, undefined if there is none, or an empty string if the two headers disagree.
+ */
 function tokenIn(headers: Sender["headers"]): string | undefined {
   const bearer = /^Bearer +(.*)$/i.exec(headers.authorization ?? "")?.[1]?.trim();
   const own = headers["holdfast-token"]?.toString().trim();
@@ -169,20 +181,20 @@ export function grantsOf({ grants }: Token): readonly Grant[] {
   return grants.map(([names, role]) => ({ names, role: role as Role }));
 }
 
-/** A token, and until when the secret with this hash is accepted. */
-interface Known {
+/** A token, and the time until which a particular secret of it is accepted. */
+interface KnownSecret {
   readonly token: Token;
   readonly untilWallMs: number;
 }
 
-/** The tokens by the hashes of their secrets, for each map of tokens. */
-const byHash = new WeakMap<ReadonlyMap<string, Token>, ReadonlyMap<string, Known>>();
+/** Index of tokens by secret hash, cached per version of the token map. */
+const byHash = new WeakMap<ReadonlyMap<string, Token>, ReadonlyMap<string, KnownSecret>>();
 
-function tokenWith(node: HoldfastNode, hash: string): Known | undefined {
+function tokenWith(node: HoldfastNode, hash: string): KnownSecret | undefined {
   const { tokens } = node.staleView().state;
   let found = byHash.get(tokens);
   if (found === undefined) {
-    const known = new Map<string, Known>();
+    const known = new Map<string, KnownSecret>();
     for (const token of tokens.values()) {
       const { hash: present, oldSecret } = token;
       if (oldSecret !== undefined) known.set(oldSecret.hash, { token, untilWallMs: oldSecret.untilWallMs });
@@ -194,28 +206,31 @@ function tokenWith(node: HoldfastNode, hash: string): Known | undefined {
   return found.get(hash);
 }
 
-function refused(reason: string, detail: string): { readonly problem: Denial } {
+function unauthenticated(reason: string, detail: string): { readonly problem: Denial } {
   return { problem: { code: "unauthenticated", detail, facts: { reason } } };
 }
 
-export const unknownToken: Denial = refused("unknown", "No token like this is known here.").problem;
+export const unknownToken: Denial = unauthenticated("unknown", "The token is not recognized.").problem;
 
-export const expiredToken: Denial = refused(
+export const expiredToken: Denial = unauthenticated(
   "expired",
-  "The token has expired: it gives back what it holds, and takes nothing new.",
+  "The token has expired. It can still release its locks, but cannot acquire new ones.",
 ).problem;
 
 export function hasExpired({ expiresWallMs }: Caller): boolean {
   return expiresWallMs !== undefined && expiresWallMs <= Date.now();
 }
 
-/** Undefined when the caller has this role: for `name`, for all names if `name` is `*`, or for at least one without a `name`. */
+/**
+ * Returns a denial unless the caller has the role: for `name`, for all names if `name` is `*`, or for at
+ * least one name if `name` is undefined.
+ */
 export function lackOf(caller: Caller, role: Role, name: string | undefined): Denial | undefined {
   if (hasRole(caller, role, name)) return undefined;
   const needs = name === undefined ? { role } : { role, names: name };
-  const what = name === undefined ? `the role ${role}` : `the role ${role} for ${name}`;
+  const what = name === undefined ? `the ${role} role` : `the ${role} role for ${name}`;
   if (caller.name !== undefined)
-    return { code: "forbidden", detail: `The token ${caller.name} lacks ${what}.`, facts: { needs } };
-  const detail = `This needs ${what}: present a token, in the header Authorization (Bearer) or Holdfast-Token.`;
+    return { code: "forbidden", detail: `Token "${caller.name}" lacks ${what}.`, facts: { needs } };
+  const detail = `This request requires ${what}. Send a token in the Authorization (Bearer) or Holdfast-Token header.`;
   return { code: "unauthenticated", detail, facts: { reason: "missing", needs } };
 }

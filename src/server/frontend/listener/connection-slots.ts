@@ -1,52 +1,56 @@
 /**
- * The places for clients of one port. A client takes a place with its first request that not everybody may send, and keeps it until its
- * connection closes. All other connections are strangers, half TLS handshakes too. When there are too many of them, the one that is idle
- * longest is closed. So strangers take no place, and a new client has the time to show its token.
+ * The connection slots of one port. A client takes a slot with its first authorized request, and keeps it
+ * until the connection closes. All other connections, including those in a TLS handshake, count as
+ * unauthenticated, and the longest-idle one is evicted when there are too many. So unauthenticated
+ * connections never use up slots, and a new client has time to present its token.
  */
 import type { Socket } from "node:net";
 
-/** The strangers for whom the port has room even when all places are taken. */
-const strangersMin = 256;
+/** Number of unauthenticated connections allowed even when all slots are taken. */
+const unauthenticatedMin = 256;
 
 export interface AcceptedConnection {
-  /** The connection as the port accepted it, without TLS. */
+  /** The raw TCP socket, beneath any TLS. */
   readonly socket: Socket;
-  readonly places: ConnectionSlots;
-  /** The bytes that had come from it when it was last found not to be idle. */
+  readonly slots: ConnectionSlots;
+  /** The socket's `bytesRead` at its last recorded activity. */
   bytesRead: number;
-  /** It has asked for a place, and there was none. */
+  /** True if the connection needed a slot and none was available. */
   isRefused: boolean;
 }
 
-/** By their sockets: that of the port, and that of TLS. */
-const guests = new WeakMap<object, AcceptedConnection>();
+/** Connections by socket. A TLS connection is registered under both its TCP and its TLS socket. */
+const bySocket = new WeakMap<object, AcceptedConnection>();
 
-/** A request has come over this connection. `hasRight`: not everybody may send it. */
+/** Records a request on this connection. `hasRight` is true if the caller's role entitles it to a slot. */
 export function noteRequestOf(socket: object, hasRight: boolean): void {
-  const guest = guests.get(socket);
-  if (guest === undefined) return;
-  if (hasRight) guest.isRefused = !guest.places.take(guest);
-  else guest.places.noteLife(guest);
+  const connection = bySocket.get(socket);
+  if (connection === undefined) return;
+  if (hasRight) connection.isRefused = !connection.slots.take(connection);
+  else connection.slots.noteLife(connection);
 }
 
-/** True for a client that has asked for a place when there was none. It gets one answer, which says so. */
+/** Returns true if the client was denied a slot. It gets one error response that says so. */
 export function hasNoRoom(socket: object): boolean {
-  return guests.get(socket)?.isRefused === true;
+  return bySocket.get(socket)?.isRefused === true;
 }
 
 export class ConnectionSlots {
   readonly #max: number;
   readonly #taken = new Set<AcceptedConnection>();
-  /** The one that is idle longest comes first. */
+  /** Ordered from least to most recently active. */
   readonly #unauthenticated = new Set<AcceptedConnection>();
-  /** Connections in a TLS handshake, by the addresses of both ends: Node.js does not tell which of them became a new TLS socket. */
+  /**
+   * Connections in a TLS handshake, keyed by their local and remote addresses, because Node.js does not
+   * expose which TCP socket a new TLS socket wraps.
+   */
   readonly #handshakes = new Map<string, AcceptedConnection>();
 
   constructor(max: number) {
     this.#max = max;
   }
 
-  /** How many connections there are. */
+  /** Number of open connections. */
   get open(): number {
     return this.#taken.size + this.#unauthenticated.size;
   }
@@ -55,56 +59,56 @@ export class ConnectionSlots {
     return this.#taken.size >= this.#max;
   }
 
-  /** Lets a new connection in. */
+  /** Admits a new connection, evicting the longest-idle unauthenticated one if necessary. */
   add(socket: Socket): AcceptedConnection {
     const [idle] = this.#unauthenticated;
-    if (idle !== undefined && this.open >= this.#max + strangersMin) {
+    if (idle !== undefined && this.open >= this.#max + unauthenticatedMin) {
       this.#unauthenticated.delete(idle);
       idle.socket.destroy();
     }
-    const guest = { socket, places: this, bytesRead: 0, isRefused: false };
-    guests.set(socket, guest);
-    this.#unauthenticated.add(guest);
+    const connection: AcceptedConnection = { socket, slots: this, bytesRead: 0, isRefused: false };
+    bySocket.set(socket, connection);
+    this.#unauthenticated.add(connection);
     socket.once("close", () => {
-      this.#taken.delete(guest);
-      this.#unauthenticated.delete(guest);
+      this.#taken.delete(connection);
+      this.#unauthenticated.delete(connection);
     });
-    return guest;
+    return connection;
   }
 
-  /** False when no place is left, or the connection was closed for another one. */
-  take(guest: AcceptedConnection): boolean {
-    if (this.#taken.has(guest)) return true;
-    if (this.areTaken || !this.#unauthenticated.delete(guest)) return false;
-    this.#taken.add(guest);
+  /** Assigns a slot. Returns false if none is left or the connection has been evicted. */
+  take(connection: AcceptedConnection): boolean {
+    if (this.#taken.has(connection)) return true;
+    if (this.areTaken || !this.#unauthenticated.delete(connection)) return false;
+    this.#taken.add(connection);
     return true;
   }
 
-  noteLife(guest: AcceptedConnection): void {
-    const { bytesRead } = guest.socket;
-    if (bytesRead === guest.bytesRead || !this.#unauthenticated.delete(guest)) return;
-    guest.bytesRead = bytesRead;
-    this.#unauthenticated.add(guest);
+  noteLife(connection: AcceptedConnection): void {
+    const { bytesRead } = connection.socket;
+    if (bytesRead === connection.bytesRead || !this.#unauthenticated.delete(connection)) return;
+    connection.bytesRead = bytesRead;
+    this.#unauthenticated.add(connection);
   }
 
-  beginHandshake(guest: AcceptedConnection): void {
-    const ends = endsOf(guest.socket);
-    this.noteLife(guest);
-    this.#handshakes.set(ends, guest);
-    guest.socket.once("close", () => {
-      if (this.#handshakes.get(ends) === guest) this.#handshakes.delete(ends);
+  beginHandshake(connection: AcceptedConnection): void {
+    const ends = endsOf(connection.socket);
+    this.noteLife(connection);
+    this.#handshakes.set(ends, connection);
+    connection.socket.once("close", () => {
+      if (this.#handshakes.get(ends) === connection) this.#handshakes.delete(ends);
     });
   }
 
-  /** Returns the connection that became this TLS socket. */
+  /** Returns the connection that this TLS socket wraps. */
   endHandshake(secured: Socket): AcceptedConnection | undefined {
     const ends = endsOf(secured);
-    const guest = this.#handshakes.get(ends);
+    const connection = this.#handshakes.get(ends);
     this.#handshakes.delete(ends);
-    if (guest === undefined) return undefined;
-    guests.set(secured, guest);
-    this.noteLife(guest);
-    return guest;
+    if (connection === undefined) return undefined;
+    bySocket.set(secured, connection);
+    this.noteLife(connection);
+    return connection;
   }
 }
 

@@ -1,5 +1,6 @@
 /**
- * All open connections of the port. Closes those that take too long (`timeouts.ts`), and the largest ones when all take too much memory.
+ * Tracks all open connections of the port. Closes those that time out (`timeouts.ts`), and the largest ones
+ * when total memory use is too high.
  */
 import type { Socket } from "node:net";
 import type { PortTls } from "../../certs/reloader.ts";
@@ -7,16 +8,16 @@ import { isBarred } from "./authenticate.ts";
 import type { ListenerLimits } from "./limits.ts";
 import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
-const looksEveryMs = 100;
-/** With many connections a look takes long. Then there are fewer of them, so that they take at most this part of the time. */
-const lookingShare = 1 / 100;
-const looksEveryMsMax = 1_000;
+const checkEveryMs = 100;
+/** Maximum share of time spent on checks. With many connections a check is slow, so checks run less often. */
+const checkTimeShare = 1 / 100;
+const checkEveryMsMax = 1_000;
 
 interface Connection {
   readonly socket: Socket;
-  readonly patience: ProgressTimeout;
+  readonly timeout: ProgressTimeout;
   readonly activity: () => Activity;
-  /** Undefined for HTTP, which answers a client without TLS by itself. */
+  /** Undefined for HTTP, which sends its own error response to a client without TLS. */
   readonly isBarred: (() => boolean) | undefined;
 }
 
@@ -31,12 +32,12 @@ export class Connections {
     this.#limits = limits;
   }
 
-  /** `activity` tells what the connection does at the moment. */
+  /** Tracks a connection. `activity` reports its current state. */
   add(socket: Socket, { isHttp }: { readonly isHttp: boolean }, activity: () => Activity): void {
     const barred = isHttp ? undefined : () => isBarred({ tls: this.#tls }, socket);
-    const connection = { socket, patience: new ProgressTimeout(this.#limits), activity, isBarred: barred };
+    const connection = { socket, timeout: new ProgressTimeout(this.#limits), activity, isBarred: barred };
     this.#open.add(connection);
-    if (this.#looking === undefined) this.#lookAfter(looksEveryMs);
+    if (this.#looking === undefined) this.#lookAfter(checkEveryMs);
     socket.once("close", () => this.#open.delete(connection));
   }
 
@@ -48,27 +49,27 @@ export class Connections {
   #lookAfter(ms: number): void {
     this.#looking = setTimeout(() => {
       this.#looking = undefined;
-      // An idle node must not be woken for nothing.
+      // Stop the timer, so that an idle node does not wake up needlessly.
       if (this.#open.size === 0) return;
       const begunMs = performance.now();
       this.#look(begunMs);
-      const pauseMs = (performance.now() - begunMs) / lookingShare;
-      this.#lookAfter(Math.min(Math.max(looksEveryMs, pauseMs), looksEveryMsMax));
+      const pauseMs = (performance.now() - begunMs) / checkTimeShare;
+      this.#lookAfter(Math.min(Math.max(checkEveryMs, pauseMs), checkEveryMsMax));
     }, ms).unref();
   }
 
   #look(nowMs: number): void {
     const sizes: { readonly bytes: number; readonly socket: Socket }[] = [];
     let keptBytes = 0;
-    for (const { socket, patience, activity, isBarred: barred } of this.#open) {
+    for (const { socket, timeout, activity, isBarred: barred } of this.#open) {
       const now = activity();
-      if (patience.isOver(now, nowMs) || barred?.()) socket.destroy();
+      if (timeout.isOver(now, nowMs) || barred?.()) socket.destroy();
       const bytes = socket.writableLength + now.keptBytes;
       keptBytes += bytes;
       if (bytes > 0) sizes.push({ bytes, socket });
     }
     if (keptBytes <= this.#limits.keptBytes) return;
-    // The clients that take the most are those that do not read, or ask for too much at once.
+    // The largest consumers are clients that do not read their responses or that pipeline too many requests.
     for (const { bytes, socket } of sizes.sort((a, b) => b.bytes - a.bytes)) {
       socket.destroy();
       keptBytes -= bytes;

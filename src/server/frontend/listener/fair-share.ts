@@ -1,12 +1,18 @@
-/** Divides places and time among callers, so that no one takes them all. */
+/** Fair sharing of capacity and time, so that no single caller can monopolize them. */
 import type { Caller } from "../../../api/access.ts";
 
-/** All requests with one token have one share. So have those without a token. */
+/**
+ * Returns the caller's fairness key. All requests with the same token share one key, as do all requests
+ * without a token.
+ */
 export function ownerOf({ realm, name }: Partial<Caller>): string {
   return realm ?? name ?? "";
 }
 
-/** Places, or bytes, of which each caller gets at most nine tenths of what the others leave. So there is always room for somebody else. */
+/**
+ * A pool of slots or bytes. Each caller may take at most 90% of what the other callers leave free, so some
+ * capacity always remains for another caller.
+ */
 export class FairShare {
   readonly #max: number;
   readonly #taken = new Map<string, number>();
@@ -16,7 +22,7 @@ export class FairShare {
     this.#max = max;
   }
 
-  /** False when the caller has its share already. */
+  /** Reserves `amount` for the caller. Returns false if that would exceed its share. */
   take(caller: string, amount = 1): boolean {
     const own = this.#taken.get(caller) ?? 0;
     if (own + amount > 9 * (this.#max - this.#size - amount + 1)) return false;
@@ -33,7 +39,7 @@ export class FairShare {
   }
 }
 
-/** Items that wait for their turn. The callers take turns, so none waits for all that another one has asked for. */
+/** A queue that serves callers round-robin, so that one caller's backlog does not delay the others. */
 export class RoundRobinQueue<T> {
   readonly #waiting = new Map<string, Set<T>>();
   #size = 0;
@@ -57,7 +63,7 @@ export class RoundRobinQueue<T> {
     if (items.size === 0) this.#waiting.delete(caller);
   }
 
-  /** Removes the next one, and returns it. */
+  /** Removes and returns the next item. */
   next(): T | undefined {
     const [first] = this.#waiting;
     if (first === undefined) return undefined;
@@ -65,7 +71,7 @@ export class RoundRobinQueue<T> {
     const [item] = items;
     items.delete(item as T);
     this.#size--;
-    // The others come first now.
+    // Move this caller to the back of the queue.
     this.#waiting.delete(caller);
     if (items.size > 0) this.#waiting.set(caller, items);
     return item;

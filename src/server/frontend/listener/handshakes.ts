@@ -1,27 +1,28 @@
 /**
- * Begins the TLS handshakes of clients a few at a time. Each takes a millisecond or more of the event loop, and thousands of clients come at
- * once when another node dies. Heartbeats, and the renewals of those who are connected, go between them.
+ * Starts client TLS handshakes a few at a time. Each blocks the event loop for a millisecond or more, and
+ * thousands of clients reconnect together when another node fails. Heartbeats and the renewals of connected
+ * clients run in between.
  */
 import type { Socket } from "node:net";
 
-const inOneTurn = 4;
+const handshakesPerIteration = 4;
 
-interface Waiting {
+interface PendingHandshake {
   readonly socket: Socket;
   readonly begin: () => void;
 }
 
 export class Handshakes {
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: PendingHandshake[] = [];
 
-  /** Calls `begin` in a later turn of the event loop, unless the socket has closed by then. */
+  /** Calls `begin` in a later event loop iteration, unless the socket has closed by then. */
   add(socket: Socket, begin: () => void): void {
     socket.on("error", ignore);
     if (this.#waiting.push({ socket, begin }) === 1) setImmediate(() => this.#goOn());
   }
 
   #goOn(): void {
-    const next = this.#waiting.splice(0, inOneTurn);
+    const next = this.#waiting.splice(0, handshakesPerIteration);
     if (this.#waiting.length > 0) setImmediate(() => this.#goOn());
     for (const { socket, begin } of next) {
       socket.off("error", ignore);
@@ -30,5 +31,5 @@ export class Handshakes {
   }
 }
 
-/** An error only ends the socket. */
+/** An error closes the socket, and needs no other handling. */
 function ignore(): void {}

@@ -1,53 +1,68 @@
 /**
- * This node's own limits on what clients may send and how slowly. Milliseconds, bytes or counts, as the names say. None of them limits how
- * long a complete request may wait for its answer.
+ * This node's limits on how much clients may send, and how slowly. Units are given by the names. None of
+ * these limits how long a complete request may wait for its response.
  */
 import { getHeapStatistics } from "node:v8";
 
 export interface ListenerLimits {
-  /** A new connection is closed if no byte comes within this time. Clients of Redis may connect long before they ask for anything. */
+  /**
+   * A new connection is closed if it sends nothing within this time. Redis clients may connect long before
+   * their first command.
+   */
   readonly silentMs: number;
-  /** The headers must arrive within this time, counted from the connection's start or the first byte of a later request. */
+  /**
+   * Timeout for the headers, measured from the start of the connection or from the first byte of a later
+   * request.
+   */
   readonly headersMs: number;
-  /** The whole request must arrive within this time. Invariant: >= headersMs. */
+  /** Timeout for receiving the whole request. Invariant: >= headersMs. */
   readonly requestMs: number;
-  /** How often the two limits above are checked. A slow client is disconnected at most this much later. */
+  /**
+   * How often `headersMs` and `requestMs` are checked. A slow client is disconnected at most this much later.
+   */
   readonly checkMs: number;
   /**
-   * An idle connection is closed after this time. A proxy that sends a request just as this end closes can only answer 502, so it must close
-   * its own idle connections sooner. Google's balancer does so after 600 000 ms, which nobody can change.
+   * Idle timeout. A proxy that sends a request just as the node closes the connection can only return 502, so
+   * the proxy's idle timeout must be shorter. Google Cloud's load balancer uses a fixed 600,000 ms.
    */
   readonly keepAliveMs: number;
   /**
-   * A connection on which no byte moves for this time, in either direction, is closed: a client that does not read holds memory. Invariant:
-   * > the longest `pollMs`.
+   * A connection with no traffic in either direction for this long is closed, because a client that does not
+   * read ties up memory. Invariant: > the longest `pollMs`.
    */
   readonly stalledMs: number;
-  /** Request line and headers together. */
+  /** Maximum size of the request line and headers combined. */
   readonly headerBytes: number;
-  /** Path and query. */
+  /** Maximum length of the path and query. */
   readonly urlCharacters: number;
-  /** Requests of one connection that may await their answers: pipelining must not make work without bound. */
+  /** Maximum number of pending requests per connection, so that pipelining cannot create unbounded work. */
   readonly requestsPerConnection: number;
-  /** The same limit for a connection of `GET /v1/connect`, where each waiting claim of a program is an unanswered request. */
+  /**
+   * Maximum number of pending requests per WebSocket (`GET /v1/connect`), where each waiting claim is a
+   * pending request.
+   */
   readonly framesUnanswered: number;
-  /** Bytes of answers that such a connection may have unread before its requests are no longer taken. */
+  /** Unread response bytes at which the node stops reading from a WebSocket. */
   readonly unreadBytes: number;
-  /** From this many unread bytes on, a connection of any protocol gets short refusals in place of answers. Invariant: > `unreadBytes`. */
+  /**
+   * Unread response bytes at which a connection of any protocol gets short errors instead of responses.
+   * Invariant: > `unreadBytes`.
+   */
   readonly answersBytes: number;
   /**
-   * The interval of pings on such a connection. It is closed when the last ping was not answered. Invariant: < 60 000, after which many
-   * proxies close a silent connection.
+   * WebSocket ping interval. The connection is closed if the previous ping was not acknowledged. Invariant: <
+   * 60,000, after which many proxies close an idle connection.
    */
   readonly pingMs: number;
   /**
-   * Bytes that the node keeps for the clients of all connections together: unread answers, and the unanswered requests of Redis clients.
-   * Above it, the connection with the most is closed. The large bodies of HTTP requests may take as much again.
+   * Total bytes buffered for all connections: unread responses, and pending requests of Redis clients. Above
+   * this, the connection that uses the most is closed. Large HTTP request bodies have a separate budget of
+   * the same size.
    */
   readonly keptBytes: number;
-  /** Requests of all connections together that may await their answers. */
+  /** Maximum number of pending requests across all connections. */
   readonly requests: number;
-  /** How long `close` waits for the outcome of writes under way. */
+  /** How long `close` waits for in-flight writes to complete. */
   readonly closeGraceMs: number;
 }
 
@@ -70,17 +85,20 @@ export const defaultLimits: ListenerLimits = {
   closeGraceMs: 500,
 };
 
-/** Thousands of callers of one client may get their short answers together. */
-const answersBytesMin = 1 << 22;
+/**
+ * Lower bound, because thousands of callers sharing one client may receive their short responses at the same
+ * time.
+ */
+const responseBytesMin = 1 << 22;
 
-/** With a small heap, the clients together may take less of it. The defaults are for 4 GB. */
+/** Returns the limits scaled down for a small heap. The defaults assume 4 GB. */
 export function limitsFor(heapBytes = getHeapStatistics().heap_size_limit): ListenerLimits {
   const share = Math.min(1, heapBytes / 2 ** 32);
-  const { keptBytes, requests, answersBytes } = defaultLimits;
+  const { keptBytes, requests, answersBytes: responseBytes } = defaultLimits;
   return {
     ...defaultLimits,
     keptBytes: share * keptBytes,
     requests: share * requests,
-    answersBytes: Math.max(answersBytesMin, share * answersBytes),
+    answersBytes: Math.max(responseBytesMin, share * responseBytes),
   };
 }

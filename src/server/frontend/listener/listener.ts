@@ -1,9 +1,10 @@
 /**
- * The port for clients. With certificates, it speaks TLS. It still accepts connections without TLS, to answer that TLS is needed, or to
- * serve older clients while a cluster changes to TLS. All connections have the same limits, whatever protocol they speak (`timeouts.ts`).
+ * The client port. It serves TLS if certificates are configured, but still accepts plain connections, either
+ * to report that TLS is required or to serve older clients while a cluster migrates to TLS. The same limits
+ * apply to every protocol (`timeouts.ts`).
  *
- *   socket ─▶ first byte ─▶ TLS ─▶ first byte ─┬▶ http server of the app ─▶ routes
- *                        └▶ plain ─────────────┴▶ another protocol
+ *    socket ─▶ first byte ─▶ TLS ─▶ first byte ─┬▶ http server of the app ─▶ routes
+ *                         └▶ plain ─────────────┴▶ another protocol
  */
 import type { Server as HttpServer } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
@@ -20,35 +21,40 @@ import type { Activity } from "./timeouts.ts";
 
 /** A protocol other than HTTP on the same port. */
 export interface OtherProtocol {
-  /** The answer to a client for which this node has no room. */
+  /** The reply sent when the node has reached its connection limit. */
   readonly noRoom: string;
-  /** True for the first bytes of a connection that it serves. */
+  /** Returns true if a connection's first bytes belong to this protocol. */
   takes(firstBytes: Buffer): boolean;
-  /** Takes a connection over. Its first bytes can still be read. Returns a function that tells what the connection does at the moment. */
+  /**
+   * Takes over a connection, whose first bytes are still unread. Returns a function that reports the
+   * connection's current activity.
+   */
   serve(socket: Socket): () => Activity;
-  /** Ends all its connections. */
+  /** Closes all connections of this protocol. */
   close(): void;
 }
 
-/** The server that listens. It passes all HTTP connections to `app`, the server of fastify. */
+/** The listening server. It hands all HTTP connections to `app`, Fastify's server. */
 export interface Listener {
   readonly server: Server;
-  /** How many clients are connected. */
+  /** Number of connected clients. */
   readonly open: number;
-  /** Accepts no more connections, and closes those without a request under way. `closed` is called when all are closed. */
+  /**
+   * Stops accepting connections and closes the idle ones. Calls `closed` once all connections have closed.
+   */
   close(closed: () => void): void;
   closeAll(): void;
 }
 
-const atEase: Activity = { kind: "at-ease", progress: 0, keptBytes: 0 };
+const noTimeout: Activity = { kind: "at-ease", progress: 0, keptBytes: 0 };
 
-/** A client that has not finished the handshake of TLS by then is disconnected. */
+/** Timeout for the TLS handshake. */
 const handshakeMsMax = 5_000;
 
 interface ListenerOptions {
   readonly tls?: PortTls | undefined;
   readonly others?: OtherProtocol;
-  /** How many clients may be connected. */
+  /** Maximum number of connected clients. */
   readonly connections: number;
 }
 
@@ -56,61 +62,62 @@ export function createListener(
   app: HttpServer,
   { tls, others, connections: max }: ListenerOptions,
   limits: ListenerLimits,
-  /** Of an HTTP connection: the bytes of answers that are not in the buffer of its socket yet. */
+  /** Returns the size of an HTTP connection's responses that are not yet in the socket's buffer. */
   heldBytes: (socket: Socket) => number,
 ): Listener {
   const secure =
     tls &&
     createSecureServer(
       {
-        ...materialOf(tls.certificates.current),
+        ...tlsOptionsOf(tls.certificates.current),
         handshakeTimeout: handshakeMsMax,
         sessionIdContext: "holdfast-clients",
         ALPNProtocols: ["http/1.1"],
       },
-      (socket) => serve(socket, places.endHandshake(socket)),
+      (socket) => serve(socket, slots.endHandshake(socket)),
     );
-  tls?.certificates.follow((certificates) => secure?.setSecureContext(materialOf(certificates)));
+  tls?.certificates.follow((certificates) => secure?.setSecureContext(tlsOptionsOf(certificates)));
   const silent = new Set<Socket>();
-  const places = new ConnectionSlots(max);
+  const slots = new ConnectionSlots(max);
   const connections = new Connections(tls, limits);
   const handshakes = new Handshakes();
-  const serve = (socket: Socket, guest: AcceptedConnection | undefined): void => {
+  const serve = (socket: Socket, accepted: AcceptedConnection | undefined): void => {
     silent.add(socket);
     socket.on("close", () => silent.delete(socket));
     whenSpoken(socket, limits.silentMs, (firstBytes) => {
       silent.delete(socket);
       const isHandshake = firstBytes[0] === tlsHandshake && !isSecure(socket);
       if (!isHandshake && others?.takes(firstBytes)) {
-        if (places.areTaken) {
+        if (slots.areTaken) {
           socket.on("error", () => undefined).write(others.noRoom);
           return socket.destroySoon();
         }
         const activity = others.serve(socket);
-        // Another member answers this client, and only that one hears of its token.
-        if (guest !== undefined && activity().kind === "at-ease") places.take(guest);
+        // This client is proxied to the leader, and only the leader sees its token, so assign its slot now.
+        if (accepted !== undefined && activity().kind === "at-ease") slots.take(accepted);
         return connections.add(socket, { isHttp: false }, activity);
       }
       const activity = (): Activity => {
         const keptBytes = heldBytes(socket);
-        return keptBytes === 0 ? atEase : { ...atEase, keptBytes };
+        return keptBytes === 0 ? noTimeout : { ...noTimeout, keptBytes };
       };
       connections.add(socket, { isHttp: true }, activity);
       if (isHandshake && secure !== undefined)
         handshakes.add(socket, () => {
-          if (guest !== undefined) places.beginHandshake(guest);
+          if (accepted !== undefined) slots.beginHandshake(accepted);
           secure.emit("connection", socket);
         });
       else app.emit("connection", socket);
     });
   };
-  const server = createServer({ noDelay: true }, (socket) => serve(socket, places.add(socket)));
-  // Node checks the time limits of a server only after this event. `app` never listens itself, so the event is sent by hand.
+  const server = createServer({ noDelay: true }, (socket) => serve(socket, slots.add(socket)));
+  // Node.js enforces a server's timeouts only after this event. `app` never listens itself, so emit the event
+  // manually.
   app.emit("listening");
   return {
     server,
     get open() {
-      return places.open;
+      return slots.open;
     },
     close: (closed) => {
       server.close(closed);
@@ -123,7 +130,7 @@ export function createListener(
   };
 }
 
-/** The options of a TLS context. Each context needs `minVersion`: without it, it would accept TLS 1.2 too. */
-function materialOf({ http }: NodeCertificates): SecureContextOptions {
+/** Returns the TLS context options. Every context must set `minVersion`, or it would also accept TLS 1.2. */
+function tlsOptionsOf({ http }: NodeCertificates): SecureContextOptions {
   return { cert: http.certificate, key: http.key, minVersion: "TLSv1.3" };
 }

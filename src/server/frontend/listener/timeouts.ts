@@ -1,18 +1,21 @@
 /**
- * Limits on how long a connection may stay in one activity without progress. They are the same for every protocol. `node:http` applies them
- * to its own connections, and pings end a WebSocket that is silent. `connections.ts` applies them to all other connections.
+ * Timeouts for connections that make no progress, the same for every protocol. `node:http` enforces them for
+ * HTTP, pings detect silent WebSockets, and `connections.ts` enforces them for all other connections.
  */
 import type { ListenerLimits } from "./limits.ts";
 
 export interface Activity {
   /**
-   * `at-ease`: may stay as long as it likes. `idle`: has no request under way, and no right to stay for ever. `asking`: a request has begun
-   * and is not complete. `unread`: the client does not read its answers. `leaving`: this node has ended the connection.
+   * - `at-ease`: no timeout applies.
+   * - `idle`: no request is in flight, and the client is not authorized to stay indefinitely.
+   * - `asking`: a request has been partially received.
+   * - `unread`: the client is not reading its responses.
+   * - `leaving`: this node is closing the connection.
    */
   readonly kind: "at-ease" | "idle" | "asking" | "unread" | "leaving";
-  /** A number that changes when the client makes progress. */
+  /** A counter that changes whenever the client makes progress. */
   readonly progress: number;
-  /** The bytes that are kept for the client, besides those in the buffer of its socket. */
+  /** Bytes buffered for the client, excluding the socket's own buffer. */
   readonly keptBytes: number;
 }
 
@@ -30,7 +33,7 @@ function limitOf({ kind }: Activity, limits: ListenerLimits): number {
   }
 }
 
-/** Measures for how long a connection has made no progress. */
+/** Tracks how long a connection has gone without progress. */
 export class ProgressTimeout {
   readonly #limits: ListenerLimits;
   #last: Activity | undefined;
@@ -40,7 +43,7 @@ export class ProgressTimeout {
     this.#limits = limits;
   }
 
-  /** True when the connection must be closed. */
+  /** Returns true if the connection has timed out and must be closed. */
   isOver(activity: Activity, nowMs: number): boolean {
     if (activity.kind !== this.#last?.kind || activity.progress !== this.#last.progress)
       this.#sinceMs = nowMs;
