@@ -1,4 +1,4 @@
-/** The pieces that the page is made of. Pure. */
+/** Reusable components of the status page. Pure. */
 import type { BlockerView, ResourceView, SessionView, WireMetadata } from "../../../api/types.ts";
 import { counted, duration, foreign, number } from "./format.ts";
 import type { Health } from "./health.ts";
@@ -16,29 +16,32 @@ export function banner(level: Health["level"], { title, advice }: Trouble): Tree
   return part("div", { class: `banner ${level}` }, part("strong", {}, title), lines);
 }
 
-/** Ends after which a lock stays closed only because its holder had asked for that, with `--at-least`. */
-const goodEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
+/**
+ * Normal end reasons. After one of these, a lock is in lock-delay only because its holder requested it with
+ * `--at-least`.
+ */
+const normalEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
-/** True when the last holder of a closed lock may still believe in it. */
+/** Returns true if the last holder of a lock in lock-delay may still assume that it holds the lock. */
 export function isAfterLoss(item: NamedView): boolean {
-  return !("lock" in item) || item.delayedBy === undefined || !goodEnds.has(item.delayedBy.reason);
+  return !("lock" in item) || item.delayedBy === undefined || !normalEnds.has(item.delayedBy.reason);
 }
 
 export function stateOf(item: NamedView): Child {
   if ("semaphore" in item) {
     const { capacity, available } = item;
-    return `${number(capacity - available)} of ${counted(capacity, "permit")} out`;
+    return `${number(capacity - available)} of ${counted(capacity, "permit")} in use`;
   }
   const { state, mode, availableInMs = 0, delayedBy, queueLength } = item;
-  // Only a claim that also waits for another name leaves a free lock alone.
+  // A free lock has waiters only if the first one is also waiting for another resource.
   if (state === "free" && queueLength > 0)
-    return "kept for the first in the queue, who waits for more than this";
+    return "reserved for the first waiter, which also needs other resources";
   if (state === "delayed" && delayedBy !== undefined && !isAfterLoss(item)) {
-    const who = foreign(delayedBy.label || delayedBy.sessionRef);
-    return [`closed for ${duration(availableInMs)} more, as `, who, " asked (--at-least)"];
+    const holder = foreign(delayedBy.label || delayedBy.sessionRef);
+    return [`available in ${duration(availableInMs)}: minimum hold time set by `, holder, " (--at-least)"];
   }
   if (state === "delayed")
-    return `opens in ${duration(availableInMs)}: its last holder may still believe in it`;
+    return `available in ${duration(availableInMs)}: in lock-delay, because the last holder may still be running`;
   return state === "held" && mode === "shared" ? "shared" : state;
 }
 
@@ -46,24 +49,30 @@ export function kindOf(item: NamedView): "lock" | "semaphore" {
   return "lock" in item ? "lock" : "semaphore";
 }
 
-/** The API shows at most this many holders of one name, and does not say how many there are. */
+/** The API lists at most this many holders per resource, and does not report the total. */
 const holdersMax = 100;
 
-/** Undefined when all holders are shown. */
+/** Returns a label for a truncated holder list, or undefined if the list is complete. */
 export function manyHolders({ holders }: NamedView): string | undefined {
   return holders.length < holdersMax ? undefined : `${holdersMax} or more`;
 }
 
-/** A client renews after a third of its ttl. After half of it, a renewal is overdue. */
+/**
+ * Returns true if a renewal is overdue. Clients renew after a third of the TTL, and are overdue after half of
+ * it.
+ */
 export function isSilent({ ttlMs, expiresInMs }: SessionView): boolean {
   return expiresInMs < ttlMs / 2;
 }
 
-/** The time left of a lease, and its ttl. `isLed`: without a leader cluster time stands still, while the client's own clock goes on. */
-export function leaseOf(session: SessionView, isLed: boolean): readonly [left: string, of: string] {
+/**
+ * Formats the remaining lease and the TTL. Without a leader the remaining time is unknown, because cluster
+ * time stops while the client's clock keeps running.
+ */
+export function leaseOf(session: SessionView, hasLeader: boolean): readonly [left: string, of: string] {
   const { ttlMs, expiresInMs } = session;
-  if (!isLed) return ["–", `of ${duration(ttlMs)}, cannot be renewed without a leader`];
-  return [duration(expiresInMs), `of ${duration(ttlMs)}${isSilent(session) ? ", not renewed in time" : ""}`];
+  if (!hasLeader) return ["–", `of ${duration(ttlMs)}, cannot be renewed without a leader`];
+  return [duration(expiresInMs), `of ${duration(ttlMs)}${isSilent(session) ? ", renewal overdue" : ""}`];
 }
 
 export function resourceLink(resource: ResourceView): Child {
@@ -76,20 +85,20 @@ export function nameLink(kind: "lock" | "semaphore", name: string): Tree {
   return part("a", { href: hashOf({ kind, name }), class: "name" }, foreign(name));
 }
 
-/** A session with its label, for people, and its ref, for commands. */
+/** Renders a link to a session, with its label for readers and its ref for use in commands. */
 export function whoOf({ label, sessionRef }: Pick<BlockerView, "sessionRef" | "label">): Child {
   const attributes = { href: hashOf({ kind: "session", ref: sessionRef }), class: "who" };
   if (label === "") return part("a", attributes, `session ${sessionRef}`);
   return [part("a", attributes, foreign(label)), " ", part("span", { class: "ref" }, sessionRef)];
 }
 
-/** The heading of a page about one thing. The script moves the focus to it when somebody has followed a link. */
+/** Renders the heading of a detail page. The script focuses it after navigation. */
 export function heading(text: string): Tree {
   const size = text.length > longName ? "long" : undefined;
   return part("h1", { id: "top", tabindex: "-1", class: size }, foreign(text));
 }
 
-/** A heading with more characters is written smaller. */
+/** Longer headings use a smaller font. */
 const longName = 60;
 
 export function ownerOf({ owner }: { readonly owner?: string }): Child {
@@ -102,14 +111,14 @@ export function metadataOf(metadata: WireMetadata): Child {
   );
 }
 
-/** A second, smaller line of a cell. */
+/** Renders a smaller second line in a table cell. */
 export function under(...children: readonly Child[]): Child {
   const line = part("div", { class: "small" }, ...children);
   return line.children.length === 0 ? undefined : line;
 }
 
 export interface Row {
-  /** Identifies the thing that the row shows. When the thing changes its place, its row moves and is not made anew. */
+  /** Identifies the row's item, so that the row is moved rather than recreated when the order changes. */
   readonly key: string;
   readonly isBad?: boolean;
   readonly cells: readonly Child[];

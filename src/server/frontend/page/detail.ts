@@ -1,4 +1,4 @@
-/** One lock, semaphore or session, with all that is known of it. Pure. */
+/** Detail pages for a single lock, semaphore or session. Pure. */
 import type { BlockerView, HolderView, PermitHolderView, SessionView, ToldView } from "../../../api/types.ts";
 import {
   heading,
@@ -18,8 +18,11 @@ import { counted, duration, foreign, number } from "./format.ts";
 import { itemName, type NamedView } from "./model.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
-/** `said`: what came of the last attempt to take it back. Undefined for a caller that may not. */
-export function namePage(item: NamedView, changes?: readonly ToldView[], said?: string): Child {
+/**
+ * Renders a lock or semaphore. `revokeStatus` is the result of the last revoke attempt, or undefined if the
+ * caller may not revoke.
+ */
+export function namePage(item: NamedView, changes?: readonly ToldView[], revokeStatus?: string): Child {
   const { holders, queue = [], queueLength } = item;
   const [first] = holders;
   const many = manyHolders(item);
@@ -30,7 +33,7 @@ export function namePage(item: NamedView, changes?: readonly ToldView[], said?: 
       "p",
       { class: "state" },
       part("b", {}, stateOf(item)),
-      `, ${queueLength === 0 ? "nobody waits" : `${number(queueLength)} waiting`}`,
+      `, ${queueLength === 0 ? "no waiters" : `${number(queueLength)} waiting`}`,
     ),
     "note" in item && item.note !== undefined
       ? part("p", {}, "Note for the next holder: ", foreign(item.note))
@@ -39,7 +42,7 @@ export function namePage(item: NamedView, changes?: readonly ToldView[], said?: 
       ? part(
           "section",
           { "aria-labelledby": "chain" },
-          part("h2", { id: "chain" }, "Who waits for whom"),
+          part("h2", { id: "chain" }, "Wait chain"),
           part("ul", { class: "chain" }, holders.map(holderItem)),
         )
       : undefined,
@@ -47,14 +50,14 @@ export function namePage(item: NamedView, changes?: readonly ToldView[], said?: 
       "div",
       { class: "columns" },
       table(
-        many === undefined ? "Held by" : `Held by ${many}, the first ${holders.length}`,
-        ["Session", "For"],
+        many === undefined ? "Held by" : `Held by ${many} (showing ${holders.length})`,
+        ["Session", "Held for"],
         holders.map(holderRow),
-        "Nobody holds it.",
+        "No holders.",
       ),
       table(
-        queueLength > queue.length ? `Queue, the first ${queue.length} of ${number(queueLength)}` : "Queue",
-        ["Session", "Waited", "Wants"],
+        queueLength > queue.length ? `Queue (first ${queue.length} of ${number(queueLength)})` : "Queue",
+        ["Session", "Waited", "Requested"],
         queue.map((waiting, at) => ({
           key: waiting.claimId,
           cells: [
@@ -63,52 +66,52 @@ export function namePage(item: NamedView, changes?: readonly ToldView[], said?: 
             "mode" in waiting ? waiting.mode : counted(waiting.permits, "permit"),
           ],
         })),
-        "Nobody waits.",
+        "No waiters.",
       ),
     ),
     changes &&
       table(
-        "What happened last",
-        ["What", "When (UTC)"],
+        "Recent events",
+        ["Event", "Time (UTC)"],
         changes.map(changeRow),
-        "This node knows of nothing.",
+        "No recent events on this node.",
       ),
-    first && howToTakeBack(itemName(item)),
-    first && holders.length === 1 && said !== undefined ? takeBackForm(first, said) : undefined,
+    first && howToRevoke(itemName(item)),
+    first && holders.length === 1 && revokeStatus !== undefined ? revokeForm(first, revokeStatus) : undefined,
   ];
 }
 
-function howToTakeBack(name: string): Tree {
+function howToRevoke(name: string): Tree {
   return advice(
-    "Ask whoever runs it first. This takes the lock back, and the holder has five minutes to stop:",
+    "Contact its owner first. This command revokes the lock after a five-minute grace period:",
     `holdfast revoke ${shellWord(name)} --in 5m --reason "…"`,
   );
 }
 
-/** The same for whoever may do it from here. The reason is required, so one click alone ends nothing. */
-function takeBackForm(holder: HolderView, said: string): Tree {
+/** Renders the revoke form for operators. The reason is required, so a single click cannot revoke a lock. */
+function revokeForm(holder: HolderView, revokeStatus: string): Tree {
   return part(
     "form",
     { id: "revoke", class: "panel", "data-claim": holder.claimId },
-    part("label", { for: "reason" }, "Take it back from ", whoOf(holder), " in five minutes. Why?"),
+    part("label", { for: "reason" }, "Revoke from ", whoOf(holder), " in five minutes. Reason:"),
     part(
       "div",
       { class: "line" },
       part("input", { id: "reason", autocomplete: "off", required: "", maxlength: "256" }),
-      part("button", {}, "Take it back"),
+      part("button", {}, "Revoke"),
     ),
-    part("p", { role: "status" }, said),
+    part("p", { role: "status" }, revokeStatus),
   );
 }
 
-/** One word for a shell, however the name is written. */
+/** Quotes the name as a single shell word, if necessary. */
 function shellWord(name: string): string {
   return /^[\w@%+=:,./]+$/.test(name) ? name : `'${name.replaceAll("'", `'\\''`)}'`;
 }
 
-function howToEnd(ref: string): Tree {
+function howToKill(ref: string): Tree {
   return advice(
-    "Ask whoever runs it first. This ends its session, and all that it holds opens once its lease is over:",
+    "Contact its owner first. This command kills the session; its locks become available when its lease expires:",
     `holdfast session kill ${ref} --reason "…"`,
   );
 }
@@ -117,7 +120,7 @@ function advice(text: string, command: string): Tree {
   return part(
     "section",
     { class: "panel" },
-    part("h2", {}, "If the holder does not let go"),
+    part("h2", {}, "If the holder is stuck"),
     part("p", {}, text),
     part("pre", {}, foreign(command)),
   );
@@ -129,19 +132,19 @@ function changeRow(change: ToldView): Row {
   return {
     key: `${claimId} ${revision} ${state}`,
     cells: [
-      [whoOf(change), ` ${whatHappened(change)}`, note === undefined ? undefined : under(foreign(note))],
+      [whoOf(change), ` ${describeChange(change)}`, note === undefined ? undefined : under(foreign(note))],
       `${at.slice(0, 10)} ${at.slice(11, 19)}`,
     ],
   };
 }
 
-function whatHappened(change: ToldView): string {
+function describeChange(change: ToldView): string {
   if (change.state === "noted") return change.note === "" ? "removed the note" : "wrote the note";
-  if (change.state === "revoked") return `is to give it back in ${duration(change.revoke.leftMs)}`;
+  if (change.state === "revoked") return `must release within ${duration(change.revoke.leftMs)}`;
   return change.state === "held"
-    ? "got it"
+    ? "acquired"
     : change.state === "waiting"
-      ? "waits"
+      ? "started waiting"
       : `ended: ${change.reason}`;
 }
 
@@ -153,21 +156,21 @@ function holderRow(holder: HolderView): Row {
     cells: [
       [
         whoOf(holder),
-        revoke && under(`taken back in ${duration(revoke.leftMs)}: `, foreign(revoke.reason)),
+        revoke && under(`will be revoked in ${duration(revoke.leftMs)}: `, foreign(revoke.reason)),
         under(ownerOf(holder)),
         under(notes),
-        under(`fence ${fence}`),
+        under(`fencing token ${fence}`),
       ],
-      [duration(heldMs), "permits" in holder ? under(permitsText(holder as PermitHolderView)) : undefined],
+      [duration(heldMs), "permits" in holder ? under(formatPermits(holder as PermitHolderView)) : undefined],
     ],
   };
 }
 
-function permitsText({ permits, slots }: PermitHolderView): string {
+function formatPermits({ permits, slots }: PermitHolderView): string {
   return slots === undefined ? counted(permits, "permit") : `permits ${slots.join(", ")}`;
 }
 
-/** Somebody who has a lock, or waits before others, and what keeps him from going on. */
+/** Renders one link of the wait chain: a holder or an earlier waiter, and what blocks it. */
 function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "heldMs" | "waitsFor">): Tree {
   const { heldMs, waitsFor } = one;
   if (waitsFor === undefined)
@@ -175,7 +178,7 @@ function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "heldMs" | "
       "li",
       {},
       whoOf(one),
-      heldMs === undefined ? " waits before that" : " waits for nothing: ask here",
+      heldMs === undefined ? " is ahead in the queue" : " is not blocked: check this holder",
     );
   const { lock, semaphore = "", waitedMs, blockedBy, availableInMs } = waitsFor;
   return part(
@@ -184,12 +187,12 @@ function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "heldMs" | "
     whoOf(one),
     ` has waited ${duration(waitedMs)} for `,
     lock === undefined ? nameLink("semaphore", semaphore) : nameLink("lock", lock),
-    availableInMs === undefined ? undefined : `, which opens in ${duration(availableInMs)}`,
-    blockedBy.length === 0 ? undefined : [", behind", part("ul", {}, blockedBy.map(holderItem))],
+    availableInMs === undefined ? undefined : `, which becomes available in ${duration(availableInMs)}`,
+    blockedBy.length === 0 ? undefined : [", blocked by", part("ul", {}, blockedBy.map(holderItem))],
   );
 }
 
-export function sessionPage(session: SessionView, isLed: boolean): Child {
+export function sessionPage(session: SessionView, hasLeader: boolean): Child {
   const { sessionRef, label, metadata, createdAt, claims = [], claimCount = claims.length } = session;
   const live = claims.filter((claim) => claim.state !== "ended");
   const rows = live.flatMap((claim) =>
@@ -197,7 +200,7 @@ export function sessionPage(session: SessionView, isLed: boolean): Child {
       key: `${claim.claimId} ${at}`,
       cells: [
         resourceLink(resource),
-        claim.state === "held" ? "held" : `waits at place ${claim.position}`,
+        claim.state === "held" ? "held" : `waiting at position ${claim.position}`,
         duration(claim.state === "held" ? claim.heldMs : claim.waitedMs),
       ],
     })),
@@ -207,15 +210,15 @@ export function sessionPage(session: SessionView, isLed: boolean): Child {
     part(
       "p",
       { class: "state" },
-      `Session ${sessionRef}, since ${createdAt}. Lease left: ${leaseOf(session, isLed).join(" ")}.`,
+      `Session ${sessionRef}, created ${createdAt}. Lease left: ${leaseOf(session, hasLeader).join(" ")}.`,
     ),
     part("p", {}, metadataOf(metadata)),
     table(
-      claimCount > claims.length ? `Claims, the first ${claims.length} of ${number(claimCount)}` : "Claims",
-      ["Name", "State", "For"],
+      claimCount > claims.length ? `Claims (first ${claims.length} of ${number(claimCount)})` : "Claims",
+      ["Name", "State", "Duration"],
       rows,
-      "It holds nothing and waits for nothing.",
+      "No held or waiting claims.",
     ),
-    howToEnd(sessionRef),
+    howToKill(sessionRef),
   ];
 }

@@ -1,6 +1,6 @@
 /**
- * The parts of a browser that the page uses. TypeScript's own types for them would apply to the whole program. Then a file of the server
- * that uses `document` would compile.
+ * The subset of the DOM that the page uses. TypeScript's DOM library would apply to the whole project, so
+ * server code that uses `document` would compile.
  */
 
 export interface DomNode {
@@ -15,7 +15,7 @@ export interface DomNode {
 export interface DomElement extends DomNode {
   readonly localName: string;
   readonly id: string;
-  /** The text of an input field. */
+  /** The value of an input field. */
   value: string;
   getAttribute(name: string): string | null;
   getAttributeNames(): readonly string[];

@@ -1,7 +1,7 @@
-/** Times and texts as people read them. Pure. */
+/** Formats durations, numbers and strings for display. Pure. */
 import { type Child, part } from "./vdom.ts";
 
-/** Rounds for people: `812 ms`, `3.4 s`, `25 s`, `1 h 30 min`, `14 h`. */
+/** Formats a rounded duration: `812 ms`, `3.4 s`, `25 s`, `1 h 30 min`, `14 h`. */
 export function duration(ms: number): string {
   if (ms < 1_000) return `${Math.max(0, Math.round(ms))} ms`;
   if (ms < 10_000) return `${Math.floor(ms / 100) / 10} s`;
@@ -21,7 +21,7 @@ const units: readonly (readonly [string, number])[] = [
   ["s", 1],
 ];
 
-/** `1 lock`, `12,345 locks`. */
+/** Formats a count with its noun: `1 lock`, `12,345 locks`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${number(count)} ${count === 1 ? one : many}`;
 }
@@ -30,20 +30,22 @@ export function number(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
-/** `n1`, `n1 and n2`, `n1, n2 and n3`. */
+/** Formats a list: `n1`, `n1 and n2`, `n1, n2 and n3`. */
 export function listed(names: readonly string[]): string {
   const last = names[names.length - 1] ?? "";
   return names.length < 2 ? last : `${names.slice(0, -1).join(", ")} and ${last}`;
 }
 
-/** Characters that are invisible, or change the direction of the text after them. With them, two different names could look the same. */
-const unseen = /[\p{Cc}\p{Cs}\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/u;
+/** Invisible and bidirectional control characters, which could make two different names look the same. */
+const invisible = /[\p{Cc}\p{Cs}\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/u;
 
-/** A text that came from others. Its direction does not affect the text around it, and invisible characters are written out. */
+/**
+ * Renders an untrusted string. Isolates its text direction, and shows invisible characters as code points.
+ */
 export function foreign(text: string): Child {
   const pieces = text
-    .split(new RegExp(`(${unseen.source})`, "u"))
-    .map((piece) => (unseen.test(piece) ? part("span", { class: "unseen" }, codeOf(piece)) : piece));
+    .split(new RegExp(`(${invisible.source})`, "u"))
+    .map((piece) => (invisible.test(piece) ? part("span", { class: "unseen" }, codeOf(piece)) : piece));
   return part("bdi", {}, pieces);
 }
 

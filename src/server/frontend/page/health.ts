@@ -1,9 +1,9 @@
-/** Says what the state of the members means for users of locks, and what to do about it. Pure. */
+/** Summarizes what the members' state means for lock users, and what the operator should do. Pure. */
 import type { ClusterView, MemberView } from "../../../api/types.ts";
 import { listed } from "./format.ts";
 
 export interface Health {
-  /** `bad`: no lock can be granted. `weak`: locks are granted, or will be in a moment. */
+  /** `bad`: no locks can be granted. `weak`: degraded, but locks are being granted or will be shortly. */
   readonly level: "good" | "weak" | "bad";
   readonly title: string;
   readonly advice: readonly string[];
@@ -13,79 +13,82 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
   const { quorum, phase } = configuration;
   const isJoint = phase === "joint";
   const all = members.filter(({ role }) => role !== "learner");
-  // Members that are being removed vote until the change is done. In a joint phase they vote only in the old half, and `quorum` is that of
-  // the new half.
-  const stay = all.filter(({ leaving }) => leaving !== true);
-  const voters = isJoint && isShort(stay, quorum) ? stay : all;
-  const away = voters.filter(({ state }) => state === "down");
-  const there = voters.length - away.length;
-  const names = listed(away.map(({ id }) => id));
-  if (isShort(voters, quorum))
+  // Members being removed keep voting until the change completes. During joint consensus they vote only in
+  // the old configuration, while `quorum` refers to the new one.
+  const staying = all.filter(({ leaving }) => leaving !== true);
+  const voters = isJoint && lacksQuorum(staying, quorum) ? staying : all;
+  const unreachable = voters.filter(({ state }) => state === "down");
+  const reachable = voters.length - unreachable.length;
+  const names = listed(unreachable.map(({ id }) => id));
+  if (lacksQuorum(voters, quorum))
     return {
       level: "bad",
-      title: "No majority: nobody can take, keep or give back a lock here.",
+      title: "Quorum lost: this node cannot grant, renew or release locks.",
       advice: [
-        `${node} reaches ${there} of ${voters.length} members, itself included; ${quorum} are needed. Out of reach: ${names}.`,
-        `Start ${names} again, or mend the network between them and ${node}. It goes on by itself then.`,
-        ...elsewhere(away),
-        "While there is no majority anywhere, locks stay with their holders, who cannot renew them. Each client stops relying on its lock when the lease is over by its own clock, and holdfast run ends its command with exit code 90.",
-        "If a majority is lost for good, docs/FAILURES.md says what is left to do.",
+        `${node} can reach ${reachable} of ${voters.length} members, including itself; a quorum needs ${quorum}. Unreachable: ${names}.`,
+        `Restart ${names}, or restore the network connection to ${node}. The cluster then recovers automatically.`,
+        ...partitionAdvice(unreachable),
+        "While the cluster has no quorum, holders keep their locks but cannot renew them. Each client stops relying on its locks when its lease expires by its own clock, and holdfast run stops its command and exits with 90.",
+        "If quorum is permanently lost, see docs/FAILURES.md for recovery steps.",
       ],
     };
-  if (isJoint && away.length > 0) return halfKnown(node, leader, names);
+  if (isJoint && unreachable.length > 0) return jointHealth(node, leader, names);
   if (leader === undefined)
     return {
       level: "weak",
-      title: "No leader at the moment: requests for locks wait.",
+      title: "No leader: lock requests are waiting for an election.",
       advice: [
-        "A majority is there and elects one, mostly within two seconds.",
-        `If this lasts, /readyz of ${node} and the logs of the members say why.`,
+        "A quorum is reachable, and usually elects a leader within two seconds.",
+        `If this persists, check /readyz on ${node} and the members' logs.`,
       ],
     };
-  if (away.length === 0) return { level: "good", title: allThere(voters.length, leader), advice: [] };
-  const spare = there - quorum;
-  const isGoing = away.every(({ leaving }) => leaving === true);
-  const remedy = isGoing
-    ? `The change of members that is under way takes out ${names}`
-    : `Start ${names} again${spare === 0 ? " soon" : ""}`;
+  if (unreachable.length === 0) return { level: "good", title: healthyTitle(voters.length, leader), advice: [] };
+  const spare = reachable - quorum;
+  const areLeaving = unreachable.every(({ leaving }) => leaving === true);
+  const remedy = areLeaving
+    ? `The membership change in progress will remove ${names}`
+    : `Restart ${names}${spare === 0 ? " soon" : ""}`;
   return {
     level: "weak",
-    title: `${names} cannot be reached from ${node}. The others go on, and ${leader} leads.`,
+    title: `Degraded: ${names} unreachable from ${node}. The cluster is still available. Leader: ${leader}.`,
     advice: [
       spare === 0
-        ? `${remedy}: if one more member fails, nobody gets a lock.`
-        : `${remedy}: ${spare} more may fail before nobody gets a lock.`,
+        ? `${remedy}. If one more member fails, quorum is lost and no locks can be granted.`
+        : `${remedy}. The cluster can tolerate ${spare} more ${spare === 1 ? "failure" : "failures"}.`,
     ],
   };
 }
 
-function isShort(voters: readonly MemberView[], quorum: number): boolean {
+function lacksQuorum(voters: readonly MemberView[], quorum: number): boolean {
   return voters.filter(({ state }) => state === "up").length < quorum;
 }
 
-/** The view does not say which members were in the old half, so it is unknown here whether a majority of the old half runs. */
-function halfKnown(node: string, leader: string | undefined, names: string): Health {
-  const who = leader === undefined ? "no leader is known" : `${leader} leads, as far as ${node} knows`;
+/**
+ * Reports health during joint consensus. The view does not list the old configuration's members, so whether
+ * they have a quorum is unknown.
+ */
+function jointHealth(node: string, leader: string | undefined, names: string): Health {
+  const leaderStatus = leader === undefined ? "No leader is known" : `Last known leader: ${leader}`;
   return {
     level: "weak",
-    title: `${names} cannot be reached from ${node} while the members change, and ${who}.`,
+    title: `Degraded: ${names} unreachable from ${node} during a membership change. ${leaderStatus}.`,
     advice: [
-      "Until the change is done, locks need a majority of the old members and one of the new.",
-      `If requests for locks wait, start ${names} again, or mend the network.`,
+      "Until the change completes, granting locks requires a quorum of both the old and the new members.",
+      `If lock requests are stalled, restart ${names} or restore the network connection.`,
     ],
   };
 }
 
-function allThere(count: number, leader: string): string {
+function healthyTitle(count: number, leader: string): string {
   return count === 1
-    ? `${leader} is the only member, and leads.`
-    : `All ${count} members are there, and ${leader} leads.`;
+    ? `Healthy: single-member cluster. Leader: ${leader}.`
+    : `Healthy: ${count} of ${count} members reachable. Leader: ${leader}.`;
 }
 
-/** A node that is cut off sees no majority, but the other members may have one. */
-function elsewhere(away: readonly MemberView[]): readonly string[] {
-  const urls = away.flatMap(({ http }) => http ?? []);
+/** Returns advice to check the other members, which may have a quorum if this node is partitioned. */
+function partitionAdvice(unreachable: readonly MemberView[]): readonly string[] {
+  const urls = unreachable.flatMap(({ http }) => http ?? []);
   return urls.length === 0
     ? []
-    : [`They may reach each other, and go on without this node: look at ${listed(urls)}.`];
+    : [`The other members may still have a quorum without this node. Check ${listed(urls)}.`];
 }

@@ -1,6 +1,7 @@
 /**
- * Reads the data of the page from a node, with the rights of the user. The server does so for the HTML that it sends, and the browser does
- * so again and again. Both ask the API, with reads that need no majority, so the page also works without a leader.
+ * Loads the page's data from a node, with the user's permissions. The server uses this for the initial HTML,
+ * and the browser for each refresh. Both call the API with stale reads, so the page also works without a
+ * leader.
  */
 import type {
   ChangesView,
@@ -16,35 +17,38 @@ import type {
 import type { PageLocation } from "./location.ts";
 import { type Found, itemName, type NamedView, type PageData, Refused, rowsMax } from "./model.ts";
 
-/** Sends a GET for this path. Rejects when nobody answers. */
+/** Sends a GET request for the path. Rejects if there is no response. */
 export type Ask = (path: string) => Promise<{ readonly status: number; readonly body: unknown }>;
 
-/** Names that a search shows, and sessions that the overview shows. */
+/** Maximum number of search results, and of sessions in the overview. */
 const itemsMax = 100;
-/** Of one lock or semaphore. */
+/** Maximum number of recent changes shown for a lock or semaphore. */
 const changesMax = 10;
 
-/** Rejects with Refused when the node says nothing about the cluster, or as `ask` does. */
-export async function loadPageData(ask: Ask, place: PageLocation): Promise<PageData> {
-  const [who, cluster] = await Promise.all([
-    mustGet<WhoamiView>(ask, "v1/whoami"),
-    mustGet<ClusterView>(ask, "v1/cluster"),
+/**
+ * Loads the data for one page location. Rejects with PageLoadError if the node does not return the cluster
+ * status, and propagates errors from `get`.
+ */
+export async function loadPageData(get: Ask, location: PageLocation): Promise<PageData> {
+  const [identity, cluster] = await Promise.all([
+    mustGet<WhoamiView>(get, "v1/whoami"),
+    mustGet<ClusterView>(get, "v1/cluster"),
   ]);
-  const readable = who.grants.filter(({ role }) => role !== "none" && role !== "monitor");
+  const readable = identity.grants.filter(({ role }) => role !== "none" && role !== "monitor");
   const isReader = readable.length > 0;
-  const isForAll = readable.some(({ names }) => names === "*");
-  const seen = { place, cluster, isReader };
+  const mayReadAll = readable.some(({ names }) => names === "*");
+  const seen: Omit<PageData, "found"> = { place: location, cluster, isReader };
   if (!isReader)
-    return { ...seen, found: { kind: "nothing", why: "Locks are shown to those who may read them." } };
+    return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
   try {
-    const found = await find(ask, place, isForAll);
+    const found = await find(get, location, mayReadAll);
     if (found.kind !== "name") return { ...seen, found };
     const name = itemName(found.item);
-    const isOperator = who.grants.some((grant) => isForOperators(grant) && covers(grant.names, name));
+    const isOperator = identity.grants.some((grant) => isForOperators(grant) && covers(grant.names, name));
     return { ...seen, found: { ...found, isOperator } };
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
-    return { ...seen, found: { kind: "nothing", why: whyNothing(error, place, cluster) } };
+    return { ...seen, found: { kind: "nothing", why: explainError(error, location, cluster) } };
   }
 }
 
@@ -52,43 +56,46 @@ function isForOperators({ role }: WhoamiView["grants"][number]): boolean {
   return role === "operate" || role === "admin";
 }
 
-/** As the server reads the names of a grant. The server also decides: this only hides what it would refuse. */
+/**
+ * Mirrors the server's matching of grant names. The server still enforces access; this only hides controls
+ * that would be rejected.
+ */
 function covers(names: string, name: string): boolean {
   return names === "*" || names === name || (names.endsWith("/") && name.startsWith(names));
 }
 
-function whyNothing(
+function explainError(
   { status, message }: Refused,
   { kind }: PageLocation,
   { leader, members }: ClusterView,
 ): string {
   if (kind === "overview" || kind === "find")
-    return leader === undefined && status === 503 ? notHeard : message;
+    return leader === undefined && status === 503 ? noLeaderContact : message;
   const url = members.find(({ role }) => role === "leader")?.http;
-  const said = status === 307 && url !== undefined ? `Only the leader knows this: look at ${url}.` : message;
-  return `This is not known here. ${said}`;
+  const reason = status === 307 && url !== undefined ? `Only the leader has this information. See ${url}.` : message;
+  return `Not available on this node. ${reason}`;
 }
 
-/** After a start, a node does not know how much of its log is committed until a leader tells it. */
-const notHeard =
-  "This node has heard of no leader since it started, so it cannot say yet which locks there are. " +
-  "They are on its disk, and are shown again when there is a leader.";
+/** After a restart, a node does not know its commit index until a leader contacts it. */
+const noLeaderContact =
+  "This node has had no contact with a leader since it started, so it cannot list locks yet. " +
+  "They are stored on disk, and will reappear once a leader is elected.";
 
-async function find(ask: Ask, place: PageLocation, isForAll: boolean): Promise<Found> {
-  switch (place.kind) {
+async function find(get: Ask, location: PageLocation, mayReadAll: boolean): Promise<Found> {
+  switch (location.kind) {
     case "overview": {
       const [oldest, sessions] = await Promise.all([
-        mustGet<OldestView>(ask, stale("v1/oldest", { limit: rowsMax })),
-        isForAll ? mustGet<ListView<SessionView>>(ask, stale("v1/sessions", { limit: itemsMax })) : undefined,
+        mustGet<OldestView>(get, stale("v1/oldest", { limit: rowsMax })),
+        mayReadAll ? mustGet<ListView<SessionView>>(get, stale("v1/sessions", { limit: itemsMax })) : undefined,
       ]);
       const { held, waited, closed } = oldest;
       return { kind: "overview", held, waited, closed, sessions: sessions?.items };
     }
     case "find": {
-      const query = { prefix: place.text, limit: itemsMax };
+      const query = { prefix: location.text, limit: itemsMax };
       const [locks, semaphores] = await Promise.all([
-        mustGet<ListView<LockView>>(ask, stale("v1/locks", query)),
-        mustGet<ListView<SemaphoreView>>(ask, stale("v1/semaphores", query)),
+        mustGet<ListView<LockView>>(get, stale("v1/locks", query)),
+        mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", query)),
       ]);
       const items = [...locks.items, ...semaphores.items].sort((a, b) =>
         itemName(a) < itemName(b) ? -1 : 1,
@@ -97,30 +104,30 @@ async function find(ask: Ask, place: PageLocation, isForAll: boolean): Promise<F
       return { kind: "names", items: items.slice(0, itemsMax), isAll };
     }
     case "session": {
-      // To other callers the API answers that the session is unknown, whether it exists or not.
-      if (!isForAll) return { kind: "nothing", why: "Sessions are shown to those who may read all names." };
-      const session = await getIfAny<SessionView>(ask, stale(`v1/sessions/${place.ref}`, {}));
+      // The API tells other callers that the session is unknown, whether or not it exists.
+      if (!mayReadAll) return { kind: "nothing", why: "Viewing sessions requires the read role for all names." };
+      const session = await getIfAny<SessionView>(get, stale(`v1/sessions/${location.ref}`, {}));
       if (session !== undefined) return { kind: "session", session };
       return { kind: "nothing", why: "This session has ended." };
     }
     default: {
-      const { kind, name } = place;
+      const { kind, name } = location;
       const [item, last] = await Promise.all([
-        getIfAny<NamedView>(ask, stale(`v1/${kind}s/${encodeURIComponent(name)}`, {})),
-        ask(`v1/changes?name=${encodeURIComponent(name)}&last=${changesMax}`),
+        getIfAny<NamedView>(get, stale(`v1/${kind}s/${encodeURIComponent(name)}`, {})),
+        get(`v1/changes?name=${encodeURIComponent(name)}&last=${changesMax}`),
       ]);
-      if (item === undefined) return { kind: "nothing", why: `No ${kind} has this name now.` };
+      if (item === undefined) return { kind: "nothing", why: `No ${kind} with this name exists.` };
       return {
         kind: "name",
         item,
-        changes: last.status === 200 ? toldIn(last.body as ChangesView) : undefined,
+        changes: last.status === 200 ? mergeChanges(last.body as ChangesView) : undefined,
       };
     }
   }
 }
 
-/** The newest first. Where several have one revision, the last is the newest. */
-function toldIn({ changes, revoked = [], notes = [] }: ChangesView): readonly ToldView[] {
+/** Merges all kinds of changes, newest first. Within one revision, later entries count as newer. */
+function mergeChanges({ changes, revoked = [], notes = [] }: ChangesView): readonly ToldView[] {
   return [...changes, ...revoked, ...notes].sort((a, b) => a.revision - b.revision).reverse();
 }
 
@@ -129,24 +136,27 @@ function stale(path: string, query: Readonly<Record<string, string | number>>): 
   return `${path}?${pairs.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`;
 }
 
-type Answer = Awaited<ReturnType<Ask>>;
+type GetResponse = Awaited<ReturnType<Ask>>;
 
-async function mustGet<T>(ask: Ask, path: string): Promise<T> {
-  return bodyOf<T>(await ask(path));
+async function mustGet<T>(get: Ask, path: string): Promise<T> {
+  return bodyOf<T>(await get(path));
 }
 
-/** Undefined when the API says that there is no such thing, which it does only when a majority confirms it. */
-async function getIfAny<T>(ask: Ask, path: string): Promise<T | undefined> {
-  const answer = await ask(path);
-  const { code } = (answer.body ?? {}) as { readonly code?: unknown };
-  return answer.status !== 200 && absences.has(code) ? undefined : bodyOf<T>(answer);
+/**
+ * Returns undefined if the API reports that the object does not exist, which it does only after a
+ * quorum-confirmed read.
+ */
+async function getIfAny<T>(get: Ask, path: string): Promise<T | undefined> {
+  const response = await get(path);
+  const { code } = (response.body ?? {}) as { readonly code?: unknown };
+  return response.status !== 200 && notFoundCodes.has(code) ? undefined : bodyOf<T>(response);
 }
 
-const absences: ReadonlySet<unknown> = new Set(["not-found", "kind-mismatch", "session-expired"]);
+const notFoundCodes: ReadonlySet<unknown> = new Set(["not-found", "kind-mismatch", "session-expired"]);
 
-function bodyOf<T>({ status, body }: Answer): T {
+function bodyOf<T>({ status, body }: GetResponse): T {
   if (status === 200) return body as T;
-  if (status === 307) throw new Refused(status, "Only the leader knows this: look there.");
+  if (status === 307) throw new Refused(status, "Only the leader has this information. Open the leader's status page.");
   const { detail } = (body ?? {}) as { readonly detail?: unknown };
-  throw new Refused(status, typeof detail === "string" ? detail : `The node answers with status ${status}.`);
+  throw new Refused(status, typeof detail === "string" ? detail : `The node responded with status ${status}.`);
 }

@@ -1,15 +1,15 @@
-/** The part of the page that is shown, as the hash of the URL names it. Pure. */
+/** Converts between the URL fragment and the page location to show. Pure. */
 
 export type PageLocation =
   | { readonly kind: "overview" }
-  /** A search for names that begin with `text`. */
+  /** A search for names with the prefix `text`. */
   | { readonly kind: "find"; readonly text: string }
   | { readonly kind: "lock" | "semaphore"; readonly name: string }
   | { readonly kind: "session"; readonly ref: string };
 
 export const overview: PageLocation = { kind: "overview" };
 
-/** `hash` may be any text, because people edit URLs. */
+/** Parses a URL fragment. `hash` may be any string, because users edit URLs. */
 export function placeOf(hash: string): PageLocation {
   const [, kind, written = ""] = /^#(find|lock|semaphore|session)=(.*)$/s.exec(hash) ?? [];
   const text = decoded(written);
@@ -19,20 +19,20 @@ export function placeOf(hash: string): PageLocation {
   return kind === "session" && /^[0-9a-f]{16}$/.test(text) ? { kind, ref: text } : overview;
 }
 
-export function hashOf(place: PageLocation): string {
-  switch (place.kind) {
+export function hashOf(location: PageLocation): string {
+  switch (location.kind) {
     case "overview":
       return "#";
     case "find":
-      return `#find=${encodeURIComponent(place.text)}`;
+      return `#find=${encodeURIComponent(location.text)}`;
     case "session":
-      return `#session=${place.ref}`;
+      return `#session=${location.ref}`;
     default:
-      return `#${place.kind}=${encodeURIComponent(place.name)}`;
+      return `#${location.kind}=${encodeURIComponent(location.name)}`;
   }
 }
 
-/** Empty for a text that is not percent-encoded UTF-8. */
+/** Returns an empty string if the input is not valid percent-encoded UTF-8. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);

@@ -1,6 +1,7 @@
 /**
- * The script of the page. It asks the node from which the page came whenever something has changed, at most once a second and only while
- * the page is visible, and draws the answer. A token is kept only in the memory of this script.
+ * The status page's browser script. It refetches the data from the node that served the page whenever
+ * something changes, at most once per second and only while the page is visible, and renders the result. The
+ * token is kept only in memory.
  */
 import type { ChangesView } from "../../../api/types.ts";
 import { later } from "./clock.ts";
@@ -12,63 +13,70 @@ import { type Ask, loadPageData } from "./load.ts";
 import { hashOf, overview, type PageLocation, placeOf } from "./location.ts";
 import { type PageData, Refused } from "./model.ts";
 import { patch } from "./patch.ts";
-import { pageOf, titleOf } from "./view.ts";
+import { pageOf, type Shown, titleOf } from "./view.ts";
 
 declare const window: DomWindow;
 declare const document: DomDocument;
 
 const everyMs = 1_000;
-/** How long the node may take to tell of a change. After that the page looks again if anything was written: renewals are no changes. */
-const newsMs = 10_000;
-/** A search goes through all names of the cluster. */
+/**
+ * Long-poll timeout for changes. On timeout the page refreshes if anything was written, because renewals are
+ * not reported as changes.
+ */
+const changesPollMs = 10_000;
+/** Refresh interval for searches, which scan all names in the cluster. */
 const searchEveryMs = 5_000;
-/** The time that a holder has when its lock is taken back here. */
-const takenBackInMs = 300_000;
-/** The pause after the last key, before the node is asked for the typed text. */
+/** Grace period for revocations made from this page. */
+const revokeGraceMs = 300_000;
+/** Debounce delay for the search field. */
 const typingMs = 250;
-/** The pause after a refusal. It is long, because each refusal is a line in the log of the node. */
-const refusedMs = 15_000;
-/** The largest share of a node's time that a page should take. Very long lists take the node a long time. */
+/** Delay after an authentication failure. It is long because the node logs each failure. */
+const authRetryMs = 15_000;
+/** Maximum share of the node's time that one page should use. Very long lists are expensive to compute. */
 const shareOfTime = 0.25;
-/** The time limit of a look. It is needed because a paused node keeps its connections open without answering. */
-const patienceMs = 5_000;
+/** Timeout for a refresh. A paused node keeps its connections open without responding. */
+const timeoutMs = 5_000;
 
-/** The status in a `Refused` for an answer that did not come from a node. */
+/** The `PageLoadError` status for a response that did not come from a node. */
 const notTheNode = 1;
 
-/** True when the server requires a token. Requests without one would only fail. */
+/** True if the server requires a token, in which case no request is sent without one. */
 let needsToken = document.body.getAttribute("data-needs") === "token";
 let token: string | undefined;
-let tokenFault = "";
-/** True when the node has accepted this token, or a request without one. */
+let tokenError = "";
+/** True once the node has accepted the current token, or a request without one. */
 let hadAccess = false;
-/** True when the node refused the last request. */
-let isRefused = false;
+/** True if the node rejected the last request with 401. */
+let isUnauthorized = false;
 let seen: PageData | undefined;
 let seenAt = new Date();
-/** The same by the clock that nobody sets. */
+/** When the data was last loaded, on the monotonic clock. */
 let seenAtMs = 0;
-let trouble: Trouble | undefined;
+let failure: Trouble | undefined;
 let silentSince: Date | undefined;
-/** The cluster time of the newest answer, and when the page first saw it. */
+/** The cluster time in the latest response, and when the page first saw that value. */
 let clusterTime = { ms: -1, sinceMs: 0 };
 let timer: ReturnType<typeof setTimeout> | undefined;
-/** True after a click on a link, until the page shows its content. */
-let isMoving = false;
-/** How long the node had not heard from a leader when it last answered. Cluster time has stood still for at least this long. */
+/** True from a link click until the target's content is shown. */
+let isNavigating = false;
+/**
+ * How long the node had been out of contact with a leader at its last response. Cluster time has been stopped
+ * for at least this long.
+ */
 let quietMs = 0;
-/** What came of the last attempt to take a lock back. */
-let said = "";
-/** Aborts the look that is under way. A newer look replaces it. */
+/** Result of the last revoke attempt. */
+let revokeStatus = "";
+/** Aborts the refresh in flight. A newer refresh replaces it. */
 let current: AbortController | undefined;
 
-function askWith(signal: AbortSignal): Ask {
+function createGet(signal: AbortSignal): Ask {
   return async (path) => {
     const response = await fetch(path, {
       headers: token === undefined ? {} : { "holdfast-token": token },
-      // A follower may redirect to another origin, which this page must not ask.
+      // A follower may redirect to another origin, which this page must not contact.
       redirect: "manual",
-      // A proxy with a login in front of the node needs its own cookies or password. The node itself looks only at the header.
+      // An authenticating proxy in front of the node needs its own cookies or credentials. The node itself
+      // reads only the header.
       credentials: "same-origin",
       signal,
     });
@@ -76,59 +84,59 @@ function askWith(signal: AbortSignal): Ask {
     if (response.status === 0) return { status: 307, body: undefined };
     return {
       status: response.status,
-      body: await response.json().catch(() => refuseStranger(response.status)),
+      body: await response.json().catch(() => rejectNonJson(response.status)),
     };
   };
 }
 
-/** Called for an answer that is not JSON. Every answer of a node is JSON, so something else has answered. */
-function refuseStranger(status: number): never {
+/** Handles a non-JSON response. Nodes always respond with JSON, so it came from an intermediary. */
+function rejectNonJson(status: number): never {
   throw new Refused(
     notTheNode,
-    `something between this page and the node answers ${status}. Load the page again, to log in there.`,
+    `A proxy in front of the node responded with status ${status}. Reload the page to log in to it.`,
   );
 }
 
-async function lookNow(): Promise<void> {
+async function refresh(): Promise<void> {
   clearTimeout(timer);
   current?.abort();
   current = undefined;
   if (document.visibilityState === "hidden" || needsToken) return draw();
-  const own = new AbortController();
-  current = own;
-  const limit = setTimeout(() => own.abort(), patienceMs);
+  const controller = new AbortController();
+  current = controller;
+  const limit = setTimeout(() => controller.abort(), timeoutMs);
   const startedMs = performance.now();
-  const place = placeOf(window.location.hash);
-  const result = await loadPageData(askWith(own.signal), place).catch(refusalIn);
+  const location = placeOf(window.location.hash);
+  const result = await loadPageData(createGet(controller.signal), location).catch(toLoadError);
   clearTimeout(limit);
-  // Another look has begun, or the page is no longer visible.
-  if (current !== own) return;
+  // A newer refresh has started, or the page is no longer visible.
+  if (current !== controller) return;
   if ("cluster" in result) show(result);
-  else note(result);
+  else recordError(result);
   draw();
-  if (isMoving && trouble === undefined) arrive();
-  const pauseMs = isRefused ? refusedMs : place.kind === "find" ? searchEveryMs : everyMs;
-  const isWell = trouble === undefined && seen !== undefined && healthOf(seen.cluster).level === "good";
+  if (isNavigating && failure === undefined) finishNavigation();
+  const pauseMs = isUnauthorized ? authRetryMs : location.kind === "find" ? searchEveryMs : everyMs;
+  const isHealthy = failure === undefined && seen !== undefined && healthOf(seen.cluster).level === "good";
   const nextAtMs = performance.now() + Math.max(pauseMs, (performance.now() - startedMs) / shareOfTime);
-  // The state of an ailing cluster changes although no lock does.
-  if (isWell && !isRefused) await awaitNews(own);
-  if (current === own) timer = setTimeout(lookSoon, Math.max(0, nextAtMs - performance.now()));
+  // Keep polling an unhealthy cluster, because its state changes even if no lock does.
+  if (isHealthy && !isUnauthorized) await waitForChange(controller);
+  if (current === controller) timer = setTimeout(startRefresh, Math.max(0, nextAtMs - performance.now()));
 }
 
-/** Returns when something may have changed since the last look, or when the node cannot tell. */
-async function awaitNews(own: AbortController): Promise<void> {
-  const path = `v1/changes?since=${seen?.cluster.revision ?? 0}&pollMs=${newsMs}`;
+/** Resolves when something may have changed since the last refresh, or when the node cannot tell. */
+async function waitForChange(controller: AbortController): Promise<void> {
+  const path = `v1/changes?since=${seen?.cluster.revision ?? 0}&pollMs=${changesPollMs}`;
   for (let isSame = true; isSame; ) {
-    const limit = setTimeout(() => own.abort(), newsMs + patienceMs);
-    const answer = await askWith(own.signal)(path).catch(() => undefined);
+    const limit = setTimeout(() => controller.abort(), changesPollMs + timeoutMs);
+    const reply = await createGet(controller.signal)(path).catch(() => undefined);
     clearTimeout(limit);
-    isSame = answer?.status === 200 && (answer.body as ChangesView).unchanged === true;
-    if (isSame && current === own) seenAt = new Date();
+    isSame = reply?.status === 200 && (reply.body as ChangesView).unchanged === true;
+    if (isSame && current === controller) seenAt = new Date();
   }
 }
 
-/** Status 0 stands for a node that does not answer. */
-function refusalIn(error: unknown): Refused {
+/** Converts any error into a PageLoadError. Status 0 means that the node did not respond. */
+function toLoadError(error: unknown): Refused {
   return error instanceof Refused ? error : new Refused(0, String(error));
 }
 
@@ -137,15 +145,15 @@ function show(fresh: PageData): void {
   seenAt = new Date();
   seenAtMs = performance.now();
   silentSince = undefined;
-  trouble = undefined;
-  tokenFault = "";
+  failure = undefined;
+  tokenError = "";
   hadAccess = true;
-  isRefused = false;
+  isUnauthorized = false;
 }
 
-/** Moves to the top and to the heading, as a browser does for a new page. */
-function arrive(): void {
-  isMoving = false;
+/** Scrolls to the top and focuses the heading, as a browser does after navigation. */
+function finishNavigation(): void {
+  isNavigating = false;
   window.scrollTo(0, 0);
   document.getElementById("top")?.focus({ preventScroll: true });
 }
@@ -158,100 +166,100 @@ function upToDate(fresh: PageData): PageData {
   return { ...fresh, found: later(fresh.found, stoodMs, leader === undefined ? "nothing" : "all") };
 }
 
-function lookSoon(): void {
-  void lookNow();
+function startRefresh(): void {
+  void refresh();
 }
 
-function note({ status, message }: Refused): void {
-  isRefused = status === 401;
-  if (isRefused && !hadAccess) {
+function recordError({ status, message }: Refused): void {
+  isUnauthorized = status === 401;
+  if (isUnauthorized && !hadAccess) {
     needsToken = true;
-    tokenFault = token === undefined ? "" : message;
+    tokenError = token === undefined ? "" : message;
     token = undefined;
     return;
   }
-  // A node that has just started knows no tokens for a moment, so the refused token may be valid.
-  tokenFault = "";
+  // A node that has just started does not know the tokens yet, so the rejected token may be valid.
+  tokenError = "";
   silentSince ??= new Date();
   const since = silentSince.toLocaleTimeString();
   const others = seen?.cluster.members.filter(({ id }) => id !== seen?.cluster.node) ?? [];
   const reached = others.filter(({ state }) => state === "up");
   const urls = (reached.length > 0 ? reached : others).flatMap(({ http }) => http ?? []);
   const name = seen?.cluster.node ?? "This node";
-  trouble = {
+  failure = {
     title:
       status === 0
-        ? `${name} does not answer since ${since}.`
+        ? `${name} has not responded since ${since}.`
         : status === notTheNode
-          ? `Since ${since} ${message}`
-          : `Since ${since} ${name} says: ${message}`,
+          ? `Failing since ${since}. ${message}`
+          : `${name} has been returning errors since ${since}. ${message}`,
     advice: [
-      ...(seen === undefined ? [] : [`What is shown is of ${seenAt.toLocaleTimeString()}.`]),
-      ...(urls.length === 0 ? [] : [`Another member may know more: look at ${listed(urls)}.`]),
+      ...(seen === undefined ? [] : [`Showing data from ${seenAt.toLocaleTimeString()}.`]),
+      ...(urls.length === 0 ? [] : [`Another member may have newer data. See ${listed(urls)}.`]),
     ],
   };
 }
 
 function draw(): void {
-  const isPoor = seen !== undefined && !seen.isReader;
-  const shown = {
-    seen: seen && trouble === undefined ? asOfNow(seen) : seen,
+  const cannotRead = seen !== undefined && !seen.isReader;
+  const state: Shown = {
+    seen: seen && failure === undefined ? asOfNow(seen) : seen,
     at: seen === undefined ? "" : seenAt.toLocaleTimeString(),
-    trouble,
-    said,
-    asksToken: needsToken || isPoor || isRefused ? tokenFault : undefined,
+    trouble: failure,
+    said: revokeStatus,
+    asksToken: needsToken || cannotRead || isUnauthorized ? tokenError : undefined,
   };
-  patch(document, document.body, pageOf(shown));
-  document.title = titleOf(shown);
+  patch(document, document.body, pageOf(state));
+  document.title = titleOf(state);
 }
 
-/** What was seen at the last look, with the times of now. */
+/** Returns the last loaded data with its durations advanced to the present. */
 function asOfNow(last: PageData): PageData {
   const runsOut = last.cluster.leader === undefined ? "nothing" : "no leases";
   return { ...last, found: later(last.found, performance.now() - seenAtMs, runsOut) };
 }
 
-async function takeBack(claimId: string, reason: string): Promise<void> {
-  said = "Asks the cluster …";
+async function revoke(claimId: string, reason: string): Promise<void> {
+  revokeStatus = "Revoking…";
   draw();
   const headers = {
     "content-type": "application/json",
-    // A redirect would lead to another origin.
+    // Have the node proxy the request, because a redirect would lead to another origin.
     "holdfast-pass-on": "yes",
     ...(token !== undefined && { "holdfast-token": token }),
   };
-  const body = JSON.stringify({ reason, inMs: takenBackInMs });
+  const body = JSON.stringify({ reason, inMs: revokeGraceMs });
   const path = `v1/claims/${encodeURIComponent(claimId)}:revoke`;
   const request = { method: "POST", headers, body, redirect: "manual", credentials: "same-origin" } as const;
   const response = await fetch(path, request).catch(() => undefined);
-  const answer = (await response?.json().catch(() => undefined)) as { readonly detail?: string } | undefined;
+  const reply = (await response?.json().catch(() => undefined)) as { readonly detail?: string } | undefined;
   const leader = seen?.cluster.members.find(({ role }) => role === "leader")?.http;
-  said =
+  revokeStatus =
     response === undefined
-      ? "The node does not answer. Nobody knows whether it was done."
+      ? "The node did not respond. The lock may or may not have been revoked."
       : response.status === 200
-        ? "Its holder is told, and has five minutes to stop."
+        ? "Revocation scheduled. The holder has five minutes to stop."
         : response.status === 0
-          ? `This node could not ask the leader. Try again, or look at ${leader ?? "another member"}.`
-          : `It was not done: ${answer?.detail ?? `the node answers ${response.status}`}`;
-  lookSoon();
+          ? `This node could not reach the leader. Retry, or use ${leader ?? "another member"}.`
+          : `Revocation failed: ${reply?.detail ?? `the node responded with status ${response.status}`}`;
+  startRefresh();
 }
 
 function search(text: string): void {
-  const place: PageLocation = text === "" ? overview : { kind: "find", text };
-  window.history.replaceState(null, "", hashOf(place));
-  // The answer of the current look would be for the earlier text, and would set another timer.
+  const location: PageLocation = text === "" ? overview : { kind: "find", text };
+  window.history.replaceState(null, "", hashOf(location));
+  // Abort the current refresh: its response would be for the previous search, and would set another timer.
   current?.abort();
   current = undefined;
   clearTimeout(timer);
-  timer = setTimeout(lookSoon, typingMs);
+  timer = setTimeout(startRefresh, typingMs);
 }
 
-function showPlace(): void {
+function showLocation(): void {
   const find = document.getElementById("find");
-  const place = placeOf(window.location.hash);
-  if (find !== null && find !== document.activeElement) find.value = place.kind === "find" ? place.text : "";
-  lookSoon();
+  const location = placeOf(window.location.hash);
+  if (find !== null && find !== document.activeElement) find.value = location.kind === "find" ? location.text : "";
+  startRefresh();
 }
 
 document.addEventListener("input", ({ target }) => {
@@ -261,22 +269,22 @@ document.addEventListener("submit", (event) => {
   event.preventDefault();
   const claimId = event.target.getAttribute("data-claim");
   const reason = document.getElementById("reason");
-  if (claimId !== null && reason !== null) void takeBack(claimId, reason.value);
+  if (claimId !== null && reason !== null) void revoke(claimId, reason.value);
   const secret = document.getElementById("secret");
   if (event.target.id !== "token" || secret === null) return;
   token = secret.value.trim();
   secret.value = "";
   needsToken = false;
   hadAccess = false;
-  lookSoon();
+  startRefresh();
 });
-document.addEventListener("visibilitychange", lookSoon);
+document.addEventListener("visibilitychange", startRefresh);
 setInterval(() => {
-  if (document.visibilityState === "visible" && seen !== undefined && trouble === undefined) draw();
+  if (document.visibilityState === "visible" && seen !== undefined && failure === undefined) draw();
 }, everyMs);
 window.addEventListener("hashchange", () => {
-  isMoving = true;
-  said = "";
-  showPlace();
+  isNavigating = true;
+  revokeStatus = "";
+  showLocation();
 });
-showPlace();
+showLocation();

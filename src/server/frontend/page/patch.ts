@@ -1,6 +1,6 @@
 /**
- * Changes a part of a document so that it matches a tree, and touches nothing that matches already. So selected text, typed text and the
- * keyboard focus stay, also when their row moves.
+ * Patches a DOM subtree to match a virtual tree, leaving matching nodes untouched. This preserves the
+ * selection, typed input and keyboard focus, even if their row moves.
  */
 import type { DomDocument, DomElement, DomNode } from "./dom.ts";
 import type { Part, Tree } from "./vdom.ts";
@@ -11,7 +11,7 @@ const textType = 3;
 export function patch(document: DomDocument, parent: DomElement, trees: readonly Tree[]): void {
   const focused = document.activeElement;
   patchChildren(document, parent, trees);
-  // An element that is moved loses the focus.
+  // Moving an element drops its focus, so restore it.
   if (focused !== null && focused !== document.activeElement && focused.isConnected)
     focused.focus({ preventScroll: true });
 }
@@ -28,11 +28,11 @@ function patchChildren(document: DomDocument, parent: DomElement, trees: readonl
   const kept = new Set<DomNode>();
   const wanted = trees.map((tree) => {
     const key = typeof tree === "string" ? undefined : tree.attributes["data-key"];
-    // Takes the next node of the same kind. The nodes before it were removed from the page.
+    // Without a key, reuse the next unused node of the same kind. Skipped nodes are no longer on the page.
     const found =
       key === undefined ? others.find((node) => !kept.has(node) && isLike(node, tree)) : keyed.get(key);
     const isFit = found !== undefined && !kept.has(found) && isLike(found, tree);
-    const node = isFit ? found : made(document, tree);
+    const node = isFit ? found : createNode(document, tree);
     kept.add(node);
     if (typeof tree === "string") {
       if (node.textContent !== tree) node.textContent = tree;
@@ -41,8 +41,8 @@ function patchChildren(document: DomDocument, parent: DomElement, trees: readonl
   });
   for (const node of before) if (!kept.has(node)) parent.removeChild(node);
   wanted.forEach((node, at) => {
-    const there = parent.childNodes[at] ?? null;
-    if (there !== node) parent.insertBefore(node, there);
+    const existing = parent.childNodes[at] ?? null;
+    if (existing !== node) parent.insertBefore(node, existing);
   });
 }
 
@@ -57,7 +57,7 @@ function isLike(node: DomNode, tree: Tree): boolean {
   return localName === tree.tag && id === (tree.attributes["id"] ?? "");
 }
 
-function made(document: DomDocument, tree: Tree): DomNode {
+function createNode(document: DomDocument, tree: Tree): DomNode {
   return typeof tree === "string" ? document.createTextNode(tree) : document.createElement(tree.tag);
 }
 

@@ -1,4 +1,4 @@
-/** The style sheet and the icon of the page. They are texts in a module, so that the build needs only the compiler. Pure. */
+/** The page's stylesheet and icon, embedded as strings so that the build needs only the compiler. Pure. */
 
 export const style = `:root {
   color-scheme: light dark;
@@ -101,6 +101,6 @@ td:last-child, th:last-child { padding-right: 0; }
 pre { margin: 0.4rem 0; padding: 0.5rem 0.7rem; background: var(--back); border-radius: 6px; overflow-x: auto; white-space: pre-wrap; overflow-wrap: anywhere; }
 `;
 
-/** A padlock: a browser asks for an icon in any case. */
+/** A padlock favicon. Browsers request an icon whether or not the page has one. */
 export const icon = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><path d="M9 14V10a7 7 0 0 1 14 0v4" fill="none" stroke="#5b7fb5" stroke-width="4"/><rect x="5" y="14" width="22" height="15" rx="3" fill="#0b57c2"/></svg>
 `;

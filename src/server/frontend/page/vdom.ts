@@ -1,6 +1,6 @@
 /**
- * A page as data. The server turns it into HTML, and the browser changes its document to match it. Both treat texts as text only, so the
- * name of a lock cannot contain markup. Pure.
+ * A minimal virtual DOM. The server serializes it to HTML, and the browser patches its document to match it.
+ * Both treat strings as plain text, so a lock name cannot inject markup. Pure.
  */
 
 export interface Part {
@@ -11,10 +11,10 @@ export interface Part {
 
 export type Tree = Part | string;
 
-/** A child that is not there is `undefined`. */
+/** `undefined` children are skipped. */
 export type Child = Tree | undefined | readonly Child[];
 
-/** An attribute that is undefined is left out. */
+/** Creates a virtual element. Attributes whose value is undefined are omitted. */
 export function part(
   tag: string,
   attributes: Readonly<Record<string, string | undefined>> = {},
@@ -35,7 +35,7 @@ function isList(child: Child): child is readonly Child[] {
   return Array.isArray(child);
 }
 
-/** Joins neighbouring texts, as an HTML parser does. */
+/** Merges adjacent text nodes, as an HTML parser does. */
 function joined(children: readonly Tree[]): readonly Tree[] {
   const all: Tree[] = [];
   for (const child of children) {
@@ -46,15 +46,15 @@ function joined(children: readonly Tree[]): readonly Tree[] {
   return all;
 }
 
-/** Elements that have no end and nothing in them. */
-const empty: ReadonlySet<string> = new Set(["input", "link", "meta"]);
+/** Void elements, which have no content and no end tag. */
+const voidElements: ReadonlySet<string> = new Set(["input", "link", "meta"]);
 
 export function htmlOf(tree: Tree): string {
   if (typeof tree === "string") return escaped(tree);
   const { tag, attributes, children } = tree;
   const written = Object.entries(attributes).map(([name, value]) => ` ${name}="${escaped(value)}"`);
   const start = `<${tag}${written.join("")}>`;
-  return empty.has(tag) ? start : `${start}${children.map(htmlOf).join("")}</${tag}>`;
+  return voidElements.has(tag) ? start : `${start}${children.map(htmlOf).join("")}</${tag}>`;
 }
 
 const entities: Readonly<Record<string, string>> = {
@@ -63,7 +63,7 @@ const entities: Readonly<Record<string, string>> = {
   ">": "&gt;",
   '"': "&quot;",
   "'": "&#39;",
-  // An HTML parser would turn it into a line feed.
+  // An HTML parser would normalize a carriage return to a line feed.
   "\r": "&#13;",
 };
 

@@ -1,4 +1,4 @@
-/** Makes the page from the newest data of the cluster. The server and the browser use the same functions. Pure. */
+/** Renders the page from the latest cluster data. The server and the browser use the same functions. Pure. */
 import type { ClusterView, MemberView, SessionView } from "../../../api/types.ts";
 import {
   banner,
@@ -24,22 +24,22 @@ import { type Found, itemName, type NamedView, type PageData, rowsMax } from "./
 import { type Child, part, type Tree } from "./vdom.ts";
 
 export interface Shown {
-  /** The newest data, if there is any. */
+  /** The latest data, if any. */
   readonly seen?: PageData | undefined;
-  /** The time of the data, as people write it. */
+  /** When the data was loaded, formatted for display. */
   readonly at: string;
-  /** Why there is no newer data. */
+  /** The error that prevents loading newer data. */
   readonly trouble?: Trouble | undefined;
-  /** Defined when the page has a field for a token. The text says what was wrong with the last token. */
+  /** If defined, the page shows the token form. The string is the error for the previous token, if any. */
   readonly asksToken?: string | undefined;
-  /** What came of the last attempt to take a lock back. */
+  /** Result of the last revoke attempt. */
   readonly said?: string | undefined;
 }
 
-/** The content of `<body>`. */
-export function pageOf(shown: Shown): readonly Tree[] {
-  const { seen, at, trouble, asksToken, said = "" } = shown;
-  const place = seen?.place ?? { kind: "overview" };
+/** Renders the contents of `<body>`. */
+export function pageOf(state: Shown): readonly Tree[] {
+  const { seen, at, trouble: failure, asksToken: tokenPrompt, said: revokeStatus = "" } = state;
+  const location = seen?.place ?? { kind: "overview" };
   return [
     part(
       "header",
@@ -51,12 +51,12 @@ export function pageOf(shown: Shown): readonly Tree[] {
         part("input", {
           id: "find",
           type: "search",
-          placeholder: "A name begins with …",
-          "aria-label": "Find locks and semaphores whose name begins so",
+          placeholder: "Search by name prefix…",
+          "aria-label": "Search locks and semaphores by name prefix",
           autocomplete: "off",
           spellcheck: "false",
           maxlength: "512",
-          value: place.kind === "find" ? place.text : "",
+          value: location.kind === "find" ? location.text : "",
         }),
       ),
       part("p", { class: "at" }, seen === undefined ? at : `${seen.cluster.node}, ${at}`),
@@ -67,19 +67,19 @@ export function pageOf(shown: Shown): readonly Tree[] {
       part(
         "div",
         { "aria-live": "polite", class: "banners" },
-        trouble && banner("bad", trouble),
+        failure && banner("bad", failure),
         health(seen),
       ),
-      asksToken === undefined ? undefined : tokenForm(asksToken),
-      seen && place.kind === "overview" ? clusterOf(seen) : undefined,
-      seen && foundOf(seen, seen.found, said),
+      tokenPrompt === undefined ? undefined : tokenForm(tokenPrompt),
+      seen && location.kind === "overview" ? clusterOf(seen) : undefined,
+      seen && contentOf(seen, seen.found, revokeStatus),
     ),
   ];
 }
 
-export function titleOf({ seen, trouble }: Shown): string {
+export function titleOf({ seen, trouble: failure }: Shown): string {
   const name = seen?.cluster.name ?? "Holdfast";
-  const isBad = trouble !== undefined || (seen !== undefined && healthOf(seen.cluster).level === "bad");
+  const isBad = failure !== undefined || (seen !== undefined && healthOf(seen.cluster).level === "bad");
   return isBad ? `⚠ ${name}` : name;
 }
 
@@ -87,20 +87,20 @@ function named(cluster: ClusterView | undefined): Child {
   return cluster?.name === undefined ? undefined : [" ", part("span", {}, foreign(cluster.name))];
 }
 
-// ---- the state of the cluster ----------------------------------------------------------------------------------------
+// ---- cluster status ------------------------------------------------------------------------------------
 
 function health(seen: PageData | undefined): Child {
   if (seen === undefined) return undefined;
   const found = healthOf(seen.cluster);
-  // On the page of one lock, the state of the cluster takes room only when something is wrong.
+  // Outside the overview, show the cluster status only if something is wrong.
   return found.level === "good" && seen.place.kind !== "overview" ? undefined : banner(found.level, found);
 }
 
-function tokenForm(fault: string): Tree {
+function tokenForm(error: string): Tree {
   return part(
     "form",
     { id: "token", class: "panel" },
-    part("label", { for: "secret" }, "To see the locks, present a token that may read them."),
+    part("label", { for: "secret" }, "Enter a token with the read role to view locks."),
     part(
       "div",
       { class: "line" },
@@ -112,19 +112,19 @@ function tokenForm(fault: string): Tree {
         "aria-describedby": "fault",
         placeholder: "hft_…",
       }),
-      part("button", {}, "Look"),
+      part("button", {}, "View locks"),
     ),
-    part("p", { id: "fault", class: "alarm", role: "alert" }, fault),
+    part("p", { id: "fault", class: "alarm", role: "alert" }, error),
     part(
       "p",
       { class: "small" },
-      "It stays in this tab's memory, and is gone when the tab is closed or loaded again.",
+      "The token is kept only in this tab's memory, and is discarded when you close or reload the tab.",
     ),
   );
 }
 
 function clusterOf({ cluster: { members, counts, leader, revision }, found, isReader }: PageData): Tree {
-  // Zeros would look as if all locks were lost.
+  // Show "?" instead of zeros, which would suggest that all locks were lost.
   const isUnknown = leader === undefined && (revision === 0 || (isReader && found.kind === "nothing"));
   const tiles: readonly (readonly [string, number])[] = [
     ["held", counts.claimsHeld],
@@ -161,7 +161,7 @@ function memberItem({ id, role, state, leaving, lagEntries = 0, http, fetchedByt
   const isDown = state === "down";
   const behind =
     fetchedBytes !== undefined
-      ? "fetches a snapshot"
+      ? "fetching a snapshot"
       : lagEntries > 0
         ? `${counted(lagEntries, "entry", "entries")} behind`
         : undefined;
@@ -170,19 +170,19 @@ function memberItem({ id, role, state, leaving, lagEntries = 0, http, fetchedByt
     { "data-key": id, class: isDown ? "down" : role },
     part("b", {}, id),
     " ",
-    isDown ? "out of reach" : role,
-    leaving === true ? ", leaves" : undefined,
+    isDown ? "unreachable" : role,
+    leaving === true ? ", leaving" : undefined,
     under(http?.replace(/^https?:\/\//, "")),
     isDown ? undefined : under(behind),
   );
 }
 
-// ---- what was found --------------------------------------------------------------------------------------------------
+// ---- page content --------------------------------------------------------------------------------------
 
-function foundOf({ cluster, place }: PageData, found: Found, said: string): Child {
+function contentOf({ cluster, place: location }: PageData, found: Found, revokeStatus: string): Child {
   switch (found.kind) {
     case "nothing":
-      return [headingOf(place), part("p", { class: "panel" }, found.why)];
+      return [headingOf(location), part("p", { class: "panel" }, found.why)];
     case "overview": {
       const lost = found.closed?.filter(isAfterLoss) ?? [];
       const { held, waited } = found;
@@ -193,47 +193,47 @@ function foundOf({ cluster, place }: PageData, found: Found, said: string): Chil
           part(
             "div",
             {},
-            names(longest("Waited for longest", waited), "waited", waited, "Nobody waits."),
-            lost.length > 0 ? names("Closed after a lost holder", "held", lost, "") : undefined,
+            resourceTable(longest("Longest waits", waited), "waited", waited, "No waiters."),
+            lost.length > 0 ? resourceTable("In lock-delay after a lost holder", "held", lost, "") : undefined,
             found.sessions && sessionsOf(found.sessions, cluster),
           ),
           held.length > 0
-            ? names(longest("Held longest", held), "held", held, "")
+            ? resourceTable(longest("Longest holds", held), "held", held, "")
             : [
-                names("Held longest", "held", [], "Nothing is held. This holds something for a minute:"),
-                first,
+                resourceTable("Longest holds", "held", [], "No locks are held. To hold one for a minute, run:"),
+                demoCommand,
               ],
         ),
       ];
     }
     case "names": {
-      const none = "No lock or semaphore in use has a name that begins so.";
+      const none = "No lock or semaphore in use matches this prefix.";
       const more = found.isAll
         ? undefined
-        : part("p", { class: "small" }, "There are more: write more of the name.");
-      return [names("Found", "held", found.items, none), more];
+        : part("p", { class: "small" }, "More results exist. Type a longer prefix to narrow them down.");
+      return [resourceTable("Search results", "held", found.items, none), more];
     }
     case "session":
       return sessionPage(found.session, cluster.leader !== undefined);
     default:
-      return namePage(found.item, found.changes, found.isOperator === true ? said : undefined);
+      return namePage(found.item, found.changes, found.isOperator === true ? revokeStatus : undefined);
   }
 }
 
-const first = part("pre", {}, "holdfast run demo -- sleep 60");
+const demoCommand = part("pre", {}, "holdfast run demo -- sleep 60");
 
-/** A list has at most `rowsMax` rows. The counts above it say how many things there are. */
+/** Marks the title of a list that is capped at `rowsMax` rows. The totals are in the counts above it. */
 function longest(title: string, { length }: readonly NamedView[]): string {
-  return length < rowsMax ? title : `${title}, the first ${length}`;
+  return length < rowsMax ? title : `${title} (first ${length})`;
 }
 
-function headingOf(place: PageLocation): Child {
-  if (place.kind === "lock" || place.kind === "semaphore") return heading(place.name);
-  return place.kind === "session" ? heading(`Session ${place.ref}`) : undefined;
+function headingOf(location: PageLocation): Child {
+  if (location.kind === "lock" || location.kind === "semaphore") return heading(location.name);
+  return location.kind === "session" ? heading(`Session ${location.ref}`) : undefined;
 }
 
-/** The time by which the rows are sorted is the first column after the name. */
-function names(title: string, by: "held" | "waited", items: readonly NamedView[], none: string): Tree {
+/** Renders a table of resources. The duration that they are sorted by is the first column after the name. */
+function resourceTable(title: string, by: "held" | "waited", items: readonly NamedView[], none: string): Tree {
   const columns = by === "held" ? ["Name", "Held for", "Waiting"] : ["Name", "Waited", "Waiting"];
   return table(
     title,
@@ -268,7 +268,7 @@ function nameRow(item: NamedView, by: "held" | "waited"): Row {
 
 function andMore(item: NamedView): string {
   const many = manyHolders(item);
-  if (many !== undefined) return ` and others, ${many} in all`;
+  if (many !== undefined) return ` and others, ${many} in total`;
   const { length } = item.holders;
   return length > 1 ? ` and ${length - 1} more` : "";
 }
@@ -277,9 +277,10 @@ function sessionsOf(sessions: readonly SessionView[], { counts, leader }: Cluste
   const count = counts.sessions;
   const title =
     sessions.length < count
-      ? `Sessions, the first ${sessions.length} of ${number(count)} by ref`
+      ? `Sessions (first ${sessions.length} of ${number(count)}, by ref)`
       : "Sessions";
-  // Sorted by values that do not change from one look to the next, so that rows keep their places. Silent sessions come first.
+  // Overdue sessions come first. Otherwise sort by values that are stable across refreshes, so that rows do
+  // not jump.
   const order = sessions.toSorted(
     (a, b) =>
       Number(isSilent(b)) - Number(isSilent(a)) || (a.label < b.label ? -1 : a.label > b.label ? 1 : 0),
@@ -288,12 +289,12 @@ function sessionsOf(sessions: readonly SessionView[], { counts, leader }: Cluste
     title,
     ["Session", "Lease left"],
     order.map((session) => sessionRow(session, leader !== undefined)),
-    "There are none.",
+    "No sessions.",
   );
 }
 
-function sessionRow(session: SessionView, isLed: boolean): Row {
-  const [left, of] = leaseOf(session, isLed);
+function sessionRow(session: SessionView, hasLeader: boolean): Row {
+  const [left, of] = leaseOf(session, hasLeader);
   return {
     key: session.sessionRef,
     isBad: isSilent(session),
