@@ -1,41 +1,51 @@
 /**
- * The Redis commands that lock libraries need. The value of a key is a text, a number or a sorted set, and the key may have a lease.
- * `KeySpace` finds the keys and takes the changes. Pure.
+ * The Redis commands that lock libraries need. A key's value is a string, a number or a sorted set, and the
+ * key may have a lease (TTL). Commands read and write keys through `KeySpace`. Pure.
  */
 import { ErrorReply, ok, Ranking, type Reply, replyOf, Score, Status } from "./reply.ts";
 
 export type Value = string | ReadonlyMap<string, number>;
 
-/** The state of a key. `locked`: its lock is held over HTTP, or is not free for another reason. */
+/**
+ * The state of a key. `locked` means that its lock is held through the HTTP API, or is otherwise unavailable.
+ */
 export interface Entry {
   readonly kind: "free" | "key" | "locked" | "semaphore";
-  /** A sorted set is a map of members to scores. For `locked`: the id of the claim that holds the lock, or an empty text. */
+  /**
+   * A sorted set is a map from members to scores. For `locked`, the value is the holding claim's ID, or an
+   * empty string.
+   */
   readonly value?: Value;
-  /** Undefined without a lease. */
+  /** Remaining lease time. Undefined if the key has no lease. */
   readonly leftMs?: number | undefined;
-  /** Undefined until the key is written. */
+  /** The fencing token. Undefined until the key has been committed. */
   readonly fence?: number | undefined;
 }
 
-/** Milliseconds from now. `kept`: the key keeps the lease that it has. */
+/** Milliseconds from now. `kept` preserves the key's existing lease. */
 type Lease = number | "none" | "kept";
 
 export interface KeySpace {
-  /** Throws Refusal when the client may not see the key, or not change it if `isToChange` is set. */
+  /**
+   * Returns the key's state. Throws an ErrorReply if the client may not read the key, or may not write it and
+   * `isToChange` is set.
+   */
   look(key: string, isToChange?: boolean): Entry;
   put(key: string, value: Value, lease: Lease): void;
   free(key: string): void;
-  /** The leader's wall clock, for TIME and for leases that end at a time of the wall clock. */
+  /** The leader's wall clock, used for TIME and for absolute expiry times. */
   wallMs(): number;
 }
 
-/** Runs one command. The first word is its name. */
+/** Executes one command. `request[0]` is the command name. */
 export function execute(space: KeySpace, request: readonly string[]): Reply {
   const command = commandOf(request);
   return command instanceof ErrorReply ? command : command(space);
 }
 
-/** The command with its words, ready to run. Refuses a request that is wrong whatever the keys are. */
+/**
+ * Binds a command to its arguments. Returns an error if the request is invalid regardless of the keys' state.
+ */
 export function commandOf(request: readonly string[]): ((space: KeySpace) => Reply) | ErrorReply {
   const [name = ""] = request;
   const [least = 0, most = 0, command] = commands.get(name.toUpperCase()) ?? [];
@@ -43,28 +53,29 @@ export function commandOf(request: readonly string[]): ((space: KeySpace) => Rep
     return new ErrorReply(`ERR unknown command '${name.slice(0, 64)}': Holdfast keeps locks, not data`);
   if (request.length <= least || request.length > most + 1)
     return new ErrorReply(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
-  const words = request.slice(1) as unknown as Words;
+  const words = request.slice(1) as unknown as Args;
   return (space) => replyOf(() => command(space, words));
 }
 
-/** The words after the name of the command. The table of commands says how many there are at least. */
-type Words = readonly [key: string, second: string, third: string, ...more: string[]];
-type Command = (space: KeySpace, words: Words) => Reply;
+/** The arguments after the command name. The command table guarantees their minimum number. */
+type Args = readonly [key: string, second: string, third: string, ...more: string[]];
+type Command = (space: KeySpace, words: Args) => Reply;
 
 const wrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";
 const syntax = "ERR syntax error";
 
-// ---- keys -------------------------------------------------------------------------------------------------------------
+// ---- keys
+// -------------------------------------------------------------------------------------------------------------
 
-/** A lock that is held over HTTP looks like a key, but cannot be changed. */
-function look(space: KeySpace, key: string, isToChange = false): Entry {
+/** Reads a key. A lock held through the HTTP API looks like a key, but is read-only. */
+function readKey(space: KeySpace, key: string, isToChange = false): Entry {
   const entry = space.look(key, isToChange);
   if (entry.kind === "semaphore") throw new ErrorReply(wrongType);
   if (entry.kind !== "locked" || !isToChange) return entry;
-  throw new ErrorReply(`LOCKED '${key}' is held or waited for over HTTP`);
+  throw new ErrorReply(`LOCKED '${key}' is held or awaited by an HTTP client`);
 }
 
-function textIn({ value }: Entry): string | undefined {
+function stringValueOf({ value }: Entry): string | undefined {
   if (typeof value === "object") throw new ErrorReply(wrongType);
   return value;
 }
@@ -74,38 +85,41 @@ function membersIn({ value = new Map() }: Entry): ReadonlyMap<string, number> {
   return value;
 }
 
-/** Writes a key. Frees it if its lease is over, or if a sorted set has no member left. */
+/** Writes a key, or deletes it if its lease has expired or its sorted set is empty. */
 function write(space: KeySpace, key: string, value: Value, lease: Lease): void {
   if ((typeof lease === "number" && lease <= 0) || (typeof value === "object" && value.size === 0))
     space.free(key);
-  else space.put(key, value, lease === "kept" && look(space, key).kind === "free" ? "none" : lease);
+  else space.put(key, value, lease === "kept" && readKey(space, key).kind === "free" ? "none" : lease);
 }
 
 const type: Command = (space, [key]) => {
-  const { value } = look(space, key);
+  const { value } = readKey(space, key);
   return new Status(value === undefined ? "none" : typeof value === "string" ? "string" : "zset");
 };
 
 const del: Command = (space, keys) => {
-  // Frees all keys or none: a key that may not be changed is found before the first one is freed.
-  const there = new Set(keys.filter((key) => look(space, key, true).kind !== "free"));
-  for (const key of there) space.free(key);
-  return there.size;
+  // All or nothing: check that every key is writable before deleting the first.
+  const existing = new Set(keys.filter((key) => readKey(space, key, true).kind !== "free"));
+  for (const key of existing) space.free(key);
+  return existing.size;
 };
 
-/** True when the key has this value (`IFEQ`), or has not (`IFNE`). A key that is held over HTTP equals no value that a client can give. */
+/**
+ * Returns true if the key's value equals `expected` (`IFEQ`) or differs from it (`IFNE`). A lock held through
+ * the HTTP API never equals a value that a client can supply.
+ */
 function meets(space: KeySpace, key: string, condition: string, expected: string): boolean {
-  return (textIn(look(space, key)) === expected) === (condition === "IFEQ");
+  return (stringValueOf(readKey(space, key)) === expected) === (condition === "IFEQ");
 }
 
-/** Redis 8.4 and Valkey 9 advise this for giving a lock back. */
+/** Conditional delete, which Redis 8.4 and Valkey 9 recommend for releasing a lock. */
 const delIf: Command = (space, [key, condition, expected]) => {
   const isKnown =
     /^IF(EQ|NE)$/i.test(condition ?? "IFEQ") && (condition === undefined) === (expected === undefined);
   if (!isKnown) throw new ErrorReply(syntax);
-  if (look(space, key).kind === "free") return 0;
+  if (readKey(space, key).kind === "free") return 0;
   const isMet = condition === undefined || meets(space, key, condition.toUpperCase(), expected);
-  return isMet ? del(space, [key] as unknown as Words) : 0;
+  return isMet ? del(space, [key] as unknown as Args) : 0;
 };
 
 function integer(text: string): number {
@@ -115,13 +129,14 @@ function integer(text: string): number {
 }
 
 /**
- * `unit`: the word before the time in SET, such as EX or PXAT. If it begins with P, the time is in milliseconds. If it ends with AT, it is
- * a time of the wall clock.
+ * Converts an expiry to milliseconds from now. `unit` is the SET option, such as EX or PXAT: a leading P
+ * means milliseconds, and a trailing AT means an absolute time.
  */
 function leaseIn(space: KeySpace, unit: string, time: string, least = -Infinity): number {
   const given = integer(time);
   const ms = given * (unit.startsWith("P") ? 1 : 1_000) - (unit.endsWith("AT") ? space.wallMs() : 0);
-  // Snapshots have integers below 2 ** 53, and the time for which the key has been held is added to this one.
+  // Snapshots store integers below 2 ** 53, and the time for which the key has been held is added to this
+  // value.
   if (given < least || ms > 2 ** 52) throw new ErrorReply("ERR invalid expire time");
   return ms;
 }
@@ -144,7 +159,7 @@ const set: Command = (space, [key, value, ...options]) => {
   const leaseMs = typeof lease === "string" ? lease : leaseIn(space, ...lease, 1);
   if (condition !== undefined && expected !== undefined && !meets(space, key, condition, expected))
     return null;
-  const { kind } = look(space, key, condition !== "NX");
+  const { kind } = readKey(space, key, condition !== "NX");
   if (condition === (kind === "free" ? "XX" : "NX")) return null;
   write(space, key, value, leaseMs);
   return ok;
@@ -152,7 +167,7 @@ const set: Command = (space, [key, value, ...options]) => {
 
 function add(sign: 1 | -1): Command {
   return (space, [key, by = "1"]) => {
-    const sum = sign * integer(by) + integer(textIn(look(space, key, true)) ?? "0");
+    const sum = sign * integer(by) + integer(stringValueOf(readKey(space, key, true)) ?? "0");
     if (!Number.isSafeInteger(sum)) throw new ErrorReply("ERR increment or decrement would overflow");
     write(space, key, String(sum), "kept");
     return sum;
@@ -162,7 +177,7 @@ function add(sign: 1 | -1): Command {
 function expire(unit: string): Command {
   return (space, [key, time]) => {
     const lease = leaseIn(space, unit, time);
-    const { value } = look(space, key, true);
+    const { value } = readKey(space, key, true);
     if (value !== undefined) write(space, key, value, lease);
     return value === undefined ? 0 : 1;
   };
@@ -170,7 +185,7 @@ function expire(unit: string): Command {
 
 function left(unitMs: number): Command {
   return (space, [key]) => {
-    const { value, leftMs } = look(space, key);
+    const { value, leftMs } = readKey(space, key);
     return value === undefined ? -2 : leftMs === undefined ? -1 : Math.round(leftMs / unitMs);
   };
 }
@@ -178,7 +193,8 @@ function left(unitMs: number): Command {
 const time: Command = (space) =>
   [Math.floor(space.wallMs() / 1_000), (space.wallMs() % 1_000) * 1_000].map(String);
 
-// ---- sorted sets ------------------------------------------------------------------------------------------------------
+// ---- sorted sets
+// ------------------------------------------------------------------------------------------------------
 
 function score(text: string): number {
   const value = Number(text.replace(/inf(inity)?$/i, "Infinity"));
@@ -198,7 +214,7 @@ function within(low: string, high: string): Choice {
 }
 
 function remove(space: KeySpace, key: string, choice: Choice): number {
-  const members = new Map(membersIn(look(space, key, true)));
+  const members = new Map(membersIn(readKey(space, key, true)));
   const removed = choice(members).filter((name) => members.delete(name));
   if (removed.length > 0) write(space, key, members, "kept");
   return removed.length;
@@ -209,7 +225,7 @@ const addMembers: Command = (space, [key, ...words]) => {
   while (/^(NX|XX|CH)$/i.test(words[0] ?? "")) flags.add((words.shift() as string).toUpperCase());
   if (words.length % 2 !== 0) throw new ErrorReply(syntax);
   const scores = words.filter((_, i) => i % 2 === 0).map((word) => score(word));
-  const before = membersIn(look(space, key, true));
+  const before = membersIn(readKey(space, key, true));
   const members = new Map(before);
   let changes = 0;
   for (const [i, at] of scores.entries()) {
@@ -222,20 +238,20 @@ const addMembers: Command = (space, [key, ...words]) => {
   return flags.has("CH") ? changes : members.size - before.size;
 };
 
-/** The highest scores come first. Each one follows its member. */
+/** Returns members by descending score, each followed by its score. */
 const descending: Command = (space, [key, from, to]) => {
-  const all = [...membersIn(look(space, key))].sort(([a, x], [b, y]) => y - x || (a < b ? 1 : -1));
+  const all = [...membersIn(readKey(space, key))].sort(([a, x], [b, y]) => y - x || (a < b ? 1 : -1));
   const shown = all
     .slice(integer(from), integer(to) + 1 || Infinity)
     .map(([name, at]) => [name, new Score(at)] as const);
   return new Ranking(shown);
 };
 
-/** Each command has the smallest and the largest number of words after its name. */
+/** The command table, with each command's minimum and maximum number of arguments. */
 const commands: ReadonlyMap<string, readonly [least: number, most: number, Command]> = new Map([
   ["SET", [2, Infinity, set]],
   ["SETNX", [2, 2, (space, [key, value]) => (set(space, [key, value, "NX"]) === ok ? 1 : 0)]],
-  ["GET", [1, 1, (space, [key]) => textIn(look(space, key)) ?? null]],
+  ["GET", [1, 1, (space, [key]) => stringValueOf(readKey(space, key)) ?? null]],
   ["INCR", [1, 1, add(1)]],
   ["DECR", [1, 1, add(-1)]],
   ["INCRBY", [2, 2, add(1)]],
@@ -247,7 +263,7 @@ const commands: ReadonlyMap<string, readonly [least: number, most: number, Comma
   ["TTL", [1, 1, left(1_000)]],
   ["PTTL", [1, 1, left(1)]],
   ["TIME", [0, 0, time]],
-  ["EXISTS", [1, Infinity, (space, keys) => keys.filter((key) => look(space, key).kind !== "free").length]],
+  ["EXISTS", [1, Infinity, (space, keys) => keys.filter((key) => readKey(space, key).kind !== "free").length]],
   ["TYPE", [1, 1, type]],
   ["DEL", [1, Infinity, del]],
   ["UNLINK", [1, Infinity, del]],
@@ -256,8 +272,8 @@ const commands: ReadonlyMap<string, readonly [least: number, most: number, Comma
   ["ZADD", [3, Infinity, addMembers]],
   ["ZREM", [2, Infinity, (space, [key, ...names]) => remove(space, key, () => names)]],
   ["ZREMRANGEBYSCORE", [3, 3, (space, [key, low, high]) => remove(space, key, within(low, high))]],
-  ["ZCARD", [1, 1, (space, [key]) => membersIn(look(space, key)).size]],
-  ["ZCOUNT", [3, 3, (space, [key, low, high]) => within(low, high)(membersIn(look(space, key))).length]],
-  ["ZSCORE", [2, 2, (space, [key, name]) => scoreOf(membersIn(look(space, key)).get(name))]],
+  ["ZCARD", [1, 1, (space, [key]) => membersIn(readKey(space, key)).size]],
+  ["ZCOUNT", [3, 3, (space, [key, low, high]) => within(low, high)(membersIn(readKey(space, key))).length]],
+  ["ZSCORE", [2, 2, (space, [key, name]) => scoreOf(membersIn(readKey(space, key)).get(name))]],
   ["ZREVRANGE", [4, 4, descending]],
 ]);

@@ -1,6 +1,6 @@
 /**
- * One connection of a Redis client at the leader: greetings, the chosen database, transactions, and the answers in the order of the
- * requests. `keys.ts` decides the requests for keys.
+ * One Redis client connection on the leader: handshake commands, database selection, transactions, and
+ * replies in request order. Key commands are executed by `keys.ts`.
  */
 import { type Caller, hasRole } from "../../../api/access.ts";
 import type { Identified } from "../listener/authenticate.ts";
@@ -14,118 +14,130 @@ import { runScript } from "./script.ts";
 import type { Scripts } from "./scripts.ts";
 import { bytesOf, type Step, Transaction, valuesIn, Watched } from "./transaction.ts";
 
-/** The cluster, as one connection sees it. */
+/** The node and cluster services that a connection uses. */
 export interface Surroundings {
   readonly keys: Keys;
   readonly scripts: Scripts;
-  /** Asks the gate who the client is. `token` is undefined for a client without one. */
+  /** Authenticates the client. `token` is undefined if the client has not sent one. */
   identify(token: string | undefined): Identified;
-  /** False when everybody may do everything. */
+  /** Returns false if access control is disabled. */
   hasTokens(): boolean;
-  /** The address of this node for clients. */
+  /** This node's client address. */
   readonly host: string;
   readonly port: number;
-  /** The addresses of the other members for clients, by their names. */
+  /** Returns the names and client addresses of the other members. */
   others(): readonly { readonly name: string; readonly host: string; readonly port: number }[];
-  /** The number of members besides the leader that must have written a change before it is answered. */
+  /** Returns the number of followers that must persist a change before it is acknowledged. */
   followers(): number;
-  /** Bytes of answers that the client has not taken yet. With `unreadMax` of them, its requests are refused. */
+  /** Returns the reply bytes that the client has not read yet. At `unreadMax`, its requests are rejected. */
   unread(): number;
   readonly unreadMax: number;
-  /** Called when a command is unknown. */
+  /** Called for an unknown command. */
   refused(name: string): void;
-  /** Called when a request with this token, or without one, had no right to do something. */
+  /** Called when a request is denied for lack of permissions. */
   denied(why: string, token: string | undefined): void;
 }
 
-/** What earlier requests of the connection have set for later ones. */
+/** Per-connection state set by earlier commands. */
 class RedisSession {
   readonly version: 2 | 3 = 2;
   readonly database: number = 0;
   readonly clientName: string | null = null;
-  /** The client listens to the events of a sentinel. */
+  /** True if the client has subscribed to Sentinel events. */
   readonly isListening: boolean = false;
   readonly token: string | undefined;
-  /** Undefined when there was no MULTI. */
+  /** Undefined outside of MULTI. */
   readonly transaction: Transaction | undefined;
   /** The keys that must not change before EXEC. */
   readonly watched = new Watched();
 }
 
-/** About the memory for a short answer that waits for those before it. */
-const owedBytes = 200;
-const answersOwedMax = 10_000;
-const bytesOwedMax = 8 * 1_048_576;
-/** The commands for a client without any right: it greets, presents a token, and finds the leader. The answers are short. */
-const greetings: ReadonlySet<string> = new Set(
+/** Approximate memory used by a short reply that is queued behind earlier ones. */
+const pendingReplyBytes = 200;
+const pendingRepliesMax = 10_000;
+const pendingBytesMax = 8 * 1_048_576;
+/**
+ * Commands allowed without any permission, so that a client can connect, authenticate and find the leader.
+ * Their replies are short.
+ */
+const handshakeCommands: ReadonlySet<string> = new Set(
   "AUTH HELLO PING QUIT RESET CLIENT COMMAND INFO PSUBSCRIBE PUNSUBSCRIBE ROLE SENTINEL SUBSCRIBE UNSUBSCRIBE".split(
     " ",
   ),
 );
-/** The requests of such a client, and how many of them may wait for their answers. */
-const greetingLimits: RequestLimits = { words: 16, wordBytes: 1_024, requestBytes: 4_096 };
-const greetingsOwedMax = 16;
+/** Limits for a client without permissions: the size of its requests, and the number of pending replies. */
+const handshakeLimits: RequestLimits = { words: 16, wordBytes: 1_024, requestBytes: 4_096 };
+const handshakePendingMax = 16;
 
-/** `text` is undefined until the answer is known. `bytes`: of the answer that was decided last, which another may replace (`keys.ts`). */
-interface Owed {
+/**
+ * A pending reply. `text` is undefined until the reply is final. `bytes` is the size of the latest tentative
+ * reply, which a retry may replace (`keys.ts`).
+ */
+interface PendingReply {
   text: string | undefined;
   bytes: number;
 }
 
-const tooMuchUnread = new ErrorReply("TRYAGAIN nothing was done: read the answers to earlier requests first");
+const tooMuchUnread = new ErrorReply("TRYAGAIN command not executed: read the replies to earlier commands first");
 
-/** The answer to a client that connects without TLS where TLS is required. */
-export const secureOnly = new ErrorReply("ERR this port speaks TLS: write rediss:// in place of redis://");
+/** The reply to a client that connects without TLS when TLS is required. */
+export const secureOnly = new ErrorReply("ERR this port requires TLS: use rediss:// instead of redis://");
 const product = { server: "redis", version: "7.2.0", mode: "standalone", role: "master" };
 
 export class Connection {
   readonly #around: Surroundings;
   readonly #write: (text: string) => void;
   readonly #close: () => void;
-  readonly #reader = new RequestReader(() => (this.hasAnyRight ? requestLimits : greetingLimits));
-  /** The answers in the order of the requests. */
-  readonly #owed: Owed[] = [];
-  /** The bytes of the answers that are decided and not written. */
+  readonly #reader = new RequestReader(() => (this.hasAnyRight ? requestLimits : handshakeLimits));
+  /** Pending replies, in request order. */
+  readonly #owed: PendingReply[] = [];
+  /** Size of the replies that have been computed but not written. */
   #owedBytes = 0;
-  /** How many bytes have come since the last time when all requests were answered. */
+  /** Bytes received since the last time that no reply was pending. */
   #bytes = 0;
   #session = new RedisSession();
-  /** Who has the turns of this connection. It changes only when all requests are answered, because these must keep their order. */
+  /** The connection's fairness key. It changes only when no reply is pending, to keep requests in order. */
   #owner = "";
   #isClosing = false;
-  /** Who the client is. Kept only while requests that came together are read, because nothing else runs in that time. */
+  /**
+   * The client's identity, cached only while one chunk of input is processed, because nothing else can run in
+   * that time.
+   */
   #identified: Identified | undefined;
-  /** The number of requests that have come. */
+  /** Number of requests received. */
   requests = 0;
 
-  /** `write` gets a text in which each character is one byte. */
-  constructor(around: Surroundings, write: (text: string) => void, close: () => void) {
-    this.#around = around;
+  /** `write` receives a Latin-1 string, with one character per byte. */
+  constructor(host: Surroundings, write: (text: string) => void, close: () => void) {
+    this.#around = host;
     this.#write = write;
     this.#close = close;
   }
 
-  /** True when the connection should get no more bytes before answers have left. */
+  /** True if reading should pause until pending replies have been sent. */
   get isFull(): boolean {
-    return this.#owed.length >= answersOwedMax || this.#bytes >= bytesOwedMax;
+    return this.#owed.length >= pendingRepliesMax || this.#bytes >= pendingBytesMax;
   }
 
-  /** True when a request has begun and is not complete. */
+  /** True if a request has been partially received. */
   get isAsking(): boolean {
     return this.#reader.isWithin;
   }
 
-  /** True when the client may at least see one name. */
+  /** True if the client may read at least one name. */
   get hasAnyRight(): boolean {
     const identified = this.#identified ?? this.#around.identify(this.#session.token);
     return "caller" in identified && hasRole(identified.caller, "read");
   }
 
-  /** What this connection keeps in memory: requests without an answer, answers that are not written, a transaction, and watched keys. */
+  /**
+   * Memory used by this connection: pending requests, unwritten replies, the transaction and the watched
+   * keys.
+   */
   get keptBytes(): number {
     const { transaction, watched } = this.#session;
-    const owed = this.#owed.length * owedBytes + this.#owedBytes;
-    return this.#reader.keptBytes + this.#bytes + owed + (transaction?.bytes ?? 0) + watched.bytes;
+    const pending = this.#owed.length * pendingReplyBytes + this.#owedBytes;
+    return this.#reader.keptBytes + this.#bytes + pending + (transaction?.bytes ?? 0) + watched.bytes;
   }
 
   take(bytes: Buffer): void {
@@ -135,8 +147,8 @@ export class Connection {
     try {
       for (const request of this.#reader.take(bytes)) {
         this.requests++;
-        if (!this.hasAnyRight && this.#owed.length >= greetingsOwedMax)
-          throw new ProtocolFault("too many requests at once");
+        if (!this.hasAnyRight && this.#owed.length >= handshakePendingMax)
+          throw new ProtocolFault("too many pipelined requests");
         this.#answer(this.#admit(request), request);
         this.#isClosing ||= /^quit$/i.test(request[0] ?? "");
         if (this.#isClosing) break;
@@ -152,35 +164,38 @@ export class Connection {
     this.#flush();
   }
 
-  /** Uses the session as it is now, because later requests may change it before the step is decided. */
-  #answer(answer: Step | Reply, request: readonly string[] = []): void {
+  /**
+   * Queues a reply, or a step that computes one. Captures the session state now, because later requests may
+   * change it before the step runs.
+   */
+  #answer(result: Step | Reply, request: readonly string[] = []): void {
     const { version, database, token } = this.#session;
-    const owed: Owed = { text: undefined, bytes: 0 };
-    const say = (reply: Reply): void => {
+    const pending: PendingReply = { text: undefined, bytes: 0 };
+    const setReply = (reply: Reply): void => {
       if (reply instanceof ErrorReply && /^(NOAUTH|NOPERM|WRONGPASS) /.test(reply.text))
         this.#around.denied(reply.text, token);
-      owed.text = encodeReply(reply, version);
+      pending.text = encodeReply(reply, version);
     };
     const caller =
       this.#identified !== undefined && "caller" in this.#identified ? this.#identified.caller : {};
     if (this.#owed.length === 0) this.#owner = ownerOf(caller);
-    this.#owed.push(owed);
-    if (typeof answer !== "function") return say(answer);
+    this.#owed.push(pending);
+    if (typeof result !== "function") return setReply(result);
     const values = valuesIn(request);
     this.#around.keys.ask({
       caller: this.#owner,
       bytes: bytesOf(request),
       decide: (space) => {
-        this.#owedBytes -= owed.bytes;
-        owed.bytes = 0;
+        this.#owedBytes -= pending.bytes;
+        pending.bytes = 0;
         if (this.#around.unread() + this.#owedBytes >= this.#around.unreadMax) return tooMuchUnread;
         space.begin({ database, caller: this.#callerWith(token), values });
-        const reply = answer(space);
-        owed.bytes = bytesIn(reply);
-        this.#owedBytes += owed.bytes;
+        const reply = result(space);
+        pending.bytes = bytesIn(reply);
+        this.#owedBytes += pending.bytes;
         return reply;
       },
-      answer: (reply) => (reply === undefined ? this.#close() : say(reply)),
+      answer: (reply) => (reply === undefined ? this.#close() : setReply(reply)),
       flush: () => this.#flush(),
       drop: () => this.#close(),
     });
@@ -195,7 +210,7 @@ export class Connection {
     if (this.#isClosing && this.#owed.length === 0) this.#close();
   }
 
-  /** Checks whether the client has any right. Without one, only the commands in `greetings` are carried out. */
+  /** Authorizes a request. A client without any permission may run only `handshakeCommands`. */
   #admit(request: readonly string[]): Step | Reply {
     const name = (request[0] ?? "").toUpperCase();
     const { token } = this.#session;
@@ -204,11 +219,12 @@ export class Connection {
       this.#isClosing = true;
       return secureOnly;
     }
-    if (greetings.has(name) || this.hasAnyRight) return this.#handle(name, request);
+    if (handshakeCommands.has(name) || this.hasAnyRight) return this.#handle(name, request);
     if (token === undefined) return needsToken;
-    // A deposed leader may not know a new token. The answer is given once a majority has confirmed that this node leads.
+    // A deposed leader may not know a new token, so reply only after a quorum has confirmed that this node is
+    // the leader.
     return () =>
-      this.hasAnyRight ? new ErrorReply("TRYAGAIN this node has only now learned of the token") : needsToken;
+      this.hasAnyRight ? new ErrorReply("TRYAGAIN this node has only just caught up on the token") : needsToken;
   }
 
   #callerWith(token: string | undefined): Caller {
@@ -217,8 +233,8 @@ export class Connection {
   }
 
   /**
-   * In a transaction, requests wait for EXEC, except those that end it. FENCE is refused, and so are requests that prepare later ones, such
-   * as AUTH and SELECT.
+   * Executes a command. Inside a transaction, commands are queued until EXEC, except those that end it. FENCE
+   * is rejected there, as are commands that change connection state, such as AUTH and SELECT.
    */
   #handle(name: string, request: readonly string[]): Step | Reply {
     const words = request.slice(1);
@@ -226,10 +242,10 @@ export class Connection {
     const command = Connection.#commands.get(name) ?? (() => this.#keyCommand(request));
     if (transaction === undefined || /^(EXEC|DISCARD|RESET|QUIT)$/.test(name)) return command(this, words);
     const canWait = !/^(AUTH|FENCE|HELLO|MULTI|SELECT|UNWATCH|WATCH)$/.test(name);
-    const refusal = transaction.add(request, () =>
+    const rejection = transaction.add(request, () =>
       canWait ? command(this, words) : new ErrorReply(`ERR ${name.slice(0, 64)} inside MULTI is not allowed`),
     );
-    return refusal ?? new Status("QUEUED");
+    return rejection ?? new Status("QUEUED");
   }
 
   #keyCommand(request: readonly string[]): Step | ErrorReply {
@@ -239,7 +255,7 @@ export class Connection {
     return command;
   }
 
-  /** The commands that are not about one key. */
+  /** Commands other than the key commands in `commands.ts`. */
   static readonly #commands = new Map(
     Object.entries<(me: Connection, words: readonly string[]) => Step | Reply>({
       PING: (me, [text]) => {
@@ -270,7 +286,7 @@ export class Connection {
       EVALSHA: (me, [sha = "", ...words]) => evaluation(me.#around.scripts.find(sha), words),
       FENCE: (_, [key = "", value]) => fence(key, value),
       WATCH: (me, keys) => {
-        // A later EXEC may replace the watched keys of the session before this step runs. So the step refers to the present ones.
+        // Capture the current watch set, because a later EXEC may replace it before this step runs.
         const { watched } = me.#session;
         return (space) => watched.add(space, keys);
       },
@@ -299,19 +315,22 @@ export class Connection {
   }
 
   /**
-   * Checks the token in a step, whose answer waits until a majority has confirmed that this node leads: a deposed leader may not know a new
-   * token.
+   * Checks the token in a step, so that the reply waits until a quorum has confirmed that this node is the
+   * leader. A deposed leader may not know a new token.
    */
   #auth(welcome: Reply, token = ""): Step | ErrorReply {
     if (!this.#around.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
     this.#become({ token });
-    const refusal = new ErrorReply("WRONGPASS no token is like this password");
-    // The text does not have the form of a token, so no node can know it.
-    if (this.#identified !== undefined && "problem" in this.#identified) return refusal;
-    return () => (this.#callerWith(token).name === undefined ? refusal : welcome);
+    const rejection = new ErrorReply("WRONGPASS the password is not a valid token");
+    // The password is not a well-formed token, so no node can know it.
+    if (this.#identified !== undefined && "problem" in this.#identified) return rejection;
+    return () => (this.#callerWith(token).name === undefined ? rejection : welcome);
   }
 
-  /** Accepts the subcommands that need no effect here. The others are refused, because their clients would wait for the effect. */
+  /**
+   * Accepts the CLIENT subcommands that are safe to ignore. Rejects the others, because clients would rely on
+   * their effect.
+   */
   #client([what = "", value]: readonly string[]): Reply {
     const name = what.toUpperCase();
     if (name === "ID") return 1;
@@ -319,12 +338,13 @@ export class Connection {
     if (name === "SETNAME") return this.#become({ clientName: value ?? null });
     if (/^(SETINFO|NO-EVICT|NO-TOUCH)$/.test(name) || (name === "TRACKING" && /^off$/i.test(value ?? "")))
       return ok;
-    // Current clients ask for these notices when they connect, and go on without them. That is nothing for the log.
+    // Recent clients request these notifications on connect and work without them, so do not log the
+    // rejection.
     if (name !== "MAINT_NOTIFICATIONS") this.#around.refused(`CLIENT ${name}`);
     return new ErrorReply(`ERR unknown subcommand '${what.slice(0, 64)}': Holdfast keeps locks, not data`);
   }
 
-  /** The leader is the master of every name, and each node a sentinel. */
+  /** Emulates Sentinel: every node is a sentinel, and the leader is the master for every name. */
   #sentinel(what: string, name = "holdfast"): Reply {
     const { host, port } = this.#around;
     if (what === "get-master-addr-by-name") return [host, String(port)];
@@ -338,7 +358,10 @@ export class Connection {
     return what === "master" ? master : what === "masters" ? [master] : [];
   }
 
-  /** Events of a sentinel are never sent, because a new leader ends all connections. There are no other messages to listen to. */
+  /**
+   * Accepts only subscriptions to Sentinel events. None are ever published, because a leader change closes
+   * all connections.
+   */
   #listen(what: string, channels: readonly string[]): Reply {
     const isListening = !what.endsWith("unsubscribe");
     const isOfSentinel = channels.every((channel) => /^[-+*[]|^switch-master$/.test(channel));
@@ -354,7 +377,7 @@ export class Connection {
       scripts.clear();
       return ok;
     }
-    if (what !== "LOAD") return new ErrorReply("ERR unknown subcommand: there are LOAD, EXISTS and FLUSH");
+    if (what !== "LOAD") return new ErrorReply("ERR unknown subcommand: only LOAD, EXISTS and FLUSH are supported");
     const { sha, script } = scripts.load(words[0] ?? "");
     return script instanceof ErrorReply ? script : sha;
   }
@@ -369,8 +392,8 @@ export class Connection {
 
 const needsToken = new ErrorReply("NOAUTH Authentication required: send AUTH with a token first.");
 
-function mapOf(facts: Readonly<Record<string, string>>): ReadonlyMap<string, Reply> {
-  return new Map(Object.entries(facts));
+function mapOf(fields: Readonly<Record<string, string>>): ReadonlyMap<string, Reply> {
+  return new Map(Object.entries(fields));
 }
 
 function evaluation(
@@ -389,7 +412,10 @@ function evaluation(
     });
 }
 
-/** Answers with the fence of a key that has this value. A storage can use it to refuse requests of an old holder. */
+/**
+ * FENCE: replies with the key's fencing token if the key has this value. A storage system can use the token
+ * to reject requests from a stale holder.
+ */
 function fence(key: string, value: string | undefined): Step {
   return (space) => {
     const found = execute(space, ["GET", key]);

@@ -1,7 +1,8 @@
 /**
- * Answers the requests of Redis clients. The callers take turns, and the requests of each keep their order. Those that wait are decided
- * together, each on the result of those before it. If they change anything, one entry has the new state of the keys. Otherwise a majority
- * confirms that the state is the newest. The next requests gather meanwhile.
+ * Executes Redis key commands in batches. Callers are served round-robin, and each caller's requests stay in
+ * order. The requests of a batch are evaluated in sequence, each on the result of the previous ones. If they
+ * change anything, the new state of the keys is proposed as one log entry. Otherwise a quorum confirms that
+ * the state is current. Meanwhile, requests accumulate for the next batch.
  */
 import { InvariantError } from "../../../base/assert.ts";
 import type { KeyFate } from "../../../core/locks/commands.ts";
@@ -11,41 +12,47 @@ import { ErrorReply, type Reply } from "./reply.ts";
 import { Space } from "./space.ts";
 
 export interface KeysRequest {
-  /** Who has the share and the turns that this request uses. */
+  /** The fairness key for scheduling and memory accounting. */
   readonly caller: string;
-  /** Computes the reply. May be called again on a newer state, and only the last call counts. Throws NotYet. */
+  /**
+   * Computes the reply. May be called again on newer state, in which case only the last call counts. May
+   * throw NeedsCommit.
+   */
   readonly decide: (space: Space) => Reply;
-  /** The bytes that the request keeps in memory until it is answered. */
+  /** Memory that the request uses until it is replied to. */
   readonly bytes: number;
-  /** `reply` is undefined when the result is unknown, or when another node leads. */
+  /** Delivers the reply, which is undefined if the outcome is unknown or this node is not the leader. */
   readonly answer: (reply: Reply | undefined) => void;
-  /** Called when all requests that were decided together have their answers. */
+  /** Called after all replies of the batch have been delivered. */
   readonly flush: () => void;
-  /** Closes the connection at once. Called when `answer` or `flush` has thrown. */
+  /** Closes the connection immediately. Called if `onReply` or `flush` throws. */
   readonly drop: () => void;
 }
 
-/** Thrown when a request needs a result that exists only after the requests before it are written. */
+/** Thrown if a request needs a result that exists only after the preceding requests have been committed. */
 export class NotYet extends Error {}
 
 export interface KeysHost {
   node(): HoldfastNode | undefined;
   wallMs(): number;
-  /** The bytes that all requests together may keep in memory. Each caller has a share of them. */
+  /** Memory limit for all pending requests, shared fairly between callers. */
   readonly bytesMax: number;
-  /** With 0 milliseconds, `run` is called after all events that wait now. */
+  /** With a delay of 0, `run` is called after all currently pending events. */
   after(ms: number, run: () => void): void;
-  /** Called when a request has run into a bug. */
+  /** Called when a request hits a bug. */
   failed(error: unknown): void;
 }
 
-/** The most requests in one entry. */
+/** Maximum number of requests per log entry. */
 const requestsMax = 1_000;
-/** Requests are decided together until this time is over, because the leader does nothing else meanwhile. */
+/** Time limit for evaluating one batch, because evaluation blocks the leader. */
 const turnMs = 10;
-/** Clients send their next request after an answer. This pause lets it share an entry with the requests that wait already. */
+/**
+ * Delay before the next batch, so that the requests that clients send after a reply share an entry with those
+ * already queued.
+ */
 const gatherMs = 2;
-/** How often requests are decided again, when HTTP clients or ended leases have changed the locks meanwhile. */
+/** Maximum attempts for a batch whose locks were concurrently changed by HTTP clients or lease expiry. */
 const triesMax = 20;
 
 const tooMany = new ErrorReply("TRYAGAIN overloaded (queue)");
@@ -59,13 +66,13 @@ interface Decided {
 export class Keys {
   readonly #host: KeysHost;
   readonly #waiting = new RoundRobinQueue<KeysRequest>();
-  /** Requests that had their turn and must be decided again. They come before those that wait. */
+  /** Requests that must be evaluated again. They take priority over queued requests. */
   #again: KeysRequest[] = [];
-  /** The bytes of all requests that have no answer. */
+  /** Memory used by all pending requests. */
   readonly #bytes: FairShare;
-  /** The next entry begins when this many requests wait. Infinity while an entry is under way. */
+  /** The next batch starts when this many requests are queued. Infinity while a batch is in flight. */
   #wanted = 1;
-  /** The most requests in the next entry. Lower after an entry was refused. */
+  /** Maximum size of the next batch. Reduced after an entry is rejected. */
   #most = requestsMax;
 
   constructor(host: KeysHost) {
@@ -95,12 +102,15 @@ export class Keys {
     else this.#wanted = 1;
   }
 
-  /** One by one, so that a caller whose turn comes need not wait for many that were taken before. */
+  /**
+   * Dequeues one request at a time, so that a newly arrived caller does not wait behind many requests that
+   * were dequeued in advance.
+   */
   #take(): KeysRequest | undefined {
     return this.#again.shift() ?? this.#waiting.next();
   }
 
-  /** Decides the next requests, at most `count` of them. */
+  /** Evaluates and commits a batch of up to `count` requests. */
   #decide(count: number, tries: number): void {
     const node = this.#host.node();
     const view = node?.leaderView();
@@ -137,9 +147,9 @@ export class Keys {
           break;
         }
         if (error instanceof InvariantError) throw error;
-        // A request that runs into a bug must not end the process of one leader after another.
+        // Contain the bug. Otherwise one request could crash each new leader in turn.
         this.#host.failed(error);
-        replies.push(new ErrorReply("ERR internal fault: see the log of the leader"));
+        replies.push(new ErrorReply("ERR internal error: see the leader's log"));
       }
       requests.push(request);
     }
@@ -158,17 +168,20 @@ export class Keys {
       if (requests.length === 1 && !isMoved)
         return this.#finish(
           requests,
-          new ErrorReply("TRYAGAIN contended, too many claims, or too large a change"),
+          new ErrorReply("TRYAGAIN contention, too many claims, or the change is too large"),
         );
       this.#again.unshift(...requests);
       if (isMoved) return this.#decide(requests.length, tries + 1);
-      // One request may be the cause. Smaller entries separate it from the others.
+      // A single request may be the cause, so halve the batch size to isolate it.
       this.#most = Math.ceil(requests.length / 2);
       this.#next();
     });
   }
 
-  /** `replies`: one refusal for all requests, or a reply for each. Undefined when the result is unknown, or when another node leads. */
+  /**
+   * Completes a batch. `replies` is one error for all requests, or one reply per request. It is undefined if
+   * the outcome is unknown or this node is not the leader.
+   */
   #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly Reply[]): void {
     for (const { caller, bytes } of requests) this.#bytes.giveBack(caller, bytes);
     this.#most = Math.min(requestsMax, 2 * this.#most);
@@ -180,7 +193,10 @@ export class Keys {
     if (this.#size >= this.#wanted) this.#begin();
   }
 
-  /** An error in the answer to one request ends its connection. It must not end the process of one leader after another. */
+  /**
+   * An error while replying closes only that connection. Otherwise one client could crash each new leader in
+   * turn.
+   */
   #guard({ drop }: KeysRequest, run: () => void): void {
     try {
       run();

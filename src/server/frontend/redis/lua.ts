@@ -1,6 +1,7 @@
 /**
- * Compiles the part of Lua that lock scripts of Redis use: assignments, `if`, `for` over numbers and lists, calls, lists, comparisons.
- * Without `while`, functions and recursion, each script ends. Anything else in a script is refused by name when it is compiled. Pure.
+ * Compiles the subset of Lua that Redis lock scripts use: assignments, `if`, numeric and list `for` loops,
+ * calls, lists and comparisons. There is no `while`, function definition or recursion, so every script
+ * terminates. Any other construct is rejected at compile time with an error that names it. Pure.
  */
 import { ErrorReply, Status } from "./reply.ts";
 import {
@@ -22,12 +23,15 @@ import {
 
 export type Script = (call: ScriptCall) => LuaValue;
 
-/** This compiler does not understand the script. */
+/** The script is invalid or uses unsupported syntax. */
 export class CompileFault extends Error {
-  override readonly name = "CompileFault";
+  override readonly name = "LuaCompileError";
 }
 
-/** Throws CompileFault. The script may throw a refusal, which is its answer. */
+/**
+ * Compiles a script, or throws LuaCompileError. The compiled script may throw an ErrorReply, which becomes
+ * its reply.
+ */
 export function compileScript(source: string): Script {
   const body = new Compiler(source).script();
   return (call) => body({ call, variables: [[...call.keys], [...call.args]] })?.[0];
@@ -35,28 +39,33 @@ export function compileScript(source: string): Script {
 
 const depthMax = 50;
 /**
- * A round of a loop counts as one step for this many tokens in the loop, and as one at least. `unpack` counts as one for this many items.
+ * A loop iteration costs one step per this many tokens in its body, and at least one. `unpack` costs one step
+ * per this many items.
  */
 const stepTokens = 50;
-/** When texts are compared or joined, this many bytes count as one step. */
+/** Comparing or concatenating strings costs one step per this many bytes. */
 const stepBytes = 3_200;
 
-/** One run of a script. */
+/** The state of one script execution. */
 interface Frame {
   readonly call: ScriptCall;
-  /** The values of the variables, at the positions that the compiler gave them. */
+  /** Variable values, at the indexes assigned by the compiler. */
   readonly variables: LuaValue[];
 }
 
 type Expression<Value = LuaValue> = (frame: Frame) => Value;
-/** A part of an expression that changes the value before it. */
+/** A suffix of an expression, applied to the value on its left. */
 type Step = (value: LuaValue, frame: Frame) => LuaValue;
-/** Gives the values that the script returns. Undefined while the script goes on. */
+/** Evaluates to the script's return values, or to undefined if execution continues. */
 type Statement = Expression<readonly LuaValue[] | undefined>;
 
-// ---- tokens -----------------------------------------------------------------------------------------------------------
+// ---- tokens
+// -----------------------------------------------------------------------------------------------------------
 
-/** Blanks and comments; a name, a number, a text or a sign; anything else, as a text with an escape like `\\n`. */
+/**
+ * Matches whitespace or a comment; a name, number, string or symbol (group 1); or anything unsupported, such
+ * as a string with an escape like `\\n` (group 2).
+ */
 const tokenPattern =
   /[\s;]+|--\[\[[\s\S]*?\]\]|--(?!\[\[).*|([A-Za-z_]\w*|\.?\d(?:[eE][-+]|[\w.])*|"(?:[^"\\\n]|\\\W)*"|'(?:[^'\\\n]|\\\W)*'|\.\.\.?|[=~<>]=|-(?!-)|[+*/#<>=(){}[\],.])|(["'].*?\\\w|[\s\S])/g;
 const namePattern =
@@ -65,21 +74,21 @@ const scriptEnd = "the end of the script";
 /** The tokens that end a block or a list of values. */
 const ends: ReadonlySet<string> = new Set(["end", "else", "elseif", "return", ")", "}", scriptEnd]);
 
-function notUnderstood(text: string): CompileFault {
-  return new CompileFault(`'${text}' is not understood here`);
+function unsupported(text: string): CompileFault {
+  return new CompileFault(`'${text}' is not supported here`);
 }
 
 class Compiler {
-  /** The tokens as they are written: a text has its quotes. */
+  /** Tokens as written in the source, so strings keep their quotes. */
   readonly #tokens: string[] = [];
   #at = 0;
   #depth = 0;
-  /** The names of the variables that are visible now, at their positions. A script cannot replace the first two. */
+  /** Names of the variables in scope, by index. A script cannot assign to the first two. */
   readonly #variables = ["KEYS", "ARGV"];
 
   constructor(source: string) {
-    for (const [, token, strange] of source.matchAll(tokenPattern)) {
-      if (strange !== undefined) throw notUnderstood(strange);
+    for (const [, token, invalid] of source.matchAll(tokenPattern)) {
+      if (invalid !== undefined) throw unsupported(invalid);
       if (token !== undefined) this.#tokens.push(token);
     }
     this.#tokens.push(scriptEnd);
@@ -99,34 +108,35 @@ class Compiler {
     if (!this.#takes(token)) throw new CompileFault(`'${token}' expected near '${this.#next}'`);
   }
 
-  /** Checks that `end` follows, and gives the part that was read before it. */
+  /** Consumes the closing token `end`, and returns the already parsed `part`. */
   #closed<T>(part: T, end: string): T {
     this.#expect(end);
     return part;
   }
 
   #name(): string {
-    if (!namePattern.test(this.#next)) throw new CompileFault(`a name expected near '${this.#next}'`);
+    if (!namePattern.test(this.#next)) throw new CompileFault(`name expected near '${this.#next}'`);
     return this.#tokens[this.#at++] as string;
   }
 
-  /** Deep nesting would overflow the stack. */
+  /** Limits the nesting depth, to prevent a stack overflow. */
   #deeper<T>(read: () => T): T {
-    if (++this.#depth > depthMax) throw new CompileFault("it is nested too deeply");
+    if (++this.#depth > depthMax) throw new CompileFault("the script is nested too deeply");
     const result = read();
     this.#depth--;
     return result;
   }
 
-  // ---- statements -----------------------------------------------------------------------------------------------------
+  // ---- statements
+  // -----------------------------------------------------------------------------------------------------
 
   script(): Statement {
     const body = this.#block();
-    if (this.#next !== scriptEnd) throw notUnderstood(this.#next);
+    if (this.#next !== scriptEnd) throw unsupported(this.#next);
     return body;
   }
 
-  /** `names`: the variables that exist at its beginning. */
+  /** Parses a block. `names` are the variables declared at its start. */
   #block(names: readonly string[] = []): Statement {
     const outer = this.#variables.length;
     this.#variables.push(...names);
@@ -148,7 +158,7 @@ class Compiler {
     if (this.#takes("for")) return this.#for();
     if (this.#takes("do")) return this.#closed(this.#block(), "end");
     if (this.#takes("local")) return this.#local();
-    if (!namePattern.test(this.#next)) throw notUnderstood(this.#next);
+    if (!namePattern.test(this.#next)) throw unsupported(this.#next);
     return this.#callOrAssignment();
   }
 
@@ -166,16 +176,16 @@ class Compiler {
     const rounds = this.#takes("=") ? countOf : itemsOf;
     if (rounds === itemsOf) this.#expect("in");
     if (rounds === itemsOf && !this.#takes("ipairs"))
-      throw new CompileFault(`'${this.#next}' is not understood after 'in', only ipairs`);
+      throw new CompileFault(`'${this.#next}' is not supported after 'in'; use ipairs`);
     const given = this.#closed(this.#values(), "do");
-    const place = this.#variables.length;
+    const slot = this.#variables.length;
     const start = this.#at;
     const body = this.#closed(this.#block(names), "end");
     const steps = Math.max(1, (this.#at - start) / stepTokens);
     return (frame) => {
       for (const values of rounds(given(frame))) {
         frame.call.work(steps);
-        for (const i of names.keys()) frame.variables[place + i] = values[i];
+        for (const i of names.keys()) frame.variables[slot + i] = values[i];
         const returned = body(frame);
         if (returned !== undefined) return returned;
       }
@@ -184,14 +194,14 @@ class Compiler {
   }
 
   #local(): Statement {
-    if (this.#next === "function") throw notUnderstood("function");
+    if (this.#next === "function") throw unsupported("function");
     const names = this.#names();
-    // The expression for the first value of a variable cannot use this variable.
+    // Parse the initializers first, because a variable is not in scope in its own initializer.
     const values = this.#takes("=") ? this.#values() : () => [];
-    const place = this.#variables.push(...names) - names.length;
+    const slot = this.#variables.push(...names) - names.length;
     return (frame) => {
       const given = values(frame);
-      for (const i of names.keys()) frame.variables[place + i] = given[i];
+      for (const i of names.keys()) frame.variables[slot + i] = given[i];
       return undefined;
     };
   }
@@ -202,28 +212,32 @@ class Compiler {
     return names;
   }
 
-  /** Reads a call, or an assignment to a variable or to an item of its list. */
+  /** Parses a call, or an assignment to a variable or list element. */
   #callOrAssignment(): Statement {
     const name = this.#next;
-    const place = this.#variables.lastIndexOf(name);
+    const slot = this.#variables.lastIndexOf(name);
     const after = this.#tokens[this.#at + 1];
-    if (place < 0 || (after !== "=" && after !== "[")) {
+    if (slot < 0 || (after !== "=" && after !== "[")) {
       const call = this.#expression(Infinity);
-      if (this.#tokens[this.#at - 1] !== ")") throw notUnderstood(this.#next);
+      if (this.#tokens[this.#at - 1] !== ")") throw unsupported(this.#next);
       return (frame) => void call(frame);
     }
     this.#at++;
     const key = this.#takes("[") ? this.#closed(this.#expression(), "]") : undefined;
     this.#expect("=");
     const value = this.#expression();
-    if (key !== undefined) return (frame) => setItem(frame.variables[place], key(frame), value(frame));
-    if (place < 2) throw new CompileFault(`'${name}' is no variable of the script: write 'local' before it`);
-    return (frame) => void (frame.variables[place] = value(frame));
+    if (key !== undefined) return (frame) => setItem(frame.variables[slot], key(frame), value(frame));
+    if (slot < 2) throw new CompileFault(`cannot assign to '${name}': declare it with 'local'`);
+    return (frame) => void (frame.variables[slot] = value(frame));
   }
 
-  // ---- expressions ----------------------------------------------------------------------------------------------------
+  // ---- expressions
+  // ----------------------------------------------------------------------------------------------------
 
-  /** Reads values with commas between them. `unpack(list)` gives all items if it is the last value, and else only the first. */
+  /**
+   * Parses a comma-separated list of values. `unpack(list)` yields all items in the last position, and only
+   * the first item elsewhere.
+   */
   #values(): Expression<LuaValue[]> {
     const parts: Expression[] = [];
     let rest: Expression | undefined;
@@ -244,7 +258,10 @@ class Compiler {
     };
   }
 
-  /** `least`: the lowest precedence of its operators. With `Infinity` it has no operators, only items and calls. */
+  /**
+   * Parses an expression whose operators have a precedence of at least `least`. With `Infinity`, accepts only
+   * indexing and calls.
+   */
   #expression(least = 1): Expression {
     return this.#deeper(() => {
       const first = this.#operand();
@@ -255,7 +272,7 @@ class Compiler {
     });
   }
 
-  /** Reads what is done to the value before it: taking an item, a call, or an operator with its right side. */
+  /** Parses an expression suffix: an index, a call, or a binary operator with its right operand. */
   #step(least: number): Step | undefined {
     if (this.#takes(".")) {
       const name = this.#name();
@@ -297,11 +314,14 @@ class Compiler {
     return (frame) => operator(operand(frame));
   }
 
-  /** A list. `{ok = text}` is a status and `{err = text}` an error; no other table has fields. */
+  /**
+   * Parses a table constructor. `{ok = text}` is a status and `{err = text}` is an error; all other tables
+   * must be lists.
+   */
   #table(): Expression {
     if (this.#tokens[this.#at + 1] !== "=") return this.#values();
     const name = this.#name();
-    if (name !== "ok" && name !== "err") throw notUnderstood(name);
+    if (name !== "ok" && name !== "err") throw unsupported(name);
     this.#expect("=");
     const text = this.#expression();
     const Table = name === "ok" ? Status : ErrorReply;
@@ -310,10 +330,10 @@ class Compiler {
 
   #variable(): Expression {
     let name = this.#name();
-    const place = this.#variables.lastIndexOf(name);
-    if (place >= 0) return ({ variables }) => variables[place];
+    const slot = this.#variables.lastIndexOf(name);
+    if (slot >= 0) return ({ variables }) => variables[slot];
     if (/^(redis|table|math)$/.test(name) && this.#takes(".")) name += `.${this.#name()}`;
-    if (!globals.has(name)) throw notUnderstood(name);
+    if (!globals.has(name)) throw unsupported(name);
     return () => globals.get(name);
   }
 }

@@ -1,4 +1,4 @@
-/** The replies to commands of Redis. Pure. */
+/** The types of Redis replies. Pure. */
 class Line {
   readonly text: string;
 
@@ -7,13 +7,13 @@ class Line {
   }
 }
 
-/** A short text such as `OK`. */
+/** A simple string reply, such as `OK`. */
 export class Status extends Line {}
 
-/** A refusal. Its first word is in capitals, and tells clients the kind of the refusal. */
+/** An error reply. Its first word is an uppercase error code. */
 export class ErrorReply extends Line {}
 
-/** The score of a member. Version 2 of the protocol writes it as a text. */
+/** A sorted set member's score. RESP2 encodes it as a string. */
 export class Score {
   readonly value: number;
 
@@ -26,7 +26,7 @@ export class Score {
   }
 }
 
-/** Members with their scores. Version 2 of the protocol writes them as one list. */
+/** Sorted set members with their scores. RESP2 encodes them as one flat array. */
 export class Ranking {
   readonly items: readonly (readonly [string, Score])[];
 
@@ -35,7 +35,7 @@ export class Ranking {
   }
 }
 
-/** The reply to a request that subscribes to channels or unsubscribes from them. Each channel has a message of its own. */
+/** The reply to a subscribe or unsubscribe command, encoded as one message per channel. */
 export class Channels {
   readonly what: string;
   readonly names: readonly string[];
@@ -46,7 +46,7 @@ export class Channels {
   }
 }
 
-/** Null means that there is no value. */
+/** `null` is the nil reply. */
 export type Reply =
   | string
   | number
@@ -59,10 +59,10 @@ export type Reply =
   | readonly Reply[]
   | ReadonlyMap<string, Reply>;
 
-/** The limit of one answer. */
+/** Maximum size of one reply. */
 export const answerBytesMax = 1_048_576;
 
-/** The bytes of the texts in a reply, with a little for each value. */
+/** Estimates a reply's size: the length of its strings, plus a small amount for each other value. */
 export function bytesIn(reply: Reply): number {
   if (typeof reply === "string") return reply.length;
   if (Array.isArray(reply)) return reply.reduce((sum: number, each: Reply) => sum + bytesIn(each), 0);
@@ -71,7 +71,7 @@ export function bytesIn(reply: Reply): number {
 
 export const ok = new Status("OK");
 
-/** The reply that `compute` gives, or the refusal that it throws. */
+/** Returns the result of `compute`, or the ErrorReply that it throws. */
 export function replyOf(compute: () => Reply): Reply {
   try {
     return compute();

@@ -1,6 +1,7 @@
 /**
- * The runtime of compiled scripts: Lua's values and operators, the functions that scripts may call, and the conversion of values between
- * Redis and Lua. `execute` runs one command, and its caller handles the changes. Pure.
+ * The runtime for compiled scripts: Lua values and operators, the built-in functions, and conversion between
+ * Redis replies and Lua values. `execute` runs a single command, and the caller is responsible for committing
+ * the changes. Pure.
  */
 import {
   answerBytesMax,
@@ -13,7 +14,7 @@ import {
   Status,
 } from "./reply.ts";
 
-/** Nil is undefined. A table is a list, or it has one field: `ok` of a status, `err` of a refusal. */
+/** Nil is represented as undefined. A table is a list, a status (`ok` field) or an error (`err` field). */
 export type LuaValue = undefined | boolean | number | string | LuaValue[] | Status | ErrorReply | LuaFunction;
 type LuaFunction = (args: readonly LuaValue[], call: ScriptCall) => LuaValue;
 
@@ -21,33 +22,44 @@ export interface ScriptCall {
   readonly keys: readonly string[];
   readonly args: readonly string[];
   readonly execute: (words: readonly string[]) => Reply;
-  /** Called for the work of the script: 1 for a call or a round of a loop. Throws Refusal when the request has done too much. */
+  /**
+   * Charges work to the request: 1 per call or loop iteration. Throws an ErrorReply if the request exceeds
+   * its limit.
+   */
   readonly work: (steps: number) => void;
 }
 
-/** Limits of one answer. Without them it could be endless, because a list may contain itself. */
+/**
+ * Maximum number of values in a reply. Without a limit, a list that contains itself would produce an infinite
+ * reply.
+ */
 const valuesMax = 2_000;
-/** The longest text to which another can be joined. Without a limit, a text could double in each round of a loop. */
-const textMax = 65_536;
+/**
+ * Maximum length of a concatenation operand. Without a limit, a string could double in each loop iteration.
+ */
+const stringLengthMax = 65_536;
 const numberLengthMax = 400;
 
 export function runScript(script: (call: ScriptCall) => LuaValue, call: ScriptCall): Reply {
   return replyOf(() => toReply(script(call), { values: 0, bytes: 0 }));
 }
 
-/** As in Redis: a list ends at its first nil, true is 1, a number loses its fraction, and 1/0 becomes the smallest integer. */
+/**
+ * Converts a Lua value as Redis does: a list ends at its first nil, true becomes 1, numbers are truncated,
+ * and 1/0 becomes the smallest integer.
+ */
 function toReply(value: LuaValue, count: { values: number; bytes: number }): Reply {
-  if (++count.values > valuesMax) throw new ErrorReply(`ERR the answer has more than ${valuesMax} values`);
+  if (++count.values > valuesMax) throw new ErrorReply(`ERR reply exceeds ${valuesMax} values`);
   if (typeof value === "string") count.bytes += value.length;
   if (count.bytes > answerBytesMax)
-    throw new ErrorReply(`ERR the answer has more than ${answerBytesMax} bytes`);
+    throw new ErrorReply(`ERR reply exceeds ${answerBytesMax} bytes`);
   if (value === undefined || value === false || typeof value === "function") return null;
   if (value === true) return 1;
   if (typeof value === "number") return Number.isFinite(value) ? Math.trunc(value) : Number.MIN_SAFE_INTEGER;
   return Array.isArray(value) ? Array.from(itemsOf([value]), ([, item]) => toReply(item, count)) : value;
 }
 
-/** As in Redis, a missing value is false. */
+/** Converts a reply to a Lua value. As in Redis, a nil reply becomes false. */
 function fromReply(reply: Reply): LuaValue {
   if (reply === null) return false;
   if (typeof reply !== "object" || reply instanceof Status || reply instanceof ErrorReply) return reply;
@@ -62,7 +74,7 @@ function command(words: readonly LuaValue[], { execute }: ScriptCall): LuaValue 
   return new ErrorReply("ERR Lua redis() command arguments must be strings or integers");
 }
 
-/** The names that scripts can use without defining them, besides KEYS and ARGV. */
+/** Predefined globals, in addition to KEYS and ARGV. */
 export const globals: ReadonlyMap<string, LuaValue> = new Map(
   Object.entries<LuaValue>({
     nil: undefined,
@@ -92,7 +104,7 @@ export function listIn(value: LuaValue): LuaValue[] {
   return Array.isArray(value) ? value : meaningless("index", value);
 }
 
-/** The items of a list with their positions, up to the first nil. */
+/** Iterates over a list's indexes and items up to the first nil, like `ipairs`. */
 export function* itemsOf([value]: readonly LuaValue[]): Iterable<readonly LuaValue[]> {
   const list = listIn(value);
   for (let i = 0; list[i] !== undefined; i++) yield [i + 1, list[i]];
@@ -113,13 +125,13 @@ export function itemAt(value: LuaValue, key: LuaValue): LuaValue {
 export function setItem(value: LuaValue, key: LuaValue, item: LuaValue): undefined {
   const list = listIn(value);
   if (typeof key !== "number" || !(key - 1 in list || key - 1 === list.length))
-    throw new ErrorReply("ERR a list has no gaps and no names");
+    throw new ErrorReply("ERR only lists are supported: indexes must be consecutive integers");
   list[key - 1] = item;
 }
 
-/** A text that is written like a number counts as one. */
+/** Converts a value to a number, coercing numeric strings as Lua does. */
 export function toNumber(value: LuaValue): number | undefined {
-  // A longer text is no number, and looking through it takes time.
+  // Treat longer strings as non-numeric, because scanning them is slow.
   if (typeof value === "string" && value.length > numberLengthMax) return undefined;
   const pattern = /^\s*(0x[\da-f]+|[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?)\s*$/i;
   if (typeof value === "string" && pattern.test(value)) return Number(value);
@@ -130,9 +142,9 @@ function numberIn(value: LuaValue): number {
   return toNumber(value) ?? meaningless("perform arithmetic on", value);
 }
 
-/** Writes a number with 14 digits, as Lua does. A word of a command has 17. */
+/** Converts a value to a string. Numbers get 14 significant digits as in Lua, or 17 as command arguments. */
 export function textIn(value: LuaValue, digits: 14 | 17 = 14): string {
-  if (typeof value === "string" && value.length > textMax) throw new ErrorReply("ERR a text is too long");
+  if (typeof value === "string" && value.length > stringLengthMax) throw new ErrorReply("ERR string is too long");
   if (typeof value === "string") return value;
   if (typeof value !== "number") return meaningless("concatenate", value);
   const text = value.toPrecision(digits).replace(/\.0*(?=e|$)|(?<=\.\d*)0+(?=e|$)/, "");
@@ -150,14 +162,14 @@ export function meaningless(attempt: string, value: LuaValue): never {
 
 type Operator = (left: LuaValue, right: () => LuaValue) => LuaValue;
 
-/** Less than 0 if `left` comes first. */
+/** Compares two values. Returns a negative number if `left` sorts first. */
 function order(left: LuaValue, right: LuaValue): number {
   if (typeof left !== typeof right || (typeof left !== "number" && typeof left !== "string"))
     throw new ErrorReply(`ERR attempt to compare ${typeName(left)} with ${typeName(right)}`);
   return Number(left > (right as typeof left)) - Number(left < (right as typeof left));
 }
 
-/** The operators with their precedence. */
+/** Binary operators and their precedence. */
 export const binaryOperators: ReadonlyMap<string, readonly [number, Operator]> = new Map([
   ["or", [1, (left, right) => (isTrue(left) ? left : right())]],
   ["and", [2, (left, right) => (isTrue(left) ? right() : left)]],

@@ -1,26 +1,29 @@
-/** The scripts that clients have sent to this node, by their SHA-1. Clients that hear NOSCRIPT send the text again. */
+/** This node's script cache, keyed by SHA-1. Clients resend the source when they get NOSCRIPT. */
 import { createHash } from "node:crypto";
 import { CompileFault, compileScript, type Script } from "./lua.ts";
 import { ErrorReply } from "./reply.ts";
 
 const scriptBytesMax = 16_384;
-/** The most bytes of the texts of known scripts. A compiled script takes up to 64 times the memory of its text. */
-const textBytesMax = 262_144;
+/**
+ * Maximum total source size of the cached scripts. A compiled script uses up to 64 times as much memory as
+ * its source.
+ */
+const cacheBytesMax = 262_144;
 
-interface Known {
+interface CachedScript {
   readonly script: Script;
   readonly bytes: number;
 }
 
 export class Scripts {
-  /** The oldest script is the first. */
-  readonly #known = new Map<string, Known>();
+  /** In insertion order, oldest first. */
+  readonly #known = new Map<string, CachedScript>();
   #bytes = 0;
-  /** Called with the reason when a script cannot be run here. */
+  /** Called with the reason when a script is rejected. */
   readonly #refused: (sha: string, why: string) => void;
 
-  constructor(refused: (sha: string, why: string) => void) {
-    this.#refused = refused;
+  constructor(onRejected: (sha: string, why: string) => void) {
+    this.#refused = onRejected;
   }
 
   find(sha: string): Script | ErrorReply {
@@ -30,16 +33,16 @@ export class Scripts {
     );
   }
 
-  /** `text`: one character a byte. */
-  load(text: string): { readonly sha: string; readonly script: Script | ErrorReply } {
-    const sha = createHash("sha1").update(text, "latin1").digest("hex");
+  /** Compiles and caches a script. `source` has one character per byte. */
+  load(source: string): { readonly sha: string; readonly script: Script | ErrorReply } {
+    const sha = createHash("sha1").update(source, "latin1").digest("hex");
     try {
       const known = this.#known.get(sha);
       if (known !== undefined) return { sha, script: known.script };
-      if (text.length > scriptBytesMax) throw new CompileFault(`it has more than ${scriptBytesMax} bytes`);
-      const script = compileScript(text);
-      this.#known.set(sha, { script, bytes: text.length });
-      this.#bytes += text.length;
+      if (source.length > scriptBytesMax) throw new CompileFault(`the script exceeds ${scriptBytesMax} bytes`);
+      const script = compileScript(source);
+      this.#known.set(sha, { script, bytes: source.length });
+      this.#bytes += source.length;
       this.#forgetOldest();
       return { sha, script };
     } catch (error) {
@@ -56,7 +59,7 @@ export class Scripts {
 
   #forgetOldest(): void {
     for (const [sha, { bytes }] of this.#known) {
-      if (this.#bytes <= textBytesMax) return;
+      if (this.#bytes <= cacheBytesMax) return;
       this.#known.delete(sha);
       this.#bytes -= bytes;
     }

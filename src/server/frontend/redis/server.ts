@@ -1,8 +1,9 @@
 /**
- * Serves Redis clients on the port of the HTTP server. A client may connect to any node: one that does not lead passes the bytes on to the
- * leader, unread. When the leader changes, all connections are closed, and the clients connect again.
+ * Serves Redis clients on the HTTP server's port. A client may connect to any node: a follower proxies the
+ * bytes to the leader without parsing them. On a leader change all connections are closed, and clients
+ * reconnect.
  *
- *   client ─▶ node that does not lead ─ "+" and all bytes as they come ─▶ leader ─▶ connection.ts
+ *    client ─▶ follower ─ "+", then the raw bytes ─▶ leader ─▶ connection.ts
  */
 import { connect, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
@@ -20,33 +21,33 @@ import { Scripts } from "./scripts.ts";
 
 export interface RedisOptions extends GateOptions {
   readonly name: string;
-  /** The URL of a member for clients, by its name. */
+  /** Returns a member's client URL, given its name. */
   urlOf(name: string): string | undefined;
   /** Called when a command or script is not supported. */
   refused(what: string, why: string): void;
-  /** Called when a request had no right to do something. */
+  /** Called when a request is denied for lack of permissions. */
   denied(why: string, from: Sender): void;
-  /** Called when the connection between a client and the leader could not be made, or broke. */
+  /** Called when a proxied connection to the leader fails or breaks. */
   cut(leader: string, why: string): void;
-  /** Called when a request has run into a bug. */
+  /** Called when a request hits a bug. */
   failed(error: unknown): void;
 }
 
 /**
- * The first byte of a connection that another member passes on. It must not be passed on again, because members may disagree about who
- * leads.
+ * First byte of a connection proxied by another member. Such a connection is never proxied again, because
+ * members may disagree about who the leader is.
  */
 const plus = 0x2b;
-const looksEveryMs = 50;
+const checkEveryMs = 50;
 /** How long a client waits for a leader. */
-const patienceMs = 5_000;
+const leaderWaitMs = 5_000;
 
-interface Open {
+interface OpenConnection {
   readonly socket: Socket;
   readonly isPassedOn: boolean;
   /** Undefined while there is no leader. */
   leader: string | undefined;
-  /** Present when this node answers the client itself. */
+  /** Set if this node serves the client itself. */
   connection?: Connection;
   isLeaving: boolean;
 }
@@ -57,7 +58,7 @@ export class RedisServer implements OtherProtocol {
   readonly #limits = limitsFor();
   readonly #keys: Keys;
   readonly #scripts: Scripts;
-  readonly #open = new Set<Open>();
+  readonly #open = new Set<OpenConnection>();
   #looking: NodeJS.Timeout | undefined;
 
   constructor(options: RedisOptions) {
@@ -72,27 +73,27 @@ export class RedisServer implements OtherProtocol {
     this.#scripts = new Scripts((sha, why) => options.refused(`script ${sha}`, why));
   }
 
-  /** Requests begin with `*`, except the checks of proxies. */
+  /** Redis requests start with `*`, except for the inline health checks of proxies. */
   takes(firstBytes: Buffer): boolean {
     return firstBytes[0] === 0x2a || firstBytes[0] === plus || isHealthCheck(firstBytes);
   }
 
-  /** The first bytes of `socket` must have arrived. */
+  /** Serves a connection. Its first bytes must already have arrived. */
   serve(socket: Socket): () => Activity {
     socket.on("error", () => socket.destroy());
     const first = isBarred(this.#options, socket) ? undefined : (socket.read(1) as Buffer);
-    const isPassedOn = first?.[0] === plus;
-    const open: Open = { socket, isPassedOn, leader: undefined, isLeaving: false };
+    const isProxied = first?.[0] === plus;
+    const open: OpenConnection = { socket, isPassedOn: isProxied, leader: undefined, isLeaving: false };
     if (first === undefined) this.#end(open, `-${secureOnly.text}\r\n`);
     else {
-      if (!isPassedOn) socket.unshift(first);
+      if (!isProxied) socket.unshift(first);
       this.#open.add(open);
       socket.on("close", () => this.#open.delete(open));
       socket.setNoDelay(true).setKeepAlive(true, 60_000);
-      socket.setTimeout(patienceMs, () =>
-        this.#end(open, "-TRYAGAIN nobody leads, or a node runs an older release\r\n"),
+      socket.setTimeout(leaderWaitMs, () =>
+        this.#end(open, "-TRYAGAIN no leader, or a node is running an older release\r\n"),
       );
-      this.#looking ??= setInterval(() => this.#look(), looksEveryMs).unref();
+      this.#looking ??= setInterval(() => this.#look(), checkEveryMs).unref();
       this.#lead(open);
     }
     return () => activityOf(open);
@@ -103,19 +104,19 @@ export class RedisServer implements OtherProtocol {
     for (const open of this.#open) this.#end(open);
   }
 
-  /** Ends the connection once the client has read its answers. */
-  #end(open: Open, text = ""): void {
+  /** Closes the connection after its pending replies have been sent. */
+  #end(open: OpenConnection, text = ""): void {
     if (open.isLeaving) return;
     open.isLeaving = true;
     if (text !== "") open.socket.write(text);
     open.socket.destroySoon();
   }
 
-  /** The name of the member that can answer now. */
+  /** The name of the leader, if one is ready to serve requests. */
   get #leader(): string | undefined {
     const node = this.#options.node();
-    const away = node?.notLeading();
-    return away === undefined ? (node?.isServing ? this.#options.name : undefined) : away.leader;
+    const notLeading = node?.notLeading();
+    return notLeading === undefined ? (node?.isServing ? this.#options.name : undefined) : notLeading.leader;
   }
 
   #look(): void {
@@ -126,49 +127,49 @@ export class RedisServer implements OtherProtocol {
     }
   }
 
-  #lead(open: Open): void {
-    const { socket, isPassedOn } = open;
+  #lead(open: OpenConnection): void {
+    const { socket, isPassedOn: isProxied } = open;
     const { name, urlOf } = this.#options;
     const leader = this.#leader;
     const url = leader === undefined ? undefined : urlOf(leader);
-    // The leader of a new cluster can serve keys only when all members have told it their version.
+    // A new cluster's leader can serve keys only after all members have reported their version.
     const { version = keysVersion } = this.#options.node()?.leaderView()?.state ?? {};
     if (leader === undefined || url === undefined || version < keysVersion) return;
     open.leader = leader;
     socket.setTimeout(0);
-    const place = addressIn(url);
-    if (leader === name) this.#answer(open, place);
-    else if (isPassedOn) socket.destroy();
-    else this.#passOn(open, place);
+    const address = addressIn(url);
+    if (leader === name) this.#answer(open, address);
+    else if (isProxied) socket.destroy();
+    else this.#passOn(open, address);
   }
 
-  #passOn(open: Open, place: Pick<Surroundings, "host" | "port">): void {
+  #passOn(open: OpenConnection, address: Pick<Surroundings, "host" | "port">): void {
     const { socket } = open;
     const { tls, cut } = this.#options;
-    const there =
+    const upstream =
       tls === undefined
-        ? connect(place)
-        : connectSecurely({ ...place, secureContext: clientContext(tls.certificates.current) });
-    there.setNoDelay(true).write(Buffer.of(plus));
-    there.on("error", ({ message }) => cut(`${place.host}:${place.port}`, message));
-    there.on("close", () => this.#end(open));
-    socket.on("close", () => there.destroy());
-    socket.pipe(there).pipe(socket);
+        ? connect(address)
+        : connectSecurely({ ...address, secureContext: clientContext(tls.certificates.current) });
+    upstream.setNoDelay(true).write(Buffer.of(plus));
+    upstream.on("error", ({ message }) => cut(`${address.host}:${address.port}`, message));
+    upstream.on("close", () => this.#end(open));
+    socket.on("close", () => upstream.destroy());
+    socket.pipe(upstream).pipe(socket);
   }
 
-  #answer(open: Open, place: Pick<Surroundings, "host" | "port">): void {
+  #answer(open: OpenConnection, address: Pick<Surroundings, "host" | "port">): void {
     const { socket } = open;
     const { access, node, denied, refused } = this.#options;
-    const signed = (token: string | undefined): Sender => ({
+    const senderOf = (token: string | undefined): Sender => ({
       headers: token === undefined ? {} : { "holdfast-token": token },
       socket,
     });
-    const around: Surroundings = {
+    const host: Surroundings = {
       keys: this.#keys,
       scripts: this.#scripts,
-      identify: (token) => identifyCaller(this.#options, signed(token)),
+      identify: (token) => identifyCaller(this.#options, senderOf(token)),
       hasTokens: () => access?.() !== undefined,
-      ...place,
+      ...address,
       others: () =>
         (node()?.status().members ?? []).flatMap(({ name }) => {
           const url = name === this.#options.name ? undefined : this.#options.urlOf(name);
@@ -177,7 +178,7 @@ export class RedisServer implements OtherProtocol {
       followers: () => (node()?.status().configuration.quorum ?? 1) - 1,
       unread: () => socket.writableLength,
       unreadMax: this.#limits.answersBytes,
-      denied: (why, token) => denied(why, signed(token)),
+      denied: (why, token) => denied(why, senderOf(token)),
       refused: (command) => refused(`command ${command.slice(0, 64)}`, "unknown"),
     };
     const flow = (): void =>
@@ -186,7 +187,7 @@ export class RedisServer implements OtherProtocol {
       socket.write(text, "latin1");
       flow();
     };
-    const connection = new Connection(around, write, () => this.#end(open));
+    const connection = new Connection(host, write, () => this.#end(open));
     open.connection = connection;
     socket.on("drain", flow);
     socket.on("data", (bytes) => {
@@ -207,11 +208,12 @@ function addressIn(url: string): { readonly host: string; readonly port: number 
   return { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) };
 }
 
-function activityOf({ socket, connection, isLeaving }: Open): Activity {
+function activityOf({ socket, connection, isLeaving }: OpenConnection): Activity {
   const keptBytes = connection?.keptBytes ?? 0;
   if (isLeaving || socket.writableNeedDrain)
     return { kind: isLeaving ? "leaving" : "unread", progress: socket.writableLength, keptBytes };
-  // Another member watches over a connection that is passed on to it, and a client that waits for a leader has a limit of its own.
+  // No timeout here: the leader supervises proxied connections, and a client waiting for a leader has its own
+  // timeout.
   if (connection === undefined) return { kind: "at-ease", progress: 0, keptBytes };
   const kind = connection.isAsking ? "asking" : connection.hasAnyRight ? "at-ease" : "idle";
   return { kind, progress: connection.requests, keptBytes };

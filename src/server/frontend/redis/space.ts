@@ -1,6 +1,6 @@
 /**
- * The keys as one batch of requests sees them: the applied state, with the changes of the earlier requests of the batch. At the end,
- * `changes` gives the content of the log entry (`change-keys`).
+ * The key space as seen by one batch of requests: the applied state, overlaid with the changes made by
+ * earlier requests in the batch. At the end, `changes` returns the contents of the `change-keys` log entry.
  */
 import type { Caller, Role } from "../../../api/access.ts";
 import { utf8Length } from "../../../api/names.ts";
@@ -13,34 +13,36 @@ import type { Entry, KeySpace, Value } from "./commands.ts";
 import { lockNameOf, storedNameOf } from "./names.ts";
 import { ErrorReply } from "./reply.ts";
 
-interface Looked {
+interface AccessedKey {
   readonly resource: Resource | undefined;
   entry: Entry;
   change: KeyFate;
 }
 
-/** The client whose request is being decided. */
+/** The client whose request is being evaluated. */
 export interface Asker {
   readonly database: number;
   readonly caller: Caller;
-  /** The values that its request names. An expired token can use only keys that have one of them. */
+  /**
+   * The values mentioned in the request. An expired token can access only keys that have one of these values.
+   */
   readonly values: readonly string[];
 }
 
-/** What one request may use. `written`: bytes of the names and values in its part of the log entry. */
+/** Limits per request. `writtenBytes` counts the names and values in the request's part of the log entry. */
 const requestLimits = { keys: 1_000, readBytes: 4 * 1_048_576, writtenBytes: 1_048_576, steps: 10_000 };
-/** The requests of a batch are decided until together they have used so much. */
+/** A batch is closed once its requests have used this much in total. */
 const batchLimits = { keys: 1_000, readBytes: 4 * 1_048_576, writtenBytes: 262_144 };
-/** The bytes that a key takes in an entry, besides its name and value. */
+/** Per-key overhead in a log entry, in addition to the name and value. */
 const keyBytes = 32;
 
 export class Space implements KeySpace {
   asker: Asker = { database: 0, caller: { grants: [] }, values: [] };
   readonly #view: View;
   readonly #wallMs: number;
-  /** The keys that were looked at, by the name of their lock. */
-  readonly #looked = new Map<string, Looked>();
-  /** What all requests have used, and what those before the present one had. */
+  /** Keys accessed so far, by lock name. */
+  readonly #looked = new Map<string, AccessedKey>();
+  /** Usage of the whole batch, now and before the current request. */
   #used = { keys: 0, readBytes: 0, writtenBytes: 0, steps: 0 };
   #usedBefore = { ...this.#used };
 
@@ -49,13 +51,13 @@ export class Space implements KeySpace {
     this.#wallMs = wallMs;
   }
 
-  /** Call it before each request. */
-  begin(asker: Asker): void {
-    this.asker = asker;
+  /** Must be called before each request. */
+  begin(requester: Asker): void {
+    this.asker = requester;
     this.#usedBefore = { ...this.#used };
   }
 
-  /** True when no more requests should be decided together with those before. */
+  /** True if no more requests should be added to this batch. */
   get isFull(): boolean {
     const { keys, readBytes, writtenBytes } = this.#used;
     return (
@@ -69,103 +71,106 @@ export class Space implements KeySpace {
 
   look(key: string, isToChange = false): Entry {
     const { entry } = this.#find(key, isToChange ? "acquire" : "read");
-    this.#use("readBytes", lengthOf(entry.value), "bytes of values that it reads");
+    this.#use("readBytes", lengthOf(entry.value), "bytes read");
     this.work(1);
     return entry;
   }
 
-  /** Counts the work of a request: the leader does nothing else while it is decided. A step is a look at a key, a call or a round of a loop. */
+  /**
+   * Charges work to the request, because evaluating it blocks the leader. A step is a key access, a call or a
+   * loop iteration.
+   */
   work(steps: number): void {
-    this.#use("steps", steps, "calls and rounds of loops, or fewer long ones");
+    this.#use("steps", steps, "steps (calls and loop iterations; long ones count more)");
   }
 
   put(key: string, value: Value, lease: number | "none" | "kept"): void {
-    const looked = this.#find(key, "acquire");
-    const { entry, change } = looked;
+    const accessed = this.#find(key, "acquire");
+    const { entry, change } = accessed;
     const before = entry.kind === "key" ? entry : undefined;
     if (hasExpired(this.asker.caller) && !isPartOf(value, before?.value)) throw new ErrorReply(expired);
-    const metadata = written(value);
+    const metadata = encodeValue(value);
     const bytes = utf8Length(metadata.flat().join(""));
     const { metadataBytes = 0 } = this.#view.state.settings ?? {};
     if (bytes > metadataBytes)
-      throw new ErrorReply(`ERR value is too long: the setting metadataBytes allows ${metadataBytes} bytes`);
+      throw new ErrorReply(`ERR value is too long: the metadataBytes setting allows ${metadataBytes} bytes`);
     this.#write(bytes);
     const keptMs = change.fate === "same" ? "kept" : change.leaseMs;
     const leaseMs = lease === "kept" ? keptMs : lease === "none" ? undefined : lease;
-    const fate = before === undefined || change.fate === "new" ? "new" : "changed";
-    looked.change = { ...change, fate, value: metadata, leaseMs };
+    const effect = before === undefined || change.fate === "new" ? "new" : "changed";
+    accessed.change = { ...change, fate: effect, value: metadata, leaseMs };
     const leftMs = leaseMs === "kept" ? before?.leftMs : leaseMs;
-    looked.entry = { kind: "key", value, leftMs, fence: before?.fence };
+    accessed.entry = { kind: "key", value, leftMs, fence: before?.fence };
   }
 
   free(key: string): void {
-    const looked = this.#find(key, "acquire");
-    const { resource, change } = looked;
-    looked.change = { ...change, fate: resource ? "freed" : "same", value: [], leaseMs: undefined };
-    // If a claim waits over HTTP, it gets the lock.
+    const accessed = this.#find(key, "acquire");
+    const { resource, change } = accessed;
+    accessed.change = { ...change, fate: resource ? "freed" : "same", value: [], leaseMs: undefined };
+    // A waiting HTTP claim, if any, is granted the lock next.
     const isWanted = resource !== undefined && resource.queue.size > 0;
-    looked.entry = isWanted ? { kind: "locked", value: "", leftMs: 1 } : { kind: "free" };
+    accessed.entry = isWanted ? { kind: "locked", value: "", leftMs: 1 } : { kind: "free" };
   }
 
-  /** Undefined when nothing changes. */
+  /** Returns the batch's changes, or undefined if there are none. */
   changes(): readonly KeyFate[] | undefined {
     const keys = Array.from(this.#looked.values(), ({ change }) => change);
-    return keys.every(({ fate }) => fate === "same") ? undefined : keys;
+    return keys.every(({ fate: effect }) => effect === "same") ? undefined : keys;
   }
 
-  /** Every access to a key goes through this method, so it checks the rights of the client. */
-  #find(key: string, needed: Role): Looked {
+  /** All key accesses go through this method, so it also checks the client's permissions. */
+  #find(key: string, needed: Role): AccessedKey {
     const { database, caller, values } = this.asker;
     const name = lockNameOf(key, database);
-    const lack = lackOf(caller, needed, name);
-    if (lack?.code === "forbidden")
-      throw new ErrorReply(`NOPERM the token ${caller.name} lacks the role ${needed} for '${key}'`);
-    if (lack !== undefined)
-      throw new ErrorReply(`NOAUTH Authentication required: the role ${needed} for '${key}'`);
+    const denial = lackOf(caller, needed, name);
+    if (denial?.code === "forbidden")
+      throw new ErrorReply(`NOPERM token "${caller.name}" lacks the ${needed} role for '${key}'`);
+    if (denial !== undefined)
+      throw new ErrorReply(`NOAUTH Authentication required: '${key}' needs the ${needed} role`);
     const stored = storedNameOf(name, this.#view.state);
-    const looked = this.#looked.get(stored) ?? this.#lookAt(stored);
-    const { value } = looked.entry;
-    if (value !== undefined && hasExpired(caller) && !textsIn(value).some((text) => values.includes(text)))
+    const accessed = this.#looked.get(stored) ?? this.#lookAt(stored);
+    const { value } = accessed.entry;
+    if (value !== undefined && hasExpired(caller) && !stringsIn(value).some((text) => values.includes(text)))
       throw new ErrorReply(expired);
-    return looked;
+    return accessed;
   }
 
-  #lookAt(name: string): Looked {
+  #lookAt(name: string): AccessedKey {
     this.#use("keys", 1, "keys");
-    // The entry also names the keys that do not change.
+    // The log entry also lists keys that were only read.
     this.#write(name.length);
     const resource = this.#view.state.resources.get(name);
     const seen = resource?.revision ?? 0;
     const change = { name, seen, fate: "same", value: [], leaseMs: undefined } as const;
-    const looked = { resource, entry: entryOf(resource, this.#view.clusterTimeMs), change };
-    this.#looked.set(name, looked);
-    return looked;
+    const accessed = { resource, entry: entryOf(resource, this.#view.clusterTimeMs), change };
+    this.#looked.set(name, accessed);
+    return accessed;
   }
 
   #write(bytes: number): void {
-    this.#use("writtenBytes", bytes + keyBytes, "bytes that it names and writes");
+    this.#use("writtenBytes", bytes + keyBytes, "bytes of key names and written values");
   }
 
-  /** Throws Refusal when the request has used too much. */
-  #use(what: keyof typeof requestLimits, amount: number, inWords: string): void {
+  /** Records usage. Throws an ErrorReply if the request exceeds its limit. */
+  #use(what: keyof typeof requestLimits, amount: number, unit: string): void {
     this.#used[what] += amount;
     if (this.#used[what] - this.#usedBefore[what] > requestLimits[what])
-      throw new ErrorReply(`ERR one request has at most ${requestLimits[what]} ${inWords}`);
+      throw new ErrorReply(`ERR request exceeds the limit of ${requestLimits[what]} ${unit}`);
   }
 }
 
 const expired =
-  "NOPERM the token has expired: it renews and gives back only keys whose value the request names";
+  "NOPERM the token has expired: it can only renew or release keys whose value is given in the request";
 
-/** The texts by which a client proves that a key is its own: the value, or the members of a sorted set. */
-function textsIn(value: Value): readonly string[] {
+/** Returns the strings that prove ownership of a key: its value, or the members of its sorted set. */
+function stringsIn(value: Value): readonly string[] {
   return typeof value === "string" ? [value] : [...value.keys()];
 }
 
-/** True when `value` has nothing that `before` did not have. */
+/** Returns true if `value` contains nothing that `before` did not. */
 function isPartOf(value: Value, before: Value | undefined): boolean {
-  const known = before === undefined ? [] : textsIn(before);
-  return textsIn(value).every((text) => known.includes(text));
+  const known = before === undefined ? [] : stringsIn(before);
+  return stringsIn(value).every((text) => known.includes(text));
 }
 
 function lengthOf(value: Value | undefined): number {
@@ -188,17 +193,20 @@ function entryOf(resource: Resource | undefined, nowMs: number): Entry {
     return { kind: "locked", value: holder.id, leftMs: Math.max(0, session.expiresAt - nowMs) };
   const { at = 0, fence } = grant ?? {};
   const leftMs = terms.maxHoldMs && Math.max(0, Math.ceil(at + terms.maxHoldMs - nowMs));
-  return { kind: "key", value: readValue(terms.metadata), leftMs, fence };
+  return { kind: "key", value: decodeValue(terms.metadata), leftMs, fence };
 }
 
-/** A sorted set is stored as one text too, because the limit on the metadata of a hold counts bytes. */
-function written(value: Value): Metadata {
+/**
+ * Encodes a value as metadata. A sorted set is also stored as a single string, because the metadata limit
+ * counts bytes.
+ */
+function encodeValue(value: Value): Metadata {
   return [
     typeof value === "string" ? ["value", value] : ["members", JSON.stringify([...value].flat().map(String))],
   ];
 }
 
-function readValue([[kind, text] = ["value", ""]]: Metadata): Value {
+function decodeValue([[kind, text] = ["value", ""]]: Metadata): Value {
   if (kind === "value") return text;
   const words = JSON.parse(text) as readonly string[];
   return new Map(words.flatMap((word, i) => (i % 2 === 0 ? [[word, Number(words[i + 1])] as const] : [])));

@@ -1,32 +1,32 @@
 /**
- * Requests that wait for EXEC, and the keys that must not change before it. Both have limits, because they stay in memory for as long as
- * their client likes.
+ * MULTI/EXEC transactions and WATCH. Both are size-limited, because a client can keep them in memory
+ * indefinitely.
  */
 import type { KeySpace } from "./commands.ts";
 import { answerBytesMax, bytesIn, ErrorReply, ok, type Reply, replyOf } from "./reply.ts";
 import type { Space } from "./space.ts";
 
-/** Computes the reply when all waiting requests are decided together (`keys.ts`). */
+/** Computes a reply when the request's batch is evaluated (`keys.ts`). */
 export type Step = (space: Space) => Reply;
 
 const transactionBytesMax = 1_048_576;
 const watchedMax = 1_024;
-/** The memory that a request takes besides its words. */
+/** Memory overhead per request, in addition to its arguments. */
 const requestOverhead = 500;
 
-/** What a request takes in memory. Each character is a byte. */
+/** Estimates a request's memory use, at one byte per character. */
 export function bytesOf(request: readonly string[]): number {
   return request.reduce((sum, word) => sum + word.length + 16, requestOverhead);
 }
 
-/** The words of a request that can be values: those behind its key, or behind all keys of a script. */
+/** Returns the arguments that may be values: those after the key, or after all keys of a script. */
 export function valuesIn(request: readonly string[]): readonly string[] {
   const isScript = /^EVAL(SHA)?$/i.test(request[0] ?? "");
   return request.slice(isScript ? 3 + Number(request[2]) : 2);
 }
 
 const tooLong = new ErrorReply(
-  `ERR done, but the answers of one transaction have at most ${answerBytesMax} bytes`,
+  `ERR command executed, but the transaction's replies exceed ${answerBytesMax} bytes`,
 );
 
 export class Transaction {
@@ -39,13 +39,16 @@ export class Transaction {
     return this.#bytes;
   }
 
-  /** `read` turns the request into a part of the transaction. After a refusal EXEC does nothing, so no part is kept. */
+  /**
+   * Queues a request, which `read` converts into a step or reply. After an error EXEC aborts, so all queued
+   * steps are dropped.
+   */
   add(request: readonly string[], read: () => Step | Reply): ErrorReply | undefined {
     this.#bytes += bytesOf(request);
-    const isRoom = this.#bytes <= transactionBytesMax;
-    const part = isRoom
+    const fits = this.#bytes <= transactionBytesMax;
+    const part = fits
       ? read()
-      : new ErrorReply(`ERR a transaction has at most ${transactionBytesMax} bytes`);
+      : new ErrorReply(`ERR transaction exceeds ${transactionBytesMax} bytes`);
     if (part instanceof ErrorReply) {
       this.#isRefused = true;
       this.#parts = [];
@@ -58,7 +61,7 @@ export class Transaction {
     return undefined;
   }
 
-  /** The reply to EXEC. */
+  /** Returns the step that runs the transaction for EXEC, or an error if it was aborted. */
   execute(watched: Watched): Step | ErrorReply {
     if (this.#isRefused) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
     return (space) => {
@@ -74,7 +77,7 @@ export class Transaction {
   }
 }
 
-/** The keys that a client watches, with their values at that time. */
+/** The keys that a client watches, with their values at the time of WATCH. */
 export class Watched {
   readonly #keys = new Map<string, string | ErrorReply>();
   #bytes = 0;
@@ -83,14 +86,17 @@ export class Watched {
     return this.#bytes;
   }
 
-  /** Refuses keys that cannot be seen, and too many. Then EXEC does nothing, also if the client ignores the refusal. */
+  /**
+   * Watches keys. Returns an error for unreadable keys or too many keys, in which case EXEC aborts even if
+   * the client ignores the error.
+   */
   add(space: KeySpace, keys: readonly string[]): Reply {
     for (const key of keys) {
-      const isRoom = this.#keys.size < watchedMax || this.#keys.has(key);
-      const value = isRoom
-        ? valueOf(space, key)
-        : new ErrorReply(`ERR a connection watches at most ${watchedMax} keys`);
-      this.#keys.set(isRoom ? key : "", value);
+      const fits = this.#keys.size < watchedMax || this.#keys.has(key);
+      const value = fits
+        ? fingerprintOf(space, key)
+        : new ErrorReply(`ERR a connection can watch at most ${watchedMax} keys`);
+      this.#keys.set(fits ? key : "", value);
     }
     this.#bytes = 0;
     for (const [key, value] of this.#keys)
@@ -100,13 +106,13 @@ export class Watched {
 
   hasChanged(space: KeySpace): boolean {
     return [...this.#keys].some(
-      ([key, value]) => value instanceof ErrorReply || valueOf(space, key) !== value,
+      ([key, value]) => value instanceof ErrorReply || fingerprintOf(space, key) !== value,
     );
   }
 }
 
-/** A text that changes when the value of the key changes, whatever kind of value it is. */
-function valueOf(space: KeySpace, key: string): string | ErrorReply {
+/** Returns a fingerprint that changes whenever the key's value changes, for any value type. */
+function fingerprintOf(space: KeySpace, key: string): string | ErrorReply {
   const reply = replyOf(() => {
     const { kind, value } = space.look(key);
     return JSON.stringify([kind, typeof value === "object" ? [...value] : value]);
