@@ -1,10 +1,13 @@
 /**
- * The directory of `holdfast dev`: a cluster file, which begins with a mark, and one data directory for each node. A directory that has
- * files but no such mark is refused. Files that `holdfast dev` did not make are never changed.
+ * The `holdfast dev` directory: a cluster file that starts with a marker, and one data directory per node. A
+ * non-empty directory without the marker is rejected. Files that `holdfast dev` did not create are never
+ * modified.
  *
- *   cluster.yaml   written here, kept when the ports stay      n1/ n2/ n3/   data of the nodes
- *   n1.log …       what the nodes said since the last start    .gitignore    keeps all of it out of repositories
- *   tls/           certificates and the first token, with `--secure`
+ *   cluster.yaml   generated; kept unless the ports change
+ *   n1/ n2/ n3/    node data
+ *   n1.log …       node logs since the last start
+ *   tls/           certificates and the admin token, with `--secure`
+ *   .gitignore     keeps the directory out of version control
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -36,15 +39,16 @@ export interface DevDirectoryOptions {
 }
 
 export const devHost = "127.0.0.1";
-const mark = "# Made by `holdfast dev`";
+const marker = "# Made by `holdfast dev`";
 const ignoreName = ".gitignore";
 const defaultNodes = 3;
 const defaultPort = 7400;
 const peerPortOffset = 10;
 
 /**
- * Finds or creates the directory, and empties it if `fresh` is set. Before it writes anything, it rejects with CliError (71, 73, 78) or
- * ConfigError, also when a cluster runs on the directory or a port is in use.
+ * Finds or creates the directory, and empties it if `fresh` is set. Validates before writing anything:
+ * rejects with CliError (71, 73, 78) or ConfigError, for example if a cluster is running in the directory or
+ * a port is in use.
  */
 export async function prepareDevDirectory(options: DevDirectoryOptions) {
   const { data, fresh: isFresh = false } = options;
@@ -61,10 +65,10 @@ export async function prepareDevDirectory(options: DevDirectoryOptions) {
     mkdirSync(path, { recursive: true, mode: 0o700 });
     if (isFresh) wipe(path);
     const isSecure = options.secure === true || before?.security.tls !== undefined;
-    const isAsBefore =
+    const isUnchanged =
       before?.members[0]?.http.port === nodes[0]?.httpPort &&
       isSecure === (before?.security.tls !== undefined);
-    if (!isAsBefore) writeFileSync(configPath, clusterFileText(nodes, isSecure));
+    if (!isUnchanged) writeFileSync(configPath, formatClusterFile(nodes, isSecure));
     writeFileSync(join(path, ignoreName), "*\n");
     const { clusterName, security } = readConfig(configPath);
     const members = nodes.map(({ id }) => ({ clusterName, id, hosts: ["localhost", devHost, "::1"] }));
@@ -77,22 +81,22 @@ export async function prepareDevDirectory(options: DevDirectoryOptions) {
       path,
       configPath,
       nodes,
-      // If no node has ever run, all of them are needed to found the cluster.
-      isNew: !nodes.some(({ dataPath }) => isFounded(dataPath)),
-      /** The folder of certificates. Undefined without TLS. */
+      // If no node has ever run, all of them are needed to bootstrap the cluster.
+      isNew: !nodes.some(({ dataPath }) => isBootstrapped(dataPath)),
+      /** The certificate directory. Undefined without TLS. */
       tls: security.tls,
     };
   } catch (error) {
-    // Only errors of the system get this advice.
+    // This advice applies only to system errors.
     const { code, message } = error as NodeJS.ErrnoException;
     if (typeof code !== "string" || !/^E[A-Z]+$/.test(code)) throw error;
-    const detail = `cannot use ${path}: ${message}\nName another directory with --data.`;
+    const detail = `cannot use ${path}: ${message}\nChoose another directory with --data.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
   }
 }
 
-/** An identity that cannot be read counts as founded. `server` will refuse it with an explanation. */
-function isFounded(dataPath: string): boolean {
+/** An unreadable identity counts as bootstrapped; `server` will reject it with an explanation. */
+function isBootstrapped(dataPath: string): boolean {
   try {
     return readIdentity(dataPath)?.state !== "new";
   } catch {
@@ -100,25 +104,28 @@ function isFounded(dataPath: string): boolean {
   }
 }
 
-/** Throws when nodes run on the data, because they must neither lose it nor get other ports. */
+/** Throws if nodes are running in the directory, because their data and ports must not change under them. */
 async function checkIdle(path: string): Promise<void> {
   for (const name of readdirSync(path)) {
     const store = join(path, name, storeDirectoryName);
     if (!/^n\d$/.test(name) || !existsSync(store) || !(await isOpenElsewhere(store))) continue;
-    const detail = `a cluster runs on ${path} already (${name})\nStop it, or name another directory with --data.`;
+    const detail = `a cluster is already running in ${path} (${name})\nStop it, or choose another directory with --data.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "in-use", detail });
   }
 }
 
-/** Throws unless the directory is empty or was made by `holdfast dev`. */
+/** Throws unless the directory is empty or was created by `holdfast dev`. */
 function checkOwn(path: string, configPath: string): void {
   if (readdirSync(path).length === 0) return;
-  if (existsSync(configPath) && readFileSync(configPath, "utf8").startsWith(mark)) return;
-  const detail = `${path} is not empty and was not made by \`holdfast dev\`\nName another directory with --data.`;
+  if (existsSync(configPath) && readFileSync(configPath, "utf8").startsWith(marker)) return;
+  const detail = `${path} is not empty and was not created by \`holdfast dev\`\nChoose another directory with --data.`;
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "not-empty", detail });
 }
 
-/** Removes the cluster file last, because it marks the directory as one of `holdfast dev`. */
+/**
+ * Empties the directory. The cluster file goes last, because it marks the directory as belonging to
+ * `holdfast dev`.
+ */
 function wipe(path: string): void {
   for (const name of readdirSync(path)) {
     if (/^n\d(\.log)?$/.test(name)) rmSync(join(path, name), { recursive: true, force: true });
@@ -139,8 +146,8 @@ function plan(
   const count = options.nodes ?? before?.members.length ?? defaultNodes;
   if (before !== undefined && before.members.length !== count) {
     const detail =
-      `${path} holds a cluster of ${before.members.length} nodes, and its members do not change\n` +
-      "Leave --nodes out, begin again with --fresh, or name another directory with --data.";
+      `${path} contains a cluster of ${before.members.length} nodes, which --nodes cannot resize\n` +
+      "Omit --nodes, start over with --fresh, or choose another directory with --data.";
     throw new CliError({ exitCode: exitCodes.configuration, code: "configuration", detail });
   }
   const port = options.port ?? before?.members[0]?.http.port ?? defaultPort;
@@ -158,17 +165,17 @@ function plan(
 
 async function checkPorts(nodes: readonly DevNode[]): Promise<void> {
   for (const port of nodes.flatMap(({ httpPort, peerPort }) => [httpPort, peerPort])) {
-    const why = await whyTaken(port);
+    const why = await probePort(port);
     if (why === undefined) continue;
     const other = (nodes[0]?.httpPort ?? defaultPort) + 100;
-    // npm takes all options before `--` for itself.
+    // npm consumes all options before `--`.
     const command = process.env["npm_lifecycle_event"] === "start" ? "npm start --" : "holdfast dev";
-    const detail = `port ${port} ${why}\nChoose others with --port: \`${command} --port ${other}\`.`;
+    const detail = `port ${port} ${why}\nChoose other ports with --port: \`${command} --port ${other}\`.`;
     throw new CliError({ exitCode: exitCodes.cannotListen, code: "cannot-listen", detail });
   }
 }
 
-function whyTaken(port: number): Promise<string | undefined> {
+function probePort(port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const probe = createServer();
     probe.once("error", ({ code, message }: NodeJS.ErrnoException) => {
@@ -178,13 +185,13 @@ function whyTaken(port: number): Promise<string | undefined> {
   });
 }
 
-function clusterFileText(nodes: readonly DevNode[], isSecure: boolean): string {
+function formatClusterFile(nodes: readonly DevNode[], isSecure: boolean): string {
   const members = nodes.map(
     ({ id, httpPort, peerPort }) =>
       `  - { id: ${id}, peer: "${devHost}:${peerPort}", http: "${devHost}:${httpPort}" }`,
   );
   return [
-    `${mark}, for development only. Timing, settings and limits may be added; other ports rewrite it.`,
+    `${marker}, for development only. You can add timing, settings and limits; changing the ports regenerates this file.`,
     "clusterName: dev",
     "members:",
     ...members,

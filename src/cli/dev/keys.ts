@@ -1,14 +1,15 @@
-/**
- * Reads single keys from a terminal. Without a terminal there are no keys, and only signals control the command.
- */
+/** Reads single keypresses from a terminal. Without a terminal, only signals control the command. */
 import { readFileSync } from "node:fs";
 
-/** Begins to read keys and calls the function of each. The returned function restores the terminal, and may be called twice. */
+/**
+ * Starts reading keys and calls the handler for each. Returns an idempotent function that restores the
+ * terminal.
+ */
 export function watchKeys(keys: Readonly<Record<string, () => void>>): () => void {
   if (!hasKeys()) return () => {};
   const { stdin } = process;
   const read = (bytes: Buffer) => {
-    // A raw terminal sends Ctrl-C and Ctrl-D as bytes.
+    // In raw mode, Ctrl-C and Ctrl-D arrive as bytes.
     for (const key of bytes.toString("latin1")) keys[key === "\u0003" || key === "\u0004" ? "q" : key]?.();
   };
   stdin.setRawMode(true);
@@ -21,12 +22,18 @@ export function watchKeys(keys: Readonly<Record<string, () => void>>): () => voi
   };
 }
 
-/** False in the background of a terminal: touching its modes from there would stop the process. */
+/**
+ * Returns true if keys can be read. False in a background job, which would be stopped if it changed the
+ * terminal mode.
+ */
 export function hasKeys(): boolean {
   return process.stdin.isTTY === true && isForeground();
 }
 
-/** True when this process may read the terminal. In `/proc/self/stat` field 5 is the process group, and field 8 that of the terminal. */
+/**
+ * Returns true if this process is in the terminal's foreground process group. In `/proc/self/stat`, field 5
+ * is the process group and field 8 is the foreground group.
+ */
 function isForeground(): boolean {
   try {
     const stat = readFileSync("/proc/self/stat", "utf8");

@@ -1,6 +1,7 @@
 /**
- * One node of a local cluster as a separate process. It stays in the process group of `holdfast dev`, and its stdin is a pipe to which
- * nothing is written. When `holdfast dev` ends, even by SIGKILL, the pipe closes and the node stops.
+ * Runs one node of a local cluster as a child process. The child stays in the process group of
+ * `holdfast dev`, and its stdin is a pipe that is never written to. When `holdfast dev` exits, even by
+ * SIGKILL, the pipe closes and the node stops.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
@@ -9,19 +10,19 @@ import type { ClusterView } from "../../api/types.ts";
 import { exchange } from "../../clients/typescript/http.ts";
 import { type DevDirectory, type DevNode, devHost } from "./directory.ts";
 
-/** How a process ended. Either `exitCode` or `signal` is defined. */
+/** How a process exited. Either `exitCode` or `signal` is defined. */
 export interface NodeExit {
   readonly exitCode: number | undefined;
   readonly signal: string | undefined;
-  /** Its last message for people, if it failed. */
+  /** The node's last error message, if it failed. */
   readonly text: string | undefined;
 }
 
 const program = fileURLToPath(new URL("../../../bin/holdfast.js", import.meta.url));
 const stopMsMax = 12_000;
-const askMsMax = 1000;
+const requestMsMax = 1000;
 
-/** Leaves out variables that are meant for a single node. */
+/** Returns the environment without the variables that configure a single node. */
 function childEnvironment(): NodeJS.ProcessEnv {
   const own = /^HOLDFAST_(LISTEN_.*|CLUSTER_NAME|CONFIG|ID|DATA|OUTPUT)$/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !own.test(name)));
@@ -32,13 +33,15 @@ export class NodeProcess {
   readonly http: string;
   readonly peer: string;
   readonly exited: Promise<NodeExit>;
-  /** Undefined while it runs. */
+  /** Undefined while the process is running. */
   exit: NodeExit | undefined;
   readonly #child: ChildProcess;
   #lastFailure: string | undefined;
   #rest = "";
 
-  /** `configPath`: a cluster file that names the node. `isAppending`: keeps the log of an earlier process. */
+  /**
+   * `configPath` is a cluster file that lists the node. `isAppending` keeps the log of a previous process.
+   */
   constructor(
     node: DevNode,
     { configPath, tls }: Pick<DevDirectory, "configPath" | "tls">,
@@ -54,7 +57,7 @@ export class NodeProcess {
       env: childEnvironment(),
     });
     this.#child = child;
-    // A full disk must not end the cluster.
+    // A full disk must not stop the cluster.
     log.on("error", () => {});
     child.stdin.on("error", () => {});
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
@@ -81,7 +84,10 @@ export class NodeProcess {
     return this.#child.pid;
   }
 
-  /** A failure is an object with `exitCode` and `detail`; everything else is log. */
+  /**
+   * Scans stderr for a failure, which is an object with `exitCode` and `detail`. All other lines are log
+   * records.
+   */
   #read(text: string): void {
     const lines = (this.#rest + text).split("\n");
     this.#rest = (lines.pop() ?? "").slice(-65_536);
@@ -91,12 +97,12 @@ export class NodeProcess {
         const { detail } = JSON.parse(line) as { readonly detail?: unknown };
         if (typeof detail === "string") this.#lastFailure = detail;
       } catch {
-        // The line is no failure in JSON. It is in the log file.
+        // Not a JSON failure. The line is still in the log file.
       }
     }
   }
 
-  /** Stops the node in good order, or with SIGKILL when that takes too long. May be called twice. */
+  /** Stops the node gracefully, falling back to SIGKILL after a timeout. Idempotent. */
   async stop(): Promise<void> {
     if (this.exit !== undefined) return;
     this.#child.stdin?.end();
@@ -110,19 +116,23 @@ export class NodeProcess {
     if (this.exit === undefined) this.#child.kill("SIGKILL");
   }
 
-  /** `leader` is undefined when the node knows none. `term` is undefined when the node did not answer. */
+  /**
+   * Polls the node's status. `leader` is undefined if the node knows of none, and `term` if the node did not
+   * respond.
+   */
   async look() {
     const [cluster, ready] = await Promise.all([this.#ask("/v1/cluster"), this.#ask("/readyz")]);
     return { leader: cluster?.leader, term: cluster?.term, isReady: ready !== undefined };
   }
 
-  /** Undefined when there is no good answer in time. */
+  /** Returns the response body, or undefined on an error or timeout. */
   async #ask(path: string): Promise<Partial<ClusterView> | undefined> {
-    // Not `AbortSignal.timeout`: Node 20 may garbage-collect such a signal, and then a silent node would be awaited for ever.
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(), askMsMax);
+    // Not `AbortSignal.timeout`: Node 20 may garbage-collect that signal, and the request to an unresponsive
+    // node would then hang forever.
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(), requestMsMax);
     try {
-      const { status, text } = await exchange(`${this.http}${path}`, { signal: late.signal });
+      const { status, text } = await exchange(`${this.http}${path}`, { signal: timeout.signal });
       return status === 200 ? (JSON.parse(text) as Partial<ClusterView>) : undefined;
     } catch {
       return undefined;
