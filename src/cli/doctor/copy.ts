@@ -1,9 +1,10 @@
 /**
- * Copies a data directory, so that the copy can be opened, and checks whether a process has the original open. Changes nothing in the
- * original.
+ * Copies a data directory so that the copy can be opened, and checks whether a process has the original open.
+ * Never modifies the original.
  *
- * LevelDB writes when it opens a store: it renames its own log (`LOG`) before it tries to take the lock. So this tries the lock in an empty
- * folder, in which `LOCK` is a link to the real one. The lock belongs to the file, whatever path leads to it.
+ * LevelDB writes when it opens a store: it renames its own log (`LOG`) before trying to take the lock. The
+ * lock is therefore probed from an empty directory in which `LOCK` is a symlink to the real file. The lock
+ * belongs to the file, whichever path leads to it.
  */
 import {
   constants,
@@ -30,39 +31,45 @@ import {
 import { identityFileName } from "../../server/storage/identity.ts";
 import { openDatabase } from "../../server/storage/store-check.ts";
 
-/** A temporary folder. It is removed whenever the process ends, except by SIGKILL. */
+/** A temporary directory that is removed on any process exit except SIGKILL. */
 export interface TempDirectory {
   readonly path: string;
   remove(): void;
 }
 
-/** Only this user can read the folder (`mkdtemp` ensures that), because the log contains session ids. */
+/**
+ * Creates a temporary directory that only this user can read (`mkdtemp` ensures that), because the log
+ * contains session IDs.
+ */
 export function createWorkshop(): TempDirectory {
   let path: string | undefined;
   const remove = (): void => {
     if (path !== undefined) removeFolder(path);
   };
-  // Registered before the folder exists. Otherwise a signal right after its creation would leave it there.
-  const forget = removedAtTheEnd(remove);
+  // Register the cleanup first, or a signal right after the directory is created would leave it behind.
+  const unregister = removedAtTheEnd(remove);
   try {
     path = createFolder();
   } catch (error) {
-    forget();
+    unregister();
     throw error;
   }
   return {
     path,
     remove: () => {
-      forget();
+      unregister();
       remove();
     },
   };
 }
 
-/** How often the removal is tried, 10 ms apart. */
+/** Maximum number of removal attempts, 10 ms apart. */
 const removalsMax = 200;
 
-/** Retries, because a thread of LevelDB, or a process that was told to end, may write into the folder for a moment longer. */
+/**
+ * Removes the directory with retries, because a LevelDB thread or a terminating process may briefly keep
+ * writing to it.
+ */
 function removeFolder(path: string): void {
   for (let tries = 1; ; tries++) {
     try {
@@ -75,21 +82,21 @@ function removeFolder(path: string): void {
   }
 }
 
-/** Throws DataDirectoryError. */
+/** Throws DataDirectoryError on failure. */
 function createFolder(): string {
   try {
     return mkdtempSync(join(tmpdir(), "holdfast-doctor-"));
   } catch (error) {
-    const what = `cannot make a temporary folder in ${tmpdir()}, where TMPDIR says: ${storageErrorText(error)}`;
+    const what = `cannot create a temporary directory in ${tmpdir()} (TMPDIR): ${storageErrorText(error)}`;
     throw failure("unusable", tmpdir(), what, error);
   }
 }
 
-/** Rejects with DataDirectoryError when a process has the directory open, or when that cannot be found out. */
-export async function checkNotHeld(path: string, workshop: TempDirectory): Promise<void> {
+/** Rejects with DataDirectoryError if a process has the directory open, or if that cannot be determined. */
+export async function checkNotHeld(path: string, tempDir: TempDirectory): Promise<void> {
   const lock = join(path, storeDirectoryName, "LOCK");
   if (!existsSync(lock)) return;
-  const probe = join(workshop.path, "probe");
+  const probe = join(tempDir.path, "probe");
   rmSync(probe, { recursive: true, force: true });
   mkdirSync(probe);
   symlinkSync(lock, join(probe, "LOCK"));
@@ -97,8 +104,9 @@ export async function checkNotHeld(path: string, workshop: TempDirectory): Promi
     const db = await openDatabase(probe, false);
     await db.close();
   } catch (error) {
-    if (isLocked(error)) throw failure("in-use", path, `${path} is open in another process`, error);
-    // On a read-only file system, no process can have the lock. Any other error is that of opening the empty folder, so the lock was free.
+    if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
+    // On a read-only file system, no process can hold the lock. Errors other than environment errors come
+    // from opening the empty directory, so the lock was free.
     const text = storageErrorText(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
       throw failure("unusable", path, `cannot use ${path}: ${text}`, error);
@@ -106,21 +114,23 @@ export async function checkNotHeld(path: string, workshop: TempDirectory): Promi
 }
 
 export interface DirectoryCopy {
-  /** The copy to open. It has all that an open reads, except for snapshots and REFUSED. */
+  /** The copy to open. It contains everything that startup reads, except snapshots and REFUSED. */
   readonly path: string;
-  /** A second copy of the store, because opening the first one changes it. Undefined when there is no store. */
+  /**
+   * A second copy of the store, because opening the first one modifies it. Undefined if there is no store.
+   */
   readonly store: string | undefined;
 }
 
-/** Throws DataDirectoryError or the system's error. */
-export function copyDirectory(path: string, workshop: TempDirectory): DirectoryCopy {
-  const copy = join(workshop.path, "copy");
+/** Throws DataDirectoryError or a system error on failure. */
+export function copyDirectory(path: string, tempDir: TempDirectory): DirectoryCopy {
+  const copy = join(tempDir.path, "copy");
   mkdirSync(copy);
   for (const name of [identityFileName, anchorFileName, storeDirectoryName]) {
     if (existsSync(join(path, name))) copyOne(join(path, name), join(copy, name));
   }
   if (!existsSync(join(path, storeDirectoryName))) return { path: copy, store: undefined };
-  const store = join(workshop.path, "store");
+  const store = join(tempDir.path, "store");
   copyOne(join(path, storeDirectoryName), store);
   return { path: copy, store };
 }
@@ -138,7 +148,7 @@ export function isRoomError(text: string): boolean {
 }
 
 export function noRoom(text: string): DataDirectoryError {
-  const what = `there is no room for a copy of the store in ${tmpdir()}, where TMPDIR says: ${text}`;
+  const what = `not enough space for a copy of the store in ${tmpdir()} (TMPDIR): ${text}`;
   return failure("unusable", tmpdir(), what);
 }
 

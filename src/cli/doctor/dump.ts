@@ -1,6 +1,6 @@
 /**
- * The entries of a log as plain objects for people and programs. Session ids are secrets. So in every kind of command, the output shows a
- * session by its ref, as others see it.
+ * Converts log entries to plain objects for output. Session IDs are secrets, so every kind of command shows
+ * its session by ref.
  */
 
 import { unreachable } from "../../base/assert.ts";
@@ -16,13 +16,13 @@ import { openDatabase } from "../../server/storage/store-check.ts";
 import type { PlaceFacts, SnapshotFacts } from "./report.ts";
 import { placeOf, recordsOf, type SeenRecord } from "./survey.ts";
 
-/** The first line is a LogHead. Each entry has one line after it. */
+/** The first line is a LogHead, followed by one line per entry. */
 export type DumpLine = LogHead | DumpedEntry | UnreadableEntry;
 
 export interface LogHead {
-  /** The log begins after this entry. Index 0 when nothing was compacted yet. */
+  /** The log starts after this entry. Index 0 if nothing has been compacted yet. */
   readonly boundary: PlaceFacts;
-  /** The newest snapshot that the store names. */
+  /** The latest snapshot recorded in the store. */
   readonly snapshot?: PlaceFacts;
 }
 
@@ -32,17 +32,17 @@ interface DumpedEntry {
   /** Cluster time in milliseconds. */
   readonly time: number;
   readonly kind: EntryKind;
-  /** The command, without the id of its session. */
+  /** The command, without its session ID. */
   readonly command?: object;
   readonly configuration?: ShownConfiguration;
-  /** Why there is neither a command nor a configuration. */
+  /** The decoding error, if there is neither a command nor a configuration. */
   readonly undecodable?: string;
-  /** Size of the entry on disk and between members. */
+  /** Size of the entry on disk and on the wire. */
   readonly bytes: number;
   readonly chain: number;
 }
 
-/** A record that cannot be read as an entry. */
+/** A record that cannot be decoded as an entry. */
 interface UnreadableEntry {
   readonly index: LogIndex;
   readonly undecodable: string;
@@ -53,7 +53,10 @@ export type ShownConfiguration = Pick<SnapshotFacts, "voters" | "outgoing" | "wi
 
 export const emptyHead: LogHead = { boundary: placeOf(emptyBoundary) };
 
-/** `path` is that of a copy of a store, because opening changes it. Throws the error of the database when it finds damage. */
+/**
+ * Yields the log's entries. `path` must be a copy of a store, because opening modifies it. Throws the
+ * database's error on corruption.
+ */
 export async function* dumpLog(
   path: string,
   range: { readonly from: LogIndex; readonly to: LogIndex },
@@ -78,7 +81,7 @@ export async function* dumpLog(
   }
 }
 
-/** Undefined for records that are no entries: the doctor reports those. */
+/** Returns undefined for records that are not entries; `doctor` reports those. */
 function lineOf(record: SeenRecord): DumpedEntry | UnreadableEntry | undefined {
   if (record.kind === "unreadable" && record.index !== undefined)
     return { index: record.index, undecodable: record.why, bytes: record.bytes };
@@ -94,13 +97,13 @@ function content({ kind, data }: Entry): Pick<DumpedEntry, "command" | "configur
     return typeof read === "string" ? { undecodable: read } : { configuration: shownConfiguration(read) };
   }
   try {
-    return { command: shown(decodeCommand(data)) };
+    return { command: redactCommand(decodeCommand(data)) };
   } catch (error) {
-    return { undecodable: withoutIds(errorText(error)) };
+    return { undecodable: redactIds(errorText(error)) };
   }
 }
 
-/** The voters. The old half and the target are shown only where there are any. */
+/** Returns the voters, plus the outgoing and target voters if there are any. */
 export function shownConfiguration({ voters, outgoing, wished }: Configuration): ShownConfiguration {
   return {
     voters,
@@ -110,15 +113,18 @@ export function shownConfiguration({ voters, outgoing, wished }: Configuration):
 }
 
 /**
- * Removes everything that may be a session id, because the text of a fault may quote the content of the entry. No other word of these texts
- * is as long as the shortest session id.
+ * Redacts anything that may be a session ID, because a decoding error may quote the entry's contents. No
+ * other word in these messages is as long as the shortest session ID.
  */
-function withoutIds(text: string): string {
+function redactIds(text: string): string {
   return text.replace(/[A-Za-z0-9._~-]{16,}/g, "…");
 }
 
-/** A new kind of command must say here whether it carries an id. */
-function shown(command: Command): object {
+/**
+ * Removes secrets from a command. The exhaustive switch forces every new command kind to declare whether it
+ * carries any.
+ */
+function redactCommand(command: Command): object {
   switch (command.kind) {
     case "open-session":
     case "close-session":
@@ -139,7 +145,7 @@ function shown(command: Command): object {
       return rest;
     }
     case "change-keys":
-      // The value of a key is left out, because a client that knows it can release the lock.
+      // Omit each key's value, because any client that knows it can release the lock.
       return {
         ...command,
         keys: command.keys.map(({ name, seen, fate, leaseMs }) => ({ name, seen, fate, leaseMs })),

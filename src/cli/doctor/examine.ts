@@ -1,6 +1,6 @@
 /**
- * Examines the data directory of a stopped node without changing a byte in it, and says what a start would do. The verdict comes from a
- * real start that is tried on a copy (`store-child.ts`). All other facts only explain it.
+ * Examines a stopped node's data directory without modifying it, and reports what would happen on startup.
+ * The verdict comes from a real trial start on a copy (`store-child.ts`). The other details only explain it.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
@@ -45,34 +45,40 @@ import type { Survey } from "./survey.ts";
 
 export interface Examination {
   readonly report: DoctorReport;
-  /** A copy of the store that can be opened; undefined without one, or when opening it ends a process. */
+  /**
+   * A copy of the store that can be opened. Undefined if there is no store, or if opening it crashes the
+   * process.
+   */
   readonly storeCopy: string | undefined;
-  /** A copy of the directory without its snapshots. A start was tried on it. If that succeeded, it may be tried again. */
+  /**
+   * A copy of the directory without its snapshots, used for the trial start. If that succeeded, it can be
+   * opened again.
+   */
   readonly copy: string;
 }
 
 /**
- * Rejects with DataDirectoryError for a folder that is no data directory, cannot be read, or is held by a process. The caller removes
- * the workshop.
+ * Rejects with DataDirectoryError if the path is not a data directory, is unreadable, or is in use by a
+ * process. The caller removes `tempDir`.
  */
-export async function examineDirectory(given: string, workshop: TempDirectory): Promise<Examination> {
-  const path = resolve(given);
+export async function examineDirectory(dataPath: string, tempDir: TempDirectory): Promise<Examination> {
+  const path = resolve(dataPath);
   try {
     if (!isDirectory(path)) throw failure("unusable", path, `${path} is not a directory`);
-    await checkNotHeld(path, workshop);
-    const copy = copyDirectory(path, workshop);
+    await checkNotHeld(path, tempDir);
+    const copy = copyDirectory(path, tempDir);
     const examination = await examineCopy(path, copy);
-    // If a node was started meanwhile, it has changed the files while they were copied.
-    await checkNotHeld(path, workshop);
+    // Check again: a node that started in the meantime would have changed the files during the copy.
+    await checkNotHeld(path, tempDir);
     return examination;
   } catch (error) {
-    // Errors of the disk have a code. Any other error is a fault of this program.
+    // Disk errors have a code. Any other error is a bug.
     throw (error as NodeJS.ErrnoException).code === undefined ? error : asDirectoryError(path, error);
   }
 }
 
 async function examineCopy(path: string, copy: DirectoryCopy): Promise<Examination> {
-  const identity = readable(() => identityFacts(path));
+  const identity = readable(() => describeIdentity(path));
   const clusterId = identity?.readable === true ? identity.clusterId : undefined;
   const snapshotsPath = join(path, snapshotsDirectoryName);
   const scope = clusterId === undefined ? undefined : { clusterId };
@@ -86,78 +92,78 @@ async function examineCopy(path: string, copy: DirectoryCopy): Promise<Examinati
   });
   const { verdict } = tried;
   if (verdict.kind === "missing") throw failure("missing", path, verdict.text.split("\n")[0] ?? "");
-  const refusal = refusalOf(path);
+  const startupBlock = refusalVerdictOf(path);
   const report: DoctorReport = {
     path,
-    verdict: refusal ?? verdict,
-    warnings: [...tried.warnings, ...unwritable(path), ...unread(verdict, survey)],
+    verdict: startupBlock ?? verdict,
+    warnings: [...tried.warnings, ...unwritable(path), ...latentCorruption(verdict, survey)],
     identity,
-    anchor: readable(() => anchorFacts(join(path, anchorFileName))),
-    store: storeFacts(copy, survey),
-    snapshots: whole.map((one) => snapshotFacts(one, survey)),
+    anchor: readable(() => describeAnchor(join(path, anchorFileName))),
+    store: describeStore(copy, survey),
+    snapshots: whole.map((one) => describeSnapshot(one, survey)),
     unfinished,
-    refused: refusal && { text: refusalText(path), without: verdict },
+    refused: startupBlock && { text: readRefusalFile(path), without: verdict },
   };
   return { report, storeCopy: survey && copy.store, copy: copy.path };
 }
 
-/** The facts of a part, or why it cannot be read. Undefined when it is not there. */
-function readable<Facts extends object>(read: () => Facts | undefined): Readable<Facts> | undefined {
+/** Returns a component's details, or the reason it is unreadable. Returns undefined if it does not exist. */
+function readable<Details extends object>(read: () => Details | undefined): Readable<Details> | undefined {
   try {
-    const facts = read();
-    return facts && { readable: true, ...facts };
+    const details = read();
+    return details && { readable: true, ...details };
   } catch (error) {
     return { readable: false, why: storageErrorText(error) };
   }
 }
 
-function identityFacts(path: string): IdentityFacts | undefined {
+function describeIdentity(path: string): IdentityFacts | undefined {
   const identity = readIdentity(path);
   if (identity === undefined) return undefined;
-  const { clusterName, name, incarnation, state, clusterId, founders } = identity;
-  return { clusterName, name, incarnation, state, clusterId, founders };
+  const { clusterName, name, incarnation, state, clusterId, founders: initialMembers } = identity;
+  return { clusterName, name, incarnation, state, clusterId, founders: initialMembers };
 }
 
-function anchorFacts(path: string): AnchorFacts | undefined {
+function describeAnchor(path: string): AnchorFacts | undefined {
   if (!existsSync(path)) return undefined;
   const slots = readSlots(readFileSync(path));
   const newest = slots.filter((slot) => slot !== undefined).sort((a, b) => b.sequence - a.sequence)[0];
-  if (newest === undefined) throw new Error("neither slot of the anchor is valid");
+  if (newest === undefined) throw new Error("neither anchor slot is valid");
   const { clusterId, memberId } = newest.state;
   const shown = slots.map((slot): Readable<SlotFacts> => {
-    if (slot === undefined) return { readable: false, why: "it is torn or damaged" };
-    return { readable: true, ...slotFacts(slot) };
+    if (slot === undefined) return { readable: false, why: "torn or corrupt" };
+    return { readable: true, ...describeSlot(slot) };
   });
-  return { ...slotFacts(newest), clusterId, memberId, slots: shown };
+  return { ...describeSlot(newest), clusterId, memberId, slots: shown };
 }
 
-function slotFacts({ state: { step, term, vote } }: Slot): SlotFacts {
+function describeSlot({ state: { step, term, vote } }: Slot): SlotFacts {
   return { step, term, vote };
 }
 
-function storeFacts(copy: DirectoryCopy, survey: Survey | undefined): Readable<StoreFacts> | undefined {
+function describeStore(copy: DirectoryCopy, survey: Survey | undefined): Readable<StoreFacts> | undefined {
   if (survey !== undefined) return { readable: true, ...survey.facts };
-  return copy.store !== undefined ? { readable: false, why: "reading it ends the process" } : undefined;
+  return copy.store !== undefined ? { readable: false, why: "reading the store crashes the process" } : undefined;
 }
 
-/** Compares a snapshot with the log, as a start does. */
-function snapshotFacts({ loaded, ...facts }: LookedAt, survey: Survey | undefined): SnapshotFacts {
-  if (survey?.facts.step === undefined) return facts;
+/** Checks a snapshot against the log, as startup does. */
+function describeSnapshot({ loaded, ...details }: LookedAt, survey: Survey | undefined): SnapshotFacts {
+  if (survey?.facts.step === undefined) return details;
   const { boundary, snapshot } = survey.facts;
-  const isKnown = snapshot !== undefined && facts.index >= boundary.index && facts.index <= snapshot.index;
-  if (!isKnown) return { ...facts, place: "unknown" };
-  const place = facts.index === snapshot.index ? "newest" : "older";
-  if (loaded === undefined || isOfLog(loaded, survey)) return { ...facts, place };
-  return { ...facts, place, whole: false, why: "it is not of this log" };
+  const isKnown = snapshot !== undefined && details.index >= boundary.index && details.index <= snapshot.index;
+  if (!isKnown) return { ...details, place: "unknown" };
+  const place = details.index === snapshot.index ? "newest" : "older";
+  if (loaded === undefined || isOfLog(loaded, survey)) return { ...details, place };
+  return { ...details, place, whole: false, why: "it does not match this log" };
 }
 
-/** True when the snapshot belongs to this log. Also true when a damaged log lacks the entry that would tell. */
-function isOfLog(last: LogBoundary, { places, facts }: Survey): boolean {
-  const held = places.find(({ index }) => index === last.index);
-  return held === undefined ? facts.faults.length > 0 : isSamePlace(held, last);
+/** Returns true if the snapshot belongs to this log, or if a corrupt log lacks the entry needed to decide. */
+function isOfLog(last: LogBoundary, { places: positions, facts: details }: Survey): boolean {
+  const held = positions.find(({ index }) => index === last.index);
+  return held === undefined ? details.faults.length > 0 : isSamePlace(held, last);
 }
 
-function refusalOf(path: string): Verdict | undefined {
+function refusalVerdictOf(path: string): Verdict | undefined {
   try {
     checkRefusal(path);
     return undefined;
@@ -167,7 +173,7 @@ function refusalOf(path: string): Verdict | undefined {
   }
 }
 
-function refusalText(path: string): string {
+function readRefusalFile(path: string): string {
   try {
     return readFileSync(join(path, refusalFileName), "utf8").trim();
   } catch (error) {
@@ -175,105 +181,119 @@ function refusalText(path: string): string {
   }
 }
 
-/** Warns of files that this user cannot write. The node may run as another user. */
+/**
+ * Warns about files that this user cannot write. These are not errors, because the node may run as another
+ * user.
+ */
 function unwritable(path: string): readonly string[] {
   return [path, join(path, anchorFileName), join(path, storeDirectoryName)]
     .filter((one) => existsSync(one) && readable(() => void accessSync(one, constants.W_OK)) !== undefined)
-    .map((one) => `${one} cannot be written by this user: a node that runs as this user would be refused`);
+    .map((one) => `${one} is not writable by this user: a node running as this user would fail to start`);
 }
 
-/** Warns of damage that did not stop the tried start. A start reads little of the log before the newest snapshot. */
-function unread({ kind }: Verdict, survey: Survey | undefined): readonly string[] {
+/**
+ * Warns about corruption that the trial start did not hit. Startup reads little of the log before the latest
+ * snapshot.
+ */
+function latentCorruption({ kind }: Verdict, survey: Survey | undefined): readonly string[] {
   if (kind !== "sound" || survey === undefined || survey.facts.faults.length === 0) return [];
   return [
-    "the log is damaged where a start reads it only when the newest snapshot cannot be used: look at the disk",
+    "the log is corrupt in a section that is read only if the latest snapshot is unusable: check the disk",
   ];
 }
 
-/** Tries a start in another process. There is no survey without a store, or when reading the store ended that process. */
+/**
+ * Runs a trial start in a child process. Returns no survey if there is no store, or if reading the store
+ * crashed the child.
+ */
 async function tryStart(path: string, task: StoreTask) {
-  const { lines, code, signal, talk } = await askStoreChild(task);
-  assert(signal !== null || code === 0, "a start can be tried", { talk });
-  const own = ownNames(path, task);
-  const said = <Said>(line: string): Said =>
-    JSON.parse(line, (_, value: unknown) => (typeof value === "string" ? own(value) : value)) as Said;
+  const { lines, code, signal, talk: stderr } = await runStoreTask(task);
+  assert(signal !== null || code === 0, "the trial start exits cleanly or by a signal", { talk: stderr });
+  const own = restorePaths(path, task);
+  const parseLine = <Parsed>(line: string): Parsed =>
+    JSON.parse(line, (_, value: unknown) => (typeof value === "string" ? own(value) : value)) as Parsed;
   const [first, second] = lines;
-  const tried = first === undefined ? aborted(path, signal, own(talk)) : said<TriedStart>(first);
-  // The disk that has the copy is full. This says nothing about the directory itself, which was only read.
+  const tried = first === undefined ? aborted(path, signal, own(stderr)) : parseLine<TriedStart>(first);
+  // The disk that holds the copy is full. That says nothing about the original directory, which was only
+  // read.
   if (first !== undefined && tried.verdict.kind === "unusable" && isRoomError(tried.verdict.text))
     throw noRoom((JSON.parse(first) as TriedStart).verdict.text);
-  return { tried, survey: second === undefined ? undefined : said<Survey>(second) };
+  return { tried, survey: second === undefined ? undefined : parseLine<Survey>(second) };
 }
 
-/** Replaces the paths of the copies in a text by those of the directory. */
-function ownNames(path: string, { copy, store }: StoreTask): (text: string) => string {
+/**
+ * Returns a function that replaces the paths of the copies in a message with those of the original directory.
+ */
+function restorePaths(path: string, { copy, store }: StoreTask): (text: string) => string {
   return (text) => {
     const own = text.replaceAll(copy, path);
     return store === undefined ? own : own.replaceAll(store, join(path, storeDirectoryName));
   };
 }
 
-/** The verdict when LevelDB aborted the process: it would abort a start too. `talk` has the line that it wrote. */
-function aborted(path: string, signal: string | null, talk: string): TriedStart {
-  const line = talk.trim().split("\n")[0] ?? "";
-  const why = `reading the store ends the process (${signal}${line === "" ? "" : `: ${line}`})`;
+/**
+ * Builds the verdict for a LevelDB abort, which would also abort a real start. `stderr` contains LevelDB's
+ * message.
+ */
+function aborted(path: string, signal: string | null, stderr: string): TriedStart {
+  const line = stderr.trim().split("\n")[0] ?? "";
+  const why = `reading the store crashes the process (${signal}${line === "" ? "" : `: ${line}`})`;
   const { code, exitCode, message } = asDirectoryError(path, new DamageError(why));
   return { verdict: { kind: code, exitCode, text: message }, warnings: [] };
 }
 
-interface ChildAnswer {
-  /** A TriedStart, and with a store a Survey; fewer when the process ended before. */
+interface ChildResult {
+  /** A TriedStart and, if there is a store, a Survey. Fewer lines if the process exited early. */
   readonly lines: readonly string[];
-  /** The exit code. 0 while the process still runs. */
+  /** The exit code, or 0 if the process is still running. */
   readonly code: number | null;
   readonly signal: string | null;
-  /** Its stderr. */
   readonly talk: string;
 }
 
 let idle: ChildProcessWithoutNullStreams | undefined;
 
 /**
- * Sends a task to `store-child.ts`. The process is kept for the next task, because it takes longer to start than to do a task. If LevelDB
- * has aborted it, the next task starts a new one.
+ * Sends a task to `store-child.ts`. The child is reused, because starting it takes longer than a task. If
+ * LevelDB aborted it, the next task spawns a new one.
  */
-function askStoreChild(task: StoreTask): Promise<ChildAnswer> {
-  const child = idle ?? begin();
+function runStoreTask(task: StoreTask): Promise<ChildResult> {
+  const child = idle ?? spawnChild();
   idle = undefined;
-  awaitEnd(child, true);
+  setRef(child, true);
   const lineCount = task.store === undefined ? 1 : 2;
-  let said = "";
-  let talk = "";
+  let stdout = "";
+  let stderr = "";
   return new Promise((resolve, reject) => {
-    const lines = (): readonly string[] => said.split("\n").slice(0, -1);
-    const hear = (text: string): void => {
-      said += text;
+    const lines = (): readonly string[] => stdout.split("\n").slice(0, -1);
+    const onStdout = (text: string): void => {
+      stdout += text;
       if (!text.endsWith("\n") || lines().length < lineCount) return;
-      child.stdout.off("data", hear);
-      child.stderr.off("data", hearTalk);
+      child.stdout.off("data", onStdout);
+      child.stderr.off("data", onStderr);
       child.off("error", reject).off("close", close);
-      awaitEnd(child, false);
+      setRef(child, false);
       idle = child;
-      resolve({ lines: lines(), code: 0, signal: null, talk });
+      resolve({ lines: lines(), code: 0, signal: null, talk: stderr });
     };
-    const hearTalk = (text: string): void => void (talk += text);
+    const onStderr = (text: string): void => void (stderr += text);
     const close = (code: number | null, signal: string | null): void =>
-      resolve({ lines: lines(), code, signal, talk });
-    child.stdout.on("data", hear);
-    child.stderr.on("data", hearTalk);
+      resolve({ lines: lines(), code, signal, talk: stderr });
+    child.stdout.on("data", onStdout);
+    child.stderr.on("data", onStderr);
     child.on("error", reject).on("close", close);
     child.stdin.write(`${JSON.stringify(task)}\n`);
   });
 }
 
-function begin(): ChildProcessWithoutNullStreams {
+function spawnChild(): ChildProcessWithoutNullStreams {
   const child = spawn(process.execPath, [fileURLToPath(new URL("./store-child.js", import.meta.url))]);
   const end = (): void => void child.kill("SIGKILL");
-  // Ends the child before the folder in which it works is removed.
+  // Kill the child before its temporary directory is removed.
   process.prependListener("exit", end);
   child.stdout.setEncoding("utf8");
   child.stderr.setEncoding("utf8");
-  // The event `close` reports that the child has ended.
+  // Ignore write errors: the `close` event reports that the child has exited.
   child.stdin.on("error", () => undefined);
   child.on("close", () => {
     process.off("exit", end);
@@ -282,8 +302,8 @@ function begin(): ChildProcessWithoutNullStreams {
   return child;
 }
 
-/** Sets whether this process stays alive for as long as the child does. */
-function awaitEnd(child: ChildProcessWithoutNullStreams, isAwaited: boolean): void {
+/** Sets whether the child keeps this process alive. */
+function setRef(child: ChildProcessWithoutNullStreams, isAwaited: boolean): void {
   for (const one of [child, child.stdin, child.stdout, child.stderr] as unknown as readonly Socket[])
     if (isAwaited) one.ref();
     else one.unref();

@@ -1,5 +1,6 @@
 /**
- * The stable shape of `holdfast doctor -o json`. Plain data without secrets. A field is absent when its part of the directory is.
+ * The stable schema of `holdfast doctor -o json`: plain data without secrets. A field is absent if the
+ * corresponding component is missing from the directory.
  */
 import type { Identity } from "../../base/identity.ts";
 import type { LogBoundary } from "../../core/raft/types.ts";
@@ -8,29 +9,35 @@ import type { DataDirectoryCode } from "../../server/storage/failure.ts";
 export interface DoctorReport {
   readonly path: string;
   readonly verdict: Verdict;
-  /** Messages that a start would log before it goes on, and facts that the doctor could not prove. */
+  /** Warnings that startup would log before continuing, and anything that `doctor` could not verify. */
   readonly warnings: readonly string[];
   readonly identity?: Readable<IdentityFacts> | undefined;
   readonly anchor?: Readable<AnchorFacts> | undefined;
   readonly store?: Readable<StoreFacts> | undefined;
-  /** The finished files in the order of their index, also damaged ones. */
+  /** The complete snapshot files in index order, including corrupt ones. */
   readonly snapshots: readonly SnapshotFacts[];
-  /** Files of a transfer or of a snapshot that was being made. A start continues the first and deletes the second. */
+  /**
+   * Partial files from a snapshot transfer or from snapshot creation. Startup resumes the former and deletes
+   * the latter.
+   */
   readonly unfinished: readonly { readonly file: string; readonly bytes: number }[];
-  /** The file REFUSED, in which an earlier start wrote why it found the directory damaged. */
-  readonly refused?: RefusedFacts | undefined;
+  /** The REFUSED file, in which an earlier startup recorded why it considered the directory corrupt. */
+  readonly refused?: RefusedFileReport | undefined;
 }
 
-/** The result of a start. With `sound` and `new` the node starts. Any other kind is a refusal, with the node's text and exit code. */
+/**
+ * The result of a trial start. The node starts on `sound` and `new`. Any other kind is a failure, with the
+ * node's own message and exit code.
+ */
 export interface Verdict {
   readonly kind: "sound" | "new" | DataDirectoryCode;
   readonly exitCode: number;
-  /** One sentence. Further lines say what to do. */
+  /** The first line says what happened; any further lines say what to do. */
   readonly text: string;
 }
 
-export type Readable<Facts> =
-  | ({ readonly readable: true } & Facts)
+export type Readable<Details> =
+  | ({ readonly readable: true } & Details)
   | { readonly readable: false; readonly why: string };
 
 export type IdentityFacts = Pick<
@@ -38,11 +45,11 @@ export type IdentityFacts = Pick<
   "clusterName" | "name" | "incarnation" | "state" | "clusterId" | "founders"
 >;
 
-/** Facts of the newest slot. */
+/** The anchor's contents, taken from its newest slot. */
 export interface AnchorFacts extends SlotFacts {
   readonly clusterId: string;
   readonly memberId: string;
-  /** Both slots, in their order in the file. */
+  /** Both slots, in file order. */
   readonly slots: readonly Readable<SlotFacts>[];
 }
 
@@ -52,30 +59,30 @@ export interface SlotFacts {
   readonly vote?: string | undefined;
 }
 
-/** The facts that can be read. `faults` says what is missing or cannot be read. */
+/** Everything that could be read from the store. `faults` lists what is missing or unreadable. */
 export interface StoreFacts {
   readonly step?: number | undefined;
   readonly term?: number | undefined;
   readonly vote?: string | undefined;
-  /** The log begins after this entry. */
+  /** The log starts after this entry. */
   readonly boundary: PlaceFacts;
-  /** The newest snapshot that the store names. */
+  /** The latest snapshot recorded in the store. */
   readonly snapshot?: PlaceFacts | undefined;
   readonly first?: PlaceFacts | undefined;
   readonly last?: PlaceFacts | undefined;
   readonly entries: number;
-  /** The size of the entries, as the limit `node.logBytes` counts it. */
+  /** Total size of the entries, as counted against `node.logBytes`. */
   readonly logBytes: number;
-  /** Size of the store's files. */
+  /** Total size of the store's files. */
   readonly fileBytes: number;
-  /** Files that end in the middle of a write, as after a crash: the data of that write was never acknowledged. */
+  /** Files that end in a partial write, as after a crash. That write was never acknowledged. */
   readonly torn: readonly string[];
-  /** Lines of LevelDB's own log which say that it ignored some data. */
+  /** Lines in LevelDB's own log that report dropped data. */
   readonly complaints: readonly string[];
   readonly faults: readonly string[];
 }
 
-/** The facts of an entry without its data. `time` is cluster time in milliseconds. */
+/** An entry's position, without its data. `time` is cluster time in milliseconds. */
 export type PlaceFacts = LogBoundary;
 
 export interface SnapshotFacts {
@@ -83,27 +90,30 @@ export interface SnapshotFacts {
   readonly index: number;
   readonly bytes: number;
   /**
-   * `newest`: a start loads it. `older`: a start loads it when the newest one cannot be read. `unknown`: the store does not name it, and a
-   * start removes it. Absent when the store cannot be read.
+   * `newest`: loaded on startup. `older`: loaded if the newest is unreadable. `unknown`: not recorded in the
+   * store, and removed on startup. Absent if the store is unreadable.
    */
   readonly place?: "newest" | "older" | "unknown" | undefined;
   readonly whole: boolean;
-  /** Why the snapshot cannot be used. */
+  /** Why the snapshot is unusable. */
   readonly why?: string | undefined;
-  /** The term of the last entry. This field and the next ones are absent when they cannot be read. */
+  /** The term of the last entry. This and the following fields are absent if they are unreadable. */
   readonly term?: number | undefined;
   /** Cluster time in milliseconds. */
   readonly time?: number | undefined;
   readonly voters?: readonly string[] | undefined;
-  /** The old half, while members change. */
+  /** The outgoing voters, during joint consensus. */
   readonly outgoing?: readonly string[] | undefined;
-  /** The voters of the target, while some of them catch up. */
+  /** The voters of the target configuration, while some of them are still catching up. */
   readonly wished?: readonly string[] | undefined;
   readonly stateHash?: string | undefined;
 }
 
-interface RefusedFacts {
+interface RefusedFileReport {
   readonly text: string;
-  /** The verdict without that file. `sound` proves nothing, because the open that found the fault may have removed its traces. */
+  /**
+   * The verdict if that file is ignored. `sound` proves nothing, because the startup that found the
+   * corruption may have erased the evidence.
+   */
   readonly without: Verdict;
 }

@@ -1,7 +1,7 @@
 /**
- * Saves the state of a cluster that has lost its majority, from the directories of its stopped nodes. Finds the last usable entry of each
- * log, takes the most up-to-date log (as an election would, Raft §3.6.1), and writes a backup for `cluster restore`. Reads copies, and
- * changes nothing in the directories.
+ * Recovers the state of a cluster that has lost quorum, from the directories of its stopped nodes. Finds the
+ * last usable entry of each log, picks the most up-to-date log (as an election would, Raft §3.6.1), and
+ * writes a backup for `cluster restore`. Works on copies and never modifies the directories.
  */
 import { join } from "node:path";
 import { identityMember, type Roster, rosterMembers } from "../../base/identity.ts";
@@ -30,20 +30,23 @@ import { loadSnapshot } from "./snapshot-check.ts";
 import { startAs } from "./start.ts";
 import { recordsOf } from "./survey.ts";
 
-/** A directory, and the state that can be recovered from it. */
+/** A directory and the state that can be recovered from it. */
 export interface Found extends Examination {
-  /** The last entry of the state that can be recovered. Undefined when there is none. */
+  /** The last recoverable entry. Undefined if nothing can be recovered. */
   readonly last: Pick<LogBoundary, "index" | "term"> | undefined;
-  /** The part of a refused directory that is proven to be right. */
+  /** The verified part of a directory that a node would not start from. */
   readonly remains: Replay | undefined;
 }
 
-/** Rejects with BackupError when only a later release can read the directory. */
+/**
+ * Determines what can be recovered from a directory. Rejects with BackupError if only a newer release can
+ * read it.
+ */
 export async function lookFor(examination: Examination): Promise<Found> {
   const { verdict, store } = examination.report;
   if (verdict.kind === "new") return { ...examination, last: undefined, remains: undefined };
   if (verdict.kind !== "sound") {
-    const remains = await remainsOf(examination).catch((error: Error) => {
+    const remains = await readVerifiedPrefix(examination).catch((error: Error) => {
       throw error instanceof NewerVersionError ? new BackupError("newer", error.message, error) : error;
     });
     return { ...examination, last: remains?.last, remains };
@@ -52,7 +55,10 @@ export async function lookFor(examination: Examination): Promise<Found> {
   return { ...examination, last: last ?? snapshot ?? boundary, remains: undefined };
 }
 
-/** The directory with the most up-to-date log. Undefined when nothing can be recovered from any of them. */
+/**
+ * Returns the directory with the most up-to-date log, or undefined if nothing can be recovered from any of
+ * them.
+ */
 export function furthest(found: readonly Found[]): Found | undefined {
   return found.reduce<Found | undefined>((best, one) => {
     const [a, b] = [best?.last, one.last];
@@ -61,35 +67,39 @@ export function furthest(found: readonly Found[]): Found | undefined {
   }, undefined);
 }
 
-/** Writes the state after the last entry of `best` to `path`. Rejects with DamageError, BackupError or the system's error. */
+/**
+ * Writes the state as of the last entry of `best` to `path`. Rejects with DamageError, BackupError or a
+ * system error.
+ */
 export async function salvage(best: Found, found: readonly Found[], path: string) {
   const { clusterId = "" } = identityOf(best) ?? {};
-  const { state, last, configuration } = best.remains ?? (await replayed(best));
+  const { state, last, configuration } = best.remains ?? (await replayLog(best));
   if (state.settings === undefined)
-    throw new DamageError("it holds nothing yet: its cluster was never founded");
+    throw new DamageError("it contains no state, because its cluster was never bootstrapped");
   const sound = found.filter(({ report }) => report.verdict.kind === "sound");
-  const here = new Set(sound.map(identityOf).map((identity) => identity && identityMember(identity)));
+  const present = new Set(sound.map(identityOf).map((identity) => identity && identityMember(identity)));
   const chunks = chunksOf({ clusterId, last, configuration }, state, stateHash(state));
   return {
     backup: await receiveBackup(chunks, path),
-    // Voters without a directory from which a node could start.
-    missing: votersOf(configuration.configuration).filter((voter) => !here.has(voter)),
-    // With a majority every acknowledged write is in the backup, if none of the directories is an older copy.
-    isWhole: isQuorum(configuration.configuration, (voter) => here.has(voter)),
+    // Voters for which no usable directory was given.
+    missing: votersOf(configuration.configuration).filter((voter) => !present.has(voter)),
+    // With a quorum, the backup contains every acknowledged write, unless one of the directories is an
+    // outdated copy.
+    isWhole: isQuorum(configuration.configuration, (voter) => present.has(voter)),
   };
 }
 
-/** The state that a node would have after a start with all entries of its log applied. */
-async function replayed(found: Found): Promise<Replay> {
+/** Returns the state that a node would have after starting and applying its entire log. */
+async function replayLog(found: Found): Promise<Replay> {
   const { copy, report } = found;
-  const { clusterName = "", name = "", founders = {} } = identityOf(found) ?? {};
+  const { clusterName = "", name = "", founders: initialMembers = {} } = identityOf(found) ?? {};
   const snapshotsPath = join(report.path, snapshotsDirectoryName);
   const { directory, start } = await startAs({ path: copy, expect: { clusterName, name } }, snapshotsPath);
-  if (start === undefined) throw new DamageError("it belongs to no cluster");
+  if (start === undefined) throw new DamageError("it does not belong to any cluster");
   try {
     const { restored } = directory.storage;
     const { state, snapshot, configuration } = start;
-    const counted = configuration ?? emptyReplay(founders).configuration;
+    const counted = configuration ?? emptyReplay(initialMembers).configuration;
     const replay = { state, last: snapshot ?? restored.boundary, configuration: counted };
     for (const entry of restored.entries) if (entry.index > state.revision) applyNext(replay, entry);
     return replay;
@@ -102,20 +112,23 @@ function identityOf({ report: { identity } }: Found): IdentityFacts | undefined 
   return identity?.readable === true ? identity : undefined;
 }
 
-/** A state, the last entry that it covers, and the configuration at that entry. Entries are applied to it without a node. */
+/**
+ * A state, the last entry that it covers, and the configuration at that entry. Entries are applied to it
+ * offline.
+ */
 interface Replay {
   readonly state: LockState;
   last: LogBoundary;
   configuration: ConfigurationAt;
 }
 
-/** The state before the first entry of a cluster with these founders. */
-function emptyReplay(founders: Roster): Replay {
-  const configuration = { index: 0, configuration: createConfiguration(rosterMembers(founders)) };
+/** Returns the state before the first entry of a cluster with these initial members. */
+function emptyReplay(initialMembers: Roster): Replay {
+  const configuration = { index: 0, configuration: createConfiguration(rosterMembers(initialMembers)) };
   return { state: createLockState(), last: emptyBoundary, configuration };
 }
 
-/** Throws OutgrownError for an entry that raises the lock machine to an unknown version. */
+/** Applies one entry. Throws NewerVersionError if the entry raises the lock machine to an unknown version. */
 function applyNext(replay: Replay, { index, term, time, chain, kind, data }: Entry): void {
   const command = kind === "command" ? decodeCommand(data) : undefined;
   apply(replay.state, { index, time, command, isConfiguration: kind === "configuration" });
@@ -124,30 +137,34 @@ function applyNext(replay: Replay, { index, term, time, chain, kind, data }: Ent
 }
 
 /**
- * Reads the part of a refused directory that is proven to be right: the state of its newest complete snapshot, and the log after it up to
- * the first entry that is missing, unreadable or does not follow. A node must not start from this state, because it had acknowledged more.
- * Reads the copy of the store, because an open changes it. Returns undefined when there is nothing, and rejects with OutgrownError when
- * only a later release can read it.
+ * Reads the verified part of a directory that a node would not start from: its latest complete snapshot, plus
+ * the log up to the first entry that is missing, unreadable or inconsistent. A node must not start from this
+ * state, because it had acknowledged more. Reads the copy of the store, because opening modifies it. Returns
+ * undefined if nothing is recoverable, and rejects with NewerVersionError if only a newer release can read
+ * it.
  */
-async function remainsOf({ report, storeCopy }: Examination): Promise<Replay | undefined> {
+async function readVerifiedPrefix({ report, storeCopy }: Examination): Promise<Replay | undefined> {
   const { path, identity, snapshots, store } = report;
   if (identity?.readable !== true || identity.clusterId === undefined) return undefined;
-  const { clusterId, founders = {} } = identity;
+  const { clusterId, founders: initialMembers = {} } = identity;
   let remains: Replay;
-  // This snapshot was read to its end a moment ago, so it can be loaded.
+  // This snapshot was just read in full, so it is known to load.
   const newest = snapshots.findLast(({ stateHash: hash }) => hash !== undefined);
   if (newest !== undefined) {
     const snapshot = join(path, snapshotsDirectoryName, newest.file);
     remains = { ...(await loadSnapshot(snapshot, { clusterId }, newest.index)) };
-  } else if (store?.readable === true && store.boundary.index === 0) remains = emptyReplay(founders);
+  } else if (store?.readable === true && store.boundary.index === 0) remains = emptyReplay(initialMembers);
   else return undefined;
   if (storeCopy !== undefined)
-    for await (const entry of entriesBehind(storeCopy, remains.last)) applyNext(remains, entry);
+    for await (const entry of entriesAfter(storeCopy, remains.last)) applyNext(remains, entry);
   return remains.state.settings === undefined ? undefined : remains;
 }
 
-/** Gives the entries after `last`, up to the first gap or fault. The data of an entry is a view that is valid until the next one. */
-async function* entriesBehind(storeCopy: string, last: LogBoundary): AsyncGenerator<Entry> {
+/**
+ * Yields the entries after `last`, up to the first gap or corruption. An entry's data is a view that is valid
+ * only until the next entry.
+ */
+async function* entriesAfter(storeCopy: string, last: LogBoundary): AsyncGenerator<Entry> {
   const db = await openDatabase(storeCopy, false).catch(() => undefined);
   try {
     if (db === undefined) return;
@@ -160,7 +177,7 @@ async function* entriesBehind(storeCopy: string, last: LogBoundary): AsyncGenera
       before = record.entry;
     }
   } catch {
-    // `doctor` reports the damage that the database finds. The log ends here.
+    // The log ends here. `doctor` reports the corruption that the database found.
   } finally {
     await db?.close();
   }

@@ -1,6 +1,4 @@
-/**
- * Examines the snapshot files of a stopped node in their place. Opens them for reading only.
- */
+/** Examines the snapshot files of a stopped node in place. Opens them read-only. */
 import { createReadStream, readdirSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SnapshotDecoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
@@ -16,14 +14,17 @@ import { storageErrorText } from "../../server/storage/failure.ts";
 import { shownConfiguration } from "./dump.ts";
 import type { SnapshotFacts } from "./report.ts";
 
-/** The facts of one snapshot, before they are compared with the log. */
+/** The details of one snapshot, before it is checked against the log. */
 export type LookedAt = Omit<SnapshotFacts, "place"> & {
   readonly loaded: LoadedSnapshot["last"] | undefined;
 };
 
-const inPieces = { highWaterMark: 256 * 1024 };
+const readOptions = { highWaterMark: 256 * 1024 };
 
-/** `scope`: the cluster to which the snapshots should belong. Undefined when it is unknown: then the header of each file counts. */
+/**
+ * Examines all snapshots in a directory. `scope` is the cluster that they should belong to; if it is
+ * undefined, each file's own header is used.
+ */
 export async function lookAtSnapshots(path: string, scope: SnapshotScope | undefined) {
   const names = namesIn(path);
   const unfinished = names
@@ -32,12 +33,12 @@ export async function lookAtSnapshots(path: string, scope: SnapshotScope | undef
   const whole: LookedAt[] = [];
   for (const file of names) {
     const index = /^(\d{1,16})\.snap$/.exec(file)?.[1];
-    if (index !== undefined) whole.push(await lookAt(join(path, file), Number(index), scope));
+    if (index !== undefined) whole.push(await examineSnapshot(join(path, file), Number(index), scope));
   }
   return { whole: whole.sort((a, b) => a.index - b.index), unfinished };
 }
 
-/** Empty when the folder cannot be read. The start that is tried reports this fault. */
+/** Returns an empty list if the directory is unreadable. The trial start reports that error. */
 function namesIn(path: string): readonly string[] {
   try {
     return readdirSync(path).sort();
@@ -46,7 +47,7 @@ function namesIn(path: string): readonly string[] {
   }
 }
 
-async function lookAt(path: string, index: LogIndex, scope: SnapshotScope | undefined): Promise<LookedAt> {
+async function examineSnapshot(path: string, index: LogIndex, scope: SnapshotScope | undefined): Promise<LookedAt> {
   const file = basename(path);
   let bytes = 0;
   let header: SnapshotHeader | undefined;
@@ -66,26 +67,26 @@ async function lookAt(path: string, index: LogIndex, scope: SnapshotScope | unde
   }
 }
 
-/** Rejects with SnapshotDamage, OutgrownError or the system's error. */
+/** Loads a snapshot file. Rejects with SnapshotDamage, NewerVersionError or a system error. */
 export async function loadSnapshot(
   path: string,
   scope: SnapshotScope,
   index: LogIndex,
 ): Promise<LoadedSnapshot> {
   const reader = new SnapshotReader(scope, index);
-  for await (const piece of createReadStream(path, inPieces)) reader.add(piece);
+  for await (const chunk of createReadStream(path, readOptions)) reader.add(chunk);
   return reader.end();
 }
 
-/** The header of the file, if it is sound. */
+/** Returns the file's header, if it is intact. */
 async function headerOf(path: string): Promise<SnapshotHeader | undefined> {
   let found: SnapshotHeader | undefined;
   const decoder = new SnapshotDecoder({ header: (header) => (found = header), record: () => {} });
-  for await (const piece of createReadStream(path, inPieces)) {
+  for await (const chunk of createReadStream(path, readOptions)) {
     try {
-      decoder.add(piece);
+      decoder.add(chunk);
     } catch {
-      // The reader reports its faults.
+      // SnapshotReader reports decoding errors.
     }
     break;
   }

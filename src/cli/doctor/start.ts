@@ -1,4 +1,7 @@
-/** Opens a directory and loads its state as a start does, without running a node. An open changes the directory: use copies. */
+/**
+ * Opens a directory and loads its state as startup does, without running a node. Opening modifies the
+ * directory, so use only on copies.
+ */
 import { existsSync } from "node:fs";
 import { NewerFormatError } from "../../core/codec/entry.ts";
 import {
@@ -21,27 +24,27 @@ export type Started =
   | { readonly directory: FoundedDirectory; readonly start: StartState };
 
 /**
- * Resolves when the directory is open. Rejects with the error that refuses a start. `snapshotsPath`: the real folder of snapshots, which is
- * only read.
+ * Resolves once the directory is open, or rejects with the error that would fail startup. `snapshotsPath` is
+ * the original snapshot directory, which is only read.
  */
 export async function startAs(
-  which: Pick<Parameters<typeof openDataDirectory>[0], "path" | "expect">,
+  target: Pick<Parameters<typeof openDataDirectory>[0], "path" | "expect">,
   snapshotsPath: string,
 ): Promise<Started> {
   const files = readOnlyFiles(snapshotsPath);
   try {
-    return await startWith(which, files, entriesBefore);
+    return await startWith(target, files, entriesBefore);
   } finally {
     await files.close();
   }
 }
 
 async function startWith(
-  which: Parameters<typeof startAs>[0],
+  target: Parameters<typeof startAs>[0],
   files: SnapshotFiles,
   before: number,
 ): Promise<Started> {
-  const directory = await openDataDirectory({ ...which, entriesBefore: before });
+  const directory = await openDataDirectory({ ...target, entriesBefore: before });
   if (directory.kind === "new") return { directory, start: undefined };
   const scope = { clusterId: directory.identity.clusterId ?? "" };
   const { restored } = directory.storage;
@@ -50,25 +53,25 @@ async function startWith(
   await directory.storage.close();
   if (load.kind === "outgrown") throw new NewerFormatError(load.error.message);
   if (load.kind === "failed") throw load.error;
-  if (load.isMoreHeld) return startWith(which, files, Infinity);
+  if (load.isMoreHeld) return startWith(target, files, Infinity);
   throw new DamageError(load.why);
 }
 
 /**
- * The snapshot files for a start that is only tried. They are read, and nothing is written or removed. A missing folder counts as an empty
- * one, because a real start would create it.
+ * Returns read-only snapshot files for a trial start: nothing is written or removed. A missing directory
+ * counts as empty, because a real start would create it.
  */
 function readOnlyFiles(path: string): SnapshotFiles {
   const unused = (): never => {
-    throw new Error("nothing is written into snapshots that are looked at");
+    throw new Error("a trial start must not write snapshots");
   };
-  const changeless = {
+  const readOnly = {
     keepOnly: (_from, _to, done) => setImmediate(done, undefined),
     create: unused,
   } satisfies Pick<SnapshotFiles, "keepOnly" | "create">;
   if (!existsSync(path)) {
     return {
-      ...changeless,
+      ...readOnly,
       list: (done) => setImmediate(done, undefined, []),
       read: (_index, _offset, _bytesMax, done) => setImmediate(done, undefined, undefined),
       close: async () => {},
@@ -76,7 +79,7 @@ function readOnlyFiles(path: string): SnapshotFiles {
   }
   const files = openSnapshotFiles(path);
   return {
-    ...changeless,
+    ...readOnly,
     list: (done) => files.list(done),
     read: (index, offset, bytesMax, done) => files.read(index, offset, bytesMax, done),
     close: () => files.close(),

@@ -1,7 +1,8 @@
 /**
- * A process that tries starts on copies: the real open, the real loading of the snapshot, and a survey of the store. It is a separate
- * process, because LevelDB may abort a process that reads damaged bytes. Each line of stdin is a StoreTask as JSON. The answer on stdout is
- * a line with a TriedStart and, with a store, a line with a Survey. Later readers open the copy of the store that the survey has used.
+ * A child process that runs trial starts on copies: the real open, the real snapshot load, and a survey of
+ * the store. It is a separate process because LevelDB may abort on corrupt data. Each line of stdin is a
+ * StoreTask as JSON. The response on stdout is one line with a TriedStart and, if there is a store, one with
+ * a Survey. Later readers open the copy of the store that the survey used.
  */
 import { writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -13,31 +14,31 @@ import { startAs } from "./start.ts";
 import { type Survey, surveyStore } from "./survey.ts";
 
 export interface StoreTask {
-  /** Copies of the directory and, where there is one, of its store. Both are opened and changed. */
+  /** Copies of the directory and, if it has one, of its store. Both are opened and modified. */
   readonly copy: string;
   readonly store: string | undefined;
-  /** The real folder of snapshots. It is only read. */
+  /** The original snapshot directory, which is only read. */
   readonly snapshotsPath: string;
-  /** The indexes of snapshots, to compare them with the log. */
+  /** The snapshot indexes to check against the log. */
   readonly indexes: readonly LogIndex[];
 }
 
-/** The result of a tried start. Its texts name the path of the copy. */
+/** The result of a trial start. Its messages refer to the path of the copy. */
 export interface TriedStart {
   readonly verdict: Verdict;
-  /** Messages that a start would log before it goes on. */
+  /** Warnings that startup would log before continuing. */
   readonly warnings: readonly string[];
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
   const task = JSON.parse(line) as StoreTask;
-  say(await tryStart(task));
-  // A refused open may have removed data from its copy. So the survey reads the second copy of the store.
-  if (task.store !== undefined) say(await surveyStore(task.store, task.indexes));
+  writeLine(await tryStart(task));
+  // A failed open may have removed data from its copy, so the survey reads the second copy of the store.
+  if (task.store !== undefined) writeLine(await surveyStore(task.store, task.indexes));
 }
 
-/** Writes synchronously, so that the line is not lost when the process aborts. */
-function say(line: TriedStart | Survey): void {
+/** Writes synchronously, so that the line is not lost if the process aborts. */
+function writeLine(line: TriedStart | Survey): void {
   writeFileSync(process.stdout.fd, `${JSON.stringify(line)}\n`);
 }
 
@@ -47,12 +48,12 @@ async function tryStart({ copy, snapshotsPath }: StoreTask): Promise<TriedStart>
     const { directory, start } = await startAs({ path: copy, expect: { clusterName, name } }, snapshotsPath);
     if (directory.kind === "new") {
       await directory.close();
-      const text = "no cluster has been founded here yet: nothing was promised, nothing can be lost";
+      const text = "this node has not joined or bootstrapped a cluster yet, so it has no data to lose";
       return { verdict: { kind: "new", exitCode: 0, text }, warnings: [] };
     }
     const { hardState, step } = directory.storage.restored;
     await directory.storage.close();
-    const text = `${name} of the cluster ${clusterName} would start, in term ${hardState.currentTerm} at step ${step}`;
+    const text = `node ${name} of cluster ${clusterName} would start (term ${hardState.currentTerm}, step ${step})`;
     return { verdict: { kind: "sound", exitCode: 0, text }, warnings: start?.damaged ?? [] };
   } catch (error) {
     const { code, exitCode, message } = asDirectoryError(copy, error);

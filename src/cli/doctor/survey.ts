@@ -1,6 +1,7 @@
 /**
- * Reads as much of a store as possible, for people. It continues after faults at which a start would stop. It decides nothing: the verdict
- * comes from a real open (`store-child.ts`). Opening the database writes to it, so this must always get a copy.
+ * Reads as much of a store as possible for the report, continuing past errors that would stop startup. Purely
+ * informational: the verdict comes from a real open (`store-child.ts`). Opening the database writes to it, so
+ * always pass a copy.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -16,16 +17,16 @@ import type { PlaceFacts, SlotFacts, StoreFacts } from "./report.ts";
 
 export interface Survey {
   readonly facts: StoreFacts;
-  /** The entries at the requested indexes. */
+  /** The positions of the entries at the requested indexes. */
   readonly places: readonly LogBoundary[];
 }
 
-/** The decoded form of one record of a store. Data of entries are views that are valid until the next record. */
+/** One decoded store record. An entry's data is a view that is valid only until the next record. */
 export type SeenRecord =
   | { readonly kind: "head"; readonly facts: SlotFacts }
   | { readonly kind: "start"; readonly start: LogStart }
   | { readonly kind: "entry"; readonly entry: Entry; readonly bytes: number }
-  /** An entry that was not requested, or that the log has dropped. It is not decoded. */
+  /** An entry that was not requested or has been compacted. It is not decoded. */
   | { readonly kind: "ignored" }
   | {
       readonly kind: "unreadable";
@@ -36,13 +37,13 @@ export type SeenRecord =
 
 const faultsMax = 5;
 
-/** `path` is that of a copy of the store. Never rejects because of the content. */
+/** Surveys the store at `path`, which must be a copy. Never rejects because of the store's contents. */
 export async function surveyStore(path: string, indexes: readonly LogIndex[]): Promise<Survey> {
   const faults: string[] = [];
-  const places: LogBoundary[] = [];
+  const positions: LogBoundary[] = [];
   const seen: { head?: SlotFacts; start?: LogStart; first?: LogBoundary; last?: LogBoundary } = {};
   const counts = { entries: 0, logBytes: 0, unreadable: 0 };
-  /** The entry before the current one, or the beginning of the log. */
+  /** The previous entry, or the start of the log. */
   let before: Parameters<typeof misfitOf>[0] = emptyBoundary;
   let torn: TornFiles = [];
   let complaints: readonly string[] = [];
@@ -59,19 +60,19 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
       const misfit = misfitOf(before, record.entry);
       if (misfit !== undefined && faults.length < 2 * faultsMax) faults.push(misfit);
       before = record.entry;
-      const place = placeOf(record.entry);
-      seen.last = place;
-      seen.first ??= place;
+      const position = placeOf(record.entry);
+      seen.last = position;
+      seen.first ??= position;
       counts.entries++;
       counts.logBytes += record.bytes;
-      if (indexes.includes(place.index)) places.push(place);
+      if (indexes.includes(position.index)) positions.push(position);
     }
   };
-  const tried = (look: () => Promise<void>): Promise<void> =>
-    look().catch((error: unknown) => void faults.push(storageErrorText(error)));
+  const collectErrors = (step: () => Promise<void>): Promise<void> =>
+    step().catch((error: unknown) => void faults.push(storageErrorText(error)));
 
-  await tried(async () => void (torn = checkLevelLogs(path)));
-  await tried(async () => {
+  await collectErrors(async () => void (torn = checkLevelLogs(path)));
+  await collectErrors(async () => {
     const db = await openDatabase(path, false);
     try {
       for await (const record of recordsOf(db)) take(record);
@@ -84,8 +85,8 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
   if (unreadable > faultsMax) faults.push(`${unreadable - faultsMax} more records are unreadable`);
   const { head, start, first, last } = seen;
   const boundary = placeOf(start?.boundary ?? emptyBoundary);
-  if (indexes.includes(boundary.index)) places.push(boundary);
-  const facts: StoreFacts = {
+  if (indexes.includes(boundary.index)) positions.push(boundary);
+  const summary: StoreFacts = {
     ...head,
     boundary,
     snapshot: start?.last && placeOf(start.last),
@@ -98,11 +99,12 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
     complaints: [...complaints],
     faults,
   };
-  return { facts, places };
+  return { facts: summary, places: positions };
 }
 
 /**
- * Gives the records in the order of their keys, but only the entries `from … to`. Throws the error of the database when it finds damage.
+ * Yields the records in key order, decoding only the entries in `from … to`. Throws the database's error on
+ * corruption.
  */
 export async function* recordsOf(
   db: StoreDatabase,
@@ -111,7 +113,7 @@ export async function* recordsOf(
   let { from } = range;
   for await (const [key, value] of db.iterator({ fillCache: false })) {
     const record = recordOf(key, value, { from, to: range.to });
-    // The key of this record comes before those of the entries.
+    // The start record sorts before all entries.
     if (record.kind === "start") from = Math.max(from, record.start.boundary.index + 1);
     yield record;
   }
@@ -137,7 +139,7 @@ function recordOf(
     index = decoded.index;
     const entry = decodeEntry(value);
     if (entry.index === index) return { kind: "entry", entry, bytes };
-    return { kind: "unreadable", index, bytes, why: `entry ${entry.index} stands at ${index}` };
+    return { kind: "unreadable", index, bytes, why: `entry ${entry.index} is stored at index ${index}` };
   } catch (error) {
     const why = `${index === undefined ? "" : `entry ${index}: `}${storageErrorText(error)}`;
     return { kind: "unreadable", index, bytes, why };
