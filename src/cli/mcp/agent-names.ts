@@ -1,23 +1,27 @@
 /**
- * The names that the hook gives to agents. A main agent is named after its session. Each subagent has a name of its own, so that the tools
- * keep subagents apart. The edit locks of a session have one holder, so that an agent can hand a file to a subagent and back.
+ * The names that the hook assigns to agents. A main agent is named after its session. Each subagent has its
+ * own name, so that the tools can tell subagents apart. All edit locks of a session share one holder, so that
+ * an agent can hand a file to a subagent and back.
  */
 import { createHash } from "node:crypto";
 
 const subagentSuffix = /\/sub-[0-9a-f]{8}$/;
 
-/** `subagentId` is empty for the main agent. It is hashed because the model has to repeat the name in every call. */
+/**
+ * Returns an agent's name. `subagentId` is empty for the main agent, and is shortened to a hash because the
+ * model has to repeat the name in every call.
+ */
 export function agentName(session: string, subagentId: string): string {
   if (subagentId === "") return session;
   return `${session}/sub-${createHash("sha256").update(subagentId).digest("hex").slice(0, 8)}`;
 }
 
-/** The named holder of the edit locks of `agent`'s session. */
+/** Returns the named holder for the edit locks of `agent`'s session. */
 export function editorOf(agent: string): string {
   return `agent ${sessionOf(agent)}`;
 }
 
-/** True for the same agent, and for a main agent and its subagent. False for two subagents. */
+/** Returns true for the same agent, or a main agent and its subagent. Returns false for two subagents. */
 export function canShareFiles(one: string, other: string): boolean {
   return sessionOf(one) === other || one === sessionOf(other) || one === other;
 }

@@ -1,6 +1,7 @@
 /**
- * The agents of one program. They share a session, and exclude each other like the agents of two programs. A program may have several
- * conversations at once, and its requests do not say which of them asks. So a call without a name never counts as that of a known agent.
+ * The agents of one MCP client. They share a session but exclude each other like agents of different clients.
+ * A client may run several conversations concurrently, and its requests do not identify the conversation, so
+ * a call without a name is never attributed to a known agent.
  */
 import { randomBytes } from "node:crypto";
 import type { ClusterView } from "../../api/types.ts";
@@ -12,14 +13,14 @@ import type { Things } from "./lock-names.ts";
 import { cloneName } from "./repository.ts";
 import { type Agent, type Cluster, hasAnything } from "./tools.ts";
 
-export interface AgentsOptions extends Pick<Agent, "things" | "explain">, Omit<HoldingsOptions, "agent"> {
+export interface AgentsOptions extends Pick<Agent, "explain">, Omit<HoldingsOptions, "agent"> {
   readonly holdfast: Holdfast;
   readonly things: Things;
   readonly read: Read;
 }
 
-/** An answer does not wait longer for the name of the cluster. */
-const clusterMs = 2_000;
+/** The longest that a response waits for the cluster's name. */
+const clusterTimeoutMs = 2_000;
 
 export class Agents {
   readonly #options: AgentsOptions;
@@ -30,42 +31,50 @@ export class Agents {
     this.#options = options;
   }
 
-  /** `name` is empty for a caller that gives no name. It is a new agent, and gets a name for its next calls. */
+  /**
+   * Returns the agent with this name. An empty `name` creates a new agent, which is assigned a name for its
+   * later calls.
+   */
   of(name: string): Agent {
     if (name !== "") return this.#agents.get(name) ?? this.#create(name, name);
-    const given = `agent-${randomBytes(3).toString("hex")}`;
-    const agent = this.#create(given, this.#freeLabel());
+    const assignedName = `agent-${randomBytes(3).toString("hex")}`;
+    const agent = this.#create(assignedName, this.#freeLabel());
     const isBusy = (other: Agent): boolean => other.holdings !== agent.holdings && hasAnything(other);
     return {
       ...agent,
       newcomer: {
-        name: given,
+        name: assignedName,
         hasCompany: () => [...this.#agents.values()].some(isBusy),
         leave: async () => {
-          this.#agents.delete(given);
+          this.#agents.delete(assignedName);
           const { holdings } = agent;
-          const things = [...holdings.held.map(({ thing }) => thing), ...holdings.awaited];
-          await Promise.all(things.map((thing) => holdings.release(thing).catch(() => undefined)));
+          const resources = [...holdings.held.map(({ thing: resource }) => resource), ...holdings.awaited];
+          await Promise.all(resources.map((resource) => holdings.release(resource).catch(() => undefined)));
         },
       },
     };
   }
 
-  /** Others see the label. They must not see the name that a caller was given, because it proves who asks. */
+  /**
+   * The label is visible to other clients. An assigned name must not be, because it authenticates the caller.
+   */
   #create(name: string, label: string): Agent {
-    const { holdfast, things, read, explain } = this.#options;
+    const { holdfast, things: resolver, read, explain } = this.#options;
     const holdings = new Holdings(holdfast, {
       ...this.#options,
       agent: label,
-      clone: cloneName(things.root),
+      clone: cloneName(resolver.root),
     });
-    const others = new Others({ read, things, holdings });
-    const agent = { holdings, others, things, explain, cluster: () => this.#cluster() };
+    const others = new Others({ read, things: resolver, holdings });
+    const agent = { holdings, others, resolver, explain, cluster: () => this.#cluster() };
     this.#agents.set(name, agent);
     return agent;
   }
 
-  /** Most programs have one conversation. It needs no label beside that of the program. */
+  /**
+   * Returns an unused label. Most clients have a single conversation, which needs no label beyond the
+   * client's own.
+   */
   #freeLabel(): string {
     const used = new Set([...this.#agents.values()].map(({ holdings }) => holdings.agent));
     if (!used.has("")) return "";
@@ -74,22 +83,22 @@ export class Agents {
     return `unnamed ${number}`;
   }
 
-  /** Only the first call gets an answer. */
+  /** Returns the cluster's name and address on the first call only. */
   async #cluster(): Promise<Cluster | undefined> {
     if (this.#isClusterTold) return undefined;
     this.#isClusterTold = true;
     const view = this.#options.read<ClusterView>("/v1/cluster").catch(() => undefined);
-    const { name, node, members } = (await Promise.race([view, sleep(clusterMs)])) ?? {};
+    const { name, node, members } = (await Promise.race([view, sleep(clusterTimeoutMs)])) ?? {};
     const address = members?.find(({ id }) => id === node)?.http;
     return name === undefined || address === undefined ? undefined : { name, address };
   }
 
-  /** Gives up all places in queues. */
+  /** Cancels all waiting claims. */
   async stopWaiting(): Promise<void> {
     await Promise.all([...this.#agents.values()].map(({ holdings }) => holdings.stopWaiting()));
   }
 
-  /** Frees all locks at once. Their end is not reported as a loss. */
+  /** Releases all locks immediately, without reporting them as lost. */
   async close(): Promise<void> {
     for (const { holdings } of this.#agents.values()) holdings.forget();
     await this.#options.holdfast.close();

@@ -1,6 +1,6 @@
 /**
- * The locks that a coding agent has by its edits. They belong to a name, so each edit is a program of its own, and finds what the ones before
- * it have. SEMANTICS §9.
+ * The locks that a coding agent acquires implicitly by editing. They belong to a named holder, because each
+ * edit runs in a separate process and must find the locks of earlier edits. SEMANTICS §9.
  */
 
 import type { SessionView } from "../../api/types.ts";
@@ -15,34 +15,37 @@ import type { Thing } from "./lock-names.ts";
 
 export interface EditLocksOptions {
   readonly name: string;
-  /** The name that others see. */
+  /** The label shown to other clients. */
   readonly label: string;
   /** How long the locks outlive the last edit. */
   readonly ttlMs: number;
-  /** What others can read about the edit. */
+  /** Details of the edit that other clients can read. */
   readonly metadata: Readonly<Record<string, string>>;
   readonly others: Others;
-  /** Rejects when no node answers. */
+  /** Sends a request. Rejects if no node responds. */
   readonly ask: (request: ApiRequest) => Promise<ApiResponse>;
-  /** The longest time for one request. */
+  /** The timeout of one request. */
   readonly timeoutMs: number;
 }
 
-/** Why the agent may not edit a file. */
+/** Why an edit is blocked. */
 export type Refusal =
   | { readonly kind: "taken"; readonly thing: Thing; readonly situation: Situation }
-  /** The cluster rejected the claim without a holder to name, for example during the lock-delay of a folder. */
+  /**
+   * The cluster rejected the claim but there is no holder to report, for example during a directory's
+   * lock-delay.
+   */
   | {
       readonly kind: "unavailable";
       readonly files: readonly Thing[];
       readonly availableInMs: number | undefined;
     }
-  /** An operator has ended what the agent had. It is told once. */
+  /** An operator revoked the agent's locks. Reported once. */
   | { readonly kind: "ended"; readonly note: string };
 
-/** How often files are asked for again that were given back at the same moment. */
+/** Maximum attempts for files whose holder released them between the conflict and the lookup. */
 const triesMax = 3;
-/** The limit of one claim. Folders count too. */
+/** The maximum number of resources in one claim, including directories. */
 const resourcesMax = 64;
 
 export class EditLocks {
@@ -55,30 +58,33 @@ export class EditLocks {
   }
 
   /**
-   * Takes the locks of the files, or renews what the agent has. Undefined when it may edit them all. Rejects with RefusedError when the
-   * cluster refuses the request itself.
+   * Locks the files, or renews the agent's existing locks. Returns undefined if the agent may edit all of
+   * them. Rejects with RefusedError if the cluster rejects the request itself.
    */
   async take(files: readonly Thing[]): Promise<Refusal | undefined> {
     const note = await this.#open();
     if (note !== undefined) return { kind: "ended", note };
     for (const batch of batchesOf(files)) {
-      const refusal = await this.#takeAll(batch);
-      if (refusal !== undefined) return refusal;
+      const rejection = await this.#takeAll(batch);
+      if (rejection !== undefined) return rejection;
     }
     return undefined;
   }
 
-  /** Opens the session of the name, or renews it. Returns why an operator has ended the one before it. */
+  /**
+   * Opens or renews the named holder's session. Returns the operator's reason if the previous session was
+   * killed.
+   */
   async #open(): Promise<string | undefined> {
-    const { ask, name, label, ttlMs } = this.#options;
-    // Nothing that a dead agent has sent is still under way to the files, so nobody has to wait for that.
+    const { ask: send, name, label, ttlMs } = this.#options;
+    // No lock-delay is needed: a dead agent has no in-flight writes to local files.
     const body = { sessionId: this.#sessionId, ttlMs, lockDelayMs: 0, label };
-    const open = (): Promise<ApiResponse> => ask({ method: "POST", path: "/v1/sessions", body });
+    const open = (): Promise<ApiResponse> => send({ method: "POST", path: "/v1/sessions", body });
     const first = await open();
     if (first.status < 300) return undefined;
     if (first.status !== 410) throw new RefusedError(problemOf(first));
-    // The agent was idle for longer than the ttl, or an operator has ended the session.
-    await closeNamed(ask, name);
+    // The agent was idle for longer than the TTL, or an operator killed the session.
+    await closeNamed(send, name);
     const second = await open();
     if (second.status >= 300) throw new RefusedError(problemOf(second));
     const { reason, note } = problemOf(first).ended ?? { reason: "expired" };
@@ -86,50 +92,53 @@ export class EditLocks {
   }
 
   /**
-   * Takes all of them or none, so that a refused edit keeps others from nothing. A conflict refuses the edit unless the agent's own holds
-   * are shown to be its only cause.
+   * Locks all files atomically, so that a blocked edit holds nothing. A conflict blocks the edit unless it is
+   * caused solely by the agent's own holds.
    */
   async #takeAll(files: readonly Thing[], tries = 1): Promise<Refusal | undefined> {
-    const answer = await this.#claim(files);
-    if (answer === undefined) return undefined;
-    const { code, availableInMs } = problemOf(answer);
+    const response = await this.#claim(files);
+    if (response === undefined) return undefined;
+    const { code, availableInMs } = problemOf(response);
     if (code === "claim-lost") return { kind: "ended", note: await this.#giveUp().catch(() => "") };
-    if (answer.status !== 423 && code !== "deadlock") throw new RefusedError(problemOf(answer));
+    if (response.status !== 423 && code !== "deadlock") throw new RefusedError(problemOf(response));
     const unexplained: Refusal = {
       kind: "unavailable",
       files,
       availableInMs: typeof availableInMs === "number" ? availableInMs : undefined,
     };
-    // The claim was rejected, so an outage from here on must not let the edit through.
+    // The claim was rejected, so an outage from here on must not allow the edit.
     return this.#takeRest(files, tries, unexplained).catch((error: unknown) => {
       if (error instanceof RefusedError) throw error;
       return unexplained;
     });
   }
 
-  /** After a conflict, names its holder, or retries with the files that the agent does not hold through a tool. */
+  /**
+   * After a conflict, reports the holder, or retries with the files that the agent has not already locked
+   * through a tool.
+   */
   async #takeRest(
     files: readonly Thing[],
     tries: number,
     unexplained: Refusal,
   ): Promise<Refusal | undefined> {
     const found = await Promise.all(
-      files.map(async (thing) => ({ thing, situation: await this.#options.others.around(thing) })),
+      files.map(async (resource) => ({ resource, situation: await this.#options.others.around(resource) })),
     );
     const rest = found.filter(({ situation }) => !situation.isOwn);
     const taken = rest.find(
       ({ situation: { others, freeInMs } }) => others.length > 0 || freeInMs !== undefined,
     );
     if (taken !== undefined) return { kind: "taken", ...taken };
-    const missing = rest.flatMap(({ thing, situation }) => (situation.isOwnInside === true ? [] : thing));
+    const missing = rest.flatMap(({ resource, situation }) => (situation.isOwnInside === true ? [] : resource));
     if (missing.length < files.length) return this.#takeAll(missing, tries);
     return tries < triesMax ? this.#takeAll(files, tries + 1) : unexplained;
   }
 
-  /** Undefined when the name has the files, else the refusal. */
+  /** Returns undefined if the named holder now holds the files, and otherwise the error response. */
   async #claim(files: readonly Thing[]): Promise<ApiResponse | undefined> {
-    const { ask, timeoutMs, name: owner, metadata } = this.#options;
-    const claims = createClaims({ requests: { request: ask }, host: machineHost, timeoutMs });
+    const { ask: send, timeoutMs, name: owner, metadata } = this.#options;
+    const claims = createClaims({ requests: { request: send }, host: machineHost, timeoutMs });
     const names = new Set(files.map(({ lock }) => lock));
     const folders = new Set(files.flatMap(({ above }) => above).filter((folder) => !names.has(folder)));
     let resources = [
@@ -139,11 +148,12 @@ export class EditLocks {
     while (resources.length > 0) {
       const claimId = `c_${randomHex(machineHost, 16)}`;
       const wanted = { sessionId: this.#sessionId, claimId, waitMs: 0, owner, resources, metadata };
-      const answer = await claims.acquire(wanted);
-      if (answer.status === 200) return undefined;
-      const { code, claim } = problemOf(answer);
-      if (code !== "already-held" || claim?.state !== "held") return answer;
-      // A name asks only for what it does not have yet. The answer has one of its claims.
+      const response = await claims.acquire(wanted);
+      if (response.status === 200) return undefined;
+      const { code, claim } = problemOf(response);
+      if (code !== "already-held" || claim?.state !== "held") return response;
+      // A named holder may request only locks that it does not hold yet. Drop those in the claim that the
+      // response returned, and retry.
       const { resources: had } = claim;
       const rest = resources.filter(
         ({ lock, mode }) =>
@@ -152,26 +162,26 @@ export class EditLocks {
               "lock" in other && other.lock === lock && (other.mode === "exclusive" || mode === "shared"),
           ),
       );
-      if (rest.length === resources.length) return answer;
+      if (rest.length === resources.length) return response;
       resources = rest;
     }
     return undefined;
   }
 
   /**
-   * Gives back everything, and returns the reason of the operator who has taken something back. Until then the cluster keeps that closed,
-   * because the agent might still work on it.
+   * Releases all locks and returns the reason given by the operator who revoked one. Until then the cluster
+   * keeps the revoked lock unavailable, because the agent might still be using it.
    */
   async #giveUp(): Promise<string> {
-    const { ask, name } = this.#options;
-    const answer = await ask({ method: "GET", path: `/v1/sessions/${this.#sessionId}` });
-    const { ended = [] } = viewOf<SessionView>(answer) ?? {};
-    await closeNamed(ask, name);
+    const { ask: send, name } = this.#options;
+    const response = await send({ method: "GET", path: `/v1/sessions/${this.#sessionId}` });
+    const { ended = [] } = viewOf<SessionView>(response) ?? {};
+    await closeNamed(send, name);
     return ended.find(({ note }) => note !== undefined)?.note ?? "";
   }
 }
 
-/** Splits the files so that each batch fits into one claim together with its folders. */
+/** Splits the files into batches that each fit into one claim, together with their parent directories. */
 function batchesOf(files: readonly Thing[]): readonly (readonly Thing[])[] {
   const batches: Thing[][] = [];
   let locks = new Set<string>();

@@ -1,5 +1,6 @@
 /**
- * The locks of others, as the cluster sees them: those that are in the way of a thing, and those in the repository.
+ * Queries the cluster for locks held by other clients: those that block a resource, and all those in the
+ * repository.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { HolderView, ListView, LockView } from "../../api/types.ts";
@@ -8,56 +9,56 @@ import type { Holdings } from "./holdings.ts";
 import type { Thing, Things } from "./lock-names.ts";
 import { plain, quoted } from "./quoting.ts";
 
-/** One answer of the cluster. Rejects with an error that says what to do. */
+/** Sends one GET request to the cluster. Rejects with an actionable error. */
 export type Read = <View extends object>(path: string) => Promise<View>;
 
-/** Another client that holds a thing, or is first in the queue for it. */
+/** Another client that holds a resource, or is first in its queue. */
 export interface Other {
-  /** The thing, as agents read it. */
+  /** The resource, as shown to agents. */
   readonly what: string;
-  /** Their name in quotes. */
+  /** The holder's name, quoted. */
   readonly who: string;
   readonly session: string;
   readonly seconds: number;
-  /** The reason that they gave. */
+  /** The reason that the holder gave. */
   readonly why?: string;
-  /** They do not hold it yet, but are first in the queue. */
+  /** The client does not hold the resource yet, but is first in the queue. */
   readonly isWaiting?: true;
-  /** It is the agent that asks, which has the thing by an edit (`holdfast mcp --hook`). */
+  /** The holder is the calling agent, which locked the resource by editing it (`holdfast mcp --hook`). */
   readonly isByEdit?: true;
 }
 
 export interface Situation {
-  /** Whoever asks has the thing, or a folder around it. */
+  /** The caller holds the resource or a parent directory. */
   readonly isOwn: boolean;
-  /** It is a folder in which only the caller holds files. */
+  /** The resource is a directory in which only the caller holds files. */
   readonly isOwnInside?: boolean;
   readonly others: readonly Other[];
-  /** How many wait for the thing itself. */
+  /** The number of waiters for the resource itself. */
   readonly waiting: number;
-  /** The time until it opens. Present while it is closed because its holder vanished. */
+  /** Time until the lock becomes available. Present during the lock-delay that follows a holder's failure. */
   readonly freeInMs?: number;
 }
 
 const listedMax = 1_000;
-/** Labels may have 256 characters. */
+/** Truncation limit for names, because labels can be up to 256 characters long. */
 const nameMax = 100;
 
-/** Whoever asks. Its own holds do not count as those of others. */
-interface Asker extends Pick<Holdings, "agent" | "awaited" | "isOwnSession"> {
+/** The calling agent. Its own holds are not reported. */
+interface Caller extends Pick<Holdings, "agent" | "awaited" | "isOwnSession"> {
   isOwn(holder: HolderView): boolean;
 }
 
 export interface OthersOptions {
   readonly read: Read;
   readonly things: Things;
-  readonly holdings: Asker;
+  readonly holdings: Caller;
 }
 
-/** Stands for the holder when a lost session of this agent still has the lock. */
-const formerSelf = "your own lost session (it ends by itself within seconds)";
+/** Shown as the holder if a lost session of this agent still holds the lock. */
+const formerSelf = "your own lost session (it expires within seconds)";
 
-/** Stands for the holder when the agent that asks has edited the thing. */
+/** Shown as the holder if the calling agent locked the resource by editing it. */
 const ownEdit = "your own edit";
 
 export class Others {
@@ -77,7 +78,8 @@ export class Others {
     const isShared = own.state === "held" && own.mode === "shared";
     const others = [
       ...folders.flatMap((folder) => this.#above(folder)),
-      // A shared lock on a folder means that its holder has something inside, so these things are named.
+      // A shared lock on a directory means that its holder has locked something inside, so report those
+      // resources.
       ...(isShared ? (await this.#below(lock)).others : []),
     ];
     const { availableInMs: freeInMs, queueLength: waiting } = own;
@@ -94,17 +96,17 @@ export class Others {
     };
   }
 
-  /** How many others wait until this agent releases each of its things. The keys are the locks of the things. */
-  async waitingFor(things: readonly Thing[]): Promise<ReadonlyMap<string, number>> {
-    const names = [...new Set(things.flatMap(({ lock, above }) => [lock, ...above]))];
+  /** Returns the number of other clients waiting for each of this agent's resources, keyed by lock name. */
+  async waitingFor(resources: readonly Thing[]): Promise<ReadonlyMap<string, number>> {
+    const names = [...new Set(resources.flatMap(({ lock, above }) => [lock, ...above]))];
     const views = new Map(
       await Promise.all(names.map(async (name) => [name, await this.#view(name)] as const)),
     );
-    // This agent never waits for its own things, so all waiting claims are those of others.
+    // This agent never waits for its own resources, so every waiting claim belongs to another client.
     const countIn = (name: string, isOwn: boolean): number =>
       (views.get(name)?.queue ?? []).filter(({ mode }) => isOwn || mode === "exclusive").length;
     return new Map(
-      things.map(({ lock, above }) => [
+      resources.map(({ lock, above }) => [
         lock,
         above.reduce((sum, name) => sum + countIn(name, false), countIn(lock, true)),
       ]),
@@ -115,11 +117,14 @@ export class Others {
     return this.#below(this.#options.things.prefix);
   }
 
-  /** What others have of these files, and of the folders around them. The paths begin at the root, with `/` between their parts. */
+  /**
+   * Returns other clients' holds on these files and their parent directories. Paths are relative to the root
+   * and separated by `/`.
+   */
   async ofFiles(paths: readonly string[]): Promise<readonly Other[]> {
-    const { things } = this.#options;
-    const { lock: root, above } = things.exactly(things.root);
-    // A list leaves out what a token may not see. The question for one lock is refused, so nobody takes the list for complete.
+    const { things: resolver } = this.#options;
+    const { lock: root, above } = resolver.exactly(resolver.root);
+    // Listing silently omits forbidden locks. Get the root first, so that missing permissions cause an error.
     const around = await Promise.all([...above, root].map((name) => this.#view(name)));
     const held = around.filter(({ mode }) => mode === "exclusive");
     let cursor: string | undefined;
@@ -131,7 +136,7 @@ export class Others {
     const others = held.filter((one) => this.#holders(one).length > 0);
     if (others.length === 0) return [];
     const names = new Set([root, ...above]);
-    for (const path of paths) for (const lock of things.locksAlong(path.split("/"))) names.add(lock);
+    for (const path of paths) for (const lock of resolver.locksAlong(path.split("/"))) names.add(lock);
     return others.filter(({ lock }) => names.has(lock)).flatMap((one) => this.#holders(one));
   }
 
@@ -140,7 +145,7 @@ export class Others {
     return { others: exclusive.flatMap((one) => this.#holders(one)), isAll: cursor === undefined };
   }
 
-  /** One page of the exclusive locks on a folder and on all that is in it. */
+  /** Returns one page of the exclusive locks on a directory and everything under it. */
   async #heldBelow(lock: string, after?: string) {
     const page = { prefix: lock, state: "held", limit: String(listedMax) };
     const query = new URLSearchParams(after === undefined ? page : { ...page, cursor: after });
@@ -149,7 +154,9 @@ export class Others {
     return { exclusive: inside.filter(({ mode }) => mode === "exclusive"), cursor };
   }
 
-  /** A folder above is in the way when somebody has an exclusive lock on it, or waits for one. */
+  /**
+   * A parent directory blocks a resource if another client holds or is waiting for an exclusive lock on it.
+   */
   #above(folder: LockView): readonly Other[] {
     if (folder.mode === "exclusive") return this.#holders(folder);
     const first = folder.queue?.find(({ mode }) => mode === "exclusive");
@@ -161,19 +168,19 @@ export class Others {
   }
 
   #holders({ lock, holders }: LockView): readonly Other[] {
-    const { things, holdings } = this.#options;
+    const { things: resolver, holdings } = this.#options;
     return holders
       .filter((holder) => !holdings.isOwn(holder))
       .map(({ label, sessionRef: session, heldMs, metadata, owner }) => {
         const { why, agent = "" } = metadata;
         const isSelf = holdings.isOwnSession(session) && agent === holdings.agent;
-        // The label of an agent's edits has its name already.
+        // The label of an agent's edit locks already includes its name.
         const isEdit = owner === editorOf(agent);
         const isByEdit = isEdit && canShareFiles(agent, holdings.agent);
-        const program = nameOf(label, session);
-        const name = agent === "" || isEdit ? program : `${quoted(agent, nameMax)} of ${program}`;
+        const client = nameOf(label, session);
+        const name = agent === "" || isEdit ? client : `${quoted(agent, nameMax)} of ${client}`;
         return {
-          what: plain(things.shownOf(lock)),
+          what: plain(resolver.shownOf(lock)),
           who: isSelf ? formerSelf : isByEdit ? ownEdit : name,
           session,
           seconds: secondsOf(heldMs),

@@ -1,7 +1,7 @@
 /**
- * The things that one agent holds, waits for, and has lost. To hold a thing means to hold its own lock, and shared locks on the folders
- * above, by one claim. So a folder and its content exclude each other. A wait that is longer than one call goes on for a while without a
- * caller.
+ * Tracks the resources that one agent holds, is waiting for, and has lost. Holding a resource means holding
+ * its own lock and shared locks on its parent directories in one claim, so a directory and its contents
+ * exclude each other. A wait that outlasts a tool call continues in the background for a while.
  */
 import type { HolderView } from "../../api/types.ts";
 import { untilAborted } from "../../clients/typescript/abort.ts";
@@ -18,33 +18,35 @@ export interface Holding {
   readonly lock: Lock;
 }
 
-/** A request for a thing that is under way. Several calls may share it. */
-interface Taking extends Pick<Holding, "thing" | "why"> {
+/** An in-flight acquire of a resource. Several calls may share it. */
+interface PendingAcquire extends Pick<Holding, "thing" | "why"> {
   readonly waits: boolean;
   readonly controller: AbortController;
   readonly result: Promise<Holding>;
-  /** Calls that wait for the result. */
+  /** The number of calls waiting for the result. */
   calls: number;
-  /** Undefined until it is granted. At that moment, there may be no call that takes it. */
+  /** Set once the lock is granted, which may happen while no call is waiting. */
   granted?: Holding;
   lapse?: NodeJS.Timeout;
 }
 
 export interface Request extends Pick<Holding, "thing" | "why"> {
-  /** True: wait in the queue. False: only try. */
+  /** True to wait in the queue, false for a try-lock. */
   readonly waits: boolean;
-  /** How long the call may take. */
+  /** The call's timeout. */
   readonly limitMs: number;
   readonly signal: AbortSignal;
 }
 
 export type Outcome =
   | { readonly kind: "taken"; readonly holding: Holding }
-  /** The agent already holds the thing, or a folder above it, from an earlier call. */
+  /** The agent already holds the resource, or a parent directory, from an earlier call. */
   | { readonly kind: "had"; readonly holding: Holding }
-  /** This agent holds or waits for something inside or above the thing, so it would wait for itself. */
+  /**
+   * The agent holds or is waiting for a parent or child of the resource, so it would deadlock with itself.
+   */
   | { readonly kind: "own"; readonly thing: Thing; readonly isHeld: boolean }
-  /** Another client is in the way. If the request waits, its place in the queue is kept for a while. */
+  /** Another client blocks the resource. A waiting request keeps its queue position for `keptMs`. */
   | { readonly kind: "waiting" };
 
 export interface Loss {
@@ -54,24 +56,24 @@ export interface Loss {
 }
 
 export interface HoldingsOptions {
-  /** The agent's name among the agents of its program. */
+  /** The agent's name among the agents of its MCP client. */
   readonly agent: string;
-  /** Where its program works, for others. */
+  /** The clone that the agent works in, shown to other clients. */
   readonly clone?: string;
-  /** The cluster ends each hold after this time, because an agent may forget to release it. */
+  /** The cluster ends each hold after this long, in case the agent forgets to release it. */
   readonly maxHoldMs?: number;
-  /** Called when the agent has lost things. */
+  /** Called when the agent loses locks. */
   readonly lost: (losses: readonly Loss[]) => void;
 }
 
-/** How long a place in the queue is kept for an agent that does not ask again. */
+/** How long a queue position is kept for an agent that does not call again. */
 export const keptMs = 60_000;
 
 export class Holdings {
   readonly #holdfast: Holdfast;
   readonly #options: HoldingsOptions;
   readonly #held = new Map<string, Holding>();
-  readonly #taking = new Map<string, Taking>();
+  readonly #taking = new Map<string, PendingAcquire>();
   readonly #sessions = new Set<string>();
   #losses: Loss[] = [];
 
@@ -84,13 +86,13 @@ export class Holdings {
     return [...this.#held.values()];
   }
 
-  /** The things that were granted between two calls. They are kept for the next call. */
+  /** Resources that were granted between two calls. They are kept for the next call. */
   get granted(): readonly Holding[] {
-    const granted = [...this.#taking.values()].flatMap((taking) => taking.granted ?? []);
-    return granted.filter((holding) => !isOver(holding));
+    const granted = [...this.#taking.values()].flatMap((pending) => pending.granted ?? []);
+    return granted.filter((holding) => !isLost(holding));
   }
 
-  /** True when the hold is one of this agent's. */
+  /** Returns true if the hold belongs to this agent. */
   isOwn({ claimId }: Pick<HolderView, "claimId">): boolean {
     return [...this.held, ...this.granted].some(({ lock }) => lock.claimId === claimId);
   }
@@ -99,148 +101,149 @@ export class Holdings {
     return this.#options.agent;
   }
 
-  /** Whether this agent has or had a session, by its ref. */
+  /** Returns true if the ref is that of a current or former session of this agent. */
   isOwnSession(ref: string): boolean {
     return this.#sessions.has(ref);
   }
 
-  /** The things for which this agent waits, without those that it only tries. */
+  /** The resources that this agent is waiting for, excluding try-locks. */
   get awaited(): readonly Thing[] {
-    return [...this.#taking.values()].filter(({ waits }) => waits).map(({ thing }) => thing);
+    return [...this.#taking.values()].filter(({ waits }) => waits).map(({ thing: resource }) => resource);
   }
 
-  /** Rejects as `lock` of the library does, or with the reason of the signal. */
+  /** Acquires a resource. Rejects like the library's `lock`, or with the signal's reason. */
   async take(request: Request): Promise<Outcome> {
-    const { thing, waits, limitMs } = request;
+    const { thing: resource, waits, limitMs } = request;
     const untilMs = performance.now() + limitMs;
     for (;;) {
       this.look();
-      const had = [thing.lock, ...thing.above].map((lock) => this.#held.get(lock)).find((one) => one);
+      const had = [resource.lock, ...resource.above].map((lock) => this.#held.get(lock)).find((one) => one);
       if (had !== undefined) return { kind: "had", holding: had };
-      const own = this.#inTheWay(thing);
+      const own = this.#inTheWay(resource);
       if (own !== undefined) return own;
-      const known = this.#taking.get(thing.lock);
-      const taking = known ?? this.#begin(request);
-      const holding = await this.#attend(taking, {
+      const known = this.#taking.get(resource.lock);
+      const pending = known ?? this.#begin(request);
+      const holding = await this.#attend(pending, {
         ...request,
-        // Its place in the queue was kept: it may have been granted meanwhile.
+        // A try-lock on a queued request only checks whether it was granted in the meantime.
         limitMs: known?.waits === true && !waits ? 0 : Math.max(0, untilMs - performance.now()),
       }).catch((error: unknown) => {
-        // The other call only tried, so this one must ask again and wait.
+        // The shared request was only a try-lock, so this call must retry and wait.
         if (known?.waits === false && waits && error instanceof NotAcquiredError) return undefined;
         throw error;
       });
-      if (holding !== undefined && !isOver(holding)) return { kind: "taken", holding };
+      if (holding !== undefined && !isLost(holding)) return { kind: "taken", holding };
       const isLate = performance.now() >= untilMs;
       if (holding === undefined && (known?.waits !== false || isLate)) return { kind: "waiting" };
     }
   }
 
-  #inTheWay(thing: Thing): Outcome | undefined {
-    const isNear = ({ lock, above }: Thing): boolean =>
-      above.includes(thing.lock) || thing.above.includes(lock);
-    const held = this.held.find((one) => isNear(one.thing));
-    const near = held ?? [...this.#taking.values()].find((one) => isNear(one.thing));
-    return near && { kind: "own", thing: near.thing, isHeld: held !== undefined };
+  #inTheWay(resource: Thing): Outcome | undefined {
+    const isRelated = ({ lock, above }: Thing): boolean =>
+      above.includes(resource.lock) || resource.above.includes(lock);
+    const held = this.held.find((one) => isRelated(one.thing));
+    const related = held ?? [...this.#taking.values()].find((one) => isRelated(one.thing));
+    return related && { kind: "own", thing: related.thing, isHeld: held !== undefined };
   }
 
-  #begin({ thing, why, waits }: Request): Taking {
+  #begin({ thing: resource, why, waits }: Request): PendingAcquire {
     const controller = new AbortController();
     const { signal } = controller;
-    const result = this.#acquire({ thing, why }, { waits, signal });
-    const taking: Taking = { thing, why, waits, controller, result, calls: 0 };
-    this.#taking.set(thing.lock, taking);
+    const result = this.#acquire({ thing: resource, why }, { waits, signal });
+    const pending: PendingAcquire = { thing: resource, why, waits, controller, result, calls: 0 };
+    this.#taking.set(resource.lock, pending);
     result.then(
-      (holding) => (taking.granted = holding),
-      () => this.#forget(taking),
+      (holding) => (pending.granted = holding),
+      () => this.#forget(pending),
     );
-    return taking;
+    return pending;
   }
 
-  /** Undefined when the time of the call is over. */
-  async #attend(taking: Taking, { limitMs, signal }: Request): Promise<Holding | undefined> {
-    taking.calls++;
-    clearTimeout(taking.lapse);
+  /** Waits for a pending acquire. Returns undefined if the call times out. */
+  async #attend(pending: PendingAcquire, { limitMs, signal }: Request): Promise<Holding | undefined> {
+    pending.calls++;
+    clearTimeout(pending.lapse);
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<undefined>((resolve) => {
+    const timeout = new Promise<undefined>((resolve) => {
       timer = setTimeout(() => resolve(undefined), limitMs);
     });
     try {
-      const holding = await untilAborted(Promise.race([taking.result, late]), signal);
-      // Another call may be releasing it at this moment.
-      taking.controller.signal.throwIfAborted();
+      const holding = await untilAborted(Promise.race([pending.result, timeout]), signal);
+      // Another call may be releasing the resource concurrently.
+      pending.controller.signal.throwIfAborted();
       if (holding !== undefined) {
-        this.#forget(taking);
+        this.#forget(pending);
         this.#keep(holding);
       }
       return holding;
     } finally {
       clearTimeout(timer);
-      if (--taking.calls === 0 && this.#taking.get(taking.thing.lock) === taking) {
-        const leftMs = taking.waits && !signal.aborted ? keptMs : 0;
-        taking.lapse = setTimeout(() => this.#giveUp(taking), leftMs).unref();
+      if (--pending.calls === 0 && this.#taking.get(pending.thing.lock) === pending) {
+        const leftMs = pending.waits && !signal.aborted ? keptMs : 0;
+        pending.lapse = setTimeout(() => this.#giveUp(pending), leftMs).unref();
       }
     }
   }
 
   #keep(holding: Holding): void {
-    if (isOver(holding) || this.#held.get(holding.thing.lock) === holding) return;
+    if (isLost(holding) || this.#held.get(holding.thing.lock) === holding) return;
     this.#held.set(holding.thing.lock, holding);
-    // All locks of a session are lost at the same time, so `look` reports them together.
+    // All locks of a session are lost together, so `detectLosses` reports them as one batch.
     holding.lock.signal.addEventListener("abort", () => this.look());
   }
 
-  #forget(taking: Taking): void {
-    clearTimeout(taking.lapse);
-    if (this.#taking.get(taking.thing.lock) === taking) this.#taking.delete(taking.thing.lock);
+  #forget(pending: PendingAcquire): void {
+    clearTimeout(pending.lapse);
+    if (this.#taking.get(pending.thing.lock) === pending) this.#taking.delete(pending.thing.lock);
   }
 
-  async #giveUp(taking: Taking): Promise<void> {
-    this.#forget(taking);
-    taking.controller.abort(new ClosedError("the place in line was given up"));
-    const holding = await taking.result.catch(() => undefined);
+  async #giveUp(pending: PendingAcquire): Promise<void> {
+    this.#forget(pending);
+    pending.controller.abort(new ClosedError("the wait was cancelled"));
+    const holding = await pending.result.catch(() => undefined);
     await holding?.lock.release().catch(() => undefined);
   }
 
   async #acquire(
-    { thing, why }: Pick<Holding, "thing" | "why">,
+    { thing: resource, why }: Pick<Holding, "thing" | "why">,
     { waits, signal }: { readonly waits: boolean; readonly signal: AbortSignal },
   ): Promise<Holding> {
     const { maxHoldMs, agent, clone } = this.#options;
-    const folders = thing.above.map((lock) => ({ lock, mode: "shared" as const }));
-    const lock = await this.#holdfast.lock(folders.length === 0 ? thing.lock : [thing.lock, ...folders], {
+    const folders = resource.above.map((lock) => ({ lock, mode: "shared" as const }));
+    const lock = await this.#holdfast.lock(folders.length === 0 ? resource.lock : [resource.lock, ...folders], {
       metadata: { why, ...(agent === "" ? {} : { agent }), ...(clone === undefined ? {} : { clone }) },
       signal,
-      // A client that waits for a whole folder waits until this agent has released everything inside. The agent must not wait for it in turn.
+      // A client that is waiting for a whole directory waits for this agent to release everything inside. The
+      // agent must not queue behind that client, or they would deadlock.
       beside: [...this.held, ...this.granted][0]?.lock,
       ...(waits ? {} : { waitMs: 0 }),
       ...(maxHoldMs === undefined ? {} : { maxHoldMs }),
     });
-    // The claim's id begins with the ref of its session.
+    // A claim ID starts with the ref of its session.
     this.#sessions.add(lock.claimId.slice(0, lock.claimId.lastIndexOf("_")));
-    return { thing, why, sinceMs: performance.now(), lock };
+    return { thing: resource, why, sinceMs: performance.now(), lock };
   }
 
-  /** Releases a thing, or gives up its place in the queue. Rejects as `release` of the library does. */
-  async release(thing: Thing): Promise<"released" | "not-held" | "no-longer-waiting"> {
-    const holding = this.#held.get(thing.lock);
+  /** Releases a resource, or cancels the wait for it. Rejects like the library's `release`. */
+  async release(resource: Thing): Promise<"released" | "not-held" | "no-longer-waiting"> {
+    const holding = this.#held.get(resource.lock);
     if (holding !== undefined) {
-      this.#held.delete(thing.lock);
+      this.#held.delete(resource.lock);
       await holding.lock.release();
       return "released";
     }
-    const taking = this.#taking.get(thing.lock);
-    if (taking === undefined) return "not-held";
-    await this.#giveUp(taking);
+    const pending = this.#taking.get(resource.lock);
+    if (pending === undefined) return "not-held";
+    await this.#giveUp(pending);
     return "no-longer-waiting";
   }
 
-  /** Finds the things that were lost, and reports them. */
+  /** Detects lost locks and reports them. */
   look(): void {
-    // When a lock notices its loss, it calls its listeners at once, and they call `look` again. So a thing that this inner call has
-    // reported is skipped.
-    const over = this.held.filter(isOver).filter((one) => this.#held.get(one.thing.lock) === one);
-    const losses = over.map((holding): Loss => {
+    // A lock that detects its loss calls its listeners synchronously, which re-enters this method. Skip
+    // resources that the inner call already reported.
+    const lostHoldings = this.held.filter(isLost).filter((one) => this.#held.get(one.thing.lock) === one);
+    const losses = lostHoldings.map((holding): Loss => {
       this.#held.delete(holding.thing.lock);
       return { thing: holding.thing, why: holding.why, reason: reasonOf(holding) };
     });
@@ -249,18 +252,18 @@ export class Holdings {
     this.#options.lost(losses);
   }
 
-  /** Gives up all places in the queue. */
+  /** Cancels all waiting claims. */
   async stopWaiting(): Promise<void> {
     const waiting = [...this.#taking.values()].filter(({ waits }) => waits);
-    await Promise.all(waiting.map((taking) => this.#giveUp(taking)));
+    await Promise.all(waiting.map((pending) => this.#giveUp(pending)));
   }
 
-  /** Called before the session is closed, so that the end of its locks is not reported as a loss. */
+  /** Call this before closing the session, so that its locks are not reported as lost. */
   forget(): void {
     this.#held.clear();
   }
 
-  /** Returns each loss once. */
+  /** Returns the losses since the last call. */
   takeLosses(): readonly Loss[] {
     this.look();
     const losses = this.#losses;
@@ -269,14 +272,14 @@ export class Holdings {
   }
 }
 
-function isOver({ lock: { state } }: Holding): boolean {
+function isLost({ lock: { state } }: Holding): boolean {
   return state === "lost" || state === "unknown";
 }
 
 const reasons: Readonly<Record<string, string>> = {
-  lapsed: "the cluster could not be reached for too long",
-  "session-expired": "the cluster did not hear from your program for too long",
-  "max-hold": "you had it for longer than is allowed here",
+  lapsed: "the cluster was unreachable for too long",
+  "session-expired": "your session was not renewed in time",
+  "max-hold": "you held it for longer than the configured maximum",
 };
 
 function reasonOf({ lock }: Holding): string {
@@ -286,7 +289,7 @@ function reasonOf({ lock }: Holding): string {
   } catch (error) {
     if (!(error instanceof LockLostError)) throw error;
     const { reason, note } = error;
-    if (note !== undefined) return `an operator ended it: ${quoted(note)}`;
+    if (note !== undefined) return `an operator revoked it: ${quoted(note)}`;
     return reasons[reason] ?? reason;
   }
 }

@@ -1,26 +1,27 @@
 /**
- * What an agent's program tells a hook, by a JSON object on stdin. Claude Code, Codex, Gemini CLI, Cursor and VS Code have the same fields
- * under a few names. VS Code calls a hook for every tool, whatever its settings say, so tools that only read are recognised here.
+ * Parses the JSON event that an agent's client passes to a hook on stdin. Claude Code, Codex, Gemini CLI,
+ * Cursor and VS Code send the same fields under slightly different names. VS Code calls a hook for every tool
+ * regardless of its settings, so read-only tools are filtered out here.
  */
 import { agentName } from "./agent-names.ts";
 import { isObject } from "./rpc.ts";
 
-/** `name` is the name of the agent or subagent, as the tools of `holdfast mcp` know it. */
+/** `name` is the agent's or subagent's name, as known to the tools of `holdfast mcp`. */
 export type HookEvent =
-  /** A tool is about to change files. */
+  /** A tool is about to modify files. */
   | {
       readonly kind: "edit";
       readonly name: string;
       readonly folder: string;
       readonly paths: readonly string[];
     }
-  /** The agent takes or releases a lock with a tool of `holdfast mcp`, as `agent`. */
+  /** The agent is calling a lock tool of `holdfast mcp` with this `agent` argument. */
   | { readonly kind: "lock"; readonly name: string; readonly agent: unknown }
   /** The agent and its subagents have finished. */
   | { readonly kind: "end"; readonly name: string }
   | { readonly kind: "other" };
 
-/** Leaves room for a subagent's suffix within `agentNameMax`. */
+/** Leaves space for a subagent's suffix within `agentNameMax`. */
 const sessionMax = 64;
 
 const before = /^(?:pretooluse|beforetool)$/i;
@@ -29,9 +30,9 @@ const sessionEnd = /^sessionend$/i;
 const changing = /edit|write|replace|patch|create|insert|delete|remove|move|rename/i;
 const locking = /(?:^|[_:])(?:take|wait_for|release)_lock$/;
 
-/** Undefined when the text is no event. */
+/** Returns undefined if the string is not a hook event. */
 export function eventIn(text: string): HookEvent | undefined {
-  const event = parsed(text.replace(/^\uFEFF/, ""));
+  const event = tryParseJson(text.replace(/^\uFEFF/, ""));
   if (!isObject(event)) return undefined;
   const first = (...names: readonly string[]): string =>
     String(names.map((name) => event[name]).find((value) => typeof value === "string" && value !== "") ?? "");
@@ -49,15 +50,21 @@ export function eventIn(text: string): HookEvent | undefined {
   return paths.length === 0 ? { kind: "other" } : { kind: "edit", name, folder: first("cwd"), paths };
 }
 
-/** Types of Claude Code's background tasks that do not edit through this session's hook. Any other type may, including future ones. */
+/**
+ * Types of Claude Code background tasks that do not edit through this session's hook. Any other type may,
+ * including future ones.
+ */
 const passiveTasks: ReadonlySet<unknown> = new Set(["shell", "monitor", "MCP task", "cloud session"]);
 
-/** Claude Code sends `Stop` also when the main agent only pauses, and then lists the tasks that are still in flight. */
+/**
+ * Claude Code also sends `Stop` when the main agent merely pauses, and then lists the tasks that are still in
+ * flight.
+ */
 function hasSubagents(tasks: unknown): boolean {
   return Array.isArray(tasks) && tasks.some((task) => isObject(task) && !passiveTasks.has(task["type"]));
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
@@ -66,10 +73,13 @@ function parsed(text: string): unknown {
 }
 
 const pathNames = /^(?:(?:file_?|notebook_?)?path|files)$/i;
-/** The lines of a patch of Codex that name a file. */
+/** Matches the lines of a Codex patch that name a file. */
 const patched = /^[ \t]*\*\*\* (?:(?:Add|Update|Delete) File|Move to): *(.*?)\s*$/gm;
 
-/** The files in the arguments of a tool, at any depth: some tools change several at once. */
+/**
+ * Returns the file paths in a tool's arguments, at any depth, because some tools modify several files in one
+ * call.
+ */
 function pathsIn(input: unknown, name = ""): readonly string[] {
   if (typeof input === "string") {
     if (pathNames.test(name)) return input === "" ? [] : [input];

@@ -6,8 +6,9 @@ import type { Thing } from "./lock-names.ts";
 import { cloneName, topOf } from "./repository.ts";
 
 /**
- * Takes the locks of files by absolute path, and narrows those of ignored files to their clone. The narrowed lock lies below the file's
- * usual one, so an explicit lock on the file or on a folder still excludes the edit. Without git, nothing is narrowed.
+ * Given file locks keyed by absolute path, narrows those of ignored files to their clone. The narrowed lock
+ * is nested under the file's usual one, so an explicit lock on the file or a parent directory still blocks
+ * the edit. Without git, nothing is narrowed.
  */
 export function narrowIgnored(files: ReadonlyMap<string, Thing>): readonly Thing[] {
   const topOfFile = new Map([...files.keys()].map((path) => [path, topOf(dirname(path))]));

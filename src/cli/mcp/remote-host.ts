@@ -1,15 +1,15 @@
 /**
- * The host that an address of git means. People with two accounts give a host a second name in the configuration of SSH, and other people
- * do not know this name. Reads the files of SSH and does not run it.
+ * Resolves the host of a git remote through SSH host aliases. Users with two accounts often alias a host in
+ * their SSH config, and other users do not share that alias. Reads the SSH config files without running ssh.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 
-/** These sites have further host names for SSH, such as ssh.github.com for port 443. */
+/** These forges have additional SSH host names, such as ssh.github.com for port 443. */
 const forges = ["github.com", "gitlab.com", "bitbucket.org"];
 
-/** `written` is the host in an address for SSH. */
+/** Returns the canonical host for `written`, the host in an SSH remote URL. */
 export function hostBehind(written: string, home = homedir()): string {
   const host = written.toLowerCase();
   const own = forgeOf(host);
@@ -18,7 +18,8 @@ export function hostBehind(written: string, home = homedir()): string {
   if (configured === undefined) return host;
   const forge = forgeOf(configured);
   if (forge !== undefined) return forge;
-  // Other people may use this domain without any configuration. Here, `HostName` only names another way to it, for example through a VPN.
+  // Other users may reach this domain without any configuration, so `HostName` is only an alternate route to
+  // it, such as a VPN.
   const isDomain = /\.[a-z]{2,}$/.test(host);
   return isDomain ? host : configured;
 }
@@ -27,20 +28,20 @@ function forgeOf(host: string): string | undefined {
   return forges.find((forge) => host === forge || host.endsWith(`.${forge}`));
 }
 
-/** As in SSH, the first `HostName` in a section for this host counts. `Match` sections are ignored. */
+/** As in SSH, the first `HostName` in a matching `Host` section wins. `Match` sections are ignored. */
 function hostNameIn(lines: readonly string[], host: string): string | undefined {
-  let isMeant = true;
+  let isMatching = true;
   for (const line of lines) {
     const [, key = "", value = ""] = /^\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*$/.exec(line) ?? [];
     const words = value.replaceAll('"', "").split(/\s+/);
-    if (/^match$/i.test(key)) isMeant = false;
-    if (/^host$/i.test(key)) isMeant = isFor(words, host);
-    if (isMeant && /^hostname$/i.test(key)) return words[0]?.replaceAll("%h", host).toLowerCase();
+    if (/^match$/i.test(key)) isMatching = false;
+    if (/^host$/i.test(key)) isMatching = matchesHost(words, host);
+    if (isMatching && /^hostname$/i.test(key)) return words[0]?.replaceAll("%h", host).toLowerCase();
   }
   return undefined;
 }
 
-function isFor(patterns: readonly string[], host: string): boolean {
+function matchesHost(patterns: readonly string[], host: string): boolean {
   const excluded = patterns.filter((one) => one.startsWith("!")).map((one) => one.slice(1));
   return (
     patterns.some((pattern) => matches(pattern, host)) && !excluded.some((pattern) => matches(pattern, host))
@@ -52,7 +53,7 @@ function matches(pattern: string, text: string): boolean {
   return new RegExp(`^${parts.replaceAll("*", ".*").replaceAll("?", ".")}$`).test(text);
 }
 
-/** The lines of a file. An `Include` is replaced by the lines of the files that it names. */
+/** Returns a config file's lines, with each `Include` expanded. */
 function linesOf(file: string, folder: string, depth = 0): readonly string[] {
   let text: string;
   try {

@@ -1,6 +1,6 @@
 /**
- * Finds the top folder of a repository, and a name for the repository that is the same in all its clones. Reads the files of git and does
- * not run it, because an agent may have no git on its path.
+ * Finds a repository's root, and a name for the repository that is the same in all its clones. Reads git's
+ * files without running git, which may not be on the agent's PATH.
  */
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { homedir, hostname } from "node:os";
@@ -8,48 +8,55 @@ import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { hostBehind } from "./remote-host.ts";
 
-/** The top folder of the repository that contains `place`. Undefined outside of a repository. */
-export function topOf(place: string): string | undefined {
-  if (existsSync(join(place, ".git"))) return place;
-  return dirname(place) === place ? undefined : topOf(dirname(place));
+/** Returns the root of the repository that contains `dir`, or undefined outside a repository. */
+export function topOf(dir: string): string | undefined {
+  if (existsSync(join(dir, ".git"))) return dir;
+  return dirname(dir) === dir ? undefined : topOf(dirname(dir));
 }
 
-/** The top folder of the clone or worktree that a file is in, without symbolic links. The file need not exist. */
+/**
+ * Returns the root of the clone or worktree that contains a file, with symlinks resolved. The file need not
+ * exist.
+ */
 export function checkoutOf(file: string): string | undefined {
   const top = topOf(dirname(file));
   return top === undefined ? undefined : realpathSync.native(top);
 }
 
-/** Tells others in which clone somebody works. */
+/** Returns a name that identifies a clone to other clients. */
 export function cloneName(root: string): string {
   return `${hostname()}:${realpathSync.native(root)}`.slice(-200);
 }
 
-/** The names of the folders above, from the machine down, if `address` is a machine and a path. Empty if it is the name of a remote. */
+/**
+ * Returns the lock names of the parent directories, starting at the host, if `address` is a host and path.
+ * Empty for the name of a remote.
+ */
 export function foldersAbove(address: string): readonly string[] {
   const parts = address.split("/");
   return parts[0] === machine() ? parts.slice(1).map((_, i) => parts.slice(0, i + 1).join("/")) : [];
 }
 
 /**
- * `github.com/org/name`, from the address of the remote `origin`. A clone of a folder is named as that folder is. A folder without a
- * remote is known by its machine and its path.
+ * Returns the repository's name, such as `github.com/org/name`, from the URL of the `origin` remote. A clone
+ * of a local directory takes that directory's name. A repository without a remote is named by its host and
+ * path.
  */
 export function addressOf(root: string): string {
-  let place = root;
-  // The number of steps is limited, because two folders may each name the other one as their remote.
+  let dir = root;
+  // Bounded, because two directories may have each other as their remote.
   for (let steps = 0; steps < 10; steps++) {
-    const common = commonFolderOf(place);
+    const common = commonFolderOf(dir);
     if (common === undefined) break;
     const own = basename(common) === ".git" ? dirname(common) : common;
-    const config = textOf(join(common, "config")) ?? "";
+    const config = tryReadFile(join(common, "config")) ?? "";
     const url = originIn(config);
     if (url === undefined) return localName(own);
-    const remote = remoteName(longForm(url, `${config}\n${textOf(join(homedir(), ".gitconfig")) ?? ""}`));
+    const remote = remoteName(longForm(url, `${config}\n${tryReadFile(join(homedir(), ".gitconfig")) ?? ""}`));
     if (remote !== undefined) return remote;
-    place = resolve(own, url.startsWith("file:") ? fileURLToPath(url) : url);
+    dir = resolve(own, url.startsWith("file:") ? fileURLToPath(url) : url);
   }
-  return localName(place);
+  return localName(dir);
 }
 
 function localName(folder: string): string {
@@ -61,19 +68,19 @@ function machine(): string {
   return hostname().toLowerCase().normalize("NFC");
 }
 
-/** The folder of git that all worktrees of a repository share. */
-function commonFolderOf(place: string): string | undefined {
-  const git = join(place, ".git");
-  // A bare repository has no `.git`: it has git's files itself.
-  if (!existsSync(git)) return existsSync(join(place, "config")) ? place : undefined;
+/** Returns the git directory that all worktrees of a repository share. */
+function commonFolderOf(dir: string): string | undefined {
+  const git = join(dir, ".git");
+  // A bare repository has no `.git`; it contains git's files directly.
+  if (!existsSync(git)) return existsSync(join(dir, "config")) ? dir : undefined;
   if (statSync(git).isDirectory()) return realpathSync(git);
-  const [, named] = /^gitdir: (.+)$/m.exec(textOf(git) ?? "") ?? [];
+  const [, named] = /^gitdir: (.+)$/m.exec(tryReadFile(git) ?? "") ?? [];
   if (named === undefined) return undefined;
-  const own = resolve(place, named);
-  return resolve(own, textOf(join(own, "commondir"))?.trim() ?? "");
+  const own = resolve(dir, named);
+  return resolve(own, tryReadFile(join(own, "commondir"))?.trim() ?? "");
 }
 
-function textOf(file: string): string | undefined {
+function tryReadFile(file: string): string | undefined {
   try {
     return readFileSync(file, "utf8");
   } catch {
@@ -81,10 +88,10 @@ function textOf(file: string): string | undefined {
   }
 }
 
-/** Whether `SRC` and `src` are one folder there, as git found out when it made the clone. */
+/** Returns true if git detected a case-insensitive file system when it created the clone. */
 export function ignoresCase(root: string): boolean {
   const common = commonFolderOf(root);
-  const config = common === undefined ? "" : (textOf(join(common, "config")) ?? "");
+  const config = common === undefined ? "" : (tryReadFile(join(common, "config")) ?? "");
   return /^\s*ignorecase\s*=\s*true\s*$/im.test(config);
 }
 
@@ -94,8 +101,8 @@ function originIn(config: string): string | undefined {
 }
 
 /**
- * `git@github.com:acme/shop` for `gh:acme/shop`, if git is configured so with `insteadOf`. Addresses with a domain are not replaced,
- * because they would become those of mirrors, which other people do not use.
+ * Applies git's `insteadOf` rules, turning `gh:acme/shop` into `git@github.com:acme/shop`. URLs with a domain
+ * are not rewritten, because they would point to mirrors that other users do not share.
  */
 function longForm(url: string, config: string): string {
   if (!/^[\w-]+:(?![\\/])/.test(url)) return url;
@@ -105,7 +112,7 @@ function longForm(url: string, config: string): string {
   return url;
 }
 
-/** One name for all spellings of an address, without user, password and port. Undefined for a folder. */
+/** Normalizes a remote URL, dropping the user, password and port. Returns undefined for a local directory. */
 export function remoteName(url: string): string | undefined {
   if (url.startsWith("file:")) return undefined;
   const [, host, path] =

@@ -1,14 +1,17 @@
 /**
- * JSON-RPC 2.0, one message a line. Passes requests to their methods, and sends the results as answers. A request that its caller cancels
- * is aborted and gets no answer. Knows nothing of what the methods do.
+ * Newline-delimited JSON-RPC 2.0. Dispatches requests to their methods and writes the responses. A cancelled
+ * request is aborted and gets no response. Independent of what the methods do.
  */
 import { errorText } from "../../base/error-text.ts";
 
-/** An answer that says what is wrong with the request. Any other error of a handler is an internal one. */
+/**
+ * An error response for an invalid request. Any other error thrown by a handler is reported as an internal
+ * error.
+ */
 export class RpcError extends Error {
   override readonly name = "RpcError";
   readonly code: number;
-  /** More facts for the program that sent the request. */
+  /** Additional details for the client. */
   readonly data: Params | undefined;
 
   constructor(code: number, message: string, data?: Params) {
@@ -28,7 +31,7 @@ export const errorCodes = {
 
 export type Params = Readonly<Record<string, unknown>>;
 
-/** `signal` is aborted when the caller no longer waits for the result. */
+/** `signal` is aborted when the caller cancels the request. */
 export type Method = (params: Params, signal: AbortSignal) => unknown;
 
 type Id = string | number;
@@ -36,7 +39,7 @@ type Reply = Readonly<Record<string, unknown>>;
 
 export interface RpcOptions {
   readonly methods: ReadonlyMap<string, Method>;
-  /** Writes one line, which includes its line break. */
+  /** Writes one line, including its newline. */
   readonly write: (line: string) => void;
 }
 
@@ -44,14 +47,14 @@ export class Rpc {
   readonly #options: RpcOptions;
   readonly #running = new Map<Id, AbortController>();
   readonly #answering = new Set<Promise<void>>();
-  /** The beginning of a line that has not ended. */
+  /** The incomplete last line received so far. */
   #rest = "";
 
   constructor(options: RpcOptions) {
     this.#options = options;
   }
 
-  /** Text as it comes, in pieces of any size. */
+  /** Consumes input in chunks of any size. */
   receive(text: string): void {
     if (!text.includes("\n")) {
       this.#rest += text;
@@ -61,8 +64,8 @@ export class Rpc {
     this.#rest = lines.pop() ?? "";
     for (const line of lines) {
       if (line.trim() === "") continue;
-      const answering = this.#answer(line).finally(() => this.#answering.delete(answering));
-      this.#answering.add(answering);
+      const handling = this.#answer(line).finally(() => this.#answering.delete(handling));
+      this.#answering.add(handling);
     }
   }
 
@@ -70,12 +73,12 @@ export class Rpc {
     this.#write({ jsonrpc: "2.0", method, params });
   }
 
-  /** Resolves when all requests are answered. */
+  /** Resolves once all in-flight requests have completed. */
   async settled(): Promise<void> {
     await Promise.all(this.#answering);
   }
 
-  /** Aborts all requests under way. They get no answer. */
+  /** Aborts all in-flight requests without responding to them. */
   abort(): void {
     for (const controller of this.#running.values()) controller.abort();
   }
@@ -89,33 +92,33 @@ export class Rpc {
     try {
       message = JSON.parse(line);
     } catch {
-      return this.#write(failure(null, errorCodes.parse, "This line is no JSON."));
+      return this.#write(failure(null, errorCodes.parse, "Invalid JSON."));
     }
     if (!Array.isArray(message) || message.length === 0) {
       const reply = await this.#replyTo(message);
       if (reply !== undefined) this.#write(reply);
       return;
     }
-    // Versions of the protocol before 2025-06-18 have batches.
+    // Protocol versions before 2025-06-18 allow batches.
     const replies = await Promise.all(message.map((one) => this.#replyTo(one)));
-    const given = replies.filter((reply) => reply !== undefined);
-    if (given.length > 0) this.#write(given);
+    const responses = replies.filter((reply) => reply !== undefined);
+    if (responses.length > 0) this.#write(responses);
   }
 
   async #replyTo(message: unknown): Promise<Reply | undefined> {
     if (!isObject(message) || message["jsonrpc"] !== "2.0")
-      return failure(null, errorCodes.invalidRequest, 'A message is an object with "jsonrpc": "2.0".');
+      return failure(null, errorCodes.invalidRequest, "A message must be an object with \"jsonrpc\": \"2.0\".");
     const { id, method, params = {} } = message;
     if (typeof method !== "string") {
-      // An answer is ignored, because this side sends no requests.
+      // Ignore responses, because this side never sends requests.
       if ("result" in message || "error" in message) return undefined;
-      return failure(isId(id) ? id : null, errorCodes.invalidRequest, "A request has a method.");
+      return failure(isId(id) ? id : null, errorCodes.invalidRequest, "A request must have a method.");
     }
     if (id === undefined) {
       if (method === "notifications/cancelled" && isObject(params)) this.#cancel(params["requestId"]);
       return undefined;
     }
-    if (!isId(id)) return failure(null, errorCodes.invalidRequest, "An id is a text or a number.");
+    if (!isId(id)) return failure(null, errorCodes.invalidRequest, "The id must be a string or a number.");
     if (!isObject(params)) return failure(id, errorCodes.invalidParams, "params must be an object.");
     return this.#run(id, method, params);
   }
@@ -126,7 +129,7 @@ export class Rpc {
 
   async #run(id: Id, method: string, params: Params): Promise<Reply | undefined> {
     const run = this.#options.methods.get(method);
-    if (run === undefined) return failure(id, errorCodes.noMethod, `There is no method ${method}.`);
+    if (run === undefined) return failure(id, errorCodes.noMethod, `Unknown method: ${method}.`);
     const controller = new AbortController();
     this.#running.set(id, controller);
     try {

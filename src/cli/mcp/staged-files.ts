@@ -1,18 +1,22 @@
-/** The files that a commit changes. Asks git, which has set everything for its hooks: the index of `git commit FILE` is another one. */
+/**
+ * Lists the files that a commit changes. Runs git, which sets up the environment for its hooks:
+ * `git commit FILE` uses a temporary index.
+ */
 import { spawnSync } from "node:child_process";
 
 export interface Staged {
   readonly root: string;
-  /** From the root, with `/` between their parts. A renamed file is there with both names. */
+  /** Relative to the root and separated by `/`. A renamed file appears under both names. */
   readonly paths: readonly string[];
 }
 
-/** Undefined when git cannot say it. */
+/** Returns undefined if git fails. */
 export function stagedFiles(): Staged | undefined {
   const root = git("rev-parse", "--show-toplevel")?.replace(/\r?\n$/, "");
   const changed = changedFrom();
   if (root === undefined || changed === undefined) return undefined;
-  // At the end of a merge, what differs from one side only is the work of the other, and was committed there.
+  // In a merge commit, a file that differs from only one parent was changed and already committed on the
+  // other branch.
   const other = changedFrom("MERGE_HEAD");
   if (other === undefined) return { root, paths: changed };
   const names = new Set(other);
@@ -26,7 +30,7 @@ function changedFrom(...commit: readonly string[]): readonly string[] | undefine
     .filter(Boolean);
 }
 
-/** Undefined when it fails. */
+/** Runs git and returns its stdout, or undefined if it fails. */
 function git(...words: readonly string[]): string | undefined {
   const { status, stdout } = spawnSync("git", words, {
     encoding: "utf8",

@@ -1,6 +1,6 @@
 /**
- * The tools that an agent sees, and their answers. An agent does not know this project. So the descriptions say when to use a tool, and
- * every answer says what to do next.
+ * The MCP tools and their results. An agent knows nothing about Holdfast, so each description says when to
+ * use the tool, and every result says what to do next.
  */
 import { formatDuration } from "../../base/duration.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
@@ -13,37 +13,37 @@ import { NameError } from "./path-input.ts";
 import { plain, quoted } from "./quoting.ts";
 import type { Params } from "./rpc.ts";
 
-/** An answer: the text for an agent, and the same facts for programs. */
+/** A tool result: a message for the agent, and the same information as structured fields. */
 export interface Said {
   readonly text: string;
   readonly facts: Params;
-  /** The call itself failed. A refusal is no failure. */
+  /** The call itself failed. A denied lock is not an error. */
   readonly isError?: true;
 }
 
 interface Tool {
   readonly title: string;
   readonly description: string;
-  /** Arguments beside those that name a thing. */
+  /** Arguments other than those that identify a resource. */
   readonly more?: Readonly<Record<string, object>>;
   readonly required?: readonly string[];
-  /** True for a tool without a thing among its arguments. */
+  /** True for a tool that takes no resource argument. */
   readonly isGeneral?: true;
   readonly changes: boolean;
   readonly run: (agent: Agent, call: Call) => Promise<Said>;
 }
 
-/** The objects that the tools of one agent use. */
+/** The state and services that one agent's tool calls use. */
 export interface Agent {
   readonly holdings: Holdings;
   readonly others: Others;
   readonly things: Things;
-  /** An error of the library or the cluster, with what to do. */
+  /** Formats a library or cluster error, with advice. */
   readonly explain: (error: unknown) => string;
-  /** The cluster that has the locks. Undefined after the first call. */
+  /** Returns the cluster that manages the locks, on the first call only. */
   readonly cluster: () => Promise<Cluster | undefined>;
-  /** Present in a call that does not say who asks. */
-  readonly newcomer?: Newcomer;
+  /** Present if the call did not identify its agent. */
+  readonly newcomer?: UnnamedCaller;
 }
 
 export interface Cluster {
@@ -51,13 +51,13 @@ export interface Cluster {
   readonly address: string;
 }
 
-/** A caller that gave no name. */
-interface Newcomer {
-  /** The name that it must give in its next calls. */
+/** A caller that did not pass an `agent` name. */
+interface UnnamedCaller {
+  /** The name that the caller must pass in later calls. */
   readonly name: string;
-  /** Whether other agents of the program have or await anything. */
+  /** Returns true if other agents of the same client hold or are waiting for any lock. */
   readonly hasCompany: () => boolean;
-  /** Releases everything that it has. Its name is not valid any more. */
+  /** Releases all of the caller's locks and invalidates its name. */
   readonly leave: () => Promise<void>;
 }
 
@@ -66,15 +66,15 @@ interface Call {
   readonly signal: AbortSignal;
 }
 
-/** Programs of agents end a call after a minute or so. */
+/** MCP clients time out a call after about a minute. */
 const waitSecondsMax = 50;
 const callMsMax = 56_000;
 
-const thingArguments = {
-  path: { type: "string", description: "A file or folder of the repository, as src/api/routes.ts." },
+const resourceArguments = {
+  path: { type: "string", description: "A file or directory in the repository, such as src/api/routes.ts." },
   name: {
     type: "string",
-    description: "Anything else, as deploy or db/migrations. Give either a path or a name.",
+    description: "Any other resource or task, such as deploy or db/migrations. Pass either path or name, not both.",
   },
 };
 
@@ -82,19 +82,19 @@ const agentArgument = {
   agent: {
     type: "string",
     description:
-      "Who you are. When you take your first lock, the answer tells you a name: give it in every later call. Or choose one, and give it from the first call on.",
+      "Your agent name. The result of your first lock assigns you a name; pass it in every later call. Alternatively, choose your own and pass it from the first call on.",
   },
 };
 
 const why = {
-  why: { type: "string", description: "What you will do, in a few words. Others read it while they wait." },
+  why: { type: "string", description: "What you are about to do, in a few words. Shown to others who are waiting for the lock." },
 };
 
 const tools: Readonly<Record<string, Tool>> = {
   take_lock: {
-    title: "Take a lock",
+    title: "Acquire a lock",
     description:
-      "Take the lock of a file or folder before you change it, or of a task such as deploy before you begin it, so that no other agent does the same at the same time. A folder covers everything in it. If it is refused, do not touch the thing: call wait_for_lock, or work on something else.",
+      "Lock a file or directory before you modify it, or a task such as deploy before you start it, so that no other agent works on it at the same time. A directory lock covers everything in it. Does not wait. If you do not get the lock, do not touch the resource: call wait_for_lock, or work on something else.",
     more: why,
     required: ["why"],
     changes: true,
@@ -103,41 +103,41 @@ const tools: Readonly<Record<string, Tool>> = {
   wait_for_lock: {
     title: "Wait for a lock",
     description:
-      "Wait in line for a lock that take_lock refused, and take it when it is free. One call waits for at most 50 seconds. If it ends without the lock, your place in line is kept for a minute: call again to go on waiting.",
+      "Queue for a lock that take_lock could not acquire, and acquire it when it becomes free. Each call waits up to 50 seconds. If it returns without the lock, your queue position is kept for one minute: call it again to keep waiting.",
     more: {
       ...why,
-      seconds: { type: "integer", minimum: 1, maximum: waitSecondsMax, description: "Default: 50." },
+      seconds: { type: "integer", minimum: 1, maximum: waitSecondsMax, description: "How long to wait. Default: 50." },
     },
     required: ["why"],
     changes: true,
     run: async (agent, call) => take(agent, call, { waits: true, seconds: secondsIn(call.given) }),
   },
   release_lock: {
-    title: "Give a lock back",
+    title: "Release a lock",
     description:
-      "Give a lock back as soon as your change is complete, so that others can go on. It also gives up your place in line. Your locks are given back by themselves when your program ends.",
-    more: { all: { type: "boolean", description: "Give back everything that you have." } },
+      "Release a lock as soon as your change is complete, so that others can proceed. Also cancels a wait for that lock. Your locks are released automatically when your client exits.",
+    more: { all: { type: "boolean", description: "Release all your locks and cancel all your waits." } },
     changes: true,
-    run: giveBack,
+    run: release,
   },
   who_has_lock: {
-    title: "See who has a lock",
+    title: "Show who holds a lock",
     description:
-      "See who has a file, folder or task, since when and for what, without taking it. To use it, call take_lock: it may be gone a moment later.",
+      "Show who holds the lock on a file, directory or task, for how long and why, without acquiring it. A free lock can be taken at any moment, so call take_lock before you use the resource.",
     changes: false,
-    run: whoHas,
+    run: showHolder,
   },
   list_locks: {
     title: "List locks",
     description:
-      "List the locks that you have, and what other agents have in this repository. Use it to choose work that nobody else is doing.",
+      "List the locks that you hold and those that other agents hold in this repository. Use this to choose work that no other agent is doing.",
     isGeneral: true,
     changes: false,
     run: list,
   },
 };
 
-/** The tools in the form of an answer to `tools/list`. */
+/** Returns the tools in the format of a `tools/list` result. */
 export function toolList(): readonly Params[] {
   return Object.entries(tools).map(([name, tool]) => ({
     name,
@@ -145,7 +145,7 @@ export function toolList(): readonly Params[] {
     description: tool.description,
     inputSchema: {
       type: "object",
-      properties: { ...(tool.isGeneral ? {} : thingArguments), ...tool.more, ...agentArgument },
+      properties: { ...(tool.isGeneral ? {} : resourceArguments), ...tool.more, ...agentArgument },
       ...(tool.required === undefined ? {} : { required: tool.required }),
     },
     annotations: {
@@ -164,14 +164,14 @@ export function isTool(name: string): boolean {
 /** Runs the tool `name`, which must exist. Rejects only with the reason of an aborted signal. */
 export async function callTool(agent: Agent, name: string, call: Call): Promise<Said> {
   try {
-    const said = withName(agent, await run(agent, name, call));
+    const result = withName(agent, await run(agent, name, call));
     call.signal.throwIfAborted();
-    const cluster = said.isError ? undefined : await agent.cluster();
-    if (cluster === undefined) return said;
-    const text = `These locks are in the cluster ${quoted(cluster.name)} at ${cluster.address}.`;
-    return { ...said, text: `${said.text}\n${text}`, facts: { ...said.facts, cluster } };
+    const cluster = result.isError ? undefined : await agent.cluster();
+    if (cluster === undefined) return result;
+    const text = `These locks are managed by cluster ${quoted(cluster.name)} at ${cluster.address}.`;
+    return { ...result, text: `${result.text}\n${text}`, facts: { ...result.facts, cluster } };
   } catch (error) {
-    // The caller does not learn its name from an error, so it could not release its locks later.
+    // An error response does not carry the assigned name, so the caller could never release its locks.
     await agent.newcomer?.leave();
     throw error;
   }
@@ -181,62 +181,64 @@ export function hasAnything({ holdings }: Pick<Agent, "holdings">): boolean {
   return holdings.held.length + holdings.awaited.length > 0;
 }
 
-/** Tells a caller without a name which name it got, or why no lock counts as its own. */
-function withName(agent: Agent, said: Said): Said {
+/**
+ * For an unnamed caller, appends the name that it was assigned, or explains why no lock counts as its own.
+ */
+function withName(agent: Agent, result: Said): Said {
   const { newcomer } = agent;
-  if (newcomer === undefined) return said;
+  if (newcomer === undefined) return result;
   if (hasAnything(agent)) {
     const { name } = newcomer;
-    const text = `In every later call, give \`agent\`: "${name}". Without it, this does not count as yours.`;
-    return { ...said, text: `${said.text}\n${text}`, facts: { ...said.facts, agent: name } };
+    const text = `Pass \`agent\`: "${name}" in every later call. Without it, this lock is not recognized as yours.`;
+    return { ...result, text: `${result.text}\n${text}`, facts: { ...result.facts, agent: name } };
   }
   void newcomer.leave();
-  if (!newcomer.hasCompany()) return said;
+  if (!newcomer.hasCompany()) return result;
   const text =
-    "You gave no `agent`, so nothing counts as yours. If you took a lock before, repeat this call with the `agent` that you were told then.";
-  return { ...said, text: `${said.text}\n${text}` };
+    "You did not pass `agent`, so no lock is recognized as yours. If you acquired a lock earlier, repeat this call with the `agent` name that you were given.";
+  return { ...result, text: `${result.text}\n${text}` };
 }
 
 async function run(agent: Agent, name: string, call: Call): Promise<Said> {
   agent.holdings.look();
-  const said = await (tools[name] as Tool).run(agent, call).catch((error: unknown): Said => {
+  const result = await (tools[name] as Tool).run(agent, call).catch((error: unknown): Said => {
     call.signal.throwIfAborted();
     const text = error instanceof NameError ? error.message : agent.explain(error);
     return { text, facts: { state: "failed" }, isError: true };
   });
   const losses = agent.holdings.takeLosses();
-  if (losses.length === 0) return said;
-  const lost = losses.map(({ thing }) => thing.shown);
-  return { ...said, text: `${lossText(losses)}\n\n${said.text}`, facts: { ...said.facts, lost } };
+  if (losses.length === 0) return result;
+  const lost = losses.map(({ thing: resource }) => resource.shown);
+  return { ...result, text: `${lossText(losses)}\n\n${result.text}`, facts: { ...result.facts, lost } };
 }
 
-// ---- arguments -------------------------------------------------------------------------------------------------------
+// ---- arguments ----
 
-function thingIn({ things }: Agent, { path, name }: Params): Thing {
-  if (typeof path === "string" && name === undefined) return things.atPath(path);
-  if (typeof name === "string" && path === undefined) return things.named(name);
-  throw new NameError("Give either `path`, for a file or folder, or `name`, for anything else, as a text.");
+function resourceIn({ things: resolver }: Agent, { path, name }: Params): Thing {
+  if (typeof path === "string" && name === undefined) return resolver.atPath(path);
+  if (typeof name === "string" && path === undefined) return resolver.named(name);
+  throw new NameError("Pass exactly one of `path` (for a file or directory) or `name` (for anything else), as a string.");
 }
 
 function whyIn({ why: given }: Params): string {
   if (typeof given !== "string" || given.trim() === "")
-    throw new NameError("Say in `why` what you will do, in a few words: others read it while they wait.");
+    throw new NameError("`why` is required: describe in a few words what you are about to do. It is shown to others who are waiting.");
   return [...given.trim()].slice(0, whyMax).join("");
 }
 
-/** The longest reason for a lock. Other agents have to read it. */
+/** The maximum length of `why`, which other agents have to read. */
 const whyMax = 200;
-/** The most things that an answer lists. */
+/** The maximum number of resources listed in a result. */
 const listedMax = 50;
 
 function secondsIn({ seconds: given = waitSecondsMax }: Params): number {
-  // Some models write numbers as texts.
+  // Some models pass numbers as strings.
   const seconds = typeof given === "string" && /^\d+$/.test(given) ? Number(given) : given;
   if (typeof seconds === "number" && seconds > 0) return Math.min(seconds, waitSecondsMax);
-  throw new NameError(`\`seconds\` is a number from 1 to ${waitSecondsMax}.`);
+  throw new NameError(`\`seconds\` must be a number from 1 to ${waitSecondsMax}.`);
 }
 
-// ---- what the tools do -----------------------------------------------------------------------------------------------
+// ---- tool implementations ----
 
 async function take(
   agent: Agent,
@@ -244,88 +246,91 @@ async function take(
   { waits, seconds }: { readonly waits: boolean; readonly seconds: number },
 ): Promise<Said> {
   const untilMs = performance.now() + callMsMax;
-  const thing = thingIn(agent, given);
-  const request = { thing, why: whyIn(given), waits, limitMs: seconds * 1000, signal };
-  // The agent would wait for itself.
-  const edited = waits ? await editedBefore(agent, thing) : undefined;
+  const resource = resourceIn(agent, given);
+  const request = { thing: resource, why: whyIn(given), waits, limitMs: seconds * 1000, signal };
+  // If the agent's own edit locks block the resource, waiting would deadlock.
+  const edited = waits ? await editedBefore(agent, resource) : undefined;
   if (edited !== undefined) return edited;
   const outcome = await agent.holdings.take(request).catch((error: unknown) => {
     signal.throwIfAborted();
     if (error instanceof NotAcquiredError) return { kind: "refused" } as const;
     return { kind: "failed", reason: agent.explain(error) } as const;
   });
-  const { shown, doubt } = thing;
+  const { shown, doubt: warning } = resource;
   switch (outcome.kind) {
     case "failed": {
-      const text = `${shown} is NOT yours. Leave it alone.\n${outcome.reason}`;
+      const text = `You do NOT hold the lock on ${shown}. Do not touch it.\n${outcome.reason}`;
       return { text, facts: { state: "failed", what: shown }, isError: true };
     }
     case "taken": {
-      const text = `${shown} is yours. Give it back with release_lock when you are done.`;
+      const text = `You now hold the lock on ${shown}. Release it with release_lock when you are done.`;
       return {
-        text: doubt === undefined ? text : `${text}\n${doubt}`,
+        text: warning === undefined ? text : `${text}\n${warning}`,
         facts: { state: "yours", what: shown },
       };
     }
     case "had":
-      return { text: hadText(thing, outcome.holding), facts: { state: "yours", what: shown } };
+      return { text: formatAlreadyHeld(resource, outcome.holding), facts: { state: "yours", what: shown } };
     case "own": {
       const other = outcome.thing.shown;
       const text = outcome.isHeld
-        ? `You have ${other}, which is in ${shown}. Give that back first, then take ${shown}.`
-        : `You are waiting for ${other}, and ${shown} overlaps with it. Go on waiting, or give up your place with release_lock.`;
-      return { text: `${shown} is NOT yours. ${text}`, facts: { state: "refused", what: shown } };
+        ? `You hold ${other}, which is inside ${shown}. Release that lock first, then lock ${shown}.`
+        : `You are waiting for ${other}, which overlaps with ${shown}. Keep waiting, or cancel the wait with release_lock.`;
+      return { text: `You do NOT hold the lock on ${shown}. ${text}`, facts: { state: "refused", what: shown } };
     }
     default:
-      return refusal(agent, thing, untilMs);
+      return deniedResult(agent, resource, untilMs);
   }
 }
 
-function hadText({ shown, lock }: Thing, { thing, why: task, sinceMs }: Holding): string {
+function formatAlreadyHeld({ shown, lock }: Thing, { thing: resource, why: task, sinceMs }: Holding): string {
   const since = `for ${formatDuration(Math.floor((performance.now() - sinceMs) / 1000) * 1000)}: ${JSON.stringify(task)}`;
-  return lock === thing.lock
-    ? `You have ${shown} already, ${since}. If it was not you who took it, another agent of your program did, and works there: agents that share a program tell themselves apart by \`agent\`.`
-    : `${shown} is yours already, because you have ${thing.shown} ${since}.`;
+  return lock === resource.lock
+    ? `You already hold the lock on ${shown}, and have held it ${since}. If you did not acquire it yourself, another agent of your client did and is working on it: agents that share a client must pass different \`agent\` names.`
+    : `${shown} is already covered by your lock on ${resource.shown}, held ${since}.`;
 }
 
-/** How long a wait is put off to find out what the agent has by its edits. */
-const lookMsMax = 2_000;
+/** How long a wait may be delayed to look up the agent's edit locks. */
+const lookupMsMax = 2_000;
 
-async function editedBefore({ others }: Agent, thing: Thing): Promise<Said | undefined> {
-  const looking = others.around(thing).catch(() => undefined);
-  const situation = await Promise.race([looking, sleep(lookMsMax).then(() => undefined)]);
-  return situation && editedText(thing, situation.others);
+async function editedBefore({ others }: Agent, resource: Thing): Promise<Said | undefined> {
+  const lookup = others.around(resource).catch(() => undefined);
+  const situation = await Promise.race([lookup, sleep(lookupMsMax).then(() => undefined)]);
+  return situation && ownEditResult(resource, situation.others);
 }
 
-/** The answer when edits of the agent itself are in the way. It keeps their files until it has finished, so no wait would end. */
-function editedText({ shown }: Thing, others: readonly Other[]): Said | undefined {
+/**
+ * Returns the result for a resource that is blocked by the agent's own edit locks. The agent keeps those
+ * until it finishes, so a wait would never end.
+ */
+function ownEditResult({ shown }: Thing, others: readonly Other[]): Said | undefined {
   const files = others.flatMap(({ what, isByEdit }) => (isByEdit ? what : []));
   if (files.length === 0) return undefined;
   if (files.includes(plain(shown))) {
-    const text = `${shown} is yours already, because you have edited it. You have it until you have finished.`;
+    const text = `You already hold the lock on ${shown}, because you edited it. You keep it until you finish.`;
     return { text, facts: { state: "yours", what: shown } };
   }
-  const text = `${shown} is NOT yours as a whole, because you have files in it by your edits: ${files.slice(0, namedMax).join(", ")}. You need no more: each edit takes the lock of its file by itself.`;
+  const text = `You do NOT hold the lock on all of ${shown}, because you already locked files in it by editing them: ${files.slice(0, namedMax).join(", ")}. You do not need it: each edit locks its file automatically.`;
   return { text, facts: { state: "refused", what: shown } };
 }
 
-async function refusal(agent: Agent, thing: Thing, untilMs: number): Promise<Said> {
-  const { shown } = thing;
-  const isAwaited = agent.holdings.awaited.some(({ lock }) => lock === thing.lock);
-  const late = sleep(untilMs - performance.now()).then(() => undefined);
-  const { lines, others } = await reasonsFor(agent, thing, { isAwaited, late });
-  const edited = editedText(thing, others);
+async function deniedResult(agent: Agent, resource: Thing, untilMs: number): Promise<Said> {
+  const { shown } = resource;
+  const isAwaited = agent.holdings.awaited.some(({ lock }) => lock === resource.lock);
+  const timeout = sleep(untilMs - performance.now()).then(() => undefined);
+  const { lines, others } = await reasonsFor(agent, resource, { isAwaited, late: timeout });
+  const edited = ownEditResult(resource, others);
   if (edited !== undefined) return edited;
   const wait = isAwaited
-    ? `- call wait_for_lock again within ${keptMs / 1000} seconds: your place in line is kept until then;`
+    ? `- call wait_for_lock again within ${keptMs / 1000} seconds to keep your queue position;`
     : "- wait for it with wait_for_lock;";
   const text = [
-    `${shown} is NOT yours${isAwaited ? " yet" : ""}. Leave it alone.`,
+    `You do NOT hold the lock on ${shown}${isAwaited ? " yet" : ""}. Do not touch it.`,
     ...lines,
     "You can:",
     wait,
     "- work on something else;",
-    "- ask whoever has it, or their user, to give it back.",
+    "- ask the holder, or its user, to release it.",
   ].join("\n");
   return {
     text,
@@ -333,106 +338,106 @@ async function refusal(agent: Agent, thing: Thing, untilMs: number): Promise<Sai
   };
 }
 
-/** The reasons of a refusal, if the cluster answers in time. The refusal itself is certain without them. */
+/** Looks up why a lock was denied, if the cluster responds in time. The denial stands either way. */
 async function reasonsFor(
   { holdings, others, explain }: Agent,
-  thing: Thing,
-  { isAwaited, late }: { readonly isAwaited: boolean; readonly late: Promise<undefined> },
+  resource: Thing,
+  { isAwaited, late: timeout }: { readonly isAwaited: boolean; readonly late: Promise<undefined> },
 ) {
   const own = holdings.held.map((holding) => holding.thing).slice(0, listedMax);
-  const asking = Promise.all([others.around(thing), others.waitingFor(own)]);
+  const lookups = Promise.all([others.around(resource), others.waitingFor(own)]);
   try {
-    const answer = await Promise.race([asking, late]);
-    if (answer === undefined) return { lines: ["The cluster does not say in time who has it."], others: [] };
-    const [situation, waiting] = answer;
+    const found = await Promise.race([lookups, timeout]);
+    if (found === undefined) return { lines: ["The cluster did not report the holder in time."], others: [] };
+    const [situation, waiting] = found;
     const wanted = own.filter(({ lock }) => (waiting.get(lock) ?? 0) > 0).map(({ shown }) => shown);
     const lines = situationLines({ ...situation, waiting: situation.waiting - (isAwaited ? 1 : 0) });
-    const mutual = `Others wait for what you have: ${wanted.join(", ")}. Give back what you can, or you may wait for each other.`;
+    const mutual = `Others are waiting for locks that you hold: ${wanted.join(", ")}. Release what you can, to avoid a deadlock.`;
     return { lines: wanted.length === 0 ? lines : [...lines, mutual], others: situation.others };
   } catch (error) {
     return { lines: [explain(error)], others: [] };
   }
 }
 
-async function giveBack(agent: Agent, { given }: Call): Promise<Said> {
+async function release(agent: Agent, { given }: Call): Promise<Said> {
   const { holdings } = agent;
   if (given["all"] === true) {
-    const things = [...holdings.held.map(({ thing }) => thing), ...holdings.awaited];
-    const said = await Promise.all(things.map((thing) => giveOneBack(agent, thing)));
-    const text = said.map((one) => one.text).join("\n") || "You have no locks.";
-    return { text, facts: { state: "free", what: things.map(({ shown }) => shown) } };
+    const resources = [...holdings.held.map(({ thing: resource }) => resource), ...holdings.awaited];
+    const results = await Promise.all(resources.map((resource) => releaseOne(agent, resource)));
+    const text = results.map((one) => one.text).join("\n") || "You hold no locks.";
+    return { text, facts: { state: "free", what: resources.map(({ shown }) => shown) } };
   }
-  return giveOneBack(agent, thingIn(agent, given));
+  return releaseOne(agent, resourceIn(agent, given));
 }
 
-async function giveOneBack({ holdings, explain }: Agent, thing: Thing): Promise<Said> {
-  const { shown } = thing;
-  const facts = { state: "free", what: shown };
+async function releaseOne({ holdings, explain }: Agent, resource: Thing): Promise<Said> {
+  const { shown } = resource;
+  const fields = { state: "free", what: shown };
   try {
-    const outcome = await holdings.release(thing);
-    if (outcome === "released") return { text: `${shown} is given back.`, facts };
-    if (outcome === "no-longer-waiting") return { text: `You no longer wait for ${shown}.`, facts };
-    const around = holdings.held.find((one) => thing.above.includes(one.thing.lock));
-    const more = around === undefined ? "" : ` You have ${around.thing.shown}, which covers it.`;
-    return { text: `You did not have ${shown}.${more}`, facts: { ...facts, state: "not-held" } };
+    const outcome = await holdings.release(resource);
+    if (outcome === "released") return { text: `Released ${shown}.`, facts: fields };
+    if (outcome === "no-longer-waiting") return { text: `You are no longer waiting for ${shown}.`, facts: fields };
+    const around = holdings.held.find((one) => resource.above.includes(one.thing.lock));
+    const more = around === undefined ? "" : ` You hold ${around.thing.shown}, which covers it.`;
+    return { text: `You did not hold the lock on ${shown}.${more}`, facts: { ...fields, state: "not-held" } };
   } catch (error) {
     if (error instanceof LockLostError) {
-      const text = `${shown} was LOST before you gave it back: others may have changed it meanwhile. Look at it again.`;
-      return { text, facts: { ...facts, lost: [shown] } };
+      const text = `The lock on ${shown} was LOST before you released it, so others may have modified it. Check it for changes.`;
+      return { text, facts: { ...fields, lost: [shown] } };
     }
-    return { text: `${shown} is given back as soon as the cluster answers again. ${explain(error)}`, facts };
+    return { text: `${shown} will be released as soon as the cluster is reachable again. ${explain(error)}`, facts: fields };
   }
 }
 
-async function whoHas(agent: Agent, { given }: Call): Promise<Said> {
-  const thing = thingIn(agent, given);
-  const { shown } = thing;
+async function showHolder(agent: Agent, { given }: Call): Promise<Said> {
+  const resource = resourceIn(agent, given);
+  const { shown } = resource;
   const { holdings, others } = agent;
-  const covers = ({ thing: { lock } }: Holding): boolean => lock === thing.lock || thing.above.includes(lock);
+  const covers = ({ thing: { lock } }: Holding): boolean => lock === resource.lock || resource.above.includes(lock);
   const own = holdings.held.find(covers);
-  if (own !== undefined) return { text: hadText(thing, own), facts: { state: "yours", what: shown } };
+  if (own !== undefined) return { text: formatAlreadyHeld(resource, own), facts: { state: "yours", what: shown } };
   const next = holdings.granted.find(covers)?.thing.shown;
   if (next !== undefined) {
-    const text = `It is your turn: ${next} is kept for you. Call wait_for_lock for it before you use it.`;
+    const text = `It is your turn: ${next} is reserved for you. Call wait_for_lock on it before you use it.`;
     return { text, facts: { state: "your-turn", what: shown } };
   }
-  const situation = await others.around(thing);
+  const situation = await others.around(resource);
   const isFree = situation.others.length === 0 && situation.freeInMs === undefined;
   const text = isFree
-    ? `Nobody has ${shown}. Take it with take_lock before you use it.`
-    : `${shown} is taken.`;
-  const doubts = isFree && thing.doubt !== undefined ? [thing.doubt] : [];
+    ? `${shown} is not locked. Call take_lock before you use it.`
+    : `${shown} is locked.`;
+  const warnings = isFree && resource.doubt !== undefined ? [resource.doubt] : [];
   return {
-    text: [text, ...doubts, ...situationLines(situation)].join("\n"),
+    text: [text, ...warnings, ...situationLines(situation)].join("\n"),
     facts: { state: isFree ? "free" : "taken", what: shown, others: situation.others.slice(0, namedMax) },
   };
 }
 
-async function list({ holdings, others, things }: Agent): Promise<Said> {
+async function list({ holdings, others, things: resolver }: Agent): Promise<Said> {
   const { held } = holdings;
   const [waiting, found] = await Promise.all([
-    others.waitingFor(held.slice(0, listedMax).map(({ thing }) => thing)),
+    others.waitingFor(held.slice(0, listedMax).map(({ thing: resource }) => resource)),
     others.inRepository(),
   ]);
-  const own = held.map(({ thing, why: task, sinceMs }) => {
+  const own = held.map(({ thing: resource, why: task, sinceMs }) => {
     const seconds = Math.floor((performance.now() - sinceMs) / 1000);
-    return { what: thing.shown, why: task, seconds, waiting: waiting.get(thing.lock) ?? 0 };
+    return { what: resource.shown, why: task, seconds, waiting: waiting.get(resource.lock) ?? 0 };
   });
   const lines = [
-    own.length === 0 ? "You have no locks." : "You have:",
+    own.length === 0 ? "You hold no locks." : "You hold:",
     ...own.map((one) => {
-      const queue = one.waiting === 0 ? "" : ` (others wait for it: ${one.waiting})`;
+      const queue = one.waiting === 0 ? "" : ` (${one.waiting} waiting)`;
       return `- ${one.what}, for ${formatDuration(one.seconds * 1000)}: ${JSON.stringify(one.why)}${queue}`;
     }),
-    ...holdings.awaited.map((thing) => {
-      const isNext = holdings.granted.some((one) => one.thing === thing);
-      return `- a place in line for ${thing.shown}${isNext ? ". It is your turn: call wait_for_lock" : ""}`;
+    ...holdings.awaited.map((resource) => {
+      const isNext = holdings.granted.some((one) => one.thing === resource);
+      return `- a queue position for ${resource.shown}${isNext ? ". It is your turn: call wait_for_lock" : ""}`;
     }),
     found.others.length === 0
-      ? `Nobody else has anything in ${things.prefix}.`
-      : `Others have, in ${things.prefix}:`,
+      ? `No other client holds a lock in ${resolver.prefix}.`
+      : `Held by others in ${resolver.prefix}:`,
     ...otherLines(found.others, listedMax),
-    ...(found.isAll ? [] : ["There may be more: ask for one thing with who_has_lock."]),
+    ...(found.isAll ? [] : ["This list may be incomplete. Check a specific resource with who_has_lock."]),
   ];
   return {
     text: lines.join("\n"),
