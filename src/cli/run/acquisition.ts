@@ -1,4 +1,7 @@
-/** Everything that `holdfast run` acquires before its command starts: a session, the claim, and the guard of a job under a shared hold. */
+/**
+ * Acquires everything that `holdfast run` needs before its command starts: a session, the claim, and the
+ * guard lock of a job under a shared hold.
+ */
 
 import { basename } from "node:path";
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
@@ -26,26 +29,29 @@ export interface RunParts {
   readonly report: RunReport;
 }
 
-/** Permits end with the command that took them. */
+/**
+ * Returns true if the claim stays with a named holder after the run. Permits are always released with the
+ * command that acquired them.
+ */
 export function staysWithName({ plan, options }: RunParts): boolean {
   return options.as !== undefined && !isOnlyPermits(plan.wanted);
 }
 
-/** Who holds the lock when this run does not. */
+/** Describes the holder of a lock that this run does not hold itself. */
 export function holderAround({ options: { as } }: RunParts): string {
-  return as === undefined ? "the run around this one" : printable(as);
+  return as === undefined ? "the enclosing run" : printable(as);
 }
 
-/** The fields that a claim and its guard have in common. */
+/** The fields shared by a claim and its guard. */
 type Waiting = Pick<ClaimRequest, "client" | "waitMs" | "waiting" | "metadata">;
 
 export class Acquisition {
   readonly #parts: RunParts;
   readonly #startedMs = performance.now();
-  /** When the first claim was sent. `--wait` counts from then. */
+  /** When the first claim was sent. `--wait` is measured from this time. */
   #waitingSinceMs: number | undefined;
   #session: ClientSession | undefined;
-  /** When the lease of the last replacement session began, by its clock. */
+  /** When the lease of the last replacement session began, on that session's clock. */
   #replacedAtMs: number | undefined;
   #held: HeldClaim | undefined;
   #guardSession: ClientSession | undefined;
@@ -58,7 +64,7 @@ export class Acquisition {
     return this.#session !== undefined;
   }
 
-  /** Rejects with CliError, or with the signal's reason. Call `abandon` then. */
+  /** Rejects with CliError or with the signal's reason, in which case the caller must call `abandon`. */
   async acquire(signal: AbortSignal): Promise<Acquired> {
     let opened = await this.#open(signal);
     for (;;) {
@@ -70,7 +76,10 @@ export class Acquisition {
     }
   }
 
-  /** Gives up the claim and the session. What a named holder has stays, because another command may already work under it. */
+  /**
+   * Gives up the claim and the session. A named holder's claim is kept, because another command may already
+   * be working under it.
+   */
   async abandon(): Promise<void> {
     const held = staysWithName(this.#parts) ? undefined : this.#held;
     if (this.#session !== undefined) await abandon(this.#parts.client, this.#session, held);
@@ -87,15 +96,18 @@ export class Acquisition {
     return opened;
   }
 
-  /** Nothing relies on a session before the command starts, so one that lapsed in an outage is replaced until `--timeout` is over. */
+  /**
+   * Replaces a session that lapsed during an outage, until `--timeout` expires. This is safe because nothing
+   * relies on it before the command starts.
+   */
   async #reopen(error: unknown, lapsed: ClientSession, signal: AbortSignal): Promise<RunSession> {
     const { client, report } = this.#parts;
     const isLapse = error instanceof CliError && error.failure.code === "lapsed";
     const { nowMs, renewedAtMs } = lapsed.lease();
     const leftMs = Math.floor(client.timeoutMs - (nowMs - renewedAtMs));
-    // A replacement that lapses without one renewal is not replaced again, or this could continue forever.
+    // A replacement that lapses without a single renewal is not replaced again, or this could loop forever.
     if (!isLapse || leftMs <= 0 || renewedAtMs === this.#replacedAtMs) throw error;
-    report.tell("session", `the session has lapsed: retrying for up to ${age(leftMs)}, as --timeout says`);
+    report.info("session", `the session lease lapsed; retrying for up to ${age(leftMs)} (--timeout)`);
     await Promise.all([this.releaseGuard(), lapsed.close()]);
     const { controller, release } = deriveController(signal);
     const timer = setTimeout(() => controller.abort(error), Math.min(leftMs, 2 ** 31 - 1));
@@ -111,7 +123,8 @@ export class Acquisition {
     const { plan, client, options } = this.#parts;
     const { session } = opened;
     const sentAtMs = session.clock.now();
-    // The command gets the addresses of all nodes, so that a nested run finds the cluster when this node is down.
+    // Learn all node addresses for the command's environment, so that a nested run can reach the cluster if
+    // this node is down.
     const [lockDelayMs, holds] = await Promise.all([
       options.lockDelay ?? lockDelayOf(client, session, signal),
       session.isOwn ? [] : enclosingHolds(client, signal),
@@ -134,7 +147,10 @@ export class Acquisition {
     return plan.once !== undefined && isShared ? this.#guard(acquired, holds, signal) : acquired;
   }
 
-  /** The guard has a session of its own: the shared one outlives this process, and would keep the guard after a crash. */
+  /**
+   * The guard uses its own session, because the shared one outlives this process and would keep the guard
+   * held after a crash.
+   */
   async #guard(
     acquired: Acquired,
     enclosing: readonly HeldClaimView[],
@@ -158,58 +174,61 @@ export class Acquisition {
     return { ...acquired, claimIds: [...claimIds, claimId], guard: () => session.standingOf(claimId) };
   }
 
-  /** Sends a claim with what is left of `--wait`, and reports its wait. */
+  /** Sends a claim with the remainder of `--wait`, and reports while it waits. */
   #wait<T>(name: string, send: (waiting: Waiting) => Promise<T>): Promise<T> {
     const { plan, client, options, report } = this.#parts;
-    let told = "";
+    let lastReported = "";
     let last: { readonly claim: Partial<WaitingClaimView>; readonly atMs: number } = { claim: {}, atMs: 0 };
-    const callOff = remind((passedMs) => {
+    const stopReminders = remind((passedMs) => {
       const aged = agedBy(last.claim, performance.now() - last.atMs);
       const text = `${waitingText(name, aged)}; waited ${age(passedMs)} so far`;
-      // With --once, all hosts but one wait in cron, which would send a mail from each.
-      const say = options.once === undefined ? report.warn : report.hint;
-      say("still-waiting", text, aged);
+      // With --once, all hosts but one wait under cron, which would email the output of each.
+      const log = options.once === undefined ? report.warn : report.hint;
+      log("still-waiting", text, aged);
     });
     const waiting = (queued: Partial<WaitingClaimView>): void => {
       last = { claim: queued, atMs: performance.now() };
-      const news = JSON.stringify([queued.position, queued.blockedBy?.[0]?.claimId]);
-      if (news === told) return;
-      told = news;
-      report.tell("waiting", waitingText(name, queued), queued);
+      const progress = JSON.stringify([queued.position, queued.blockedBy?.[0]?.claimId]);
+      if (progress === lastReported) return;
+      lastReported = progress;
+      report.info("waiting", waitingText(name, queued), queued);
     };
     const nowMs = performance.now();
     this.#waitingSinceMs ??= nowMs;
     const waitMs = plan.waitMs && Math.max(0, plan.waitMs - Math.floor(nowMs - this.#waitingSinceMs));
     const { metadata } = plan;
-    // Leaves out the arguments of the command, which may contain secrets: everybody who may see the lock sees its metadata.
+    // Omit the command's arguments, which may contain secrets: any client that can read the lock can read its
+    // metadata.
     const about = { command: basename(plan.file), pid: String(process.pid) };
     return send({ client, waitMs, waiting, metadata: { ...about, ...metadata } })
       .catch((error: unknown) => {
         if (!isAboutMetadata(error)) throw error;
-        // The settings of this cluster do not allow so much metadata, so `about` is left out.
+        // The cluster's settings do not allow this much metadata, so retry without `about`.
         return send({ client, waitMs, waiting, metadata });
       })
-      .finally(callOff);
+      .finally(stopReminders);
   }
 
-  /** Warns when the lock-delay cuts the grace. Not for the default grace, because the user did not ask for it. */
+  /**
+   * Warns if the lock-delay shortens an explicit `--grace`. The default grace period is shortened silently.
+   */
   #warnOfGrace(lockDelayMs: number): void {
     const { plan, options, report } = this.#parts;
     if (options.grace === undefined || plan.graceMs <= lockDelayMs) return;
-    const facts = { graceMs: plan.graceMs, lockDelayMs };
-    const text = `--grace is longer than the lock-delay: after a lapse it is ${age(lockDelayMs)}, as long as others are kept out`;
-    report.warn("grace", `warning: ${text}`, facts);
+    const fields = { graceMs: plan.graceMs, lockDelayMs };
+    const text = `--grace exceeds the lock-delay: if the lease lapses, the grace period is cut to ${age(lockDelayMs)}, after which other clients can acquire the lock`;
+    report.warn("grace", `warning: ${text}`, fields);
   }
 
   #tellAcquired({ hold, isCovered }: HeldClaim): void {
     const { name, claimId, fence } = hold;
     const waitedMs = performance.now() - this.#startedMs;
-    const facts = { lock: name, claimId, fence, waitedMs: Math.round(waitedMs) };
+    const fields = { lock: name, claimId, fence, waitedMs: Math.round(waitedMs) };
     const holder = holderAround(this.#parts);
     const [event, text] = isCovered
-      ? ["covered", `${name} is held by ${holder} (fence ${fence}): runs under that, and releases nothing`]
+      ? ["covered", `${name} is already held by ${holder} (fence ${fence}); running under that hold without releasing it`]
       : ["acquired", `acquired ${name} after ${age(waitedMs)} (fence ${fence})`];
-    this.#parts.report.tell(event, text, facts);
+    this.#parts.report.info(event, text, fields);
   }
 }
 

@@ -1,11 +1,12 @@
 /**
- * The command and all processes that it starts, as one unit that can be signalled and waited for. Knows nothing of locks.
+ * The command and all its descendants, as one unit that can be signaled and awaited. Independent of locks.
  *
- * Where possible, the command gets its own process group (a session of its own, setsid). Then one kill reaches all of it, and the system
- * tells when the group is gone. On a terminal it stays in the foreground group, because only this group may read the terminal, and the
- * terminal stops and continues only this group. The command of a nested run stays in the group of the outer run, so that signals of the
- * outer run reach it too. In these two cases its processes are looked up (`processes.ts`): descendants, and orphans of the same group. A
- * process that leaves by setsid and a second fork is never reached.
+ * Where possible, the command gets its own process group (a new session, via setsid). One kill then reaches
+ * all of it, and the kernel reports when the group is empty. On a terminal, the command stays in the
+ * foreground group, because only that group may read the terminal and is subject to job control. The command
+ * of a nested run stays in the outer run's group, so that the outer run's signals reach it too. In these two
+ * cases, its processes are found in the process table (`processes.ts`): descendants, and orphans in the same
+ * group. A process that escapes with setsid and a double fork is never reached.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { accessSync, constants, readFileSync, statSync } from "node:fs";
@@ -22,52 +23,55 @@ export interface ChildEnd {
 
 export interface ChildGroup {
   readonly pid: number;
-  /** The end of the command itself. Other processes of its group may go on. */
+  /** Resolves when the command itself exits. Other processes in its group may still be running. */
   readonly ended: Promise<ChildEnd>;
-  /** Sends a signal to all processes of the group. Those that have ended are skipped. */
+  /** Sends a signal to all processes in the group, skipping those that have exited. */
   signal(signal: NodeJS.Signals): void;
-  /** True when no process of the group lives. */
+  /** Returns true if no process in the group is alive. */
   isGone(): boolean;
-  /** The living processes of the group, as far as they can be seen. `/proc` may hide some. */
+  /** Returns the group's live processes. `/proc` may hide some of them. */
   members(): readonly number[];
 }
 
 export interface Launch {
   readonly file: string;
   readonly args: readonly string[];
-  /** Names of signals without SIG. */
+  /** Signal names, without the SIG prefix. */
   readonly ignored: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly isOwnGroup: boolean;
 }
 
 /**
- * Whether one of the standard streams is a terminal. This does not read `process.stdin`, because that creates a stream and makes a pipe
- * non-blocking, and the command reads the same pipe.
+ * Returns true if any standard stream is a terminal. Avoids `process.stdin`, because accessing it creates a
+ * stream and makes a pipe non-blocking, and the command reads the same pipe.
  */
 export function isOnTerminal(): boolean {
   return isatty(0) || isatty(1) || isatty(2);
 }
 
-/** Throws the CliError with which the start of this command would fail: 126 or 127. */
+/** Throws the CliError (126 or 127) with which starting this command would fail. */
 export function checkCommand(file: string): void {
-  const places = file.includes("/")
+  const candidates = file.includes("/")
     ? [file]
     : (process.env["PATH"] ?? "").split(":").map((at) => join(at, file));
   let code = "ENOENT";
-  for (const place of file === "" ? [] : places) {
+  for (const candidate of file === "" ? [] : candidates) {
     try {
-      accessSync(place, constants.X_OK);
-      if (statSync(place).isFile()) return;
+      accessSync(candidate, constants.X_OK);
+      if (statSync(candidate).isFile()) return;
       code = "EACCES";
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EACCES") code = "EACCES";
     }
   }
-  throw cannotExecute(file, Object.assign(new Error("it cannot be run"), { code }));
+  throw cannotExecute(file, Object.assign(new Error("not executable"), { code }));
 }
 
-/** Spawns the command synchronously, so nothing runs between the caller's last check and the start. Rejects with CliError 126 or 127. */
+/**
+ * Spawns the command synchronously, so that nothing runs between the caller's last check and the start.
+ * Rejects with CliError (126 or 127).
+ */
 export async function startGroup(launch: Launch): Promise<ChildGroup> {
   const before = launch.isOwnGroup ? undefined : snapshot();
   const child = tryToSpawn(launch);
@@ -79,7 +83,7 @@ export async function startGroup(launch: Launch): Promise<ChildGroup> {
   const ended = new Promise<ChildEnd>((resolve) => {
     child.once("exit", (code, signal) => resolve({ code, signal }));
   });
-  // A signal that could not be sent is no failure to start.
+  // Ignore later errors: failing to send a signal is not a failure to start.
   child.on("error", () => {});
   return before === undefined ? ownGroup(pid, ended) : sharedGroup(pid, ended, child, before);
 }
@@ -94,7 +98,10 @@ function tryToSpawn(launch: Launch): ChildProcess {
   }
 }
 
-/** Node resets ignored signals in its children. So a shell ignores them and then executes the command, which keeps them ignored. */
+/**
+ * Wraps the command in a shell that ignores the signals and then execs it, because Node.js resets ignored
+ * signals in its children.
+ */
 function ignoring({ file, args, ignored }: Launch): Pick<Launch, "file" | "args"> {
   const script = `trap '' ${ignored.join(" ")}; exec "$@"`;
   return { file: "/bin/sh", args: ["-c", script, "holdfast", file, ...args] };
@@ -105,14 +112,14 @@ function cannotExecute(file: string, { code, message }: NodeJS.ErrnoException): 
   const exitCode = spawnExitCode(isEmpty ? "ENOENT" : code);
   const why =
     isEmpty || code === "ENOENT"
-      ? "there is no such command"
+      ? "command not found"
       : code === "EACCES"
-        ? "it may not be executed"
+        ? "permission denied"
         : message;
   const isMissing = exitCode === 127;
   const remedy = isMissing
-    ? "Correct the name after --, or see where PATH leads; a line for the shell goes with -c."
-    : "Correct the name after --, or make the file executable (chmod +x).";
+    ? "Check the command name after -- and your PATH. To run a shell command line, use -c."
+    : "Check the command name after --, or make the file executable (chmod +x).";
   const name = isMissing ? "command-not-found" : "command-not-executable";
   const detail = `cannot run ${JSON.stringify(file)}: ${why}\n${remedy}`;
   return new CliError({ exitCode, code: name, detail });
@@ -124,8 +131,8 @@ function ownGroup(pid: number, ended: Promise<ChildEnd>): ChildGroup {
     ended,
     signal: (signal) => void kill(-pid, signal),
     isGone: () => {
-      const answer = kill(-pid, 0);
-      return answer === "nobody" || isGroupGone(answer, readProcesses(), pid);
+      const delivery = kill(-pid, 0);
+      return delivery === "nobody" || isGroupGone(delivery, readProcesses(), pid);
     },
     members: () => livingIn(readProcesses() ?? [], pid),
   };
@@ -136,7 +143,7 @@ interface Snapshot {
   readonly members: ReadonlySet<number>;
 }
 
-/** The members of this process's own group. Empty where they cannot be seen. */
+/** Returns the members of this process's own group, or none if the process table is unavailable. */
 function snapshot(): Snapshot {
   const rows = readProcesses() ?? [];
   const pgid = rows.find(({ pid }) => pid === process.pid)?.pgid ?? -1;
@@ -153,7 +160,7 @@ function sharedGroup(
     const rows = readProcesses() ?? [];
     const found = membersOf(rows, { child: pid, pgid, self: process.pid, before: members });
     const hasEnded = child.exitCode !== null || child.signalCode !== null;
-    // The end of the command itself is known without the table of processes, which may hide the command.
+    // The process table may hide the command itself, but its exit is known from the child handle.
     return hasEnded || found.includes(pid) ? found : [pid, ...found];
   };
   return {
@@ -167,7 +174,7 @@ function sharedGroup(
   };
 }
 
-/** Signals one process, or a group if `pid` is negative. Signal 0 only checks whether it exists. */
+/** Signals one process, or a group if `pid` is negative. Signal 0 only checks for existence. */
 function kill(pid: number, signal: NodeJS.Signals | 0): Delivery {
   try {
     process.kill(pid, signal);
@@ -178,75 +185,79 @@ function kill(pid: number, signal: NodeJS.Signals | 0): Delivery {
 }
 
 /**
- * A signal to all processes reaches them within a millisecond. The report that the witness has ended takes a few, and more on a busy
- * machine.
+ * How long to wait for the witness's exit event. A signal to all processes arrives within a millisecond, but
+ * the event takes several, and more on a busy host.
  */
-const newsMsMax = 50;
+const exitEventMsMax = 50;
 
-interface Standing {
+interface WitnessProcess {
   readonly child: ChildProcess | undefined;
   readonly ended: Promise<void>;
-  /** When the witness ended, by the monotonic clock. Undefined while it lives. */
+  /** When the witness exited, on the monotonic clock. Undefined while it is alive. */
   endedAtMs: number | undefined;
-  /** True when a signal ended it. */
+  /** True if a signal killed the witness. */
   isKilled: boolean;
 }
 
 export type Witness = ReturnType<typeof startWitness>;
 
 /**
- * Starts an idle process, the witness, beside the command. Nobody would send a signal to the witness alone. So if it gets one, the signal
- * was sent to all processes, as systemd does when it stops a unit. Then the command has the signal already, and must not get it twice: many
- * programs stop at once after a second one. Where processes cannot be compared (`/proc`), or where there is no `cat`, the answer is always
- * that the witness got no signal.
+ * Starts an idle process, the witness, alongside the command. Nothing signals the witness individually, so if
+ * it receives a signal, that signal was sent to all processes, as when systemd stops a unit. The command then
+ * already has the signal and must not get it twice, because many programs abort on a second one. Without
+ * `/proc` or `cat`, the witness always reports that it received no signal.
  */
 export function startWitness() {
-  let standing = begin();
-  let isOver = false;
+  let witness = spawnWitness();
+  let isStopped = false;
   return {
-    /** Whether a signal that this process has just received was sent to all processes, and so to `pids` too. */
+    /**
+     * Returns true if the signal that this process just received was sent to all processes, and therefore to
+     * `pids` too.
+     */
     async hasGot(pids: readonly number[]): Promise<boolean> {
-      // A witness that ended before this signal was sent cannot tell anything about it, so a new one is started.
-      if (performance.now() - (standing.endedAtMs ?? Infinity) > newsMsMax) standing = begin();
-      const asked = standing;
-      // After a pause of this process, the timer may fire before the event for the end of the witness. `setImmediate` lets that event come
-      // first.
-      const isLate = new Promise((resolve) => setTimeout(() => setImmediate(resolve), newsMsMax));
-      await Promise.race([asked.ended, isLate]);
-      if ((!asked.isKilled && !hasSignal(asked.child?.pid)) || isOver) return false;
-      // Several signals may be sent to all processes. The next witness starts after them.
+      // A witness that exited before this signal was sent proves nothing about it, so start a new one.
+      if (performance.now() - (witness.endedAtMs ?? Infinity) > exitEventMsMax) witness = spawnWitness();
+      const current = witness;
+      // If this process was paused, the timer may fire before the witness's exit event. `setImmediate` lets
+      // that event run first.
+      const timeout = new Promise((resolve) => setTimeout(() => setImmediate(resolve), exitEventMsMax));
+      await Promise.race([current.ended, timeout]);
+      if ((!current.isKilled && !hasPendingSignal(current.child?.pid)) || isStopped) return false;
+      // Several signals may be broadcast in a row. Start the next witness after them.
       setTimeout(() => {
-        if (standing === asked && !isOver) standing = begin();
-      }, newsMsMax).unref();
-      return pids.every(isBeside);
+        if (witness === current && !isStopped) witness = spawnWitness();
+      }, exitEventMsMax).unref();
+      return pids.every(sharesCgroup);
     },
-    /** Ends the witness. Resolves when it is gone and has closed the files that it inherited. */
+    /** Stops the witness. Resolves once it has exited and closed its inherited file descriptors. */
     async end(): Promise<void> {
-      isOver = true;
-      // `unref` was called at the start, so without this the process would not wait for the end of the witness.
-      standing.child?.ref();
-      standing.child?.kill("SIGKILL");
-      await standing.ended;
+      isStopped = true;
+      // Undo the initial `unref`, or this process would exit without waiting for the witness.
+      witness.child?.ref();
+      witness.child?.kill("SIGKILL");
+      await witness.ended;
     },
   };
 }
 
-function begin(): Standing {
+function spawnWitness(): WitnessProcess {
   let child: ChildProcess;
   try {
-    // `cat` ends when this process ends for any reason, because its stdin closes.
+    // `cat` exits whenever this process does, because its stdin closes.
     child = spawn("cat", { stdio: ["pipe", "ignore", "ignore"], detached: true });
   } catch {
-    // There may be too little memory. The command already runs, and is supervised without a witness.
+    // The spawn may fail for lack of memory. The command is already running, so supervise it without a
+    // witness.
     return { child: undefined, ended: Promise.resolve(), endedAtMs: 0, isKilled: false };
   }
   child.unref();
-  const standing: Standing = {
+  const witness: WitnessProcess = {
     child,
     ended: new Promise((resolve) => {
       const end = (isKilled: boolean): void => {
-        standing.endedAtMs = performance.now();
-        standing.isKilled = isKilled;
+        witness.endedAtMs = performance.now();
+        witness.isKilled = isKilled;
         resolve();
       };
       child.once("exit", (_code, signal) => end(signal !== null));
@@ -255,11 +266,14 @@ function begin(): Standing {
     endedAtMs: undefined,
     isKilled: false,
   };
-  return standing;
+  return witness;
 }
 
-/** True when a signal has been sent to this process, although it did not run since. On a busy machine that may take long. */
-function hasSignal(pid: number | undefined): boolean {
+/**
+ * Returns true if the process has a pending signal. On a busy host, it may be a long time before it is
+ * scheduled to handle it.
+ */
+function hasPendingSignal(pid: number | undefined): boolean {
   try {
     return /^(SigPnd|ShdPnd):\s*0*[1-9a-f]/m.test(readFileSync(`/proc/${pid}/status`, "latin1"));
   } catch {
@@ -268,10 +282,10 @@ function hasSignal(pid: number | undefined): boolean {
 }
 
 /**
- * True for a process of the same control group and user as this one, because a signal to all processes reaches it too. Also true for a
- * process that has ended.
+ * Returns true if the process has the same cgroup and user as this one, so that a signal to all processes
+ * reaches it too. Also returns true if it has exited.
  */
-function isBeside(pid: number): boolean {
+function sharesCgroup(pid: number): boolean {
   try {
     const [own, its] = ["self", pid].map((who) => readFileSync(`/proc/${who}/cgroup`, "utf8"));
     return own === its && statSync(`/proc/${pid}`).uid === process.getuid?.();

@@ -1,4 +1,7 @@
-/** A covered command runs under a hold that another process releases. No renewal of the session reports a release, so the run polls. */
+/**
+ * Watches the hold of a covered command, which runs under a hold that another process releases. Session
+ * renewals do not report a release, so the run polls.
+ */
 
 import type { ClaimView } from "../../api/types.ts";
 import type { ClaimStatus } from "../../clients/typescript/lease.ts";
@@ -8,7 +11,7 @@ import type { ClientSession } from "../../clients/typescript/session.ts";
 import type { HttpClient } from "../http-client.ts";
 
 export class CoverWatch {
-  /** Undefined while the hold is not known to be released. */
+  /** Undefined until the hold is known to have been released. */
   standing: ClaimStatus | undefined;
   readonly #client: HttpClient;
   readonly #session: ClientSession;
@@ -21,7 +24,7 @@ export class CoverWatch {
     this.#claimId = claimId;
   }
 
-  /** Never rejects: while no node responds, the lease of the session decides. */
+  /** Checks the claim once. Never rejects: while no node responds, the session's lease applies. */
   async poll(timeoutMs: number): Promise<void> {
     const { signal } = this.#stopped;
     const { plain } = this.#client;
@@ -31,7 +34,7 @@ export class CoverWatch {
     const reason =
       response?.status === 404 ? "forgotten" : claim?.state === "ended" ? claim.reason : undefined;
     if (reason === undefined) return;
-    // After any other end, a renewal also reports how long the command has to stop.
+    // For any other end reason, renew the session, which also reports how long the command has to stop.
     if (reason !== "released" && reason !== "forgotten") return void (await this.#session.verify(timeoutMs));
     const knownUntilMs = this.#session.clock.now();
     this.standing ??= { kind: "over", over: { kind: "claim-ended", reason }, knownUntilMs };

@@ -1,6 +1,7 @@
 /**
- * Runs within runs. They share the session and the owner of the outermost run, so that the cluster detects their deadlocks. But only the hold
- * of a run that encloses a command covers it: runs side by side, as under `make -j`, exclude each other like any two clients.
+ * Nested runs. They share the session and owner of the outermost run, so that the cluster detects their
+ * deadlocks. However, a command is covered only by the hold of a run that encloses it: sibling runs, as under
+ * `make -j`, exclude each other like any two clients.
  */
 
 import { isClaimId } from "../../api/names.ts";
@@ -18,7 +19,7 @@ import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { newOwner } from "./session.ts";
 
-/** The holds of the runs around this process that are still held, the outermost first. Rejects with CliError. */
+/** Returns the claims of the enclosing runs that are still held, outermost first. Rejects with CliError. */
 export async function enclosingHolds(
   client: HttpClient,
   signal?: AbortSignal,
@@ -26,7 +27,7 @@ export async function enclosingHolds(
   const { HOLDFAST_CLAIMS = "", HOLDFAST_CLAIM = "" } = process.env;
   const ids = new Set([...HOLDFAST_CLAIMS.split(" "), HOLDFAST_CLAIM].filter(isClaimId));
   const responses = await Promise.all([...ids].map((id) => getClaim(client.request, id, { signal })));
-  // A claim may belong to another cluster or token.
+  // Skip claims that belong to another cluster or token.
   const found = responses.filter(({ status }) => status !== 404 && status !== 403);
   return found.map((response) => mustSucceed<ClaimView>(response).body).filter((one) => one.state === "held");
 }
@@ -37,11 +38,14 @@ export function lockNamesOf({ resources }: HeldClaimView): readonly string[] {
 
 export interface Enclosing {
   readonly holds: readonly HeldClaimView[];
-  /** When they were requested, by the session's clock. */
+  /** When the holds were requested, on the session's clock. */
   readonly sentAtMs: number;
 }
 
-/** Acquires the claim of a run, or finds the enclosing hold that covers it. `owner`: the one that its own nested runs inherit. */
+/**
+ * Acquires a run's claim, or finds the enclosing hold that covers it. The returned `owner` is the one that
+ * its own nested runs inherit.
+ */
 export async function claimNested(
   request: ClaimRequest & { readonly owner: string },
   enclosing: Enclosing,
@@ -51,7 +55,8 @@ export async function claimNested(
   const covered = coverOf(request, { ...enclosing, holds });
   if (covered !== undefined) return { ...covered, owner: request.owner };
   if (session.isOfName) return { ...(await claim(request)), owner: request.owner };
-  // Only under the owner of an enclosing shared hold is a request for the exclusive lock rejected as a deadlock.
+  // Use the owner of an enclosing hold on the same lock, so that upgrading a shared hold is rejected as a
+  // deadlock.
   const names = namesIn(wanted);
   const { owner = request.owner } =
     holds.find((hold) => lockNamesOf(hold).some((name) => names.includes(name))) ?? {};
@@ -64,9 +69,12 @@ export async function claimNested(
   }
 }
 
-/** Decided here, because an enclosing run may have another owner. What a named holder itself has, the cluster reports. */
+/**
+ * Finds an enclosing hold that covers the request. Decided locally, because an enclosing run may have a
+ * different owner. A named holder's own holds are reported by the cluster instead.
+ */
 function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosing): HeldClaim | undefined {
-  const locks = resourcesIn(wanted).filter((thing) => "lock" in thing);
+  const locks = resourcesIn(wanted).filter((resource) => "lock" in resource);
   const view = holds
     .filter(({ claimId }) => !session.isOfName || isScopedClaim(claimId))
     .find((one) => locks.some((lock) => hasResource(one, lock)));
@@ -79,13 +87,16 @@ function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosi
   }
 }
 
-/** True if the claim was rejected only because the cluster takes a run beside this one for the same thread of control. */
+/**
+ * Returns true if the claim was rejected only because the cluster treats a sibling run as the same thread of
+ * control.
+ */
 function isCausedBySibling(error: unknown, enclosing: readonly HeldClaimView[]): boolean {
   if (!(error instanceof CliError)) return false;
   const { code, body } = error.failure;
   if (code !== "already-held" && code !== "deadlock") return false;
   const problem = parseProblem(body);
-  // The last claim of a wait-for cycle is the hold of this run's owner.
+  // The last claim of a wait-for cycle is the one held by this run's owner.
   const held = code === "deadlock" ? problem.blockedBy?.at(-1)?.claimId : problem.claimId;
   return isScopedClaim(held) && enclosing.every(({ claimId }) => claimId !== held);
 }

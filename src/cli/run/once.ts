@@ -1,4 +1,7 @@
-/** `--once KEY` and `--newer N`: the guard that keeps the jobs under one hold apart, and the messages. `typescript/jobs.ts` has the protocol. */
+/**
+ * `--once KEY` and `--newer N`: the guard lock that serializes jobs under one hold, and the related messages.
+ * The protocol is in `typescript/jobs.ts`.
+ */
 import { guardNameOf } from "../../api/names.ts";
 import type { HeldClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
@@ -10,7 +13,10 @@ import { noteText, quoted } from "../messages.ts";
 import { lockNamesOf } from "./nesting.ts";
 import type { RunReport } from "./report.ts";
 
-/** The first guard of the lock that no enclosing run holds. A job inside a job must not wait for it, but for the jobs beside it. */
+/**
+ * Returns the first guard of the lock that no enclosing run holds. A nested job must wait for its siblings,
+ * but not for its parent.
+ */
 export function freeGuardOf(lock: string, enclosing: readonly HeldClaimView[]): string {
   const held = new Set(enclosing.flatMap(lockNamesOf));
   let depth = 1;
@@ -18,19 +24,25 @@ export function freeGuardOf(lock: string, enclosing: readonly HeldClaimView[]): 
   return guardNameOf(lock, depth);
 }
 
-/** True if the command must run. Rejects with CliError if it must not, or if its success could not be recorded. */
+/**
+ * Returns true if the command must run, and false if the job is already done. Rejects with CliError if the
+ * job is superseded or its success could not be recorded.
+ */
 export async function isDue(check: {
   readonly request: HttpClient["request"];
   readonly report: RunReport;
   readonly hold: JobHold;
   readonly job: Job;
-  /** True if other steps share the hold. One of them may have done the job, which cron's hosts expect and a pipeline may not. */
+  /**
+   * True if other steps share the hold. One of them may have done the job, which is expected under cron but
+   * may be a surprise in a pipeline.
+   */
   readonly isShared: boolean;
 }): Promise<boolean> {
   const { request, report, hold, job, isShared } = check;
   const { lock } = hold;
   if (/\$\(|`/.test(job.note)) {
-    const text = `warning: the key ${quoted(noteText(job.note))} looks like a command that no shell has expanded, so it will never change`;
+    const text = `warning: the key ${quoted(noteText(job.note))} looks like an unexpanded command substitution, so it will never change`;
     report.warn("unexpanded", text, { lock });
   }
   const found = await checkJob(request, hold, job);
@@ -39,16 +51,16 @@ export async function isDue(check: {
   const { kind, note } = found;
   const reset = `holdfast run ${quoted(lock)} -- holdfast note ''`;
   if (kind === "not-a-number") {
-    const detail = `--newer compares numbers, and the note of ${printable(lock)} is ${quoted(noteText(note))}.\nIf it is no longer needed: ${reset}`;
+    const detail = `--newer requires a numeric note, but the note of ${printable(lock)} is ${quoted(noteText(note))}.\nIf the note is no longer needed, remove it: ${reset}`;
     throw new CliError({ exitCode: exitCodes.usage, code: "invalid", detail });
   }
   if (kind === "superseded") {
-    const detail = `${note} is done already, and this is ${job.note}: nothing was run\nIf the numbers have restarted: ${reset}`;
+    const detail = `${job.note} was not run, because ${note} has already succeeded\nIf the numbering has restarted, reset it: ${reset}`;
     throw new CliError({ exitCode: exitCodes.notAcquired, code: "superseded", detail });
   }
   const isUsual = note === job.note && job.number === undefined && !isShared;
   const later = note === job.note || note === "" ? "" : ` (the note is now ${noteText(note)})`;
-  (isUsual ? report.hint : report.warn)("skipped", `skipped: ${noteText(job.note)} is done${later}`, {
+  (isUsual ? report.hint : report.warn)("skipped", `skipped: ${noteText(job.note)} is already done${later}`, {
     lock,
     note,
   });

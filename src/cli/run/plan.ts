@@ -1,6 +1,6 @@
 /**
- * Checks the options of `holdfast run` and turns them into a plan. Computes when to signal, when to kill, and the exit code. Uses no clock,
- * no process and no request. docs/RUN.md has the same rules in prose.
+ * Validates the options of `holdfast run` and turns them into a plan. Computes when to signal, when to kill,
+ * and the exit code. Pure: no clock, processes or requests. docs/RUN.md describes the same rules.
  */
 import { utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -22,7 +22,7 @@ export interface RunOptions extends ConnectionOptions, TargetOptions {
   readonly atLeast?: number;
   readonly once?: string;
   readonly newer?: number;
-  /** Only for an election. */
+  /** Applies only to `elect`. */
   readonly value?: string;
   readonly onLost?: EndSignal;
   readonly grace?: number;
@@ -34,17 +34,17 @@ export interface RunOptions extends ConnectionOptions, TargetOptions {
 }
 
 export interface RunPlan {
-  /** For messages: all names that are claimed. */
+  /** All claimed names, for use in messages. */
   readonly name: string;
   readonly wanted: RequestedResources;
-  /** The file to execute. No shell is involved unless this is one. */
+  /** The file to execute. No shell is involved unless the file is one. */
   readonly file: string;
   readonly args: readonly string[];
-  /** Milliseconds. 0: only try. Undefined: wait without limit. */
+  /** In milliseconds. 0 is a try-lock; undefined waits indefinitely. */
   readonly waitMs: number | undefined;
   readonly refusalCodes: RefusalCodes;
   readonly onLost: EndSignal;
-  /** Signals that this process, the command and all its processes ignore. */
+  /** Signals ignored by this process, the command and all its descendants. */
   readonly ignored: readonly ForwardedName[];
   readonly graceMs: number;
   readonly maxHoldMs: number | undefined;
@@ -53,9 +53,9 @@ export interface RunPlan {
   readonly once: Job | undefined;
 }
 
-/** Exit codes that replace 75 for refusals. */
+/** The exit codes that replace 75 if the claim is not acquired. */
 export interface RefusalCodes {
-  /** The lock or the permits are taken. */
+  /** Another client holds the lock or the permits. */
   readonly held: number;
   /** The claim was not acquired for another reason, such as a deadlock. */
   readonly other: number;
@@ -63,21 +63,24 @@ export interface RefusalCodes {
 
 const defaultGraceMs = 5000;
 
-/** `argv` is the whole command line, because only it shows where `--` stood. Throws usage errors. */
+/**
+ * Builds the plan, or throws a usage error. Needs the full `argv`, because only it shows the position of
+ * `--`.
+ */
 export function planRun(options: RunOptions, operands: readonly string[], argv: readonly string[]): RunPlan {
   const { nonblock, wait, ifHeld } = options;
   checkTarget(options);
   if (ifHeld !== undefined && wait !== undefined) {
-    throw usageError("--if-held does not wait: leave out --wait");
+    throw usageError("--if-held does not wait and cannot be combined with --wait");
   }
   if (ifHeld === "skip" && options.conflictExitCode !== undefined) {
-    throw usageError("--if-held skip exits with 0: leave out -E");
+    throw usageError("--if-held skip always exits with 0 and cannot be combined with -E");
   }
-  if (options.maxHold === 0) throw usageError("--max-hold 0 would end the command before it starts");
+  if (options.maxHold === 0) throw usageError("--max-hold must be greater than 0");
   const { onLost = "TERM", ignore: ignored = [] } = options;
   if (ignored.some((signal) => signal === onLost)) {
     throw usageError(
-      `--ignore ${onLost} leaves nothing to end the command with: choose another signal with --on-lost`,
+      `--ignore ${onLost} conflicts with the signal sent when the lock is lost: choose another with --on-lost`,
     );
   }
   const { name, file, args } = commandOf(options, operands, argv);
@@ -101,7 +104,7 @@ export function planRun(options: RunOptions, operands: readonly string[], argv: 
   };
 }
 
-/** As the setting `metadataBytes` is at first. */
+/** Matches the default of the `metadataBytes` setting. */
 const noteBytesMax = 4_096;
 
 function onceOf(options: RunOptions): Job | undefined {
@@ -109,19 +112,22 @@ function onceOf(options: RunOptions): Job | undefined {
   if (once === undefined && newer === undefined) return undefined;
   const flag = once === undefined ? "--newer" : "--once";
   if (once !== undefined && newer !== undefined)
-    throw usageError("--newer does each number once: leave out --once");
+    throw usageError("--once and --newer are mutually exclusive: --newer already runs each number only once");
   if (shared === true || (permits ?? slots) !== undefined)
     throw usageError(
-      `${flag} writes the note of a lock, for which the lock must be held alone: leave out -s and permits`,
+      `${flag} writes the lock's note, which requires an exclusive lock: remove -s, --permits or --slots`,
     );
   if (newer !== undefined) return { note: String(newer), number: newer };
   if (once === "")
-    throw usageError('--once needs a text that tells this work from the next, as "$(date +%F)"');
-  if (utf8Length(once ?? "") > noteBytesMax) throw usageError(`--once takes at most ${noteBytesMax} bytes`);
+    throw usageError("--once needs a key that distinguishes this run from the next, such as \"$(date +%F)\"");
+  if (utf8Length(once ?? "") > noteBytesMax) throw usageError(`--once must be at most ${noteBytesMax} bytes`);
   return { note: noteOf(once ?? "", "--once"), number: undefined };
 }
 
-/** The command begins after `--` and nowhere else, because flags may stand before and after the name. */
+/**
+ * Splits the operands into the lock name and the command. The command starts only after `--`, because flags
+ * may appear before and after the name.
+ */
 function commandOf(
   { command }: RunOptions,
   operands: readonly string[],
@@ -131,28 +137,29 @@ function commandOf(
   const words = dashes < 0 ? [] : argv.slice(dashes + 1);
   const before = operands.slice(0, operands.length - words.length);
   if (before.length === 0) {
-    throw usageError(`the name of the lock is missing: holdfast run NAME -- ${words.join(" ")}`);
+    throw usageError(`missing lock name: holdfast run NAME -- ${words.join(" ")}`);
   }
   const name = lockNameOf(before[0]);
   const [, first] = before;
   if (first !== undefined) {
     if (dashes >= 0)
       throw usageError(
-        `one name stands before --, not ${before.length}: ${before.map(quoted).join(" and ")}`,
+        `expected one name before --, got ${before.length}: ${before.map(quoted).join(" and ")}`,
       );
-    const [mark, what] = /\s/.test(first) ? ["-c", "a line for the shell"] : ["--", "the command"];
-    // Without `--`, flags of the command were parsed as flags of `run`. The original line still has them.
+    const [mark, what] = /\s/.test(first) ? ["-c", "a shell command line"] : ["--", "the command"];
+    // Without `--`, the command's flags were parsed as flags of `run`, so recover them from the original
+    // command line.
     const at = argv.indexOf(first, argv.indexOf(name, 1) + 1);
     const line = [...argv.slice(0, at), mark, ...argv.slice(at)].map(shellWord).join(" ");
     throw usageError(`put ${mark} before ${what}: holdfast ${line}`);
   }
   if (command !== undefined) {
-    if (words.length > 0) throw usageError("-c is the whole command: leave out what follows --");
+    if (words.length > 0) throw usageError("-c cannot be combined with a command after --");
     return { name, file: "/bin/sh", args: ["-c", command] };
   }
   const [file, ...args] = words;
   if (file === undefined) {
-    throw usageError(`the command is missing: holdfast run ${name} -- COMMAND, or -c 'SHELL TEXT'`);
+    throw usageError(`missing command: holdfast run ${name} -- COMMAND, or -c 'SHELL COMMAND'`);
   }
   return { name, file, args };
 }
@@ -162,27 +169,29 @@ function shellWord(word: string): string {
 }
 
 /**
- * How long the group may take between signal and KILL. Never longer than the lock-delay, because after the client's own deadline only the
- * lock-delay keeps other clients out.
+ * Returns the time allowed between the signal and KILL. Capped at the lock-delay, because after the client's
+ * own deadline, only the lock-delay keeps other clients out.
  */
 export function clipGrace(graceMs: number, lockDelayMs: number): number {
   return Math.min(graceMs, lockDelayMs);
 }
 
-/** When the group must be gone after a loss, by the session's clock. */
+/** Returns the time at which the group is killed after a loss, on the session's clock. */
 export function killAtMs(
-  standing: ClaimStatus & { readonly kind: "over" },
+  status: ClaimStatus & { readonly kind: "over" },
   times: { readonly nowMs: number; readonly graceMs: number; readonly lockDelayMs: number },
 ): number {
-  const { over, knownUntilMs } = standing;
+  const { over, knownUntilMs } = status;
   const { nowMs, graceMs, lockDelayMs } = times;
   switch (over.kind) {
     case "lapsed":
-      // Counted from the deadline and not from when it was noticed. After a suspend, the lock-delay may be over too.
+      // Measured from the deadline, not from when the lapse was detected. After a suspend, the lock-delay may
+      // have expired too.
       return knownUntilMs + clipGrace(graceMs, lockDelayMs);
     case "claim-ended":
     case "session-ended":
-      // Hand-back ends at the deadline that the client knew before it learned of this end (SEMANTICS §4).
+      // Hand-back ends at the deadline that the client had before it learned that the hold ended
+      // (SEMANTICS §4).
       return Math.min(nowMs + graceMs, knownUntilMs);
     default:
       return unreachable(over);
@@ -190,8 +199,9 @@ export function killAtMs(
 }
 
 /**
- * When to signal and kill a group before its max-hold ends at `untilMs`. The signal comes `graceMs` before the KILL, but no earlier than
- * half of the max-hold before it. The KILL comes a little before the end, because it takes some time to take effect.
+ * Returns when to signal and when to kill a group whose max-hold ends at `untilMs`. The signal precedes the
+ * KILL by `graceMs`, but by at most half of the max-hold. The KILL is sent slightly early, because it takes
+ * time to take effect.
  */
 export function maxHoldTimes(options: {
   readonly untilMs: number;
@@ -203,7 +213,7 @@ export function maxHoldTimes(options: {
   return { signalAtMs: killAt - Math.min(graceMs, maxHoldMs / 2), killAtMs: killAt };
 }
 
-/** The exit code as a shell shows it: the command's own, or 128 + n when signal n ended it. */
+/** Returns the exit code as a shell reports it: the command's own, or 128 + n if signal n killed it. */
 export function childExitCode(ended: {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -211,35 +221,37 @@ export function childExitCode(ended: {
   return ended.signal === null ? (ended.code ?? exitCodes.fault) : signalExitCode(ended.signal);
 }
 
-/** The exit code when the command cannot be executed: 127 if it does not exist, 126 for any other reason. */
+/**
+ * Returns the exit code for a command that cannot be executed: 127 if it does not exist, and 126 otherwise.
+ */
 export function spawnExitCode(code: string | undefined): number {
   return code === "ENOENT" || code === "ENOTDIR" ? exitCodes.notFound : exitCodes.notExecutable;
 }
 
-const usualCodes: RefusalCodes = { held: exitCodes.notAcquired, other: exitCodes.notAcquired };
+const defaultCodes: RefusalCodes = { held: exitCodes.notAcquired, other: exitCodes.notAcquired };
 
-/** Refusals that last until the request is changed. */
-const wrongAsks: ReadonlySet<string> = new Set([
+/** Rejections that persist until the request is changed. */
+const invalidRequestCodes: ReadonlySet<string> = new Set([
   "capacity-conflict",
   "exceeds-capacity",
   "kind-mismatch",
   "not-found",
 ]);
 
-/** Refusals because the lock or the permits are taken. */
+/** Rejections caused by another client that holds or is waiting for the lock or permits. */
 const heldByOthers: ReadonlySet<string> = new Set(["locked", "wait-timeout", "refused", "superseded"]);
 
 /**
- * The exit code of a failure before the command ran. Only 75 is replaced by the code of -E. 1 is never used, because the command's own 1
- * would look the same.
+ * Returns the exit code for a failure before the command ran. -E replaces only 75. Never returns 1, which
+ * would be indistinguishable from the command's own 1.
  */
-export function refusalExitCode({ exitCode, code }: CliFailure, codes: RefusalCodes = usualCodes): number {
-  // The session or the claim ended before the command started, so nothing relied on it.
+export function refusalExitCode({ exitCode, code }: CliFailure, codes: RefusalCodes = defaultCodes): number {
+  // The session or claim ended before the command started, so nothing relied on it.
   if (code === "session-expired" || code === "claim-lost") return exitCodes.notAcquired;
   if (exitCode === exitCodes.notAcquired) return heldByOthers.has(code) ? codes.held : codes.other;
-  if (wrongAsks.has(code)) return exitCodes.usage;
+  if (invalidRequestCodes.has(code)) return exitCodes.usage;
   if (code === "already-waiting") return codes.other;
-  // An operator can give more, or start the new release on the last member.
+  // Temporary: an operator can raise the quota, or finish upgrading the members.
   if (code === "quota" || code === "config-conflict") return exitCodes.unavailable;
   return exitCode === exitCodes.failed ? exitCodes.fault : exitCode;
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the processes of a command that has no process group of its own, and the members of a group that are already dead. Reads /proc, or
- * the output of ps, and decides from this table alone. Never signals.
+ * Finds the processes of a command that has no process group of its own, and detects zombies in a group.
+ * Works solely from the process table, read from /proc or ps. Never sends signals.
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -9,14 +9,16 @@ export interface ProcessRow {
   readonly pid: number;
   readonly ppid: number;
   readonly pgid: number;
-  /** All its threads have ended, but its parent has not yet asked for its exit code. It does nothing any more. */
+  /** All threads have exited, but the parent has not reaped the process yet. */
   readonly isZombie: boolean;
 }
 
-/** The result of sending a signal: sent, refused because the process is another user's, or there is no such process. */
+/**
+ * The result of sending a signal: `sent`, `refused` (another user's process), or `nobody` (no such process).
+ */
 export type Delivery = "sent" | "refused" | "nobody";
 
-/** Every process that can be seen; undefined where there is neither /proc nor ps. */
+/** Returns all visible processes, or undefined if neither /proc nor ps is available. */
 export function readProcesses(): readonly ProcessRow[] | undefined {
   return process.platform === "linux" ? (fromProc() ?? fromPs()) : fromPs();
 }
@@ -28,7 +30,7 @@ function fromProc(): readonly ProcessRow[] | undefined {
       try {
         return parseStat(readFileSync(`/proc/${pid}/stat`, "latin1")) ?? [];
       } catch {
-        // The process ended after the directory was read.
+        // The process exited after the directory was read.
         return [];
       }
     });
@@ -37,12 +39,14 @@ function fromProc(): readonly ProcessRow[] | undefined {
   }
 }
 
-/** The index of `num_threads`, field 20 of proc_pid_stat(5), among the fields after the name, which is field 2. */
+/**
+ * The index of `num_threads` (field 20 of proc_pid_stat(5)) among the fields that follow the name (field 2).
+ */
 const threadsIndex = 17;
 
 /**
- * Parses `pid (name) state ppid pgrp …`. The name may contain any character, also parentheses. The state is that of the main thread: it is
- * Z as soon as that thread has ended, although others may still run.
+ * Parses `pid (name) state ppid pgrp …`. The name may contain any character, including parentheses. The state
+ * is the main thread's: it is Z as soon as that thread exits, even if others are still running.
  */
 export function parseStat(text: string): ProcessRow | undefined {
   const pid = Number.parseInt(text, 10);
@@ -58,7 +62,7 @@ function fromPs(): readonly ProcessRow[] | undefined {
   return status === 0 ? parsePs(stdout) : undefined;
 }
 
-/** An `l` in the state means that the process has several threads. */
+/** Parses the output of ps. An `l` in the state marks a multithreaded process. */
 export function parsePs(text: string): readonly ProcessRow[] {
   return text.split("\n").flatMap((line) => {
     const [pid, ppid, pgid, state] = line.trim().split(/\s+/);
@@ -69,9 +73,9 @@ export function parsePs(text: string): readonly ProcessRow[] {
 }
 
 /**
- * The living processes of a command whose group also has other processes. These are its descendants, in any group, and the orphans among
- * the newer members of the group. `before` has the members from before the start of the command, such as other jobs of the same shell
- * pipeline, which do not belong to it.
+ * Returns the live processes of a command that shares its group with other processes: its descendants in any
+ * group, and orphans that joined the group after it started. `before` lists the members from before the
+ * start, such as other commands of the same shell pipeline, which are excluded.
  */
 export function membersOf(
   rows: readonly ProcessRow[],
@@ -88,7 +92,7 @@ export function membersOf(
   const isOrphan = (row: ProcessRow): boolean =>
     row.pgid === pgid && row.pid !== self && !before.has(row.pid) && !group.has(row.ppid);
   const found = new Set(alive.filter((row) => row.pid === child || isOrphan(row)).map(({ pid }) => pid));
-  // A dead parent still links its children to the command until they are adopted.
+  // A zombie parent still links its children to the command until they are reparented.
   const parents = new Set([child, ...found]);
   for (let size = -1; size !== parents.size; ) {
     size = parents.size;
@@ -98,29 +102,29 @@ export function membersOf(
 }
 
 /**
- * True when no process of a group lives. `answer` is the result of signal 0, which also succeeds for dead processes. Where nothing reaps
- * orphans, as in many containers, these stay in the group for ever. If the group answers but has no member in the table, `/proc` hides
- * processes (`hidepid`), and those may live.
+ * Returns true if no process in the group is alive. `delivery` is the result of signal 0, which also succeeds
+ * for zombies. If nothing reaps orphans, as in many containers, zombies stay in the group forever. If the
+ * group exists but has no member in the table, `/proc` is hiding processes (`hidepid`), which may be alive.
  */
 export function isGroupGone(
-  answer: Delivery,
+  delivery: Delivery,
   rows: readonly ProcessRow[] | undefined,
   pgid: number,
 ): boolean {
-  if (answer === "nobody") return true;
+  if (delivery === "nobody") return true;
   const members = rows?.filter((row) => row.pgid === pgid) ?? [];
   return members.length > 0 && members.every((row) => row.isZombie && !hasHiddenParent(row, rows ?? []));
 }
 
 /**
- * A dead process whose parent is not in the table. The parent lives, and may be a hidden member of the same group. Orphans belong to
- * process 1.
+ * Returns true if a zombie's parent is not in the table. That parent is alive and may be a hidden member of
+ * the same group. Orphans belong to process 1.
  */
 function hasHiddenParent({ ppid }: ProcessRow, rows: readonly ProcessRow[]): boolean {
   return ppid > 1 && !rows.some(({ pid }) => pid === ppid);
 }
 
-/** The name of the program, without its arguments, which may contain secrets. */
+/** Returns the program's name without its arguments, which may contain secrets. */
 export function programOf(pid: number): string | undefined {
   try {
     if (process.platform === "linux") return readFileSync(`/proc/${pid}/comm`, "utf8").trim();

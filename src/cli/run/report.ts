@@ -1,6 +1,6 @@
 /**
- * The messages of `holdfast run` about itself. They go to stderr only, because stdout belongs to the command. By default only problems are
- * reported, with -v one line for each event, and with --json one JSON object a line.
+ * The diagnostics of `holdfast run`. They go to stderr only, because stdout belongs to the command. By
+ * default only problems are reported; -v prints one line per event, and --json one JSON object per line.
  */
 
 import type { BlockerView, WaitsForView } from "../../api/types.ts";
@@ -8,7 +8,7 @@ import { parseProblem } from "../../clients/typescript/responses.ts";
 import type { CliFailure } from "../exit-codes.ts";
 import { createOutput, type Output } from "../output.ts";
 
-type Say = Output["note"];
+type Log = Output["note"];
 
 export type RunReport = ReturnType<typeof createRunReport>;
 
@@ -19,42 +19,45 @@ export function createRunReport(
   const isJson = options.json === true || output.format !== "text";
   const events = createOutput(isJson ? "ndjson" : "text");
   /** Always printed. */
-  const warn: Say = (event, text, facts) => events.note(event, isJson ? text : `holdfast: ${text}`, facts);
-  /** Printed with -v or as JSON. */
-  const tell: Say = (event, text, facts) => {
-    if (isJson || options.verbose === true) warn(event, text, facts);
+  const warn: Log = (event, text, fields) => events.note(event, isJson ? text : `holdfast: ${text}`, fields);
+  /** Printed only with -v or JSON output. */
+  const info: Log = (event, text, fields) => {
+    if (isJson || options.verbose === true) warn(event, text, fields);
   };
-  /** Also printed on a terminal, where somebody would miss it. Cron would send a mail with it. */
-  const hint: Say = process.stderr.isTTY ? warn : tell;
+  /** Like `info`, but also printed on a terminal. Silent under cron, which would email it. */
+  const hint: Log = process.stderr.isTTY ? warn : info;
   const failure = (failed: CliFailure): void => {
     if (!isJson) return events.failure(failed);
-    const { code, exitCode, detail, facts } = failed;
+    const { code, exitCode, detail, facts: fields } = failed;
     const { reason, blockedBy } = parseProblem(failed.body);
-    events.note("failed", detail, { code, exitCode, detail, reason, blockedBy, ...facts });
+    events.note("failed", detail, { code, exitCode, detail, reason, blockedBy, ...fields });
   };
-  return { warn, tell, hint, failure };
+  return { warn, info, hint, failure };
 }
 
-/** Long enough that a usual wait stays silent. */
+/** Delay before the first reminder, long enough that a typical wait prints nothing. */
 const firstMs = 10_000;
-/** CI systems end a job that was silent for ten minutes. */
+/** Interval between reminders. CI systems kill a job after ten minutes without output. */
 const everyMs = 240_000;
 
 /**
- * Calls `say` after a while and then every few minutes, with the time since this call. It also does so without -v, because many CI systems
- * end a silent job. The returned function stops it.
+ * Calls `log` with the elapsed time after `firstMs`, and then every few minutes. Used even without -v,
+ * because many CI systems kill a silent job. Returns a function that stops the reminders.
  */
-export function remind(say: (passedMs: number) => void): () => void {
+export function remind(log: (passedMs: number) => void): () => void {
   const startedMs = performance.now();
-  const tell = (): void => {
-    say(performance.now() - startedMs);
-    timer = setTimeout(tell, everyMs).unref();
+  const tick = (): void => {
+    log(performance.now() - startedMs);
+    timer = setTimeout(tick, everyMs).unref();
   };
-  let timer = setTimeout(tell, firstMs).unref();
+  let timer = setTimeout(tick, firstMs).unref();
   return () => clearTimeout(timer);
 }
 
-/** The last answer for a waiting claim, with its times moved on by `passedMs`. Everything else is taken as unchanged. */
+/**
+ * Returns a waiting claim's last response with its durations advanced by `passedMs`. Everything else is
+ * assumed unchanged.
+ */
 export function agedBy<View extends object>(view: View, passedMs: number): View {
   const moved = Object.entries(view).map(([key, value]) => {
     if (key === "blockedBy")

@@ -1,4 +1,7 @@
-/** Requests about a claim after its command has ended: the release, and the note that says that the work is done. */
+/**
+ * Retries the requests that follow a command's exit: releasing the claim, and writing the note that records
+ * the job as done.
+ */
 
 import { sleep } from "../../clients/typescript/abort.ts";
 import { problemOf } from "../../clients/typescript/responses.ts";
@@ -9,14 +12,14 @@ import type { ApiResponse } from "../http-client.ts";
 import { lossText } from "../messages.ts";
 
 export type Outcome =
-  /** The claim was held until then. */
+  /** The request succeeded, so the claim was held until then. */
   | { readonly kind: "done" }
-  /** The claim had ended before, so the command ran without protection, at least for a while. */
+  /** The claim had already ended, so the command ran unprotected for at least part of the time. */
   | { readonly kind: "lost"; readonly detail: string }
-  /** No node has done it. The claim ends with its session. */
-  | { readonly kind: "untold"; readonly detail: string; readonly leftMs: number };
+  /** No node confirmed the request. The claim ends with its session. */
+  | { readonly kind: "undecided"; readonly detail: string; readonly leftMs: number };
 
-/** For one try. */
+/** The limits of one attempt. */
 export interface Limits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -24,14 +27,14 @@ export interface Limits {
 
 const retryEveryMs = 250;
 /**
- * The request is repeated for at least this long, even if the session should have ended by now, because the answer tells whether the lock was
- * held to the end.
+ * The minimum time to keep retrying, even if the session should have expired by now, because the response
+ * shows whether the lock was held until the end.
  */
 const tryMsMin = 2000;
 
 /**
- * A signal asks for a quick end. The tries still go on for this long, because without a release the next holder must wait until the lease is
- * over.
+ * How long retries continue after a stop signal. Without a release, the next holder has to wait for the lease
+ * to expire.
  */
 const lastTryMs = 1_000;
 
@@ -44,33 +47,34 @@ function soonAfter(stopped: AbortSignal): AbortSignal {
 }
 
 /**
- * Repeats the request until a node decides it, until the cluster has ended the session by itself, or until shortly after `stopped` is aborted.
- * SEMANTICS §3.
+ * Retries the request until a node returns a definite result, the session expires, or shortly after `stopped`
+ * is aborted. SEMANTICS §3.
  */
 export async function retryUntilDecided(
   session: ClientSession,
   stopped: AbortSignal,
-  ask: (limits: Limits) => Promise<ApiResponse>,
+  send: (limits: Limits) => Promise<ApiResponse>,
 ): Promise<Outcome> {
   const signal = soonAfter(stopped);
   const { clock } = session;
   const untilMs = Math.max(session.lease().ttlUntilMs, clock.now() + tryMsMin);
-  let detail = "no node answered";
-  const untold = (): Outcome => {
-    // Renewals went on during the tries and end now, so the remaining time counts from the last one.
-    return { kind: "untold", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
+  let detail = "no node responded";
+  const undecided = (): Outcome => {
+    // Renewals continued during the retries and stop now, so the remaining time is measured from the last
+    // one.
+    return { kind: "undecided", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
   };
   for (;;) {
     const leftMs = untilMs - clock.now();
-    if (leftMs <= 0 || signal.aborted) return untold();
+    if (leftMs <= 0 || signal.aborted) return undecided();
     try {
-      const answer = await ask({ timeoutMs: leftMs, signal });
-      if (answer.status === 200) return { kind: "done" };
-      if ([403, 404, 409, 410].includes(answer.status) && problemOf(answer).code !== "forbidden")
-        return { kind: "lost", detail: await whyLost(session, answer) };
-      detail = detailOf(answer);
-      // A note that is too long for the settings stays so.
-      if (answer.status === 422) return untold();
+      const response = await send({ timeoutMs: leftMs, signal });
+      if (response.status === 200) return { kind: "done" };
+      if ([403, 404, 409, 410].includes(response.status) && problemOf(response).code !== "forbidden")
+        return { kind: "lost", detail: await lossReason(session, response) };
+      detail = detailOf(response);
+      // Do not retry a note that exceeds the cluster's size limit.
+      if (response.status === 422) return undecided();
     } catch (error) {
       if (error instanceof CliError) detail = error.failure.detail;
       else if (!signal.aborted) throw error;
@@ -79,11 +83,14 @@ export async function retryUntilDecided(
   }
 }
 
-/** Only a renewal returns the reason that an operator gave for killing the session. */
-async function whyLost(session: ClientSession, answer: ApiResponse): Promise<string> {
-  const { reason, code } = problemOf(answer);
+/**
+ * Returns why the claim was lost. Only a renewal returns the reason that an operator gave for killing the
+ * session.
+ */
+async function lossReason(session: ClientSession, response: ApiResponse): Promise<string> {
+  const { reason, code } = problemOf(response);
   if (String(reason ?? code).startsWith("session-")) await session.verify(tryMsMin);
-  const standing = session.standingOf(undefined);
-  const isTold = standing.kind === "over" && standing.over.kind === "session-ended";
-  return isTold ? lossText(standing.over) : detailOf(answer);
+  const status = session.standingOf(undefined);
+  const isSessionEnded = status.kind === "over" && status.over.kind === "session-ended";
+  return isSessionEnded ? lossText(status.over) : detailOf(response);
 }

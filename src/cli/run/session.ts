@@ -1,6 +1,6 @@
 /**
- * Chooses the session of a run, which is its own or that of the outer run. Also finds the lock-delay of its claim, and sets the environment
- * of its command, where a nested run looks for the session. SEMANTICS §3 (`owner`).
+ * Selects a run's session: its own, or that of the enclosing run. Also determines the claim's lock-delay, and
+ * builds the command's environment, through which a nested run finds the session. SEMANTICS §3 (`owner`).
  */
 
 import { randomBytes } from "node:crypto";
@@ -17,28 +17,33 @@ import { holderOf, sessionIdOf } from "../operands.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
 
-/** Of the owners that runs make. */
+/** Prefix of the owners that runs generate. */
 const ownPrefix = "run-";
 
 export interface RunSession {
   readonly session: ClientSession;
-  /** A nested run uses the same owner as the outer run. */
+  /** A nested run uses the same owner as the enclosing run. */
   readonly owner: string;
-  /** True for a run inside another run. The outer run still lives unless its session was closed. */
+  /**
+   * True for a run inside another run. The enclosing run is considered alive unless its session was closed.
+   */
   readonly isNested: boolean;
 }
 
-/** What a run has acquired. */
+/** Everything that a run has acquired. */
 export interface Acquired extends RunSession {
   readonly held: HeldClaim;
-  /** Of all holds that enclose its command, the outermost first. */
+  /** The IDs of all claims that enclose the command, outermost first. */
   readonly claimIds: readonly string[];
   readonly lockDelayMs: number;
-  /** The standing of the guard that keeps its job apart from others under the same hold. Undefined if it needs none. */
+  /**
+   * Returns the status of the guard that serializes jobs under the same hold. Undefined if no guard is
+   * needed.
+   */
   readonly guard: (() => ClaimStatus) | undefined;
 }
 
-/** Rejects with CliError, or with an aborted signal's reason. */
+/** Opens or joins the run's session. Rejects with CliError, or with the signal's reason. */
 export async function openRunSession(request: {
   readonly client: HttpClient;
   readonly wanted: RequestedResources;
@@ -53,34 +58,34 @@ export async function openRunSession(request: {
     const session = await openNamed(client, { name, ttlMs, label, signal });
     return { session, owner: ownerIn(session, wanted, name), isNested: false };
   }
-  const { HOLDFAST_SESSION: given, HOLDFAST_OWNER: around } = process.env;
-  let isNested = given !== undefined && around !== undefined;
-  if (given !== undefined) {
-    const id = sessionIdOf(given, "give a right one");
+  const { HOLDFAST_SESSION: sessionId, HOLDFAST_OWNER: inherited } = process.env;
+  let isNested = sessionId !== undefined && inherited !== undefined;
+  if (sessionId !== undefined) {
+    const id = sessionIdOf(sessionId, "pass a valid ID");
     const session = await borrow({ client, id, isNested, signal });
     if (typeof session === "object") {
       const unused = [...(ttlMs === undefined ? [] : ["--ttl"]), ...(label === undefined ? [] : ["--label"])];
-      const rest = unused.length === 0 ? "" : `; ${unused.join(" and ")} not used`;
-      const facts = { sessionRef: session.ref };
-      report.tell("session", `uses the session of the run around it${rest}`, facts);
+      const rest = unused.length === 0 ? "" : `; ${unused.join(" and ")} ignored`;
+      const fields = { sessionRef: session.ref };
+      report.info("session", `using the session of the enclosing run${rest}`, fields);
       return { session, owner: ownerIn(session, wanted), isNested };
     }
     if (session === "run-ended") isNested = false;
-    report.tell("session", `${notUsed[session]}: opens its own`);
+    report.info("session", `${skipReasons[session]}; opening a new session`);
   }
   const session = await openSession(client, { ttlMs, label, signal });
   return { session, owner: ownerIn(session, wanted), isNested };
 }
 
 /**
- * A run inside of another one has the same owner. But permits that a run of a name takes are its own, and other runs of that name get theirs.
- * `name`: that of the session.
+ * Returns a run's owner. A nested run inherits the enclosing run's. A named holder's run that acquires only
+ * permits gets a new owner, so that each such run has its own permits. `name` is the named holder, if any.
  */
 function ownerIn({ id, isOfName }: ClientSession, wanted: RequestedResources, name?: string): string {
   const { HOLDFAST_SESSION, HOLDFAST_OWNER } = process.env;
-  const around = HOLDFAST_SESSION === id ? HOLDFAST_OWNER : undefined;
-  const isNew = isOfName && isOnlyPermits(wanted) && around?.startsWith(ownPrefix) !== true;
-  const known = isNew ? undefined : (around ?? (name && ownerOf(name)));
+  const inherited = HOLDFAST_SESSION === id ? HOLDFAST_OWNER : undefined;
+  const isNew = isOfName && isOnlyPermits(wanted) && inherited?.startsWith(ownPrefix) !== true;
+  const known = isNew ? undefined : (inherited ?? (name && ownerOf(name)));
   return known ?? newOwner();
 }
 
@@ -88,50 +93,51 @@ export function newOwner(): string {
   return `${ownPrefix}${randomBytes(8).toString("hex")}`;
 }
 
-const notUsed = {
-  elsewhere: "the session of HOLDFAST_SESSION is none of this cluster",
-  "run-ended": "the run that HOLDFAST_SESSION is from has ended",
+const skipReasons = {
+  elsewhere: "HOLDFAST_SESSION does not belong to this cluster",
+  "run-ended": "the run that set HOLDFAST_SESSION has ended",
 } as const;
 
-/** The session that the environment names, or the reason why this run cannot use it. */
+/** Returns the session from the environment, or the reason why this run cannot use it. */
 async function borrow(from: {
   readonly client: HttpClient;
   readonly id: string;
   readonly isNested: boolean;
   readonly signal: AbortSignal;
-}): Promise<ClientSession | keyof typeof notUsed> {
+}): Promise<ClientSession | keyof typeof skipReasons> {
   const { client, id, isNested, signal } = from;
   try {
     return await borrowSession(client, id, signal);
   } catch (error) {
     if (!(error instanceof CliError) || !["not-found", "session-expired"].includes(error.failure.code))
       throw error;
-    // This run asks none of the nodes that the outer run named, so it uses another cluster.
-    const around = process.env["HOLDFAST_ENDPOINTS"]?.split(",") ?? [];
-    if (around.length > 0 && !around.some((endpoint) => client.endpoints.includes(endpoint)))
+    // This run shares no endpoint with the enclosing run, so it uses a different cluster.
+    const inherited = process.env["HOLDFAST_ENDPOINTS"]?.split(",") ?? [];
+    if (inherited.length > 0 && !inherited.some((endpoint) => client.endpoints.includes(endpoint)))
       return "elsewhere";
     if (isNested && isOfEndedRun(error.failure)) return "run-ended";
-    const detail = `the session of the run around this one is over: ${error.failure.detail}`;
+    const detail = `the session of the enclosing run has ended: ${error.failure.detail}`;
     throw new CliError({ exitCode: exitCodes.notAcquired, code: "session-expired", detail }, error);
   }
 }
 
 /**
- * True when the outer run is over. A run closes its session when the last process of its command is gone. Only a process that left the
- * group, such as a daemon, can still find the closed session, and it is no part of the run. The cluster forgets ended sessions after an
- * hour. A run that lost its lock has ended its command long before that.
+ * Returns true if the enclosing run has ended. A run closes its session when its command's last process
+ * exits. Only a process that left the group, such as a daemon, can still see the closed session, and it is
+ * not part of the run. The cluster forgets ended sessions after an hour; a run that lost its lock terminates
+ * its command long before that.
  */
 export function isOfEndedRun({ code, body }: CliFailure): boolean {
   if (code === "not-found") return true;
   return parseProblem(body).ended?.reason === "closed";
 }
 
-/** The default of the setting `lockDelayMs`. */
+/** The default of the `lockDelayMs` setting. */
 const defaultLockDelayMs = 5000;
 
 /**
- * The lock-delay for a claim that names none. This run asks for it once and then names it in the claim, so that the client and the cluster
- * use the same value.
+ * Returns the default lock-delay for a claim. The run fetches it once and sets it explicitly in the claim, so
+ * that the client and the cluster use the same value.
  */
 export async function lockDelayOf(
   client: HttpClient,
@@ -148,19 +154,23 @@ export async function lockDelayOf(
   return cluster?.settings?.["lockDelayMs"] ?? defaultLockDelayMs;
 }
 
-/** Sets or removes all of these variables, because values of the outer run would be wrong. */
+/**
+ * Builds the command's environment. Sets or removes every variable below, because values inherited from an
+ * enclosing run would be wrong.
+ */
 export function childEnvironment(
-  { held: { hold, answer }, session, owner, claimIds }: Acquired,
+  { held: { hold, answer: response }, session, owner, claimIds }: Acquired,
   client: HttpClient,
 ): NodeJS.ProcessEnv {
   const { names, sequencers } = hold;
-  // A claim that covers the request may have other resources too, so this finds the requested one.
+  // A covering claim may include other resources, so find the requested one.
   const [name = ""] = names;
-  const lock = answer.body.resources.flatMap((one) => ("lock" in one && one.lock === name ? [one] : []))[0];
-  const { HOLDFAST_NODE_OPTIONS, ...around } = process.env;
+  const lock = response.body.resources.flatMap((one) => ("lock" in one && one.lock === name ? [one] : []))[0];
+  const { HOLDFAST_NODE_OPTIONS, ...inherited } = process.env;
   return {
-    ...around,
-    // The archive that needs no Node.js keeps them from its own one (release.mjs).
+    ...inherited,
+    // The standalone archive hides NODE_OPTIONS from its bundled Node.js (release.mjs). Restore them for the
+    // command.
     ...(HOLDFAST_NODE_OPTIONS !== undefined && { NODE_OPTIONS: HOLDFAST_NODE_OPTIONS }),
     HOLDFAST_LOCK: name,
     HOLDFAST_MODE: lock?.mode ?? "semaphore",

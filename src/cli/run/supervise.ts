@@ -1,10 +1,11 @@
 /**
- * Supervises a command that runs under a claim until the last process of its group is gone. Forwards signals, and ends the group when the
- * claim can no longer be relied on or its max-hold is near. Releases nothing.
+ * Supervises a command that runs under a claim, until the last process in its group exits. Forwards signals,
+ * and terminates the group if the claim is lost or its max-hold is about to expire. Never releases the claim.
  *
- * All decisions are in `#look`, which reads the clock first. So whatever woke this process, an answer, a signal or the end of a suspend,
- * the deadline is checked before anything else happens. If only a jump of the wall clock says that the deadline has passed, the group is
- * stopped until the cluster has said whether the session lives.
+ * All decisions are made in `#check`, which reads the clock first. Whatever woke this process (a response, a
+ * signal, or resuming from suspend), the deadline is therefore checked before anything else. If the deadline
+ * has passed only because the wall clock jumped, the group is stopped until the cluster confirms whether the
+ * session is still live.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -18,12 +19,12 @@ import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
 import { programOf } from "./processes.ts";
 import { type RunReport, remind } from "./report.ts";
 
-/** Why `run` ended the group. */
+/** Why `run` terminated the group. */
 type EndCause =
-  /** `isOwnLease`: the session or the hold of the run itself has ended, and not one of `alsoNeeds`. */
+  /** `isOwnLease` is true if the run's own session or hold ended, rather than one of `alsoNeeds`. */
   | { readonly kind: "lost"; readonly over: LeaseOver; readonly isOwnLease: boolean }
   | { readonly kind: "max-hold" }
-  /** An operator has set an end to the hold. `note`: his reason. */
+  /** An operator revoked the hold. `note` is the reason given. */
   | { readonly kind: "revoked"; readonly note: string };
 
 export interface Supervised {
@@ -31,16 +32,19 @@ export interface Supervised {
   readonly session: ClientSession;
   /** The hold that protects the command. */
   readonly hold: Hold;
-  /** The standing of whatever else the command relies on, by the session's clock. Undefined counts as held. */
+  /**
+   * The status of everything else that the command relies on, on the session's clock. Undefined counts as
+   * held.
+   */
   readonly alsoNeeds?: readonly (() => ClaimStatus | undefined)[];
   readonly plan: RunPlan;
   /** The lock-delay that applies to this claim. */
   readonly lockDelayMs: number;
-  /** When the max-hold is over, by the session's clock. Used only if the plan has a max-hold. */
+  /** When the max-hold expires, on the session's clock. Used only if the plan has a max-hold. */
   readonly maxHoldUntilMs: number;
-  /** True on a terminal, which itself sends INT and QUIT to its foreground group. */
+  /** True on a terminal, which sends INT and QUIT to its foreground group itself. */
   readonly isOnTerminal: boolean;
-  /** Undefined when the command is in the process group of `run`. */
+  /** Undefined if the command is in the process group of `run`. */
   readonly witness: Witness | undefined;
   readonly signals: RunSignals;
   readonly report: RunReport;
@@ -48,24 +52,24 @@ export interface Supervised {
 
 export interface SupervisionEnd {
   readonly child: ChildEnd;
-  /** Undefined when the command ended by itself. */
+  /** Undefined if the command exited on its own. */
   readonly cause: EndCause | undefined;
-  /** The session that was given, or the same one resumed after a jump of the clock. */
+  /** The original session, or the same session resumed after a clock jump. */
   readonly session: ClientSession;
 }
 
-/** Resolves when the whole group is gone. */
+/** Resolves when the whole group has exited. */
 export function supervise(supervised: Supervised): Promise<SupervisionEnd> {
   return new Supervision(supervised).run();
 }
 
-const lookEveryMs = 250;
-/** An end that an operator has moved by less than this is not told again. */
+const checkIntervalMs = 250;
+/** A revocation deadline that moves by less than this is not reported again. */
 const sameEndMs = 1_000;
-/** The first and the longest pause before the next check whether the group is gone. */
+/** The initial and maximum interval between checks for whether the group has exited. */
 const goneMsMin = 20;
 const goneMsMax = 1000;
-/** How long the cluster may take to say whether the session outlived a jump of the clock. */
+/** Timeout for confirming with the cluster that the session survived a clock jump. */
 const resumeMsMax = 5000;
 
 class Supervision {
@@ -74,11 +78,11 @@ class Supervision {
   #revoke: Revoke | undefined;
   #session: ClientSession;
   readonly #jumps: ReturnType<typeof watchJumps>;
-  /** True while the cluster is asked whether the session still lives. */
+  /** True while checking with the cluster whether the session is still live. */
   #isResuming = false;
-  /** True while `run` keeps the group stopped for that question. */
+  /** True while `run` keeps the group stopped for that check. */
   #isGroupStopped = false;
-  /** The jump after which the session was not renewed. */
+  /** The size of the clock jump after which the session could not be renewed. */
   #fatalJumpMs: number | undefined;
   #child: ChildEnd | undefined;
   #childEndedAtMs = 0;
@@ -103,7 +107,8 @@ class Supervision {
     const { group, hold, signals, isOnTerminal } = this.#parts;
     signals.forwardTo({
       forward: (signal) => void this.#forward(signal),
-      // When `run` is stopped, it cannot renew, so the command must stop too. A terminal stops the whole job by itself.
+      // A stopped `run` cannot renew, so the command must be stopped too. A terminal stops the whole job
+      // itself.
       stopping: () => {
         if (!isOnTerminal) group.signal("SIGSTOP");
       },
@@ -112,7 +117,7 @@ class Supervision {
     void group.ended.then((end) => this.#childEnded(end));
     hold.signal.addEventListener("abort", () => this.#wake());
     for (;;) {
-      // The group is gone. The answer to the release will tell whether it was protected until its end.
+      // The group has exited. The response to the release will show whether it was protected until the end.
       if (this.#child !== undefined && group.isGone()) {
         this.#callOff();
         this.#isOver = true;
@@ -130,22 +135,23 @@ class Supervision {
     const { hold, plan, lockDelayMs } = this.#parts;
     const session = this.#session;
     const own = session.standingOf(hold.claimId);
-    const standing = [own, ...this.#otherStandings()].find(({ kind }) => kind === "over") ?? own;
-    const isOwnLease = standing === own;
+    const status = [own, ...this.#otherStandings()].find(({ kind }) => kind === "over") ?? own;
+    const isOwnLease = status === own;
     const nowMs = session.clock.now();
-    if (standing.kind === "over") {
-      // A command that ended while this process was stopped needs no signal. The release will tell whether it was protected.
+    if (status.kind === "over") {
+      // A command that exited while this process was stopped needs no signal. The release will show whether
+      // it was protected.
       if (this.#ending?.cause.kind !== "lost" && !this.#parts.group.isGone()) {
         const jumpedMs = this.#jumps.jumpedMs();
-        const isToAsk = isOwnLease && this.#ending === undefined && this.#fatalJumpMs === undefined;
-        if (isToAsk && isOverByJump(standing, { nowMs, jumpedMs })) return void this.#resume(jumpedMs);
-        const killAt = killAtMs(standing, { nowMs, graceMs: plan.graceMs, lockDelayMs });
+        const mayResume = isOwnLease && this.#ending === undefined && this.#fatalJumpMs === undefined;
+        if (mayResume && isOverByJump(status, { nowMs, jumpedMs })) return void this.#resume(jumpedMs);
+        const killAt = killAtMs(status, { nowMs, graceMs: plan.graceMs, lockDelayMs });
         const before = this.#ending?.killAtMs ?? killAt;
-        this.#end({ kind: "lost", over: standing.over, isOwnLease }, Math.min(killAt, before), nowMs);
+        this.#end({ kind: "lost", over: status.over, isOwnLease }, Math.min(killAt, before), nowMs);
       }
     } else {
       this.#jumps.sawGood();
-      this.#tellJeopardy(standing.phase === "jeopardy", standing.untilMs - nowMs);
+      this.#tellJeopardy(status.phase === "jeopardy", status.untilMs - nowMs);
       this.#noteRevoke(nowMs);
       if (this.#ending === undefined && this.#maxHold !== undefined && nowMs >= this.#maxHold.signalAtMs) {
         const cause =
@@ -157,10 +163,10 @@ class Supervision {
   }
 
   #otherStandings(): readonly ClaimStatus[] {
-    return (this.#parts.alsoNeeds ?? []).flatMap((standing) => standing() ?? []);
+    return (this.#parts.alsoNeeds ?? []).flatMap((status) => status() ?? []);
   }
 
-  /** An operator's end is met like the max-hold, if it comes before that. */
+  /** Treats a revocation deadline like a max-hold, if it comes first. */
   #noteRevoke(nowMs: number): void {
     const { hold, plan, report } = this.#parts;
     const revoke = this.#session.revokeOf(hold.claimId);
@@ -171,15 +177,15 @@ class Supervision {
     const known = this.#revoke;
     this.#revoke = revoke;
     this.#maxHold = times;
-    // Each renewal tells the same end again, and the time that it takes makes a small difference.
+    // Every renewal reports the same deadline again, shifted slightly by its latency.
     if (known?.note === note && known.untilMs - untilMs < sameEndMs) return;
-    const text = `an operator takes ${plan.name} back in ${age(untilMs - nowMs)}: ${printable(note)}`;
+    const text = `an operator is revoking ${plan.name} in ${age(untilMs - nowMs)}: ${printable(note)}`;
     report.warn("revoked", text, { lock: plan.name, leftMs: Math.floor(untilMs - nowMs), note });
   }
 
   /**
-   * Stops the group until the cluster has answered. If the machine did sleep, another client may hold the lock, and the two must not work
-   * at the same time.
+   * Stops the group until the cluster responds. If the host really was suspended, another client may hold the
+   * lock, and the two must not run concurrently.
    */
   async #resume(jumpedMs: number): Promise<void> {
     const { group, hold, report } = this.#parts;
@@ -191,20 +197,24 @@ class Supervision {
       session.add(hold);
       this.#session = session;
       const { signalAtMs, killAtMs: killAt } = this.#maxHold ?? {};
-      // The max-hold limits real time, so the jump does not count. If the time did pass, the cluster ends the hold by itself.
+      // The max-hold limits real time, so the jump does not count. If the time really passed, the cluster
+      // ends the hold itself.
       if (signalAtMs !== undefined && killAt !== undefined)
         this.#maxHold = { signalAtMs: signalAtMs + jumpedMs, killAtMs: killAt + jumpedMs };
-      const text = `${jumpText(jumpedMs)}; the session of ${hold.name} still lives`;
-      report.tell("clock-jumped", text, { lock: hold.name, jumpedMs: Math.round(jumpedMs) });
+      const text = `${jumpText(jumpedMs)}; the session holding ${hold.name} is still live`;
+      report.info("clock-jumped", text, { lock: hold.name, jumpedMs: Math.round(jumpedMs) });
     } catch {
-      // No node has confirmed that the session lives, whatever the reason.
+      // Whatever the cause, no node confirmed that the session is live.
       this.#fatalJumpMs = jumpedMs;
     }
     this.#isResuming = false;
     this.#wake();
   }
 
-  /** Continues the group. Called after `#look`, so that a group that must end gets its signal before it continues. */
+  /**
+   * Resumes a stopped group. Called after `#check`, so that a group that must terminate is signaled before it
+   * resumes.
+   */
   #letGoOn(): void {
     if (!this.#isGroupStopped || this.#isResuming) return;
     this.#isGroupStopped = false;
@@ -216,33 +226,33 @@ class Supervision {
     const { name, onLost } = plan;
     this.#ending = { cause, killAtMs: killAt };
     const leftMs = Math.max(0, killAt - nowMs);
-    const facts = { lock: name, signal: onLost, killInMs: Math.floor(leftMs) };
-    const then = `the command gets ${onLost}, and KILL in ${age(leftMs)}`;
+    const fields = { lock: name, signal: onLost, killInMs: Math.floor(leftMs) };
+    const then = `sending ${onLost} to the command, then KILL in ${age(leftMs)}`;
     if (cause.kind === "lost") {
       const { over } = cause;
       const { reason, note } = over as Partial<SessionEnd>;
       const jumpedMs = this.#fatalJumpMs;
       const jump = jumpedMs === undefined ? "" : `${jumpText(jumpedMs)}, and `;
-      report.warn("lost", `${name} is lost: ${jump}${lossText(over)}; ${then}`, {
+      report.warn("lost", `${name} was lost: ${jump}${lossText(over)}; ${then}`, {
         cause: over.kind,
         jumpedMs: jumpedMs && Math.round(jumpedMs),
         reason,
         note,
-        ...facts,
+        ...fields,
       });
     } else {
-      report.warn("max-hold", `${name} may not be held for longer; ${then}`, facts);
+      report.warn("max-hold", `the hold on ${name} is about to expire; ${then}`, fields);
     }
     this.#goneEveryMs = goneMsMin;
     group.signal(`SIG${onLost}`);
-    // A stopped process would not notice the signal.
+    // A stopped process would not handle the signal.
     group.signal("SIGCONT");
   }
 
   /** Called repeatedly, because a process may have been forked since the last KILL. */
   #kill(): void {
     const { group, report } = this.#parts;
-    if (!this.#isKilled) report.tell("killed", "the command did not end in time: KILL", { pid: group.pid });
+    if (!this.#isKilled) report.info("killed", "the command did not exit in time; sending KILL", { pid: group.pid });
     this.#isKilled = true;
     group.signal("SIGKILL");
   }
@@ -252,16 +262,16 @@ class Supervision {
     this.#isInJeopardy = isNow;
     const { plan, report } = this.#parts;
     const [event, text] = isNow
-      ? ["jeopardy", `the session cannot be renewed; ${plan.name} is good for ${age(leftMs)}`]
-      : ["healthy", "the session is renewed again"];
-    report.tell(event, text, { lock: plan.name, leftMs: Math.floor(leftMs) });
+      ? ["jeopardy", `cannot renew the session; the hold on ${plan.name} is valid for another ${age(leftMs)}`]
+      : ["healthy", "session renewals have resumed"];
+    report.info(event, text, { lock: plan.name, leftMs: Math.floor(leftMs) });
   }
 
   async #forward(signal: ForwardedSignal): Promise<void> {
     const { group, isOnTerminal, witness, report } = this.#parts;
     this.#look();
-    // The terminal has already sent this signal to the command, and many programs stop at once after a second ctrl-C. To end the command
-    // from elsewhere, use TERM.
+    // The terminal has already sent this signal to the command, and many programs abort on a second Ctrl-C.
+    // To stop the command from elsewhere, send TERM.
     if (isOnTerminal && (signal === "SIGINT" || signal === "SIGQUIT")) {
       // Processes that a shell started in the background ignore both signals.
       if (this.#child !== undefined && !group.isGone())
@@ -269,9 +279,9 @@ class Supervision {
       return;
     }
     if (await witness?.hasGot(group.members()))
-      return report.tell("signal", `${signal} went to all processes, the command too`, { signal });
+      return report.info("signal", `${signal} was sent to all processes, including the command; not forwarding it`, { signal });
     if (this.#isOver) return;
-    report.tell("signal", `${signal} goes to the command`, { signal });
+    report.info("signal", `forwarding ${signal} to the command`, { signal });
     group.signal(signal);
   }
 
@@ -285,18 +295,21 @@ class Supervision {
     const { group, report, hold } = this.#parts;
     this.#child = end;
     this.#childEndedAtMs = performance.now();
-    report.tell("exited", `the command has ended with ${end.signal ?? end.code}`, { ...end });
+    report.info("exited", `the command exited with ${end.signal ?? end.code}`, { ...end });
     if (!group.isGone()) {
       const count = Math.max(1, group.members().length);
       const others =
-        count === 1 ? "one process of its group still runs" : `${count} processes of its group still run`;
-      report.tell("lingering", `${others}: ${hold.name} is kept until then`, { count });
+        count === 1 ? "one process in its group is still running" : `${count} processes in its group are still running`;
+      report.info("lingering", `${others}; holding ${hold.name} until the group has exited`, { count });
       this.#callOff = remind((passedMs) => this.#tellLingering(passedMs));
     }
     this.#wake();
   }
 
-  /** Also printed without -v, because a job whose work is done but whose processes do not end looks as if it hung. */
+  /**
+   * Reports leftover processes even without -v, because a finished job whose processes keep running appears
+   * to hang.
+   */
   #tellLingering(passedMs: number): void {
     const { group, hold, report } = this.#parts;
     const processes = group.members().map((pid) => ({ pid, program: programOf(pid) }));
@@ -305,20 +318,20 @@ class Supervision {
       .map(({ pid, program = "unknown" }) => `${pid} (${printable(program)})`);
     const rest = processes.length > 3 ? ` and ${processes.length - 3} more` : "";
     const who = named.length === 0 ? "a hidden process" : `process ${named.join(", ")}${rest}`;
-    const remedy = named.length === 0 ? "" : `. To end it: kill ${processes.map(({ pid }) => pid).join(" ")}`;
-    const text = `the command ended ${age(passedMs)} ago; ${hold.name} is kept because of what it left in the background: ${who}${remedy}`;
+    const remedy = named.length === 0 ? "" : `. To release it, run: kill ${processes.map(({ pid }) => pid).join(" ")}`;
+    const text = `the command exited ${age(passedMs)} ago, but ${hold.name} is still held because of what it left running in the background: ${who}${remedy}`;
     report.warn("still-lingering", text, { lock: hold.name, passedMs: Math.round(passedMs), processes });
   }
 
   async #pause(): Promise<void> {
     const { hold } = this.#parts;
-    const standings = [this.#session.standingOf(hold.claimId), ...this.#otherStandings()];
+    const statuses = [this.#session.standingOf(hold.claimId), ...this.#otherStandings()];
     const nowMs = this.#session.clock.now();
     const dues = [
-      ...standings.map((standing) => (standing.kind === "held" ? standing.untilMs : undefined)),
+      ...statuses.map((status) => (status.kind === "held" ? status.untilMs : undefined)),
       this.#ending === undefined ? this.#maxHold?.signalAtMs : this.#ending.killAtMs,
     ].filter((due) => due !== undefined && due > nowMs) as readonly number[];
-    let everyMs = lookEveryMs;
+    let everyMs = checkIntervalMs;
     if (this.#child !== undefined) {
       everyMs = this.#goneEveryMs;
       this.#goneEveryMs = Math.min(goneMsMax, 1.5 * this.#goneEveryMs);
@@ -334,34 +347,35 @@ class Supervision {
 }
 
 /**
- * Measures jumps of the wall clock. Leases are counted by the larger of the monotonic and the wall clock (`typescript/elapsed.ts`),
- * because the monotonic one stands still while the machine sleeps. So a wall clock that is set forward looks like a sleep, and only
- * the cluster can say whether the session still lives.
+ * Measures wall clock jumps. Leases are measured by the larger of monotonic and wall clock time
+ * (`typescript/elapsed.ts`), because the monotonic clock stops during suspend. A wall clock that is set
+ * forward therefore looks like a suspend, and only the cluster knows whether the session is still live.
  */
 export function watchJumps(clock: ClientSession["clock"]) {
   const monotonicMs = (): number => clock.host.readClocks().monotonicMs;
   let goodMs = 0;
-  /** Called when the lease is valid. Jumps are measured from here on. */
+  /** Call this while the lease is valid. Jumps are measured from the last call. */
   const sawGood = (): void => {
-    // On a busy machine, time may pass between the two readings. Because of their order, this makes a jump look smaller, never larger.
+    // On a busy host, time may pass between the two readings. In this order, that can make a jump look
+    // smaller, but never larger.
     const beforeMs = monotonicMs();
     goodMs = clock.now() - beforeMs;
   };
   sawGood();
-  /** How far the clock of the lease has run ahead of the monotonic clock since then. */
+  /** Returns how far the lease clock has run ahead of the monotonic clock since the last `sawGood`. */
   const jumpedMs = (): number => clock.now() - monotonicMs() - goodMs;
   return { sawGood, jumpedMs };
 }
 
-/** Rounded to whole seconds, because the two clocks are not read at the same instant. */
+/** Formats a clock jump in whole seconds, because the two clocks are not read at the same instant. */
 export function jumpText(jumpedMs: number): string {
-  return `the clock of this machine jumped by ${age(1000 * Math.round(jumpedMs / 1000))}`;
+  return `the system clock jumped by ${age(1000 * Math.round(jumpedMs / 1000))}`;
 }
 
-/** A smaller jump is a rounding error, or a correction that cannot end a lease by itself. */
+/** A smaller jump is a rounding error, or a correction too small to end a lease on its own. */
 const jumpMsMin = 1000;
 
-/** True when the deadline would not have passed without the jump. */
+/** Returns true if the deadline would not have passed without the jump. */
 export function isOverByJump(
   { over, knownUntilMs }: ClaimStatus & { readonly kind: "over" },
   { nowMs, jumpedMs }: { readonly nowMs: number; readonly jumpedMs: number },
