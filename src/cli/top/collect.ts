@@ -1,7 +1,7 @@
 /**
- * Collects one picture of a cluster for `top`, from `GET /v1/cluster`, the lists and each node's `/metrics`. Parts that do not answer are
- * left out, with the reason. It throws only when no node answers. None of these requests needs a majority, so it works without a leader and
- * costs the leader one answer.
+ * Collects one sample of a cluster for `top`, from `GET /v1/cluster`, the list endpoints and each node's
+ * `/metrics`. Unavailable parts are omitted, with the reason. Throws only if no node responds. None of these
+ * requests needs a quorum, so it works without a leader and costs the leader a single response.
  */
 import { setMaxListeners } from "node:events";
 import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from "../../api/types.ts";
@@ -14,28 +14,30 @@ import type { HttpClient } from "../http-client.ts";
 
 export interface Picture {
   readonly cluster: ClusterView;
-  /** False when the counts of `cluster` are not valid yet. */
+  /** False if the counts in `cluster` are not valid yet. */
   readonly isCounted: boolean;
   readonly nodes: readonly NodePicture[];
-  /** The rates since the previous picture. Undefined in the first one. */
+  /** The rates since the previous sample. Undefined in the first sample. */
   readonly rates: ReturnType<typeof ratesOf> | undefined;
   readonly contended: Contention;
 }
 
-export type NodePicture = ReturnType<typeof nodePicture>;
+export type NodePicture = ReturnType<typeof nodeSampleOf>;
 export type Contended = ReturnType<typeof contended>;
 
 interface Contention {
-  /** The names with the longest queues come first. */
+  /** Sorted by queue length, longest first. */
   readonly items: readonly Contended[];
-  /** How many of the `known` names were looked at. */
+  /** How many of the `known` names were scanned. */
   readonly looked: number;
   readonly known: number;
-  /** Why not all names were looked at. */
+  /** Why the scan is incomplete. */
   readonly why: string | undefined;
 }
 
-/** For each page, the node walks over all names. So few pages are read, and none when there are too many names. */
+/**
+ * The node scans all names for every page, so read only a few pages, and none if there are too many names.
+ */
 const pagesMax = 5;
 const pageItems = 1_000;
 const namesMax = 100_000;
@@ -43,12 +45,12 @@ const itemsMax = 100;
 const nodeMs = 1_000;
 const listMs = 3_000;
 
-/** Looks at a cluster. */
+/** Collects one sample. */
 export type Look = (signal: AbortSignal | undefined) => Promise<Picture>;
 
 /**
- * Rates come from the difference to the previous picture. A look rejects with CliError when no node answers, or with the reason of an
- * aborted signal.
+ * Creates a collector that computes rates from the difference to its previous sample. It rejects with
+ * CliError if no node responds, or with the reason of an aborted signal.
  */
 export function createLook(client: HttpClient, prefix: string | undefined): Look {
   let before: { readonly atMs: number; readonly scrapes: Scrapes } | undefined;
@@ -61,7 +63,7 @@ export function createLook(client: HttpClient, prefix: string | undefined): Look
     ]);
     signal?.throwIfAborted();
     const atMs = performance.now();
-    const nodes = cluster.members.map((member) => nodePicture(member, scrapes, before?.scrapes));
+    const nodes = cluster.members.map((member) => nodeSampleOf(member, scrapes, before?.scrapes));
     const rates = before === undefined ? undefined : ratesOf(scrapes, before.scrapes, atMs - before.atMs);
     before = { atMs, scrapes };
     return { cluster, isCounted, nodes, rates, contended };
@@ -73,7 +75,7 @@ type Scrapes = ReadonlyMap<string, Samples>;
 async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefined): Promise<Scrapes> {
   const scrapes = new Map<string, Samples>();
   const { controller, release } = deriveController(signal);
-  // The request to each member listens to this signal, so there is no limit for listeners.
+  // Every member's request listens to this signal, so lift the listener limit.
   setMaxListeners(0, controller.signal);
   const timer = setTimeout(() => controller.abort(), nodeMs);
   const scrape = async ({ id, http }: MemberView): Promise<void> => {
@@ -82,7 +84,7 @@ async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefin
       const { status, text } = await exchange(`${http}/metrics`, { signal: controller.signal });
       if (status === 200) scrapes.set(id, new Samples(text));
     } catch {
-      // The picture shows that this node does not answer.
+      // The sample reports this node as not responding.
     }
   };
   await Promise.all(members.map(scrape));
@@ -91,7 +93,7 @@ async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefin
   return scrapes;
 }
 
-function nodePicture(
+function nodeSampleOf(
   { id, http, role, state, lagEntries, lastContactMs }: MemberView,
   scrapes: Scrapes,
   before: Scrapes | undefined,
@@ -103,17 +105,21 @@ function nodePicture(
   return {
     id,
     http,
-    /** As the node itself says if it answers, else as the cluster says. */
+    /** The role that the node reports itself if it responds, and otherwise the role in the cluster view. */
     role: leads === 1 ? "leader" : leads === 0 && role === "leader" ? "follower" : role,
-    /** Whether the node that was asked has a connection with it. */
+    /** Whether the queried node is connected to this node. */
     state,
-    /** True when its `/metrics` were read. The values below come from them, except those that the leader knows. */
+    /**
+     * True if the node's `/metrics` could be read. The values below come from there, except those that the
+     * leader reports.
+     */
     answers: own !== undefined,
     term: own?.sum("holdfast_raft_term"),
     appliedIndex: own?.sum("holdfast_raft_applied_index"),
     logBytes: own?.sum("holdfast_raft_log_bytes"),
     /**
-     * An upper bound for 99 % of the durable steps since the previous picture, or since the node started. Undefined when there were none.
+     * An upper bound on the p99 latency of durable writes since the previous sample, or since the node
+     * started. Undefined if there were none.
      */
     fsyncP99Ms: seconds === undefined ? undefined : seconds * 1_000,
     lagEntries,
@@ -122,8 +128,8 @@ function nodePicture(
 }
 
 /**
- * Grants are counted by every node, so the highest rate counts. The other rates are sums over the nodes. A node without an earlier sample
- * adds nothing.
+ * Computes rates per second. Every node counts every grant, so grants use the maximum; the other rates are
+ * summed over the nodes. A node without an earlier sample contributes nothing.
  */
 function ratesOf(scrapes: Scrapes, before: Scrapes, overMs: number) {
   const added = (name: string): readonly number[] =>
@@ -136,7 +142,7 @@ function ratesOf(scrapes: Scrapes, before: Scrapes, overMs: number) {
   return {
     overMs,
     grants: perSecond(Math.max(0, ...added("holdfast_claims_granted_total"))),
-    // Commands and linearizable reads of clients. The requests of `top` are not among them.
+    // Client commands and linearizable reads. The requests of `top` are not included.
     proposals: perSecond(total("holdfast_raft_proposals_total")),
     reads: perSecond(total("holdfast_raft_reads_total")),
     refusals: perSecond(total("holdfast_http_problems_total")),
@@ -151,11 +157,11 @@ interface Lists {
 
 async function contention(lists: Lists, { counts }: ClusterView): Promise<Contention> {
   const known = counts.locks + counts.semaphores;
-  if (known > namesMax) return { items: [], looked: 0, known, why: "too many to look at" };
+  if (known > namesMax) return { items: [], looked: 0, known, why: "too many to scan" };
   try {
     const [locks, semaphores] = await Promise.all([
-      listed<LockView>(lists, "/v1/locks"),
-      listed<SemaphoreView>(lists, "/v1/semaphores"),
+      listPages<LockView>(lists, "/v1/locks"),
+      listPages<SemaphoreView>(lists, "/v1/semaphores"),
     ]);
     const items = [
       ...locks.items.map((one) => contended("lock", one.lock, one)),
@@ -165,7 +171,7 @@ async function contention(lists: Lists, { counts }: ClusterView): Promise<Conten
       .filter(({ waiting, holders }) => waiting > 0 || holders > 0)
       .sort((a, b) => b.waiting - a.waiting || (b.heldMs ?? 0) - (a.heldMs ?? 0))
       .slice(0, itemsMax);
-    const why = locks.isAll && semaphores.isAll ? undefined : "the first by name; a prefix narrows it";
+    const why = locks.isAll && semaphores.isAll ? undefined : "first pages by name only; pass a prefix to narrow the scan";
     return { items: busiest, looked: items.length, known, why };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
@@ -173,7 +179,7 @@ async function contention(lists: Lists, { counts }: ClusterView): Promise<Conten
   }
 }
 
-async function listed<Item>(
+async function listPages<Item>(
   { client, prefix, signal }: Lists,
   path: string,
 ): Promise<{ readonly items: readonly Item[]; readonly isAll: boolean }> {
@@ -202,9 +208,9 @@ function contended(kind: "lock" | "semaphore", name: string, one: LockView | Sem
   return { name, kind, waiting, holders: holders.length, holder, sessionRef, heldMs, availableInMs };
 }
 
-/** The values of one `GET /metrics`. Lines that cannot be parsed are skipped, and nothing here throws. */
+/** The values of one `GET /metrics` response. Unparsable lines are skipped; never throws. */
 export class Samples {
-  /** The keys are the name, and then the labels as in the text. */
+  /** Keyed by metric name, then by the raw label string. */
   readonly #values = new Map<string, Map<string, number>>();
 
   constructor(text: string) {
@@ -216,13 +222,13 @@ export class Samples {
     }
   }
 
-  /** The sum over all labels. Undefined when there is no value. */
+  /** Returns the sum over all labels, or undefined if the metric is absent. */
   sum(name: string): number | undefined {
     const known = this.#values.get(name);
     return known === undefined ? undefined : [...known.values()].reduce((sum, value) => sum + value, 0);
   }
 
-  /** Cumulative counts by upper bound, ascending. */
+  /** Returns the cumulative counts by upper bound, in ascending order. */
   buckets(name: string): readonly (readonly [bound: number, count: number])[] {
     const known = [...(this.#values.get(`${name}_bucket`) ?? [])];
     return known
@@ -237,7 +243,10 @@ function boundOf(labels: string): number {
   return le === "+Inf" ? Infinity : Number(le ?? Number.NaN);
 }
 
-/** The increase since `before`. Without an earlier sample, or when the process has restarted, it is the whole value. */
+/**
+ * Returns a counter's increase since `before`. Without an earlier sample, or after a process restart, returns
+ * the full value.
+ */
 export function increase(now: Samples, before: Samples | undefined, name: string): number | undefined {
   const value = now.sum(name);
   const earlier = before?.sum(name);
@@ -246,8 +255,8 @@ export function increase(now: Samples, before: Samples | undefined, name: string
 }
 
 /**
- * The upper bound of `share` of the values that came since `before`. It is one of the histogram's bounds, so it is no more exact than they
- * are. Undefined when no value came.
+ * Returns an upper bound on the `share` quantile of the values observed since `before`. The result is a
+ * bucket bound, so it is only as precise as the buckets. Returns undefined if there were no observations.
  */
 export function quantile(
   now: Samples,
@@ -257,9 +266,9 @@ export function quantile(
 ): number | undefined {
   const buckets = now.buckets(name);
   const earlier = new Map(before?.buckets(name) ?? []);
-  const isAnew = buckets.some(([bound, count]) => (earlier.get(bound) ?? 0) > count);
+  const isReset = buckets.some(([bound, count]) => (earlier.get(bound) ?? 0) > count);
   const counts = buckets.map(
-    ([bound, count]) => [bound, isAnew ? count : count - (earlier.get(bound) ?? 0)] as const,
+    ([bound, count]) => [bound, isReset ? count : count - (earlier.get(bound) ?? 0)] as const,
   );
   const total = counts.at(-1)?.[1] ?? 0;
   if (total === 0) return undefined;

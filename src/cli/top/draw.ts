@@ -1,6 +1,6 @@
 /**
- * Turns a picture into lines of text, or into one object for programs. Pure. No line is longer than the width of the terminal, and control
- * characters in text of other people never reach it.
+ * Renders a `top` sample as lines of text or as a JSON object. Pure. No line exceeds the terminal width, and
+ * control characters in untrusted strings never reach the terminal.
  */
 import { printable } from "../../base/printable.ts";
 import { age, uncountedText } from "../messages.ts";
@@ -8,43 +8,43 @@ import { columns, paint, type Row } from "../output.ts";
 import type { NodePicture, Picture } from "./collect.ts";
 
 export interface Frame {
-  /** Width of the terminal. Infinity when there is none. */
+  /** The terminal width, or Infinity without a terminal. */
   readonly width: number;
   readonly height: number;
-  /** Why the picture is old. */
+  /** The error that explains why the sample is stale. */
   readonly trouble: string | undefined;
-  /** The last line. */
+  /** The last line on the screen. */
   readonly foot: string | undefined;
 }
 
-/** The lines that fit the terminal, with the headings of the tables in bold. */
+/** Returns the lines that fit the terminal, with table headers in bold. */
 export function linesOf(
-  picture: Picture | undefined,
-  { width, height, trouble, foot }: Frame,
+  sample: Picture | undefined,
+  { width, height, trouble: failure, foot: footer }: Frame,
 ): readonly string[] {
   const last = [
-    ...(trouble === undefined ? [] : [paint("red", cut(printable(trouble), width))]),
-    ...(foot === undefined ? [] : [paint("dim", cut(foot, width))]),
+    ...(failure === undefined ? [] : [paint("red", cut(printable(failure), width))]),
+    ...(footer === undefined ? [] : [paint("dim", cut(footer, width))]),
   ];
-  if (picture === undefined) return last;
+  if (sample === undefined) return last;
   const above = [
-    ...summary(picture).map((line) => cut(line, width)),
+    ...summary(sample).map((line) => cut(line, width)),
     "",
-    ...headed(picture.nodes.map(nodeRow), width),
+    ...withHeader(sample.nodes.map(nodeRow), width),
     "",
   ];
-  const room = Math.max(0, height - above.length - last.length - 2);
-  return [...above, ...contended(picture, room, width), ...last].slice(0, height);
+  const rowsMax = Math.max(0, height - above.length - last.length - 2);
+  return [...above, ...contended(sample, rowsMax, width), ...last].slice(0, height);
 }
 
-function headed(rows: readonly Row[], width: number): readonly string[] {
+function withHeader(rows: readonly Row[], width: number): readonly string[] {
   const [head = "", ...lines] = columns(rows).map((line) => cut(`  ${line}`, width));
   return [paint("bold", head.toUpperCase()), ...lines];
 }
 
 /**
- * Cuts by the number of characters. A character may take two columns, but the terminal clips the line, because wrapping is off while `top`
- * runs.
+ * Truncates by character count. A character may be two columns wide, but the terminal then clips the line,
+ * because wrapping is off while `top` runs.
  */
 export function cut(line: string, width: number): string {
   if (line.length <= width) return line;
@@ -56,26 +56,26 @@ function summary({ cluster, isCounted, rates }: Picture): readonly string[] {
   const { name, leader, node, term, revision, counts } = cluster;
   const who = leader === undefined ? "NO LEADER" : `leader ${leader}`;
   const lines = [
-    `${printable(name ?? "holdfast")}  ${who}  term ${term}  revision ${revision}  as ${node} sees it`,
+    `${printable(name ?? "holdfast")}  ${who}  term ${term}  revision ${revision}  reported by ${node}`,
     isCounted
       ? `sessions ${counts.sessions}  claims ${counts.claimsHeld} held, ${counts.claimsWaiting} waiting  locks ${counts.locks}  semaphores ${counts.semaphores}`
       : `sessions ?  claims ?  locks ?  semaphores ?  (${uncountedText(node)})`,
   ];
   if (rates === undefined) return lines;
-  const { grants, proposals, reads, refusals } = rates;
+  const { grants, proposals, reads, refusals: errors } = rates;
   return [
     ...lines,
-    `a second: grants ${short(grants)}  proposals ${short(proposals)}  reads ${short(reads)}  refusals ${short(refusals)}`,
+    `per second: grants ${short(grants)}  proposals ${short(proposals)}  reads ${short(reads)}  errors ${short(errors)}`,
   ];
 }
 
 function nodeRow(node: NodePicture): Row {
-  const { id, role, state, answers, fsyncP99Ms: fsync, logBytes, lastContactMs } = node;
+  const { id, role, state, answers: isReachable, fsyncP99Ms: fsync, logBytes, lastContactMs } = node;
   return {
     node: id,
     role,
-    // The other members may reach this node although this machine does not.
-    state: answers || state === "down" ? state : "silent",
+    // Other members may be able to reach this node even though this host cannot.
+    state: isReachable || state === "down" ? state : "unresponsive",
     term: node.term,
     applied: node.appliedIndex,
     lag: node.lagEntries,
@@ -86,20 +86,20 @@ function nodeRow(node: NodePicture): Row {
 }
 
 function contended(
-  { isCounted, contended: { items, looked, known, why } }: Picture,
-  room: number,
+  { isCounted, contended: { items, looked: scanned, known, why } }: Picture,
+  rowsMax: number,
   width: number,
 ) {
   const all = isCounted ? known : "?";
-  const part = why === undefined ? "" : ` (looked at ${looked} of ${all}: ${printable(why)})`;
-  const none = why === undefined ? "nothing is held or waited for" : "nothing to show";
-  const title = cut(`${items.length === 0 ? none : "most waited for"}${part}`, width);
-  const rows = items.slice(0, room).map((item) => {
+  const part = why === undefined ? "" : ` (scanned ${scanned} of ${all}: ${printable(why)})`;
+  const none = why === undefined ? "no holders or waiters" : "nothing to show";
+  const title = cut(`${items.length === 0 ? none : "most contended"}${part}`, width);
+  const rows = items.slice(0, rowsMax).map((item) => {
     const { name, kind, waiting, holders, sessionRef: session, heldMs, availableInMs } = item;
-    const holder = availableInMs === undefined ? item.holder : `closed, opens in ${age(availableInMs)}`;
-    // A narrow window cuts off the last columns.
+    const holder = availableInMs === undefined ? item.holder : `delayed, available in ${age(availableInMs)}`;
+    // A narrow terminal cuts off the last columns, so the most useful ones come first.
     return {
-      name: inside(name, width - shownMin),
+      name: elideMiddle(name, width - shownMin),
       waiting,
       for: age(heldMs),
       holder,
@@ -108,14 +108,14 @@ function contended(
       session,
     };
   });
-  return rows.length === 0 ? [title] : [title, ...headed(rows, width)];
+  return rows.length === 0 ? [title] : [title, ...withHeader(rows, width)];
 }
 
-/** The characters that a long name leaves to who has the lock, and for how long. */
+/** The width that a long name must leave for the holder and duration columns. */
 const shownMin = 45;
 
-/** A text without its middle, if it is longer. Its beginning and its end tell the most. */
-function inside(text: string, length: number): string {
+/** Elides the middle of a string that is too long, because its start and end are the most informative. */
+function elideMiddle(text: string, length: number): string {
   const characters = [...text];
   const half = Math.floor((Math.max(length, 16) - 1) / 2);
   return characters.length <= 2 * half + 1
@@ -133,12 +133,12 @@ function bytes(count: number): string {
   return `${short(count / 1_024 ** step)} ${units[step]}`;
 }
 
-/** The picture for programs. Unknown values are left out. */
+/** Converts a sample for JSON output. Unknown values are omitted. */
 export function objectOf({
   cluster,
   nodes,
   rates,
-  contended: { items, ...looked },
+  contended: { items, ...scanned },
 }: Picture): Readonly<Record<string, unknown>> {
   const { settings: _, members: __, ...rest } = cluster;
   return {
@@ -148,6 +148,6 @@ export function objectOf({
       ({ ...node, fsyncP99Ms: fsyncP99Ms === Infinity ? undefined : fsyncP99Ms }),
     ),
     rates,
-    contended: { ...looked, items },
+    contended: { ...scanned, items },
   };
 }
