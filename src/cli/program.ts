@@ -1,22 +1,25 @@
 /**
- * The tree of commands. Knows their words, options and examples; what they do is imported when one runs.
+ * Builds the command tree: names, options and examples. Each implementation is imported only when its command
+ * runs.
  */
 import { Command } from "commander";
-import { clusterCommands } from "./commands/cluster.declare.ts";
-import { lockCommands, semaphoreCommands, sessionCommands } from "./commands/locks.declare.ts";
+import { accessCommands, clusterCommands } from "./commands/cluster.declare.ts";
+import { agentCommands, lockCommands, semaphoreCommands, sessionCommands } from "./commands/locks.declare.ts";
 import { nodeCommands } from "./commands/nodes.declare.ts";
 import { noteCommands } from "./commands/notes.declare.ts";
 import { declareAll, finish, type Host, refuseUnknownWords } from "./declare.ts";
 import { connection } from "./options.ts";
 
-/** The program, ready to parse `host.argv`. Throws CommanderError instead of ending the process. */
+/**
+ * Creates the program, ready to parse `host.argv`. It throws CommanderError instead of exiting the process.
+ */
 export function createProgram(host: Host, version: string): Command {
   const program = new Command("holdfast");
   program
-    .description("A lock service that is replicated by Raft: one lock, several disks.")
+    .description("A distributed lock service replicated with Raft: locks, semaphores, leader election and fencing tokens.")
     .version(version, "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")
-    .helpCommand("help [command]", "print the help of a command")
+    .helpCommand("help [command]", "print the help for a command")
     .configureHelp({ showGlobalOptions: false, sortSubcommands: false })
     .configureOutput(host.talk ?? {})
     .showSuggestionAfterError(true)
@@ -27,21 +30,23 @@ export function createProgram(host: Host, version: string): Command {
   declareAll(program, host, "Semaphores:", semaphoreCommands, connection);
   declareAll(program, host, "Sessions:", sessionCommands, connection);
   declareAll(program, host, "Cluster:", clusterCommands, connection);
+declareAll(program, host, "Access control:", accessCommands, connection);
+declareAll(program, host, "Coding agents:", agentCommands, connection);
   declareAll(program, host, "Other:", {
     "completion <shell>": {
       summary: "print a completion script for bash, zsh or fish",
-      details: 'In ~/.bashrc or ~/.zshrc: eval "$(holdfast completion bash)", with the shell\'s own name.',
+      details: "Add eval \"$(holdfast completion bash)\" to ~/.bashrc, or eval \"$(holdfast completion zsh)\" to ~/.zshrc.",
       operands: { shell: "bash, zsh or fish" },
-      examples: { "holdfast completion fish | source": "for this fish" },
+      examples: { "holdfast completion fish | source": "enable completion in the current fish session" },
       load: async () => (await import("./completion.ts")).completionOf(program),
     },
   });
   refuseUnknownWords(program);
   finish(program, {
-    "holdfast dev": "start three nodes here and see",
-    "holdfast run nightly -n -- ./backup.sh": "run a command unless it runs already, on any machine",
-    "holdfast acquire billing/close --wait 1m": "get a lock, waiting for it if need be",
-    "holdfast ls": "what is held, and by whom",
+    "holdfast dev": "start a local three-node cluster",
+    "holdfast run nightly -n -- ./backup.sh": "run a command unless it is already running on any host",
+    "holdfast acquire billing/close --wait 1m": "acquire a lock, waiting up to a minute",
+    "holdfast ls": "list locks and their holders",
   });
   program.addHelpText("after", exitCodeHelp);
   return program;
@@ -49,6 +54,18 @@ export function createProgram(host: Host, version: string): Command {
 
 const exitCodeHelp = `
 Exit codes:
-  0 done   1 refused   64 usage   69 no node or no leader answers   70 internal fault   71 cannot listen
-  73 a file or directory cannot be created or used   75 not acquired   77 not allowed   78 configuration
-  90 the lock was lost   91 it may not be held for longer   126 127 the command cannot be executed, is not there`;
+    0  success
+    1  request failed or was rejected
+   64  usage error
+   69  cluster unreachable, or no leader
+   70  internal error or disk failure
+   71  cannot listen on an address
+   72  this node was removed from the cluster
+   73  cannot create or use a file or directory
+   75  lock not acquired
+   77  not authenticated, or permission denied
+   78  configuration error
+   90  lock lost
+   91  --max-hold expired
+  126  command is not executable
+  127  command not found`;

@@ -1,6 +1,7 @@
 /**
- * `holdfast acquire`: makes one claim. Without --keep, the command ends while the claim is held, and says that nothing renews its session.
- * With --keep, it stays and renews, and reports at once when the lock can no longer be relied on.
+ * `holdfast acquire`: acquires one claim. Without --keep, the command exits with the claim held and warns
+ * that its session is not being renewed. With --keep, it stays in the foreground, renews the session, and
+ * reports immediately if the lock is lost.
  */
 import type { ResourceView } from "../../api/types.ts";
 import { untilAborted } from "../../clients/typescript/abort.ts";
@@ -63,7 +64,7 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
       lockDelayMs: options.lockDelay,
       maxHoldMs: options.maxHold,
       latest: options.latest,
-      // Permits without an owner belong to the name, and all its steps have them.
+      // Permits have no owner: they belong to the named holder as a whole, so all of its steps share them.
       owner: holder === undefined || isOnlyPermits(wanted) ? undefined : ownerOf(holder),
       signal,
       asking: (claimId) => file?.write({ ...ids, claimId, endpoints: client.endpoints }),
@@ -72,26 +73,26 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
         void client.learnMembers();
       }),
     });
-    output.data(held.answer, heldText(held, name));
+    output.data(held.answer, formatHeld(held, name));
     const { claimId, fence } = held.hold;
     if (options.keep !== true) {
       await refresh(session, claimId);
       file?.write({ ...ids, claimId, fence, endpoints: client.endpoints });
       if (session.isOwn || holder !== undefined)
-        tellTimeLeft(output, session, claimId, { holder, claimFile });
+        reportTimeLeft(output, session, claimId, { holder, claimFile });
       return exitCodes.ok;
     }
   } catch (error) {
-    // Nothing was acquired, or the command was stopped, so the claim and the session are given up.
+    // The acquire failed or was interrupted: give up the claim and the session.
     if (session !== undefined) await abandon(client, session, held);
     file?.remove();
     if (!signal.aborted) throw error;
-    const { signal: stopper, exitCode } = signal.reason as StopReason;
-    output.note("cancelled", `cancelled by ${stopper}; ${name} was not acquired`);
+    const { signal: signalName, exitCode } = signal.reason as StopReason;
+    output.note("cancelled", `cancelled by ${signalName}; ${name} was not acquired`);
     return exitCode;
   }
   stop.watchStdin();
-  // What a name holds stays, because another command may already work under it.
+  // Never release a named holder's claim here, because another command may already be working under it.
   return keep({ client, output, session, held, isOurs: !held.isCovered && holder === undefined, signal });
 }
 
@@ -106,39 +107,39 @@ function onFirst<T>(act: (value: T) => void): (value: T) => void {
 function checkOptions(options: AcquireOptions): void {
   checkTarget(options);
   const { session, ttl, label, claimFile, keep, as } = options;
-  // The variable may be that of a run around this command.
+  // HOLDFAST_SESSION may have been set by an enclosing `holdfast run`.
   if (as !== undefined && session !== undefined && session !== process.env["HOLDFAST_SESSION"])
-    throw usageError("--as has a session of its own: leave out --session");
+    throw usageError("--as cannot be combined with --session: a named holder has its own session");
   if (as !== undefined && claimFile !== undefined)
-    throw usageError("--as needs no file: `holdfast release --as` finds what the name holds");
+    throw usageError("--as cannot be combined with --claim-file: release with `holdfast release --as` instead");
   if (as !== undefined) return;
   if (session !== undefined && (ttl !== undefined || label !== undefined))
     throw usageError(
-      "--ttl and --label are for a session of its own: leave them out, or leave out --session",
+      "--ttl and --label apply only to a new session and cannot be combined with --session",
     );
   if (keep === true && claimFile !== undefined)
-    throw usageError("--keep releases the claim itself: leave out --claim-file");
-  if (session !== undefined) sessionIdOf(session, "name it with --session");
+    throw usageError("--keep cannot be combined with --claim-file: it releases the claim itself");
+  if (session !== undefined) sessionIdOf(session, "pass it with --session");
 }
 
-/** If the last renewal is older than this, the session is renewed once more before the command ends. */
+/** The session is renewed before the command exits if its last renewal is older than this. */
 const staleMs = 1000;
 
-/** Renews the session before the command ends, so that its caller has as much time as possible. */
+/** Renews the session before the command exits, to leave the caller as much of the lease as possible. */
 async function refresh(session: ClientSession, claimId: string): Promise<void> {
   if (session.clock.now() - session.lease().renewedAtMs > staleMs) await session.verify();
-  const standing = session.standingOf(claimId);
-  if (standing.kind === "over") throw sessionLost(standing.over);
+  const status = session.standingOf(claimId);
+  if (status.kind === "over") throw sessionLost(status.over);
 }
 
-function tellTimeLeft(
+function reportTimeLeft(
   output: Output,
   session: ClientSession,
   claimId: string,
   { holder, claimFile }: { readonly holder?: string | undefined; readonly claimFile?: string | undefined },
 ): void {
   const leftMs = session.leftMs();
-  const how =
+  const releaseArgs =
     holder !== undefined
       ? `--as ${quoted(holder)}`
       : claimFile === undefined
@@ -146,24 +147,24 @@ function tellTimeLeft(
         : `--claim-file ${claimFile}`;
   output.note(
     "unrenewed",
-    `nothing renews this claim: it can be relied on for ${age(leftMs)} from now\nrelease it with: holdfast release ${how}`,
+    `this claim is not being renewed: it is valid for another ${age(leftMs)}\nrelease it with: holdfast release ${releaseArgs}`,
     { leftMs: Math.floor(leftMs), claimId, sessionId: session.id },
   );
 }
 
 /**
- * Keeps a claim in the foreground. Returns 0 when it was released and 90 when it was lost. Throws CliError when no node confirmed the
- * release. After a loss nothing is released or closed: work under the claim may still run, and only the lock-delay of an unclean end keeps
- * other clients out meanwhile.
+ * Holds a claim in the foreground. Returns 0 if it was released and 90 if it was lost. Throws CliError if no
+ * node confirmed the release. After a loss, nothing is released or closed: work under the claim may still be
+ * running, and only the lock-delay that follows an unclean end keeps other clients out.
  */
 async function keep(holding: {
   readonly client: HttpClient;
   readonly output: Output;
   readonly session: ClientSession;
   readonly held: HeldClaim;
-  /** False when others may rely on the claim too. Then it is not released at the end. */
+  /** False if other commands may also rely on the claim, in which case it is not released on exit. */
   readonly isOurs: boolean;
-  /** When it is aborted, the command ends. */
+  /** Aborting this signal ends the command. */
   readonly signal: AbortSignal;
 }): Promise<number> {
   const { client, output, session, held, isOurs, signal } = holding;
@@ -174,35 +175,35 @@ async function keep(holding: {
   await untilAborted(untilAborted(never, hold.signal), signal).catch(() => undefined);
   const loss = hold.checkLoss();
   if (loss !== undefined) {
-    const standing = session.standingOf(claimId);
-    // The client knows the end of a max-hold before the cluster reports it.
+    const status = session.standingOf(claimId);
+    // The client detects an expired max-hold before the cluster reports it.
     const over =
-      standing.kind === "over" ? standing.over : ({ kind: "claim-ended", reason: loss.reason } as const);
-    const detail = `${name} is lost: ${lossText(over)}\nStop at once whatever relies on it.`;
+      status.kind === "over" ? status.over : ({ kind: "claim-ended", reason: loss.reason } as const);
+    const detail = `${name} was lost: ${lossText(over)}\nStop all work that relies on it immediately.`;
     output.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail });
     return exitCodes.lost;
   }
   if (!isOurs) return exitCodes.ok;
-  const answer = await endClaim(client.request, session.id, claimId, releaseMsMax).catch((error: unknown) => {
+  const response = await endClaim(client.request, session.id, claimId, releaseMsMax).catch((error: unknown) => {
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;
     const leftMs = session.lease().ttlUntilMs - session.clock.now();
-    const detail = `${name} could not be released and ends by itself within ${age(leftMs)}: ${failure.detail}`;
+    const detail = `could not release ${name}; it expires within ${age(leftMs)}: ${failure.detail}`;
     throw new CliError({ ...failure, detail }, error);
   });
-  if (answer.status !== 200) throw apiFailure(answer);
+  if (response.status !== 200) throw apiFailure(response);
   await session.close();
   output.note("released", `released ${name}`);
   return exitCodes.ok;
 }
 
-function heldText({ hold, answer }: HeldClaim, name: string): string {
-  const { fence, waitedMs, maxHoldLeftMs, resources } = answer.body;
+function formatHeld({ hold, answer: response }: HeldClaim, name: string): string {
+  const { fence, waitedMs, maxHoldLeftMs, resources } = response.body;
   const [held] = resources;
   const isSemaphore = held !== undefined && "semaphore" in held;
   const what =
     resources.length > 1
-      ? { "locks and permits": resources.map(resourceText).join(", ") }
+      ? { "locks and permits": resources.map(formatResource).join(", ") }
       : isSemaphore
         ? { semaphore: name, permits: held.permits, slots: held.slots?.join(", ") }
         : { lock: name, mode: held?.mode, note: held?.note && noteText(held.note) };
@@ -211,12 +212,12 @@ function heldText({ hold, answer }: HeldClaim, name: string): string {
     claim: hold.claimId,
     fence,
     ...(resources.length > 1 ? undefined : { sequencer: held?.sequencer }),
-    "held at most": age(maxHoldLeftMs),
+    "max hold": age(maxHoldLeftMs),
     waited: waitedMs > 0 ? age(waitedMs) : undefined,
   });
 }
 
-function resourceText(resource: ResourceView): string {
+function formatResource(resource: ResourceView): string {
   if ("semaphore" in resource) return `${resource.permits} of ${resource.semaphore}`;
   return resource.mode === "shared" ? `${resource.lock} (shared)` : resource.lock;
 }

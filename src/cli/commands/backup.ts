@@ -1,6 +1,6 @@
 /**
- * `holdfast cluster snapshot`, `backup`, `restore`, and `holdfast recover`. A backup is checked while it is received, and gets its final
- * name only when it is complete.
+ * `holdfast cluster snapshot`, `backup`, `restore`, and `holdfast recover`. A backup is verified as it is
+ * received, and is renamed into place only once it is complete.
  */
 
 import { existsSync, mkdirSync } from "node:fs";
@@ -21,23 +21,23 @@ import { pathOf } from "../operands.ts";
 import { properties, table } from "../output.ts";
 import { loadNodeConfig, type NodeOptions } from "./server.ts";
 
-/** How long a node may take to write a large state to a file. */
-const madeWithinMs = 290_000;
-/** The longest silence between two parts of a backup. */
-const silentMsMax = 60_000;
+/** Time allowed for a node to write a large snapshot. */
+const snapshotTimeoutMs = 290_000;
+/** Idle timeout between two chunks of a backup. */
+const idleMsMax = 60_000;
 const redirectsMax = 5;
 
 export async function snapshot({ options, output }: Online): Promise<void> {
-  const client = connect({ ...options, timeout: madeWithinMs });
+  const client = connect({ ...options, timeout: snapshotTimeoutMs });
   const request = {
     method: "POST",
     path: "/v1/cluster:snapshot",
     body: {},
-    attemptMs: madeWithinMs,
+    attemptMs: snapshotTimeoutMs,
   } as const;
-  const answer = mustSucceed<SnapshotView>(await client.request(request));
-  const { node, index, bytes } = answer.body;
-  output.data(answer, `${node} has a snapshot of all up to entry ${index} (${bytes} bytes)`);
+  const response = mustSucceed<SnapshotView>(await client.request(request));
+  const { node, index, bytes } = response.body;
+  output.data(response, `${node} created a snapshot at log index ${index} (${bytes} bytes)`);
 }
 
 export async function backup({
@@ -47,98 +47,101 @@ export async function backup({
 }: Online<{ readonly force?: boolean }>): Promise<void> {
   const file = pathOf(operands[0], "file");
   checkFree(file, options.force);
-  // Finds a node that answers. If none does, the command fails with the usual message.
+  // Probe for a reachable node, so that an outage fails with the usual message.
   const client = connect(options);
   mustSucceed(await client.request({ method: "GET", path: "/v1/cluster" }));
-  const { loaded, bytes, sha256 } = await fetched(client.endpoints, file);
+  const { loaded, bytes, sha256 } = await downloadBackup(client.endpoints, file);
   const { clusterId, last } = loaded;
-  const facts = properties({ "cluster id": clusterId, bytes, sha256 });
+  const details = properties({ "cluster id": clusterId, bytes, sha256 });
   output.line(
     { file, clusterId, revision: last.index, bytes, sha256 },
-    `${file} holds all up to entry ${last.index}, whole and verified\n${facts}`,
+    `wrote and verified ${file} (log index ${last.index})\n${details}`,
   );
 }
 
 function checkFree(path: string, isForced = false): void {
   if (isForced || !existsSync(path)) return;
-  const detail = `${path} is there already\nName another file, or overwrite it with --force.`;
+  const detail = `${path} already exists\nChoose another path, or overwrite it with --force.`;
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "exists", detail });
 }
 
-/** Receives the backup from the first node that provides it. */
-async function fetched(endpoints: readonly string[], path: string): Promise<Backup> {
+/** Downloads the backup from the first node that serves it. */
+async function downloadBackup(endpoints: readonly string[], path: string): Promise<Backup> {
   const { BackupError, receiveBackup } = await import("../../server/snapshots/backup-file.ts");
   let failure: CliError | undefined;
   for (const endpoint of endpoints) {
     try {
-      return await receiveBackup(await asked(endpoint), path);
+      return await receiveBackup(await requestBackup(endpoint), path);
     } catch (error) {
-      if (error instanceof BackupError && error.kind !== "damaged") throw unusable(error);
-      // If a node answered, that answer is reported and not a failed connection, because it explains more.
+      if (error instanceof BackupError && error.kind !== "damaged") throw unusableFileFailure(error);
+      // Prefer an error response over a connection error, because it is more informative.
       if (error instanceof CliError) failure = error;
       else if (error instanceof BackupError || failure === undefined)
-        failure = brokenOff((error as Error).message);
+        failure = downloadFailure((error as Error).message);
       if (failure.failure.exitCode !== exitCodes.unavailable) throw failure;
     }
   }
-  throw failure ?? brokenOff("no node was asked");
+  throw failure ?? downloadFailure("no endpoints to try");
 }
 
-/** The failure for a file that cannot be written, or that this release cannot read. */
-function unusable(error: BackupError): CliError {
+/** Builds the error for a file that cannot be written, or that this release cannot read. */
+function unusableFileFailure(error: BackupError): CliError {
   if (error.kind === "newer") {
-    const detail = `${error.message}\nRun this command of that release, or of a later one.`;
+    const detail = `${error.message}\nRun this command with that release or a later one.`;
     return new CliError({ exitCode: exitCodes.configuration, code: "newer-format", detail }, error);
   }
-  const detail = `${error.message}\nName a file in a folder that can be written to and has room.`;
+  const detail = `${error.message}\nChoose a path in a writable directory with enough free space.`;
   return new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
 }
 
-function brokenOff(why: string): CliError {
-  const detail = `no node gave a whole backup (${why})\nAsk again; \`holdfast cluster status\` says how the cluster is.`;
+function downloadFailure(reason: string): CliError {
+  const detail = `could not download a complete backup from any node (${reason})\nCheck \`holdfast cluster status\`, then retry.`;
   return new CliError({ exitCode: exitCodes.unavailable, code: "broken-off", detail });
 }
 
-/** Follows the redirect to the leader. */
-async function asked(endpoint: string): Promise<IncomingMessage> {
+/** Requests the backup, following redirects to the leader. */
+async function requestBackup(endpoint: string): Promise<IncomingMessage> {
   let url = `${endpoint}/v1/cluster/backup`;
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
-    const message = await opened(url);
+    const message = await openStream(url);
     if (message.statusCode === 200) return message;
     const { status, headers, text } = await wholeOf(message);
     const { location } = headers;
     if (status !== 307 || typeof location !== "string") {
-      const answer = answerOf(status, text);
-      if (status === 503) throw brokenOff(problemOf(answer).detail ?? text);
-      throw apiFailure(answer);
+      const response = responseOf(status, text);
+      if (status === 503) throw downloadFailure(problemOf(response).detail ?? text);
+      throw apiFailure(response);
     }
     url = location;
   }
-  throw brokenOff("redirected in a circle");
+  throw downloadFailure("too many redirects");
 }
 
-/** Opens the stream of a backup. A long silence ends it with an error. */
-async function opened(url: string): Promise<IncomingMessage> {
-  const late = new AbortController();
-  const timer = setTimeout(() => late.abort(), madeWithinMs);
-  const opening = open(url, { signal: late.signal }).finally(() => clearTimeout(timer));
+/** Opens the backup stream, which fails if it stays idle for `idleMsMax`. */
+async function openStream(url: string): Promise<IncomingMessage> {
+  const timeout = new AbortController();
+  const timer = setTimeout(() => timeout.abort(), snapshotTimeoutMs);
+  const opening = open(url, { signal: timeout.signal }).finally(() => clearTimeout(timer));
   const message = await opening.catch((error: unknown) => {
-    throw late.signal.aborted ? new Error("no answer in time") : error;
+    throw timeout.signal.aborted ? new Error("timed out waiting for a response") : error;
   });
-  return message.setTimeout(silentMsMax, () => message.destroy(new Error("nothing came for a minute")));
+  return message.setTimeout(idleMsMax, () => message.destroy(new Error("no data received for a minute")));
 }
 
-function answerOf(status: number, text: string): ApiResponse {
+function responseOf(status: number, text: string): ApiResponse {
   return { status, text, body: parseObject(text) ?? {} };
 }
 
-/** The first fence of the new cluster comes from the clock. If the clock is behind that of the backup, some fences could be given twice. */
-function checkClock(backupMs: number, isDespite: boolean): void {
-  if (isDespite || Date.now() >= backupMs) return;
+/**
+ * The new cluster derives its first fencing token from the clock. If the clock is behind the backup's, tokens
+ * could be issued twice.
+ */
+function checkClock(backupMs: number, ignoresClock: boolean): void {
+  if (ignoresClock || Date.now() >= backupMs) return;
   const [now, then] = [Date.now(), backupMs].map((ms) => new Date(ms).toISOString());
   const detail =
-    `the clock of this machine (${now}) is behind the backup (${then}), and fences begin with the clock\n` +
-    "Set it, on all machines of the new cluster. If the clock of the old one ran ahead: --despite-clock; then never restore the same file twice.";
+    `this host's clock (${now}) is behind the backup's (${then}), so fencing tokens could be reused\n` +
+    "Correct the clock on all hosts of the new cluster. If the old cluster's clock was ahead, pass --despite-clock, and never restore the same file twice.";
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "clock-behind", detail });
 }
 
@@ -147,8 +150,8 @@ export async function restore({ operands, options, output }: Invocation<NodeOpti
   const { clusterName, members } = loadNodeConfig(options, output);
   const { BackupError, readBackup } = await import("../../server/snapshots/backup-file.ts");
   const { loaded, sha256 } = await readBackup(path).catch((error: Error) => {
-    if (error instanceof BackupError && error.kind === "newer") throw unusable(error);
-    const detail = `${error.message}\nName a file that \`holdfast cluster backup\` wrote, whole.`;
+    if (error instanceof BackupError && error.kind === "newer") throw unusableFileFailure(error);
+    const detail = `${error.message}\nPass a complete file written by \`holdfast cluster backup\`.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-backup", detail }, error);
   });
   checkClock(loaded.state.wallMs, options.despiteClock === true);
@@ -166,20 +169,20 @@ export async function restore({ operands, options, output }: Invocation<NodeOpti
   const all =
     others.length === 0
       ? ""
-      : `\nDo the same, with the same file, for ${others.join(", ")}: all found the new cluster together.`;
+      : `\nRestore the same file for ${others.join(", ")}: all initial members bootstrap the new cluster together.`;
   output.line(
     { id: name, clusterName, data: options.data, incarnation, backup: from },
-    `${options.data} is the data directory of ${name} now, and begins with entry ${last.index} of the cluster ${clusterId}.\n` +
-      `It will be another cluster: ${sessions} sessions end, and fences go on far above the old ones.${all}\n` +
-      "Clients of the old one may believe in their locks until their leases are over: stop them, or start this one no sooner than the " +
-      "longest ttl in use after the old one stopped.\n" +
+    `Restored ${options.data} for ${name} from cluster ${clusterId} at log index ${last.index}.\n` +
+      `This creates a new cluster: ${sessions} sessions will end, and fencing tokens resume far above the old ones.${all}\n` +
+      "Clients of the old cluster may act on their locks until their leases expire. Stop them, or wait for the " +
+      "longest TTL in use to elapse after the old cluster stopped.\n" +
       `Start it with:\n  holdfast server --config ${options.config} --id ${name} --data ${options.data}`,
   );
 }
 
 /**
- * Makes a backup from the remaining directories of a cluster that has lost its majority for good. A new cluster can start from it. Works
- * offline and changes nothing in the directories.
+ * Builds a backup from the surviving data directories of a cluster that has permanently lost quorum. A new
+ * cluster can be restored from it. Works offline and does not modify the directories.
  */
 export async function recover({
   operands,
@@ -188,7 +191,7 @@ export async function recover({
 }: Invocation<{ readonly to: string; readonly force?: boolean }>): Promise<void> {
   const paths = operands.map((operand) => resolve(pathOf(operand, "data directory")));
   if (new Set(paths).size !== paths.length)
-    throw usageError("a data directory is named twice: name each of them once");
+    throw usageError("the same data directory was given more than once");
   const { to } = options;
   checkFree(to, options.force);
   const [{ createWorkshop }, { BackupError }, { examineDirectory }, { furthest, lookFor, salvage }] =
@@ -199,29 +202,29 @@ export async function recover({
       import("../doctor/salvage.ts"),
     ]);
   const failed = (error: unknown): never => {
-    throw error instanceof BackupError ? unusable(error) : error;
+    throw error instanceof BackupError ? unusableFileFailure(error) : error;
   };
-  const workshop = createWorkshop();
+  const tempDir = createWorkshop();
   try {
     const examined: Examination[] = [];
     for (const [i, path] of paths.entries()) {
-      const place = join(workshop.path, String(i));
-      mkdirSync(place);
-      examined.push(await examineDirectory(path, { path: place, remove: () => undefined }));
+      const copyPath = join(tempDir.path, String(i));
+      mkdirSync(copyPath);
+      examined.push(await examineDirectory(path, { path: copyPath, remove: () => undefined }));
     }
     const newer = examined.find(({ report }) => report.verdict.kind === "newer-format");
-    if (newer !== undefined) throw madeLater(newer);
+    if (newer !== undefined) throw newerFormatFailure(newer);
     checkOneCluster(examined);
     const found: Found[] = [];
     for (const one of examined) found.push(await lookFor(one).catch(failed));
     const directories = found.map(directoryOf);
     const best = furthest(found);
-    if (best === undefined) throw nothingThere(directories);
+    if (best === undefined) throw unrecoverableFailure(directories);
     const { backup, missing, isWhole } = await salvage(best, found, to).catch(failed);
     const { clusterId, last } = backup.loaded;
-    const facts = { file: to, clusterId, from: best.report.path, term: last.term, revision: last.index };
+    const details = { file: to, clusterId, from: best.report.path, term: last.term, revision: last.index };
     output.line(
-      { ...facts, sha256: backup.sha256, missing, isWhole, directories },
+      { ...details, sha256: backup.sha256, missing, isWhole, directories },
       [
         table(
           directories.map(({ path: directory, node, term, index: last, verdict }) => {
@@ -229,23 +232,23 @@ export async function recover({
           }),
         ),
         "",
-        `${to} holds all up to entry ${last.index} of term ${last.term}, from ${best.report.path}.`,
-        ...(best.remains === undefined ? [] : [remainsText(best)]),
-        lossText(missing, isWhole),
-        "Make a new cluster of it, on every node that shall found it, and never start the old directories again:",
+        `Wrote ${to} from ${best.report.path} (log index ${last.index}, term ${last.term}).`,
+        ...(best.remains === undefined ? [] : [formatUnusableSource(best)]),
+        formatDataLoss(missing, isWhole),
+        "Restore it on every initial member of the new cluster, and never start a node on the old directories again:",
         `  holdfast cluster restore ${to} --config FILE --id NAME --data NEW-DIR`,
       ].join("\n"),
     );
   } finally {
-    workshop.remove();
+    tempDir.remove();
   }
 }
 
-/** The text for a directory on which no node can start any more. */
-function remainsText({ report: { verdict } }: Found): string {
+/** Describes a directory that no node can start from. */
+function formatUnusableSource({ report: { verdict } }: Found): string {
   return verdict.kind === "removed"
-    ? "That directory is of a member that was let go: it has nothing of what the cluster wrote afterwards."
-    : "That directory is damaged: what it held behind that entry is lost.";
+    ? "That directory belongs to a removed member: it lacks everything committed after the removal."
+    : "That directory is corrupt: its entries after that index are lost.";
 }
 
 function directoryOf({ report, last: { term, index } = { term: 0, index: 0 } }: Found) {
@@ -261,30 +264,33 @@ function checkOneCluster(examined: readonly Examination[]): void {
   const other = known.find(({ id }) => id !== first?.id);
   if (first === undefined || other === undefined) return;
   const detail =
-    `${first.path} is of the cluster ${first.id}, ${other.path} of ${other.id}\n` +
-    "Name the directories of one cluster; `holdfast doctor DATA` says which each is of.";
+    `${first.path} belongs to cluster ${first.id}, but ${other.path} belongs to ${other.id}\n` +
+    "Pass directories of a single cluster. `holdfast doctor DATA` shows the cluster ID of each.";
   throw new CliError({ exitCode: exitCodes.configuration, code: "wrong-cluster", detail });
 }
 
-/** The failure for a directory of a later release. It is not skipped, because it may have entries that no other directory has. */
-function madeLater({ report }: Examination): CliError {
-  const detail = `${report.verdict.text}\nRecover with that release, or a later one.`;
+/**
+ * Builds the error for a directory written by a newer release. It cannot be skipped, because it may contain
+ * entries that no other directory has.
+ */
+function newerFormatFailure({ report }: Examination): CliError {
+  const detail = `${report.verdict.text}\nRun \`holdfast recover\` with that release or a later one.`;
   return new CliError({ exitCode: exitCodes.configuration, code: "newer-format", detail });
 }
 
-function nothingThere(directories: readonly ReturnType<typeof directoryOf>[]): CliError {
+function unrecoverableFailure(directories: readonly ReturnType<typeof directoryOf>[]): CliError {
   const verdicts = directories.map(({ path, verdict }) => `${path} is ${verdict}`).join(", ");
   const detail =
-    `no state can be made of any of these directories: ${verdicts}\n` +
-    "`holdfast doctor DATA` says what stands in each. The newest backup is what is left: `holdfast cluster restore`.";
+    `none of these directories contains recoverable state: ${verdicts}\n` +
+    "Inspect each with `holdfast doctor DATA`, or restore the latest backup with `holdfast cluster restore`.";
   return new CliError({ exitCode: exitCodes.fault, code: "nothing-there", detail });
 }
 
-function lossText(missing: readonly string[], isWhole: boolean): string {
+function formatDataLoss(missing: readonly string[], isWhole: boolean): string {
   if (isWhole)
-    return "A majority of the voters is here: nothing that was acknowledged is missing, unless one of them is an older copy.";
+    return "These directories cover a quorum of the voters: no acknowledged write is missing, unless one of them is an outdated copy.";
   return (
-    `No majority of the voters is here (missing: ${missing.join(", ")}): what was acknowledged behind that entry may be lost. ` +
-    "Find their directories first, if there is any hope for them."
+    `These directories do not cover a quorum of the voters (missing: ${missing.join(", ")}): acknowledged writes after that index may be lost. ` +
+    "If the missing directories can still be retrieved, include them and run this again."
   );
 }

@@ -1,4 +1,4 @@
-/** `holdfast cert`: makes the certificates of a cluster, and renews those that are due. */
+/** `holdfast cert`: creates a cluster's TLS certificates and renews those that are due. */
 import { dirname, join, resolve } from "node:path";
 import { formatAddress } from "../../base/host-port.ts";
 import { type Renewal, type Rotation, renewCertificates } from "../../server/certs/authority.ts";
@@ -41,20 +41,20 @@ export async function cert({ options, output }: Invocation<CertOptions>): Promis
   const url = `https://${formatAddress((config.members[0] as MemberConfig).http)}`;
   const next =
     issued.length === 0
-      ? ["Nothing was due: no file has changed."]
+      ? ["No certificate is due for renewal; no files were changed."]
       : [
-          `Copy each folder that has a new certificate to its node, to the same place below the folder that security.tls names there.`,
-          ...(rotation === undefined ? [] : [rotationTexts[rotation]]),
-          ...(isNew ? [`${join(folder, "ca.key")} signs for this cluster: keep it here, on no node.`] : []),
-          ...(isNewAdmin ? [`${join(folder, "admin.token")} is the first token: it may do everything.`] : []),
+          `Copy each directory with a new certificate to its node, into the directory that security.tls points to on that node.`,
+          ...(rotation === undefined ? [] : [rotationMessages[rotation]]),
+          ...(isNew ? [`${join(folder, "ca.key")} is the CA's private key: keep it here, and do not copy it to any node.`] : []),
+          ...(isNewAdmin ? [`${join(folder, "admin.token")} is the initial admin token: it has full access.`] : []),
           ...(config.security.tls === undefined
             ? [
-                "Then add to the cluster file, for a new cluster:  security: { tls: tls }",
-                "For one that runs already:  security: { tls: tls, plain: true, anonymous: admin }  until all nodes and clients speak TLS (docs/SECURITY.md).",
+                "For a new cluster, add to the cluster file:  security: { tls: tls }",
+                "For a running cluster, use  security: { tls: tls, plain: true, anonymous: admin }  until all nodes and clients use TLS (docs/SECURITY.md).",
               ]
             : []),
           "",
-          "When the nodes run:",
+          "Once the nodes are running:",
           `  curl -K ${join(folder, "curl")} ${url}/v1/cluster`,
           `  export HOLDFAST_ENDPOINTS=${url} HOLDFAST_CA=${join(folder, "ca.crt")} HOLDFAST_TOKEN_FILE=${join(folder, "admin.token")}`,
         ];
@@ -74,20 +74,20 @@ function renew(
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;
-    const detail = `cannot use ${folder}: ${message}\nRun this as a user who may read and write all that is in it.`;
+    const detail = `cannot use ${folder}: ${message}\nRun this command as a user with read and write access to everything in that directory.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
   }
 }
 
-const rotationTexts: Readonly<Record<Rotation, string>> = {
+const rotationMessages: Readonly<Record<Rotation, string>> = {
   "both-trusted":
-    "Step 1 of 3: a new authority is trusted beside the old one. When all nodes and clients have the new ca.crt, run this again.",
+    "Step 1 of 3: the new CA is trusted alongside the old one. Once all nodes and clients have the new ca.crt, run this command again.",
   "new-signs":
-    "Step 2 of 3: the new authority has signed new certificates. When all nodes have theirs, run this again.",
-  "old-gone": "Step 3 of 3: the old authority is trusted no more, once each node has its folder.",
+    "Step 2 of 3: the new CA has signed new certificates. Once every node has its certificate, run this command again.",
+  "old-gone": "Step 3 of 3: the old CA is no longer trusted once each node has its updated directory.",
 };
 
-/** All host names and addresses at which this member may be reached. */
+/** Returns every host name and address at which the member may be reached. */
 function namesOf(
   { clusterName, listen, security }: ClusterConfig,
   { id, peer, http }: MemberConfig,
@@ -97,7 +97,7 @@ function namesOf(
     peer.host,
     listen.http?.host ?? "",
     listen.peer?.host ?? "",
-    // Clients reach the node by these names too, for example through a balancer.
+    // Clients also reach the node by these names, for example through a load balancer.
     ...security.hosts,
     "localhost",
     "127.0.0.1",

@@ -1,235 +1,236 @@
-/**
- * The declarations of the commands about the whole cluster.
- */
+/** Declares the commands for cluster administration and access control. */
 import type { CommandTable } from "../declare.ts";
 import { clusterFile, type Options, overrides, ownNode, whole } from "../options.ts";
 
 const limit = whole(0, 100_000_000);
 
-/** Options of the commands that change the members. */
-const change: Options = {
-  "--dry-run": "say what the majority would be, and change nothing",
-  "--no-wait": "do not wait until it is done",
-  "--within <duration>": ["how long to look on", (option) => option.default(300_000, "5m")],
+/** Options shared by membership changes. */
+const changeOptions: Options = {
+  "--dry-run": "show the resulting quorum without changing anything",
+  "--no-wait": "do not wait for the change to complete",
+  "--within <duration>": ["how long to wait for the change to complete", (option) => option.default(300_000, "5m")],
 };
 
-/** Options for the addresses of a new node. */
-const coming: Options = {
-  "--incarnation <hex>": "of its data directory, where two nodes of one name wait",
-  "--peer <host:port>": "where the members dial it (default: what it says itself)",
-  "--http <host:port>": "where clients do; given together with --peer",
-  "--unchecked": "do not look first whether the node is at those addresses",
+/** Options that identify a joining node. */
+const joining: Options = {
+  "--incarnation <hex>": "incarnation of the node's data directory, if two nodes with this ID are waiting to join",
+  "--peer <host:port>": "address for peer traffic (default: the one the node advertises)",
+  "--http <host:port>": "address for client traffic; must be given with --peer",
+  "--unchecked": "skip checking that the node is reachable at these addresses",
 };
 
-export const clusterCommands: CommandTable = {
-  "top [prefix]": {
-    summary: "watch the cluster: nodes, leader, claims, and what is waited for most",
-    details: [
-      "Every node's role, lag and disk, and the locks and semaphores with the longest queues. q quits. Where stdout is no",
-      "terminal, and for programs, it looks once. It goes on without a leader, and while some of the nodes are down.",
-      "A single picture exits with 69 when nobody leads.",
-    ],
-    operands: { prefix: "only locks and semaphores whose names begin so" },
-    options: {
-      "--interval <duration>": ["how often to look", (option) => option.default(2_000, "2s")],
-      "--once": "look once and end",
-    },
-    examples: {
-      "holdfast top": "watch the cluster of this machine",
-      "holdfast top billing/ --interval 500ms": "and of the names only those below billing/",
-      "holdfast top -o json | jq '.nodes[] | {id, role, lagEntries}'": "one picture, for a program",
-    },
-    load: async () => (await import("./top.ts")).top,
-  },
-  cluster: {
-    summary: "look after the cluster",
-    examples: {
-      "holdfast cluster status": "members, leader, how far each has come",
-      "holdfast cluster add n4": "add a node that was started on a directory made by `init --join`",
-      "holdfast cluster transfer-leadership --to n2": "let n2 lead",
-    },
-  },
+export const accessCommands: CommandTable = {
   whoami: {
-    summary: "show the rights of your token",
-    details: "Without one: what everybody may do. Exits with 77 when that is nothing.",
-    examples: { "holdfast whoami --token-file tls/admin.token": "see whether it is the right one" },
+    summary: "show the permissions of your access token",
+    details: "Without a token, shows the permissions of anonymous clients. Exits with 77 if they have none.",
+    examples: { "holdfast whoami --token-file tls/admin.token": "check which token a file contains" },
     load: async () => (await import("./cluster.ts")).whoami,
   },
   token: {
-    summary: "who may do what in a closed cluster",
+    summary: "manage access tokens and their roles",
     examples: {
       "holdfast token set billing acquire:billing/ --to billing.token":
-        "for a program that locks below billing/",
-      "holdfast token ls": "all of them, and what they may do",
+        "create a token for an application that locks names under billing/",
+      "holdfast token ls": "list all tokens and their permissions",
     },
   },
   "token set <name> [grant...]": {
-    summary: "make a token and print it, or change what it may do",
+    summary: "create a token and print its secret, or update its permissions",
     details: [
-      "A grant is a role and the names that it is for: acquire:billing/ for all below it, acquire:billing/close for one,",
-      "read:* for all. Each role has the rights of those before it: monitor, read, acquire, operate, admin. The secret is",
-      "printed once, by the command that makes it.",
+      "A grant is a role and the names it applies to: acquire:billing/ for every name under that prefix, acquire:billing/close",
+      "for one name, read:* for all. Each role includes the preceding ones: monitor, read, acquire, operate, admin. The secret is",
+      "printed only once, when it is created.",
     ],
-    operands: { name: "who it is for, as billing or ci", grant: "as acquire:billing/; none: as they were" },
+    operands: { name: "token name, such as billing or ci", grant: "ROLE:NAMES, such as acquire:billing/ (default: keep the current grants)" },
     options: {
-      "--to <file>": "where to write a new secret, for its owner alone to read; default stdout",
+      "--to <file>": "write a new secret to this file, readable only by its owner (default: stdout)",
       "--expires <duration>":
-        "from now, as 30d: then it takes nothing new, and gives back what it holds; 0: never",
-      "--new-secret": "another secret; the old one is accepted for ten more minutes",
-      "--now": "the old secret ends at once, because others have seen it",
+        "expire after this long, such as 30d; an expired token can release but not acquire (0: never)",
+      "--new-secret": "rotate the secret; the old one stays valid for 10 minutes",
+      "--now": "invalidate the old secret immediately, for example after a leak",
       "--sessions-max <count>": [
-        "live sessions that it may have; 0: nine tenths of all (the default)",
+        "maximum number of live sessions (default 0: 90% of the cluster's limit)",
         limit,
       ],
-      "--claims-max <count>": ["the same for claims, held or waiting", limit],
+      "--claims-max <count>": ["maximum number of held and waiting claims (same default)", limit],
     },
     examples: {
-      "holdfast token set ci acquire:ci/ read:*": "locks below ci/, and a look at everything",
-      "holdfast token set ci --new-secret --now": "others have seen the old one",
-      "holdfast token set ci --sessions-max 50": "a share of the cluster that is enough for it",
+      "holdfast token set ci acquire:ci/ read:*": "allow locking under ci/ and reading everything",
+      "holdfast token set ci --new-secret --now": "replace a leaked secret",
+      "holdfast token set ci --sessions-max 50": "limit the token to 50 sessions",
     },
     load: async () => (await import("./tokens.ts")).setToken,
   },
   "token ls": {
-    summary: "list the tokens, what they may do, and what they have of what they may have",
-    examples: { "holdfast token ls -o json": "for a program" },
+    summary: "list tokens with their permissions and quota usage",
+    examples: { "holdfast token ls -o json": "list them as JSON" },
     load: async () => (await import("./tokens.ts")).listTokens,
   },
   "token delete <name>": {
-    summary: "delete a token: nobody gets in with it any more",
+    summary: "delete a token so that it can no longer authenticate",
     details: [
-      "What its holders have locked stays locked until their leases are over. To end them at once, write",
+      "Locks acquired with the token stay held until their leases expire. To end its sessions immediately, run",
       "`holdfast session kill --of-token NAME --reason TEXT`.",
     ],
-    operands: { name: "the token" },
-    examples: { "holdfast token delete ci": "it is not needed any more" },
+    operands: { name: "token name" },
+    examples: { "holdfast token delete ci": "delete the token ci" },
     load: async () => (await import("./tokens.ts")).deleteToken,
   },
+};
+
+export const clusterCommands: CommandTable = {
+"top [prefix]": {
+summary: "live dashboard of nodes, leader, claims and the most contended locks",
+details: [
+"Shows each node's role, replication lag and disk status, and the locks and semaphores with the longest queues. Press q",
+"to quit. Keeps running while nodes are down or there is no leader. If stdout is not a terminal, or with JSON output, it",
+"prints a single sample and exits, with code 69 if there is no leader.",
+],
+operands: { prefix: "show only locks and semaphores whose names start with this prefix" },
+options: {
+"--interval <duration>": ["refresh interval", (option) => option.default(2_000, "2s")],
+"--once": "print a single sample and exit",
+},
+examples: {
+"holdfast top": "monitor the local cluster",
+"holdfast top billing/ --interval 500ms": "show only locks under billing/, and refresh faster",
+"holdfast top -o json | jq '.nodes[] | {id, role, lagEntries}'": "print a single sample as JSON",
+},
+load: async () => (await import("./top.ts")).top,
+},
+cluster: {
+summary: "manage the cluster: status, membership, backup and restore, settings",
+examples: {
+"holdfast cluster status": "show the members, the leader and replication lag",
+"holdfast cluster add n4": "add a running node that was initialized with `init --join`",
+"holdfast cluster transfer-leadership --to n2": "make n2 the leader",
+},
+},
   "cluster status": {
-    summary: "members, leader, and how far each has come",
-    details: "Answered by any node, by the leader if it can be reached. Exits with 69 when nobody leads.",
+    summary: "show cluster health: members, leader and replication lag",
+    details: "Reports the leader's view if it is reachable, and otherwise that of any node. Exits with 69 if there is no leader.",
     examples: {
-      "holdfast cluster status": "ask the node on this machine",
-      "holdfast cluster status --endpoint http://10.0.3.7:7400 -o json": "ask another one, for a program",
+      "holdfast cluster status": "query the local node",
+      "holdfast cluster status --endpoint http://10.0.3.7:7400 -o json": "query another node and print JSON",
     },
     load: async () => (await import("./cluster.ts")).status,
   },
   "cluster members": {
-    summary: "who counts, and who waits to be added",
-    details: "Answered by any node, by the leader if it can be reached: it alone decides who waits.",
-    examples: { "holdfast cluster members": "names, roles, and the incarnation of each data directory" },
+    summary: "list members and nodes waiting to join",
+    details: "Reports the leader's view if it is reachable, and otherwise that of any node. Only the leader's list of joining nodes is authoritative.",
+    examples: { "holdfast cluster members": "show each member's ID, role and data directory incarnation" },
     load: async () => (await import("./members.ts")).members,
   },
   "cluster add <id>": {
-    summary: "add a node that waits to join, or say where a member has moved",
+    summary: "add a node that is waiting to join, or update a member's addresses",
     details: [
-      "First make the node's data directory with `holdfast init --join` and start it: it waits until it is named here.",
-      "It is sent what the others have, then gets its vote; the command looks on until that is done.",
-      "With --peer and --http and the name of a member: where that one is reached from now on.",
+      "First create the node's data directory with `holdfast init --join` and start the node; it waits until it is added.",
+      "It catches up as a learner and is then promoted to a voter. The command waits for the promotion.",
+      "Given an existing member's ID with --peer and --http, updates that member's addresses.",
     ],
-    operands: { id: "its name" },
-    options: { ...coming, ...change },
+    operands: { id: "node ID" },
+    options: { ...joining, ...changeOptions },
     examples: {
-      "holdfast cluster add n4 --dry-run": "what the majority would be",
-      "holdfast cluster add n4": "add n4 and wait until it has its vote",
-      "holdfast cluster add n2 --peer 10.0.3.8:7410 --http 10.0.3.8:7400": "n2 has moved there",
+      "holdfast cluster add n4 --dry-run": "preview the resulting quorum",
+      "holdfast cluster add n4": "add n4 and wait until it is a voter",
+      "holdfast cluster add n2 --peer 10.0.3.8:7410 --http 10.0.3.8:7400": "update the addresses of n2",
     },
     load: async () => (await import("./members.ts")).add,
   },
   "cluster remove <id>": {
-    summary: "let a member go; it ends with exit code 72",
+    summary: "remove a member; its process exits with 72",
     details:
-      "Refused while a majority of the others does not answer. The leader may be removed too: another one leads then.",
-    operands: { id: "its name" },
-    options: { ...change },
+      "Rejected unless a quorum of the remaining members is reachable. The leader can be removed too; another member takes over.",
+    operands: { id: "member ID" },
+    options: { ...changeOptions },
     examples: {
-      "holdfast cluster remove n4 --dry-run": "what the majority would be",
-      "holdfast cluster remove n4": "four members, or three again",
+      "holdfast cluster remove n4 --dry-run": "preview the resulting quorum",
+      "holdfast cluster remove n4": "remove n4",
     },
     load: async () => (await import("./members.ts")).remove,
   },
   "cluster replace <id>": {
-    summary: "put a node that waits to join in a member's place, in one step",
+    summary: "replace a member with a node that is waiting to join, in one step",
     details: [
-      "For a member whose disk is lost or whose machine is gone: the other members suffice. The node that comes may have",
-      "the same name, with a data directory of its own made by `holdfast init --join`.",
+      "Use this when a member's disk or host is lost; the old member does not need to be reachable. The replacement may reuse",
+      "the member's ID, but needs a new data directory created by `holdfast init --join`.",
     ],
-    operands: { id: "the member that goes" },
-    options: { "--by <id>": "the node that comes (default: one of the same name)", ...coming, ...change },
+    operands: { id: "ID of the member to replace" },
+    options: { "--by <id>": "ID of the replacement (default: the same ID)", ...joining, ...changeOptions },
     examples: {
-      "holdfast cluster replace n3": "n3 was wiped and waits, as a new node, to be n3 again",
-      "holdfast cluster replace n3 --by n4": "n4 comes, n3 goes",
+      "holdfast cluster replace n3": "replace n3 with a reinitialized node of the same ID",
+      "holdfast cluster replace n3 --by n4": "replace n3 with n4",
     },
     load: async () => (await import("./members.ts")).replace,
   },
   "cluster snapshot": {
-    summary: "let the node that is asked make a snapshot now",
+    summary: "trigger a snapshot on one node",
     details:
-      "Nodes make them by themselves (node.snapshotEveryBytes). The node that --endpoint names makes this one.",
+      "Nodes take snapshots automatically (node.snapshotEveryBytes). This command takes one now, on the node given by --endpoint.",
     examples: {
-      "holdfast cluster snapshot --endpoint http://10.0.3.7:7400": "before that node's disk is copied",
+      "holdfast cluster snapshot --endpoint http://10.0.3.7:7400": "take a snapshot before copying that node's disk",
     },
     load: async () => (await import("./backup.ts")).snapshot,
   },
   "cluster backup <file>": {
-    summary: "write the whole state into a file, while the cluster serves",
+    summary: "write an online backup of the cluster state to a file",
     details: [
-      "All that was acknowledged before it was asked for is in it: sessions, claims, locks, semaphores, settings, fences.",
-      "It is verified as it comes and has its name only when it is whole. Nothing secret but the session ids is in it: keep it",
-      "as you keep a data directory.",
+      "The backup contains every write acknowledged before the request: sessions, claims, locks, semaphores, settings and fencing tokens.",
+      "It is verified as it downloads and renamed into place only when complete. Its only secrets are session IDs; protect it",
+      "as you would a data directory.",
     ],
-    operands: { file: "the file to write" },
-    options: { "--force": "overwrite a file that is there" },
+    operands: { file: "output file" },
+    options: { "--force": "overwrite an existing file" },
     examples: {
-      "holdfast cluster backup holdfast-monday.backup": "what `restore` begins a new cluster with",
+      "holdfast cluster backup holdfast-monday.backup": "write a backup for `cluster restore`",
     },
     load: async () => (await import("./backup.ts")).backup,
   },
   "cluster restore <file>": {
     isLocal: true,
-    summary: "create the data directory of one node of a new cluster that begins with a backup",
+    summary: "create a node's data directory for a new cluster from a backup",
     details: [
-      "Once for each founding member, with the same file; then start them all. It is another cluster, with another id: sessions of",
-      "the old one end, their locks come free when their leases and lock-delays are over, and fences go on far above",
-      "those of the backup. Never run it beside the old cluster on the same resources: two clusters know nothing of each other.",
+      "Run this for each initial member with the same file, then start them all. The result is a new cluster with a new ID. The old",
+      "sessions end, their locks become available once their leases and lock-delays expire, and fencing tokens resume far above",
+      "those in the backup. Never run the old and new clusters at once for the same resources: they do not exclude each other.",
     ],
-    operands: { file: "what `cluster backup` wrote" },
+    operands: { file: "a file written by `cluster backup`" },
     options: {
       ...clusterFile,
       ...ownNode,
       ...overrides,
-      "--despite-clock": "also when this machine's clock is behind the backup",
+      "--despite-clock": "restore even if this host's clock is behind the backup's",
     },
     examples: {
       "holdfast cluster restore monday.backup --config cluster.yaml --id n1 --data /var/lib/holdfast":
-        "n1's directory",
+        "restore the data directory of n1",
     },
     load: async () => (await import("./backup.ts")).restore,
   },
   "cluster transfer-leadership": {
-    summary: "hand leadership to another member, before maintenance",
-    options: { "--to <id>": "the member that shall lead (default: the one that is furthest)" },
+    summary: "transfer Raft leadership to another member, for example before maintenance",
+    options: { "--to <id>": "the new leader (default: the most up-to-date member)" },
     examples: {
-      "holdfast cluster transfer-leadership": "to the best one",
-      "holdfast cluster transfer-leadership --to n3": "to n3",
+      "holdfast cluster transfer-leadership": "transfer to the most up-to-date member",
+      "holdfast cluster transfer-leadership --to n3": "transfer to n3",
     },
     load: async () => (await import("./cluster.ts")).transferLeadership,
   },
   "cluster settings": {
-    summary: "the numbers that the whole cluster uses, and how to change one",
+    summary: "show or change cluster-wide settings",
     details:
-      "They are taken from the first leader's file when the cluster is founded, and changed only here.",
+      "Settings are taken from the first leader's cluster file at bootstrap. After that, only `cluster settings set` changes them.",
     examples: {
-      "holdfast cluster settings": "all of them, and what they are",
-      "holdfast cluster settings set lockDelayMs 2s": "change one",
+      "holdfast cluster settings": "list all settings with their descriptions",
+      "holdfast cluster settings set lockDelayMs 2s": "change a setting",
     },
     load: async () => (await import("./cluster.ts")).showSettings,
   },
   "cluster settings set <key> <value>": {
-    summary: "change one setting, on every node at once",
-    details: "What was granted stays granted; a lowered limit refuses newcomers and ends nothing.",
-    operands: { key: "its name, as lockDelayMs", value: "a whole number; times also as 250ms, 10s, 1h" },
-    examples: { "holdfast cluster settings set defaultTtlMs 30s": "sessions that name no ttl" },
+    summary: "change a setting on all nodes",
+    details: "Existing grants are not affected: a lower limit only rejects new requests.",
+    operands: { key: "setting name, such as lockDelayMs", value: "an integer, or for durations a value such as 250ms, 10s or 1h" },
+    examples: { "holdfast cluster settings set defaultTtlMs 30s": "set the default session TTL" },
     load: async () => (await import("./cluster.ts")).setSetting,
   },
 };

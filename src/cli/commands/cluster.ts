@@ -16,12 +16,12 @@ import { ask, connect, createHttpClient, type HttpClient } from "../http-client.
 import { lagOf, uncountedText } from "../messages.ts";
 import { properties, table } from "../output.ts";
 
-/** Returns 69 when the cluster has no leader. */
+/** Prints the cluster status. Returns 69 if the cluster has no leader. */
 export async function status({ options, output }: Online): Promise<number> {
-  const answer = await leadersView(connect(options));
-  const { name, clusterId, node, leader, term, revision, counts, members } = answer.body;
-  const isCounted = await hasCounts(answer.body);
-  const facts = {
+  const response = await leadersView(connect(options));
+  const { name, clusterId, node, leader, term, revision, counts, members } = response.body;
+  const isCounted = await hasCounts(response.body);
+  const fields = {
     cluster: name,
     id: clusterId,
     leader: leader ?? "none",
@@ -31,7 +31,7 @@ export async function status({ options, output }: Online): Promise<number> {
     claims: isCounted
       ? `${counts.claimsHeld} held, ${counts.claimsWaiting} waiting`
       : `? (${uncountedText(node)})`,
-    ...(isCounted && counts.notes !== undefined ? { notes: notesText(counts) } : {}),
+    ...(isCounted && counts.notes !== undefined ? { notes: formatNoteUsage(counts) } : {}),
     log: `${counts.logBytes} bytes`,
   };
   const rows = members.map((member) => {
@@ -40,52 +40,55 @@ export async function status({ options, output }: Online): Promise<number> {
     const secured = members.some(({ certificateExpiresAt }) => certificateExpiresAt !== undefined);
     return { node: id, role, state, http, ...lagOf(member), ...(secured ? { certificate: until } : {}) };
   });
-  output.data(answer, [properties(facts), "", table(rows)].join("\n"));
+  output.data(response, [properties(fields), "", table(rows)].join("\n"));
   if (leader !== undefined) return exitCodes.ok;
   output.note(
     "no-leader",
-    `the cluster has no leader at this moment, as ${node} sees it\nA majority of its members has to run and to reach each other: start those that are down.`,
+    `${node} reports that the cluster has no leader\nA quorum of members must be running and able to reach each other. Start any that are down.`,
   );
   return exitCodes.unavailable;
 }
 
 export async function whoami({ options, output }: Online): Promise<void> {
-  const answer = await ask<WhoamiView>(options, { method: "GET", path: "/v1/whoami" });
-  const { name = "nobody: no token was presented", id, grants, expiresAt } = answer.body;
-  const rights = grants.map(({ role, names }) => `${role} ${names}`);
-  output.data(answer, properties({ name, token: id, rights, until: expiresAt }));
+  const response = await ask<WhoamiView>(options, { method: "GET", path: "/v1/whoami" });
+  const { name = "anonymous (no token)", id, grants, expiresAt } = response.body;
+  const permissions = grants.map(({ role, names }) => `${role} ${names}`);
+  output.data(response, properties({ name, token: id, permissions, expires: expiresAt }));
 }
 
-/** The leader's view, because only the leader knows how far the others are. If it cannot be reached, the view of the node that answered. */
+/**
+ * Returns the leader's view, because only the leader knows each member's replication progress. If the leader
+ * is unreachable, returns the view of the node that responded.
+ */
 export async function leadersView(client: HttpClient, signal?: AbortSignal): Promise<Answer<ClusterView>> {
   const request = { method: "GET", path: "/v1/cluster", signal } as const;
-  const answer = mustSucceed<ClusterView>(await client.request(request));
-  const { node, leader, members } = answer.body;
+  const response = mustSucceed<ClusterView>(await client.request(request));
+  const { node, leader, members } = response.body;
   const url = members.find(({ id }) => id === leader)?.http;
-  if (leader === undefined || leader === node || url === undefined) return answer;
+  if (leader === undefined || leader === node || url === undefined) return response;
   const leaderClient = createHttpClient({ endpoints: [url], timeoutMs: Math.min(client.timeoutMs, 1000) });
   return leaderClient.request(request).then(
-    (said) => mustSucceed<ClusterView>(said),
-    () => answer,
+    (leaderResponse) => mustSucceed<ClusterView>(leaderResponse),
+    () => response,
   );
 }
 
-function notesText({ notes, noteBytes, noteBytesMax }: ClusterView["counts"]): string {
+function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts"]): string {
   return `${notes}, ${noteBytes}${noteBytesMax === undefined ? "" : ` of ${noteBytesMax}`} bytes`;
 }
 
-const countsMs = 1_000;
+const countsTimeoutMs = 1_000;
 
 /**
- * False when the counts of this view are not valid: its node has restarted, and does not know how much of its log is committed until a
- * leader tells it. Until then it also refuses stale reads.
+ * Returns false if the view's counts are not valid: its node has restarted and does not know its commit index
+ * until a leader sends it. Until then the node also rejects stale reads.
  */
 export async function hasCounts({ leader, revision, node, members }: ClusterView): Promise<boolean> {
   if (leader !== undefined) return true;
   if (revision === 0) return false;
   const url = members.find(({ id }) => id === node)?.http;
   if (url === undefined) return true;
-  const signal = AbortSignal.timeout(countsMs);
+  const signal = AbortSignal.timeout(countsTimeoutMs);
   const path = "/v1/oldest?consistency=stale&limit=1";
   return exchange(`${url}${path}`, { signal }).then(
     ({ status }) => status !== 503,
@@ -93,9 +96,9 @@ export async function hasCounts({ leader, revision, node, members }: ClusterView
   );
 }
 
-/** How long the command waits for a new leader. The consensus core gives up a transfer much sooner. */
+/** How long the command waits for a new leader. Raft itself aborts a transfer much sooner. */
 const transferMsMax = 10_000;
-const askEveryMs = 100;
+const pollIntervalMs = 100;
 
 export async function transferLeadership({
   options,
@@ -103,58 +106,60 @@ export async function transferLeadership({
 }: Online<{ readonly to?: string }>): Promise<void> {
   const client = connect(options);
   const path = "/v1/cluster:transfer-leadership";
-  const answer = mustSucceed<{ readonly target: string }>(
+  const response = mustSucceed<{ readonly target: string }>(
     await client.request({ method: "POST", path, body: { to: options.to } }),
   );
-  const { target } = answer.body;
-  const leader = await newLeader(client, target);
-  output.data(answer, leader === target ? `${target} leads` : "");
+  const { target } = response.body;
+  const leader = await waitForLeader(client, target);
+  output.data(response, leader === target ? `${target} is now the leader` : "");
   if (leader === target) return;
-  const detail = `the hand-over to ${target} did not take place: ${leader ?? "nobody"} leads`;
+  const detail = `leadership transfer to ${target} failed (current leader: ${leader ?? "none"})`;
   throw new CliError({ exitCode: exitCodes.failed, code: "not-transferred", detail });
 }
 
-/** Returns the leader's name as soon as it is `target`, or when the transfer can no longer be under way. */
-async function newLeader(client: HttpClient, target: string): Promise<string | undefined> {
+/** Polls until `target` is the leader or the transfer has timed out, and returns the current leader's ID. */
+async function waitForLeader(client: HttpClient, target: string): Promise<string | undefined> {
   const startedMs = performance.now();
   for (;;) {
-    const answer = await client.request({ method: "GET", path: "/v1/cluster" });
-    if (answer.status !== 200) throw apiFailure(answer);
-    const { leader } = viewOf<ClusterView>(answer) ?? {};
+    const response = await client.request({ method: "GET", path: "/v1/cluster" });
+    if (response.status !== 200) throw apiFailure(response);
+    const { leader } = viewOf<ClusterView>(response) ?? {};
     if (leader === target || performance.now() - startedMs > transferMsMax) return leader;
-    await sleep(askEveryMs);
+    await sleep(pollIntervalMs);
   }
 }
 
 const settingsPath = "/v1/cluster/settings";
 
 export async function showSettings({ options, output }: Online): Promise<void> {
-  const answer = await ask<SettingsView>(options, { method: "GET", path: settingsPath });
+  const response = await ask<SettingsView>(options, { method: "GET", path: settingsPath });
   const rows = settingNames.map((name) => {
-    return { setting: name, value: answer.body.settings[name], "what it is": settingBounds[name].doc };
+    return { setting: name, value: response.body.settings[name], description: settingBounds[name].doc };
   });
-  output.data(answer, table(rows));
+  output.data(response, table(rows));
 }
 
 export async function setSetting({ operands, options, output }: Online): Promise<void> {
   const [name = "", text = ""] = operands;
   if (!isSettingName(name)) {
     const guess = closest(name, settingNames);
-    const known = guess === undefined ? `known are ${settingNames.join(", ")}` : `did you mean ${guess}?`;
-    throw usageError(`${JSON.stringify(name)} is no setting: ${known}`);
+    const known = guess === undefined ? `valid settings are ${settingNames.join(", ")}` : `did you mean ${guess}?`;
+    throw usageError(`unknown setting ${JSON.stringify(name)}: ${known}`);
   }
-  const request = { method: "PUT", path: settingsPath, body: { [name]: valueOf(name, text) } } as const;
-  // The setting is called by the name of its field, even if another command has a flag for this field.
-  const answer = await ask<SettingsView>(options, request, (field) => field.replace(/^\//, ""));
-  output.data(answer, `${name} is ${answer.body.settings[name]}`);
+  const request = { method: "PUT", path: settingsPath, body: { [name]: parseSettingValue(name, text) } } as const;
+  // Report errors under the setting's field name, even if another command has a flag for that field.
+  const response = await ask<SettingsView>(options, request, (field) => field.replace(/^\//, ""));
+  output.data(response, `${name} set to ${response.body.settings[name]}`);
 }
 
-/** A bare number is in the setting's own unit; times may be written as durations. */
-function valueOf(name: SettingName, text: string): number {
+/**
+ * Parses a setting's value. A bare number is in the setting's own unit; time settings also accept a duration.
+ */
+function parseSettingValue(name: SettingName, text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   const isTime = /Ms(Max)?$/.test(name);
   const ms = isTime ? parseDuration(text) : undefined;
   if (ms !== undefined) return ms;
-  const unit = isTime ? " of milliseconds, or a duration as 10s" : "";
-  throw usageError(`${name} takes a whole number${unit}, not ${text}`);
+  const unit = isTime ? " of milliseconds or a duration such as 10s" : "";
+  throw usageError(`${name} must be a whole number${unit}, got ${text}`);
 }

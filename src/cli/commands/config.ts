@@ -1,6 +1,6 @@
 /**
- * `holdfast config check`, `show` and `schema`: checks a cluster file, shows the configuration after defaults, environment and flags, and
- * prints the schema.
+ * `holdfast config check`, `show` and `schema`: validate a cluster file, print the effective configuration
+ * after defaults, environment and flags, and print the JSON Schema.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
     const warnings = [...warned, ...certificateWarnings(config)];
     const { clusterName } = config;
     const members = config.members.map(({ id }) => id);
-    const text = `${file} is right: ${clusterName}, members ${members.join(", ")}`;
+    const text = `${file} is valid: cluster ${clusterName}, members ${members.join(", ")}`;
     output.line(
       { file, valid: true, clusterName, members, warnings, problems: [] },
       [text, ...warnings.map((warning) => `warning: ${warning}`)].join("\n"),
@@ -44,14 +44,14 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
 }
 
 /**
- * A node's machine has only its own folder of certificates, and an operator's machine has all of them. So only the folders that exist are
- * checked.
+ * Checks only the certificate directories that exist: a node's host has just its own, while an operator's
+ * host has all of them.
  */
 function certificateWarnings({ clusterName, members, security: { tls } }: ClusterConfig): readonly string[] {
   if (tls === undefined) return [];
   const present = members.filter(({ id }) => existsSync(join(tls, id)));
   if (present.length === 0)
-    return [`${tls} has no folder for any member: make them with \`holdfast cert --config FILE\``];
+    return [`${tls} contains no member certificates: create them with \`holdfast cert --config FILE\``];
   return present.flatMap(({ id }) => {
     try {
       readNodeFolder(join(tls, id), { clusterName, id }, new Date());
@@ -86,7 +86,7 @@ export async function configShow(
   else output.data({ text: JSON.stringify({ file, values: shown }), body: { file, values: shown } }, text);
 }
 
-/** The usual order of a cluster file: its name, the members, the rest. */
+/** Sorts values in the conventional order of a cluster file: cluster name, members, everything else. */
 function inOrder<Value>([name, ...others]: readonly (readonly [path: string, value: Value])[]) {
   const isMember = ([path]: readonly [string, Value]): boolean => path.startsWith("members[");
   const rest = others.filter((one) => !isMember(one));

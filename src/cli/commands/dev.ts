@@ -1,6 +1,7 @@
 /**
- * `holdfast dev`: a whole cluster on this machine. Prepares its directory, starts the nodes, waits until they serve, prints the next
- * commands, and reports the events of the nodes. A node that dies is reported, and is started again only when the user asks for it.
+ * `holdfast dev`: runs a local cluster. Prepares its directory, starts the nodes, waits until they are ready,
+ * prints example commands, and reports node events. A node that dies is reported, and restarted only at the
+ * user's request.
  */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -18,22 +19,22 @@ import { exitCodes } from "../exit-codes.ts";
 import { shareFiles } from "../options.ts";
 import { columns, type Output, paint } from "../output.ts";
 
-/** The pause between two checks of who leads. */
-const askEveryMs = 250;
-/** The same pause while all nodes run and know a leader. */
-const quietMs = 1_000;
-/** After this time without a leader, the command says so. */
-const patienceMs = 15_000;
+/** Interval between polls for the leader. */
+const pollIntervalMs = 250;
+/** The poll interval while all nodes are running and a leader is known. */
+const idlePollIntervalMs = 1_000;
+/** The command prints a notice after this long without a leader. */
+const noLeaderNoticeMs = 15_000;
 
 export async function dev({ options, output }: Invocation<DevDirectoryOptions>): Promise<number> {
   const directory = await prepareDevDirectory(options);
   const { tls } = directory;
-  // For the requests that this command sends to its nodes.
+  // Credentials for the requests that this command sends to its nodes.
   if (tls !== undefined) shareFiles({ ca: join(tls, "ca.crt"), tokenFile: join(tls, "admin.token") });
   return new DevCluster(directory, output).run();
 }
 
-/** The leader of the newest term for which any node knows a leader. */
+/** The leader of the highest term for which any node knows one. */
 interface Leadership {
   readonly leader: string;
   readonly term: number;
@@ -43,7 +44,7 @@ class DevCluster {
   readonly #directory: DevDirectory;
   readonly #output: Output;
   readonly #processes = new Map<string, NodeProcess>();
-  /** Nodes that were killed on purpose. */
+  /** Nodes that the user killed deliberately. */
   readonly #killed = new Set<string>();
   #leader: Leadership | undefined;
   #isReady = false;
@@ -76,7 +77,7 @@ class DevCluster {
     restoreTerminal();
     clearTimeout(this.#timer);
     await Promise.all([...this.#processes.values()].map((running) => running.stop()));
-    this.#output.note("stopped", "all nodes are stopped");
+    this.#output.note("stopped", "all nodes stopped");
     return code;
   }
 
@@ -91,21 +92,21 @@ class DevCluster {
     const killed = this.#killed.delete(node.id);
     const { exitCode, signal, text } = exit;
     const how = signal === undefined ? `exit code ${exitCode}` : signal;
-    const why = text === undefined ? `see ${node.logPath}` : text.replaceAll("\n", "\n  ");
-    const facts = { node: node.id, exitCode, signal, killed, detail: text, log: node.logPath };
+    const reason = text === undefined ? `see ${node.logPath}` : text.replaceAll("\n", "\n  ");
+    const fields = { node: node.id, exitCode, signal, killed, detail: text, log: node.logPath };
     this.#output.line(
-      { event: "node-down", ...facts },
-      killed ? `${node.id} is down, killed` : `${paint("red", `${node.id} is down`)} (${how}): ${why}`,
+      { event: "node-down", ...fields },
+      killed ? `${node.id} is down (killed)` : `${paint("red", `${node.id} is down`)} (${how}): ${reason}`,
     );
-    const isFounding = this.#directory.isNew && !this.#isReady;
+    const isBootstrapping = this.#directory.isNew && !this.#isReady;
     const isLast = [...this.#processes.values()].every((running) => running.exit !== undefined);
-    if ((isLast && !hasKeys()) || isFounding) this.#end(exitCode || exitCodes.fault);
+    if ((isLast && !hasKeys()) || isBootstrapping) this.#end(exitCode || exitCodes.fault);
   }
 
   async #watch(sinceMs: number): Promise<void> {
     const views = await Promise.all(this.#running().map((running) => running.look()));
     if (this.#isStopping) return;
-    // When npm is told to end, it ends only its shell.
+    // npm forwards a termination signal only to its shell, so exit when reparented.
     if (process.env["npm_lifecycle_event"] !== undefined && process.ppid !== this.#parent)
       return this.#end(exitCodes.ok);
     const known = views.flatMap(({ leader, term }): readonly Leadership[] =>
@@ -116,24 +117,24 @@ class DevCluster {
       if (!this.#isReady) {
         if (views.every(({ isReady }) => isReady)) this.#ready(leader, sinceMs);
       } else if (leader.leader !== this.#leader?.leader) {
-        // Prints the page of the new leader, because the browser may show that of a node that has ended.
+        // Print the new leader's status page URL, because the browser may still show that of a stopped node.
         const page = this.#processes.get(leader.leader)?.http;
-        const text = `${paint("bold", leader.leader)} leads (term ${leader.term}): ${page}/`;
+        const text = `${paint("bold", leader.leader)} is the leader (term ${leader.term}): ${page}/`;
         this.#output.line({ event: "leader", ...leader }, text);
       }
       this.#leader = leader;
     } else if (this.#leader !== undefined && 2 * views.length <= this.#directory.nodes.length) {
-      // Forgets the leader, so that the next one is announced even if it is the same node.
+      // Forget the leader so that the next one is announced even if it is the same node.
       this.#leader = undefined;
-      const remedy = hasKeys() ? "r starts again what is down" : "stop `holdfast dev` and start it again";
-      const text = `${paint("red", "no majority runs")}: no lock can be taken or kept; ${remedy}`;
+      const remedy = hasKeys() ? "press r to restart the stopped nodes" : "restart `holdfast dev`";
+      const text = `${paint("red", "quorum lost")}: locks cannot be acquired or renewed; ${remedy}`;
       this.#output.line({ event: "no-majority" }, text);
     }
     const waitedMs = performance.now() - sinceMs;
     const isQuiet = this.#isReady && leader !== undefined && views.length === this.#directory.nodes.length;
-    this.#timer = setTimeout(() => void this.#watch(sinceMs), isQuiet ? quietMs : askEveryMs);
-    if (!this.#isReady && waitedMs > patienceMs && waitedMs % patienceMs < askEveryMs) {
-      this.#output.note("waiting", `no leader yet; the nodes log to ${this.#directory.path}/*.log`);
+    this.#timer = setTimeout(() => void this.#watch(sinceMs), isQuiet ? idlePollIntervalMs : pollIntervalMs);
+    if (!this.#isReady && waitedMs > noLeaderNoticeMs && waitedMs % noLeaderNoticeMs < pollIntervalMs) {
+      this.#output.note("waiting", `no leader yet; see the node logs in ${this.#directory.path}/*.log`);
     }
   }
 
@@ -161,12 +162,12 @@ class DevCluster {
         paint("bold", head.toUpperCase()),
         ...lines,
         "",
-        `See it in a browser: ${endpoints[0]}/`,
+        `Status page: ${endpoints[0]}/`,
         "",
         ...nextCommands(endpoints, this.#directory.tls),
         "",
-        `Ready after ${Math.round(performance.now() - sinceMs)} ms. ${this.#directory.tls === undefined ? "For development only: nothing is encrypted, nobody is authenticated." : "For development only: every node and the first token are on this machine."}`,
-        ...(hasKeys() ? ["q quits, k kills the leader, r starts again what is down"] : []),
+        `Ready after ${Math.round(performance.now() - sinceMs)} ms. ${this.#directory.tls === undefined ? "For development only: no TLS and no authentication." : "For development only: all nodes and the admin token are on this host."}`,
+        ...(hasKeys() ? ["Keys: q quits, k kills the leader, r restarts stopped nodes"] : []),
       ].join("\n"),
     );
     this.#output.line({ event: "leader", ...leader }, "");
@@ -175,7 +176,7 @@ class DevCluster {
   #killLeader(): void {
     const running = this.#processes.get(this.#leader?.leader ?? "");
     if (running === undefined || running.exit !== undefined) {
-      this.#output.note("keys", "nobody leads at this moment");
+      this.#output.note("keys", "there is no leader at the moment");
       return;
     }
     this.#killed.add(running.node.id);
@@ -186,31 +187,31 @@ class DevCluster {
     const down = [...this.#processes.values()].filter(({ exit }) => exit !== undefined);
     for (const { node } of down) this.#start(node, true);
     const names = down.map(({ node: { id } }) => `${id} (pid ${this.#processes.get(id)?.pid})`).join(", ");
-    this.#output.note("keys", down.length === 0 ? "every node runs" : `starting ${names} again`);
+    this.#output.note("keys", down.length === 0 ? "all nodes are running" : `restarting ${names}`);
   }
 }
 
 /**
- * Two requests that acquire a lock. The session lives long enough to type the second one. Its lock is held for that long, so the examples
- * of the README use another lock. The ids are fixed, so the same lines work again. The lines do without `--json`, which curl has only since
- * 7.82.
+ * Returns two example requests that acquire a lock. The session's TTL leaves enough time to type the second
+ * one. The lock stays held that long, so the README's examples use a different lock. The IDs are fixed, so
+ * the same lines can be run again. They avoid `--json`, which requires curl 7.82.
  */
 export function nextCommands(endpoints: readonly string[], tls?: string): readonly string[] {
   const [endpoint = ""] = endpoints;
   const id = `demo-${randomBytes(8).toString("hex")}`;
-  const who = tls === undefined ? "-sSL" : `-K '${join(tls, "curl")}'`;
-  const post = `curl ${who} -w '\\n' -H 'content-type: application/json' -d`;
+  const authFlags = tls === undefined ? "-sSL" : `-K '${join(tls, "curl")}'`;
+  const post = `curl ${authFlags} -w '\\n' -H 'content-type: application/json' -d`;
   const files =
     tls === undefined
       ? ""
       : ` HOLDFAST_CA='${join(tls, "ca.crt")}' HOLDFAST_TOKEN_FILE='${join(tls, "admin.token")}'`;
-  const isFoundAnyway = endpoints.every((each) => localEndpoints.includes(each));
+  const isDefaultEndpoints = endpoints.every((each) => localEndpoints.includes(each));
   return [
-    "Try, in another terminal, a session and a lock in it:",
+    "In another terminal, open a session and acquire a lock:",
     `  ${post} '{"sessionId":"${id}","label":"demo","ttlMs":600000}' ${endpoint}/v1/sessions`,
     `  ${post} '{"sessionId":"${id}","claimId":"${id}"}' ${endpoint}/v1/locks/try-it:acquire`,
-    ...(isFoundAnyway
+    ...(isDefaultEndpoints
       ? []
-      : ["For programs and commands:", `  export HOLDFAST_ENDPOINTS=${endpoints.join(",")}${files}`]),
+      : ["To point clients and the CLI at this cluster:", `  export HOLDFAST_ENDPOINTS=${endpoints.join(",")}${files}`]),
   ];
 }

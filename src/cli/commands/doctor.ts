@@ -1,6 +1,6 @@
 /**
- * `holdfast doctor` and `log dump`: show what the data directory of a stopped node contains, what a start of the node would do, and the
- * entries of its log.
+ * `holdfast doctor` and `log dump`: inspect the data directory of a stopped node, showing its contents, what
+ * would happen on startup, and its log entries.
  */
 
 import { once } from "node:events";
@@ -14,33 +14,33 @@ import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { pathOf } from "../operands.ts";
 import { jsonOf, paint, properties } from "../output.ts";
 
-/** Examines copies of the files, and removes them when `look` is done. */
-async function examined<Result>(
+/** Examines copies of the directory's files, and removes the copies once `inspect` settles. */
+async function withExamination<Result>(
   operand: string | undefined,
-  look: (examination: Examination) => Promise<Result>,
+  inspect: (examination: Examination) => Promise<Result>,
 ): Promise<Result> {
   const path = pathOf(operand, "data directory");
   const [{ createWorkshop }, { examineDirectory }] = await Promise.all([
     import("../doctor/copy.ts"),
     import("../doctor/examine.ts"),
   ]);
-  const workshop = createWorkshop();
+  const tempDir = createWorkshop();
   try {
-    return await look(await examineDirectory(path, workshop));
+    return await inspect(await examineDirectory(path, tempDir));
   } finally {
-    workshop.remove();
+    tempDir.remove();
   }
 }
 
 export function doctor({ operands, output }: Invocation): Promise<number> {
-  return examined(operands[0], async ({ report }) => {
-    output.line(report, doctorText(report));
+  return withExamination(operands[0], async ({ report }) => {
+    output.line(report, formatReport(report));
     return report.verdict.exitCode;
   });
 }
 
-/** The verdict first, then the facts of each part. */
-function doctorText(report: DoctorReport): string {
+/** Formats the report: the verdict first, then the details of each component. */
+function formatReport(report: DoctorReport): string {
   const { verdict, warnings, refused, unfinished } = report;
   const [first = "", ...more] = verdict.text.split("\n");
   const isFine = verdict.exitCode === 0;
@@ -64,28 +64,28 @@ function section(name: string, body: string): readonly string[] {
 function refusedLines({ text, without }: NonNullable<DoctorReport["refused"]>): readonly string[] {
   const now =
     without.exitCode === 0
-      ? "Nothing of that shows any more, which proves nothing: the open that found it may have wiped its traces."
-      : `It still shows: ${printable(without.text.split("\n")[0] ?? "")}`;
+      ? "The problem is no longer detectable, but that proves nothing: the startup that found it may have erased the evidence."
+      : `The problem is still present: ${printable(without.text.split("\n")[0] ?? "")}`;
   return ["", paint("bold", "REFUSED"), `  ${printable(text)}`, `  ${now}`];
 }
 
 function identityLines({ identity }: DoctorReport): string {
-  if (identity === undefined) return "there is none";
+  if (identity === undefined) return "missing";
   if (!identity.readable) return printable(identity.why);
-  const { clusterName: cluster, name: node, incarnation, state, clusterId, founders } = identity;
-  const members = Object.entries(founders ?? {}).map(([name, one]) => `${name}@${one}`);
+  const { clusterName: cluster, name: node, incarnation, state, clusterId, founders: initialMembers } = identity;
+  const members = Object.entries(initialMembers ?? {}).map(([name, one]) => `${name}@${one}`);
   return properties({
     cluster,
     node,
     incarnation,
     state,
     "cluster id": clusterId,
-    founders: founders && members.join(" "),
+    "initial members": initialMembers && members.join(" "),
   });
 }
 
 function anchorLines({ anchor }: DoctorReport): string {
-  if (anchor === undefined) return "there is none";
+  if (anchor === undefined) return "missing";
   if (!anchor.readable) return printable(anchor.why);
   const slots = anchor.slots.map((slot) => (slot.readable ? `step ${slot.step}` : slot.why));
   const { step, term, vote = "none" } = anchor;
@@ -93,42 +93,42 @@ function anchorLines({ anchor }: DoctorReport): string {
 }
 
 function storeLines({ store }: DoctorReport): string {
-  if (store === undefined) return "there is none";
+  if (store === undefined) return "missing";
   if (!store.readable) return printable(store.why);
   const { step, term, vote = "none", boundary, first, last, snapshot, torn, complaints, faults } = store;
   return properties({
     step,
     term,
     vote: step === undefined ? undefined : vote,
-    boundary: placeText(boundary),
-    snapshot: snapshot && placeText(snapshot),
-    first: first && placeText(first),
-    last: last && placeText(last),
+    boundary: formatPosition(boundary),
+    snapshot: snapshot && formatPosition(snapshot),
+    first: first && formatPosition(first),
+    last: last && formatPosition(last),
     entries: `${store.entries}, ${store.logBytes} bytes; ${store.fileBytes} bytes in files`,
-    torn: torn.map((name) => `${name} ends in the middle of a write, as after a crash`),
+    torn: torn.map((name) => `${name} ends in a partial write, as expected after a crash`),
     complaint: complaints,
     fault: faults,
   });
 }
 
-function placeText({ index, term }: PlaceFacts): string {
-  return index === 0 ? "nothing was given up" : `entry ${index} of term ${term}`;
+function formatPosition({ index, term }: PlaceFacts): string {
+  return index === 0 ? "none (nothing compacted)" : `entry ${index} of term ${term}`;
 }
 
 function snapshotLines(snapshots: readonly SnapshotFacts[]): string {
-  if (snapshots.length === 0) return "there are none";
+  if (snapshots.length === 0) return "none";
   return snapshots.flatMap((one) => [snapshotLine(one), ...snapshotDetails(one)]).join("\n");
 }
 
 function snapshotLine({ file, bytes, whole, why, place }: SnapshotFacts): string {
-  const state = whole ? "whole" : `of no use: ${printable(why ?? "")}`;
-  return `${file}  ${bytes} bytes, ${state}${place === undefined ? "" : `; ${placeWords[place]}`}`;
+  const state = whole ? "intact" : `unusable: ${printable(why ?? "")}`;
+  return `${file}  ${bytes} bytes, ${state}${place === undefined ? "" : `; ${snapshotRoles[place]}`}`;
 }
 
-const placeWords = {
-  newest: "the newest that the log tells of",
-  older: "an older one, for when the newest cannot be read",
-  unknown: "the log does not tell of it: a start removes it",
+const snapshotRoles = {
+  newest: "the latest snapshot recorded in the log",
+  older: "an older snapshot, kept as a fallback",
+  unknown: "not recorded in the log; removed on the next start",
 } as const satisfies Record<NonNullable<SnapshotFacts["place"]>, string>;
 
 function snapshotDetails(snapshot: SnapshotFacts): readonly string[] {
@@ -137,8 +137,8 @@ function snapshotDetails(snapshot: SnapshotFacts): readonly string[] {
     term,
     time: time === undefined ? undefined : `${time} ms of cluster time`,
     voters: voters?.join(" "),
-    "old half": outgoing?.join(" "),
-    "wished for": wished?.join(" "),
+    "outgoing voters": outgoing?.join(" "),
+    "target voters": wished?.join(" "),
     "state hash": stateHash,
   });
   return lines === "" ? [] : lines.split("\n").map((line) => `  ${line}`);
@@ -149,44 +149,47 @@ export interface LogDumpOptions {
   readonly to?: number;
 }
 
-/** The entries of a stopped node, one JSON object a line, whatever the format. */
+/** Prints the log entries of a stopped node as NDJSON, regardless of the output format. */
 export async function logDump({ operands, options }: Invocation<LogDumpOptions>): Promise<void> {
   const { from = 0, to = Number.MAX_SAFE_INTEGER } = options;
-  if (from > to) throw usageError(`--from ${from} is behind --to ${to}: write the lower index with --from`);
-  await examined(operands[0], async ({ storeCopy, report }) => {
+  if (from > to) throw usageError(`--from (${from}) must not be greater than --to (${to})`);
+  await withExamination(operands[0], async ({ storeCopy, report }) => {
     const { dumpLog, emptyHead } = await import("../doctor/dump.ts");
     const none = report.verdict.kind === "new" ? [emptyHead] : [];
-    const { isClosed, fault } = await print(
+    const { isClosed, fault: failure } = await print(
       storeCopy === undefined ? none : dumpLog(storeCopy, { from, to }),
     );
     if (isClosed) return;
     const { kind, exitCode, text } = report.verdict;
     if (exitCode !== exitCodes.ok) throw new CliError({ exitCode, code: kind, detail: text });
-    if (fault === undefined) return;
-    throw new CliError({ exitCode: exitCodes.fault, code: "undecodable", detail: fault });
+    if (failure === undefined) return;
+    throw new CliError({ exitCode: exitCodes.fault, code: "undecodable", detail: failure });
   });
 }
 
-/** Prints to stdout, no faster than it is read. `isClosed`: the reader of stdout has ended. This is no error (`main.ts`). */
+/**
+ * Prints to stdout with backpressure. `isClosed` means that the reader closed stdout, which is not an error
+ * (see `main.ts`).
+ */
 async function print(
   lines: Iterable<DumpLine> | AsyncIterable<DumpLine>,
 ): Promise<{ readonly isClosed: boolean; readonly fault: string | undefined }> {
   const { stdout } = process;
-  const gone = new AbortController();
-  const { signal } = gone;
-  const close = (): void => gone.abort();
+  const closed = new AbortController();
+  const { signal } = closed;
+  const close = (): void => closed.abort();
   stdout.once("error", close).once("close", close);
   let undecodable = 0;
-  let fault: string | undefined;
+  let failure: string | undefined;
   try {
     for await (const line of lines) {
       if ("undecodable" in line) undecodable++;
       if (!stdout.write(`${jsonOf(line)}\n`)) await once(stdout, "drain", { signal }).catch(() => undefined);
       if (signal.aborted) break;
     }
-    if (undecodable > 0) fault = `${undecodable} of the entries cannot be decoded`;
+    if (undecodable > 0) failure = `${undecodable} of the entries cannot be decoded`;
   } catch (error) {
-    fault = errorText(error);
+    failure = errorText(error);
   }
-  return { isClosed: signal.aborted, fault };
+  return { isClosed: signal.aborted, fault: failure };
 }

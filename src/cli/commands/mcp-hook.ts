@@ -1,7 +1,7 @@
 /**
- * `holdfast mcp --hook`: a coding agent's program runs this before its tools. An edit takes the lock of its file, or is refused because
- * somebody else has it. `--hook pre-commit` is for git, and refuses a commit of files that others have. Both pass unchecked only if the
- * cluster is unreachable. Any other failure blocks them.
+ * `holdfast mcp --hook`: run by a coding agent's client before each tool call. An edit locks its file, or is
+ * blocked if another client holds the lock. `--hook pre-commit` is a git hook that blocks commits of files
+ * locked by others. Both fail open only if the cluster is unreachable; any other failure blocks.
  */
 import { existsSync } from "node:fs";
 import { resolve, sep } from "node:path";
@@ -29,237 +29,253 @@ import { checkoutOf, cloneName } from "../mcp/repository.ts";
 import { type McpCommandOptions, thingsOf } from "../mcp-options.ts";
 import { jsonOf } from "../output.ts";
 
-type Given = Online<McpCommandOptions>;
+type HookInvocation = Online<McpCommandOptions>;
 
-/** With this exit code, the programs of all agents refuse the tool and give the agent what is on stderr. */
-const refused = 2;
-/** Nobody is kept from working for longer by a cluster that does not answer. Most elections take less. */
+/** On this exit code, every supported agent client blocks the tool call and passes stderr to the agent. */
+const blockExitCode = 2;
+/** The longest that an unresponsive cluster may delay an edit. Most elections are faster. */
 const editMsMax = 1_800;
-/** Claude Code ends a hook at the end of a session after 1.5 s. */
+/** Claude Code kills a session-end hook after 1.5 s. */
 const endMsMax = 1_000;
 const defaultTtlMs = 600_000;
 
-export async function hook(given: Given): Promise<number> {
-  if (given.options.maxHold !== undefined)
-    throw usageError("--max-hold is for the tools: with --hook, an agent's locks end when it has finished");
-  if (given.options.hook === "pre-commit") return commit(given);
-  const event = await eventOnStdin();
+export async function hook(invocation: HookInvocation): Promise<number> {
+  if (invocation.options.maxHold !== undefined)
+    throw usageError("--max-hold cannot be combined with --hook: hook locks are released when the agent finishes");
+  if (invocation.options.hook === "pre-commit") return commit(invocation);
+  const event = await readEvent();
   if (event === undefined)
-    throw usageError("stdin has no event of an agent's program: see docs/AGENTS.md for the lines to add");
+    throw usageError("expected an agent hook event on stdin: see docs/AGENTS.md for the setup");
   switch (event.kind) {
     case "edit":
-      return edit(given, event);
+      return edit(invocation, event);
     case "lock":
-      return event.agent === event.name ? exitCodes.ok : refuse(nameText(event.name));
+      return event.agent === event.name ? exitCodes.ok : block(formatNameHint(event.name));
     case "end":
-      return end(given, event.name);
+      return end(invocation, event.name);
     default:
       return exitCodes.ok;
   }
 }
 
-/** Undefined when stdin ends without an event. It need not end after one: some programs leave it open. */
-async function eventOnStdin(): Promise<HookEvent | undefined> {
+/**
+ * Reads one hook event. Returns undefined if stdin ends without one. Does not wait for EOF, because some
+ * clients leave stdin open.
+ */
+async function readEvent(): Promise<HookEvent | undefined> {
   if (process.stdin.isTTY) return undefined;
   let text = "";
   for await (const part of process.stdin.setEncoding("utf8")) {
     text += part;
-    // The text of a large file comes in many parts.
+    // An event that contains a large file arrives in many chunks, so parse only at a closing brace.
     const event = /\}\s*$/.test(text.slice(-10)) ? eventIn(text) : undefined;
     if (event !== undefined) return event;
   }
   return undefined;
 }
 
-function refuse(text: string): number {
+function block(text: string): number {
   process.stderr.write(`${text}\n`);
-  return refused;
+  return blockExitCode;
 }
 
-/** The tools know an agent by the name that it gives them, and edits by the session. So they must be the same. */
-function nameText(name: string): string {
-  return `Call this tool again with \`agent\`: ${JSON.stringify(name)}. That is your name here, in every call. With another one, your locks would refuse your own edits.`;
+/**
+ * The MCP tools identify an agent by the name that it passes, while the hook uses its session, so the two
+ * must match.
+ */
+function formatNameHint(name: string): string {
+  return `Call this tool again with \`agent\`: ${JSON.stringify(name)}, and use that name in every call. Under any other name, your own locks would block your edits.`;
 }
 
-// ---- edits -----------------------------------------------------------------------------------------------------------
+// ---- edits ----
 
 async function edit(
-  given: Given,
+  invocation: HookInvocation,
   { name: agent, folder, paths }: Extract<HookEvent, { kind: "edit" }>,
 ): Promise<number> {
-  const { options, output } = given;
+  const { options, output } = invocation;
   try {
-    const place = existsSync(folder) ? folder : process.cwd();
-    const things = thingsOf(options, place);
-    const wholes = paths.map((path) => resolve(place, path));
-    const lockable = wholes.flatMap((path) => {
-      const file = fileAt(things, path);
+    const workDir = existsSync(folder) ? folder : process.cwd();
+    const resolver = thingsOf(options, workDir);
+    const absolutePaths = paths.map((path) => resolve(workDir, path));
+    const lockable = absolutePaths.flatMap((path) => {
+      const file = fileAt(resolver, path);
       return file === undefined ? [] : [[path, file] as const];
     });
     const files = narrowIgnored(new Map(lockable));
-    const [first = place] = wholes;
+    const [first = workDir] = absolutePaths;
     if (files.length === 0) return exitCodes.ok;
-    const asking = askWithin(given, editMsMax);
+    const requester = createRequester(invocation, editMsMax);
     const name = editorOf(agent);
-    const { label = `${name} of ${whoAndWhere()} in ${things.root}`, ttl: ttlMs = defaultTtlMs } = options;
-    const others = await othersFor(asking, things, [agent]);
-    const metadata = { why: "edits it", agent, clone: cloneName(checkoutOf(first) ?? things.root) };
-    const locks = new EditLocks({ ...asking, name, label: plain(label), ttlMs, metadata, others });
-    const refusal = await locks.take(files);
-    return refusal === undefined ? exitCodes.ok : refuse(refusalText(refusal));
+    const { label = `${name} of ${whoAndWhere()} in ${resolver.root}`, ttl: ttlMs = defaultTtlMs } = options;
+    const others = await othersFor(requester, resolver, [agent]);
+    const metadata = { why: "edits it", agent, clone: cloneName(checkoutOf(first) ?? resolver.root) };
+    const locks = new EditLocks({ ...requester, name, label: plain(label), ttlMs, metadata, others });
+    const rejection = await locks.take(files);
+    return rejection === undefined ? exitCodes.ok : block(formatRejection(rejection));
   } catch (error) {
     if (!isOutage(error))
-      return refuse(
-        `This edit was refused because its files could not be locked: ${reasonOf(error)}\nDo not change them in another way. Tell your user.`,
+      return block(
+        `This edit was blocked because its files could not be locked: ${reasonOf(error)}\nDo not modify them by other means. Report this to the user.`,
       );
-    const text = `nobody keeps others from ${paths.map((path) => quoted(path)).join(", ")}: ${reasonOf(error)}`;
+    const text = `editing ${paths.map((path) => quoted(path)).join(", ")} without a lock: ${reasonOf(error)}`;
     output.note("unprotected", `holdfast: ${text}`);
-    // The programs of agents show this to their user.
+    // Agent clients show `systemMessage` to the user.
     process.stdout.write(`${jsonOf({ systemMessage: `holdfast: ${text}` })}\n`);
     return exitCodes.ok;
   }
 }
 
-/** Undefined for a file that no agent can lock: one outside of any repository, and of the folder in which the agent works. */
-function fileAt(things: Things, path: string): Thing | undefined {
+/**
+ * Returns the lock for a file, or undefined if no agent can lock it because it is outside both the agent's
+ * working directory and any repository.
+ */
+function fileAt(resolver: Things, path: string): Thing | undefined {
   try {
-    return things.exactly(path);
+    return resolver.exactly(path);
   } catch (error) {
     if (!(error instanceof NameError)) throw error;
     const root = checkoutOf(path);
     if (root !== undefined) return thingsFrom({ folder: root }).exactly(path);
-    if (path.startsWith(things.root + sep)) throw error;
+    if (path.startsWith(resolver.root + sep)) throw error;
     return undefined;
   }
 }
 
-function refusalText(refusal: Refusal): string {
-  if (refusal.kind === "ended") {
-    const why = refusal.note === "" ? "" : `: ${quoted(refusal.note)}`;
-    return `An operator has ended your locks${why}. Others may have changed these files since. Look at what has changed, then edit again.`;
+function formatRejection(rejection: Refusal): string {
+  if (rejection.kind === "ended") {
+    const why = rejection.note === "" ? "" : `: ${quoted(rejection.note)}`;
+    return `An operator revoked your locks${why}. Others may have modified these files since. Review the changes, then retry the edit.`;
   }
   return [
-    ...conflictLines(refusal),
-    "Leave the file alone, and do not change it in another way. You can:",
-    "- work on something else, and try this edit again later;",
-    "- wait for the file with the tool wait_for_lock, if you have it;",
-    "- tell your user who has it.",
+    ...conflictLines(rejection),
+    "Do not modify the file by other means. You can:",
+    "- work on something else and retry this edit later;",
+    "- wait for the file with the wait_for_lock tool, if it is available;",
+    "- tell the user who holds the lock.",
   ].join("\n");
 }
 
-function conflictLines(refusal: Exclude<Refusal, { kind: "ended" }>): readonly string[] {
-  if (refusal.kind === "taken")
+function conflictLines(rejection: Exclude<Refusal, { kind: "ended" }>): readonly string[] {
+  if (rejection.kind === "taken")
     return [
-      `${plain(refusal.thing.shown)} is NOT yours, so this edit was refused.`,
-      ...situationLines(refusal.situation),
+      `You do NOT hold the lock on ${plain(rejection.thing.shown)}, so this edit was blocked.`,
+      ...situationLines(rejection.situation),
     ];
-  const { files, availableInMs } = refusal;
+  const { files, availableInMs } = rejection;
   const named = files.slice(0, namedMax).map(({ shown }) => plain(shown));
   const more = files.length > namedMax ? ` and ${files.length - namedMax} more` : "";
   return [
-    `${named.join(", ")}${more} could not be locked, so this edit was refused.`,
+    `${named.join(", ")}${more} could not be locked, so this edit was blocked.`,
     availableInMs === undefined
-      ? "Another client holds or waits for a file or an enclosing folder."
-      : `The last holder of an enclosing folder may still be working. The folder is available in ${formatDuration(Math.ceil(availableInMs / 1000) * 1000)}.`,
+      ? "Another client holds or is waiting for one of the files or a parent directory."
+      : `The previous holder of a parent directory may still be running. The directory becomes available in ${formatDuration(Math.ceil(availableInMs / 1000) * 1000)}.`,
   ];
 }
 
-async function end(given: Given, session: string): Promise<number> {
+async function end(invocation: HookInvocation, session: string): Promise<number> {
   try {
-    const { answer } = await closeNamed(askWithin(given, endMsMax).ask, editorOf(session));
-    if (answer.status !== 404) mustSucceed(answer);
+    const { answer: response } = await closeNamed(createRequester(invocation, endMsMax).send, editorOf(session));
+    if (response.status !== 404) mustSucceed(response);
   } catch (error) {
-    given.output.note("unreleased", `holdfast: the agent's locks end by themselves: ${reasonOf(error)}`);
+    invocation.output.note("unreleased", `holdfast: could not release the agent's locks; they will expire: ${reasonOf(error)}`);
   }
   return exitCodes.ok;
 }
 
-// ---- commits ---------------------------------------------------------------------------------------------------------
+// ---- commits ----
 
-async function commit(given: Given): Promise<number> {
+async function commit(invocation: HookInvocation): Promise<number> {
   try {
     const { stagedFiles } = await import("../mcp/staged-files.ts");
     const staged = stagedFiles();
-    if (staged === undefined) throw new NameError("git does not say what the commit changes");
+    if (staged === undefined) throw new NameError("git did not report the staged files");
     const { root, paths } = staged;
     if (paths.length === 0) return exitCodes.ok;
-    const things = thingsOf(given.options, root);
-    const others = await othersFor(askWithin(given, editMsMax), things, agentsAround(), cloneName(root));
+    const resolver = thingsOf(invocation.options, root);
+    const others = await othersFor(createRequester(invocation, editMsMax), resolver, enclosingAgents(), cloneName(root));
     const found = await others.ofFiles(paths);
     if (found.length === 0) return exitCodes.ok;
     const lines = otherLines(found, namedMax);
     const text = [
-      "others have files of this commit:",
+      "this commit includes files locked by others:",
       ...lines,
-      "Commit the rest, or wait until they have finished.",
+      "Commit the other files, or wait until the locks are released.",
     ];
-    given.output.failure({ exitCode: exitCodes.notAcquired, code: "locked", detail: text.join("\n") });
+    invocation.output.failure({ exitCode: exitCodes.notAcquired, code: "locked", detail: text.join("\n") });
     return exitCodes.notAcquired;
   } catch (error) {
     if (!isOutage(error)) {
-      const detail = `the files of this commit could not be checked: ${reasonOf(error)}\n\`git commit --no-verify\` skips the check.`;
+      const detail = `could not check the locks on the staged files: ${reasonOf(error)}\n\`git commit --no-verify\` skips the check.`;
       throw new CliError({ exitCode: exitCodes.failed, code: "check-failed", detail });
     }
-    given.output.note(
+    invocation.output.note(
       "unchecked",
-      `holdfast: nobody knows whether others have files of this commit: ${reasonOf(error)}`,
+      `holdfast: committing without checking for locked files: ${reasonOf(error)}`,
     );
     return exitCodes.ok;
   }
 }
 
-/** The sessions of the agents in whose shell this runs. */
-function agentsAround(): readonly string[] {
+/** Returns the session IDs of the agents whose shell this process runs in. */
+function enclosingAgents(): readonly string[] {
   const names = ["CLAUDE_CODE_SESSION_ID", "CODEX_SESSION_ID", "CODEX_THREAD_ID"];
   return names.flatMap((name) => process.env[name] || []);
 }
 
-// ---- the cluster -----------------------------------------------------------------------------------------------------
+// ---- cluster requests ----
 
-interface Asking {
-  readonly ask: (request: ApiRequest) => Promise<ApiResponse>;
+interface Requester {
+  readonly send: (request: ApiRequest) => Promise<ApiResponse>;
   readonly timeoutMs: number;
 }
 
-/** Each request must get a response within this time, or within `--timeout`. A large patch may take longer in total. */
-function askWithin({ options }: Given, limitMs: number): Asking {
-  // An agent edits often. Where no cluster runs, none of its edits may wait for one.
+/**
+ * Returns a request function with a per-request timeout of `limitMs`, or of `--timeout` if given. A large
+ * patch may take longer in total.
+ */
+function createRequester({ options }: HookInvocation, limitMs: number): Requester {
+  // Agents edit often, so fail fast if no cluster is running.
   const client = connect(options, undefined, { refusedRounds: 1 });
-  const timeoutMs = options.isPatient === true ? options.timeout : limitMs;
-  const ask = (request: ApiRequest): Promise<ApiResponse> =>
+  const timeoutMs = options.hasExplicitTimeout === true ? options.timeout : limitMs;
+  const send = (request: ApiRequest): Promise<ApiResponse> =>
     client.request({ ...request, attemptMs: "half", timeoutMs });
-  return { ask, timeoutMs };
+  return { send, timeoutMs };
 }
 
 /**
- * Finds the locks that others have, as these agents see it. If there are no agents, a person asks, who may commit what agents have changed in
- * this clone. The locks of a `holdfast run` around this command do not count as those of others.
+ * Returns a view of the locks held by others, from the perspective of `agents`. With no agents, the caller is
+ * a person, who may commit what agents changed in this clone. Locks of an enclosing `holdfast run` count as
+ * the caller's own.
  */
 async function othersFor(
-  { ask }: Asking,
-  things: Things,
+  { send }: Requester,
+  resolver: Things,
   agents: readonly string[],
   clone?: string,
 ): Promise<Others> {
   const session = process.env["HOLDFAST_SESSION"];
-  const around =
+  const enclosingRef =
     session === undefined
       ? undefined
-      : viewOf<SessionView>(await ask({ method: "GET", path: `/v1/sessions/${encodeURIComponent(session)}` }))
+      : viewOf<SessionView>(await send({ method: "GET", path: `/v1/sessions/${encodeURIComponent(session)}` }))
           ?.sessionRef;
   const isOwn = ({ sessionRef, metadata, owner }: HolderView): boolean =>
-    sessionRef === around ||
+    sessionRef === enclosingRef ||
     agents.some((agent) => owner === editorOf(agent) || canShareFiles(agent, metadata["agent"] ?? "")) ||
     (agents.length === 0 && clone !== undefined && metadata["clone"] === clone);
   return new Others({
     read: async <View extends object>(path: string) =>
-      mustSucceed<View>(await ask({ method: "GET", path })).body,
-    things,
+      mustSucceed<View>(await send({ method: "GET", path })).body,
+    things: resolver,
     holdings: { agent: "", awaited: [], isOwnSession: () => false, isOwn },
   });
 }
 
-/** Failures that mean that no leader can be reached. Rejections such as `overloaded`, and configuration errors, are not among them. */
+/**
+ * Error codes that mean that no leader is reachable. Excludes rejections such as `overloaded`, and
+ * configuration errors.
+ */
 const outageCodes: ReadonlySet<string> = new Set([
   "unreachable",
   "timeout",

@@ -1,6 +1,6 @@
 /**
- * `holdfast mcp`: locks for coding agents. The agent's program starts this command and speaks the Model Context Protocol with it. The locks
- * live as long as this process.
+ * `holdfast mcp`: locks for coding agents. The agent's MCP client starts this command and talks to it over
+ * stdio. The locks live as long as this process.
  */
 import { sleep } from "../../clients/typescript/abort.ts";
 import { whoAndWhere } from "../../clients/typescript/default-label.ts";
@@ -16,35 +16,41 @@ import { type McpCommandOptions, thingsOf } from "../mcp-options.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
 import { version } from "../version.ts";
 
-/** How long requests that came before the end of stdin may take. Those that wait for a lock are given up. */
-const lastAnswersMs = 10_000;
-/** How long closing the session may take. A cluster that does not answer must not keep the process alive, and the lease ends by itself. */
-const goodbyeMs = 3_000;
+/**
+ * Time allowed for in-flight requests to finish after stdin ends. Requests that wait for a lock are
+ * cancelled.
+ */
+const drainTimeoutMs = 10_000;
+/**
+ * Timeout for closing the session. An unresponsive cluster must not keep the process alive, and the lease
+ * expires anyway.
+ */
+const closeTimeoutMs = 3_000;
 const parentPollMs = 500;
 
 export async function mcp({ options, output }: Online<McpCommandOptions>): Promise<number> {
-  const things = thingsOf(options);
+  const resolver = thingsOf(options);
   const client = connect(options);
   const stop = watchForStop();
   let agents: Agents | undefined;
-  const start = (program: string): Agents => {
+  const start = (clientName: string): Agents => {
     const {
-      label = `${program} (${whoAndWhere()}, pid ${process.pid})`,
+      label = `${clientName} (${whoAndWhere()}, pid ${process.pid})`,
       ttl,
       maxHold,
       timeout,
-      isPatient,
+      hasExplicitTimeout,
     } = options;
     const holdfast = createHoldfast({
       endpoints: client.endpoints,
-      // With --timeout, the client tries for all of this time, also while no node listens.
-      ...(isPatient ? { timeoutMs: timeout } : {}),
+      // With --timeout, the client retries for the full duration, even if no node is listening.
+      ...(hasExplicitTimeout ? { timeoutMs: timeout } : {}),
       label: label.slice(0, 256),
       ...(ttl === undefined ? {} : { ttlMs: ttl }),
     });
     return new Agents({
       holdfast,
-      things,
+      things: resolver,
       read: async <View extends object>(path: string) =>
         mustSucceed<View>(await client.request({ method: "GET", path })).body,
       explain,
@@ -58,17 +64,17 @@ export async function mcp({ options, output }: Online<McpCommandOptions>): Promi
   const server = new McpServer({
     version: version(),
     write: (line) => void process.stdout.write(line),
-    agentOf: (name, program) => {
-      agents ??= start(program);
+    agentOf: (name, clientName) => {
+      agents ??= start(clientName);
       return agents.of(name);
     },
   });
   if (process.stdin.isTTY)
     output.note(
       "terminal",
-      "an agent's program starts this and speaks with it: see docs/AGENTS.md. Ctrl-C ends it",
+      "this MCP server is meant to be started by an MCP client: see docs/AGENTS.md. Press Ctrl-C to exit.",
     );
-  output.note("ready", `locks of ${things.root} are named ${things.prefix}/…`);
+  output.note("ready", `locks for ${resolver.root} use the prefix ${resolver.prefix}/`);
   const ended = new Promise<void>((end) => {
     process.stdin.setEncoding("utf8").on("data", (text: string) => server.rpc.receive(text));
     process.stdin.on("end", end).on("close", end).on("error", end);
@@ -76,15 +82,18 @@ export async function mcp({ options, output }: Online<McpCommandOptions>): Promi
   const stopped = new Promise<void>((end) => stop.signal.addEventListener("abort", () => end()));
   const finished = ended.then(async () => {
     void agents?.stopWaiting();
-    await Promise.race([server.rpc.settled(), sleep(lastAnswersMs)]);
+    await Promise.race([server.rpc.settled(), sleep(drainTimeoutMs)]);
   });
   await Promise.race([finished, stopped, parentExit()]);
   server.rpc.abort();
-  await Promise.race([agents?.close(), sleep(goodbyeMs)]);
+  await Promise.race([agents?.close(), sleep(closeTimeoutMs)]);
   return stop.signal.aborted ? (stop.signal.reason as StopReason).exitCode : 0;
 }
 
-/** Resolves when this process is reparented. The end of stdin is not enough: another child of a killed agent may keep the pipe open. */
+/**
+ * Resolves when this process is reparented. EOF on stdin is not enough: another child of a killed agent may
+ * keep the pipe open.
+ */
 function parentExit(): Promise<void> {
   const parent = process.ppid;
   return new Promise((resolve) => {

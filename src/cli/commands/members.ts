@@ -1,6 +1,6 @@
 /**
- * `holdfast cluster members|add|remove|replace`: shows and changes the members. The leader completes a change by itself. The command only
- * waits for the result, so ending the command early does not end the change.
+ * `holdfast cluster members|add|remove|replace`: shows and changes the membership. The leader completes a
+ * change on its own. The command only waits for the result, so interrupting it does not abort the change.
  */
 
 import { once } from "node:events";
@@ -22,9 +22,9 @@ import { leadersView } from "./cluster.ts";
 
 export interface ChangeOptions {
   readonly dryRun?: boolean;
-  /** commander's form of `--no-wait`: false when given. */
+  /** Commander's representation of `--no-wait`: false if the flag is given. */
   readonly wait: boolean;
-  /** Milliseconds. */
+  /** In milliseconds. */
   readonly within: number;
 }
 
@@ -37,15 +37,17 @@ export interface ComingOptions extends ChangeOptions {
 }
 
 const path = "/v1/cluster/members";
-const lookEveryMs = 250;
-/** How long to retry while a new leader does not accept changes yet. */
+const pollIntervalMs = 250;
+/** How long to retry while a new leader is not yet accepting membership changes. */
 const notReadyMsMax = 10_000;
-/** If the configuration is at rest with other members for this long, the change counts as undone. */
-const restMsMax = 3_000;
+/**
+ * If the configuration is stable with different members for this long, the change is considered rolled back.
+ */
+const stableMsMax = 3_000;
 
 export async function members({ options, output }: Online): Promise<void> {
-  const answer = await leadersView(connect(options));
-  const { members: all, joining = [] } = answer.body;
+  const response = await leadersView(connect(options));
+  const { members: all, joining = [] } = response.body;
   const rows = all.map((member) => {
     const { id, incarnation, role, leaving, state, http } = member;
     return {
@@ -58,144 +60,148 @@ export async function members({ options, output }: Online): Promise<void> {
     };
   });
   const waiting = joining.map(({ id, http, incarnation }) => {
-    return { node: id, role: "waits to be added", state: "up", lag: "", contact: "", http, incarnation };
+    return { node: id, role: "waiting to join", state: "up", lag: "", contact: "", http, incarnation };
   });
-  output.data(answer, table([...rows, ...waiting]));
+  output.data(response, table([...rows, ...waiting]));
 }
 
-/** A requested change: the names of the member that comes and of the one that goes, and the request. */
-interface Wish {
-  readonly comes?: string;
-  readonly goes?: string;
+/** A requested membership change: the IDs of the joining and leaving members, and the API request. */
+interface RequestedChange {
+  readonly joiningId?: string;
+  readonly leavingId?: string;
   readonly request: ApiRequest;
 }
 
 export function add(invocation: Online<ComingOptions>): Promise<void> {
-  return come(invocation, invocation.operands[0]);
+  return addMember(invocation, invocation.operands[0]);
 }
 
 export function replace(invocation: Online<ComingOptions>): Promise<void> {
   const [old] = invocation.operands;
-  return come(invocation, invocation.options.by ?? old, old);
+  return addMember(invocation, invocation.options.by ?? old, old);
 }
 
-async function come(invocation: Online<ComingOptions>, comes = "", goes?: string): Promise<void> {
+async function addMember(invocation: Online<ComingOptions>, joiningId = "", leavingId?: string): Promise<void> {
   const { incarnation, peer, http, unchecked, timeout } = invocation.options;
   if (peer !== undefined && http !== undefined && unchecked !== true)
-    await mustBeThere(comes, { peer, http }, timeout);
-  const body = { id: comes, replaces: goes, incarnation, peer, http };
-  const wish = {
-    comes,
-    ...(goes === undefined ? {} : { goes }),
+    await checkReachable(joiningId, { peer, http }, timeout);
+  const body = { id: joiningId, replaces: leavingId, incarnation, peer, http };
+  const requested = {
+    joiningId,
+    ...(leavingId === undefined ? {} : { leavingId }),
     request: { method: "POST", path, body },
   } as const;
-  return change(wish, invocation);
+  return change(requested, invocation);
 }
 
 export function remove(invocation: Online<ChangeOptions>): Promise<void> {
-  const [goes = ""] = invocation.operands;
-  const request = { method: "DELETE", path: `${path}/${encodeURIComponent(goes)}`, body: {} } as const;
-  return change({ goes, request }, invocation);
+  const [leavingId = ""] = invocation.operands;
+  const request = { method: "DELETE", path: `${path}/${encodeURIComponent(leavingId)}`, body: {} } as const;
+  return change({ leavingId, request }, invocation);
 }
 
-async function change(wish: Wish, { options, output }: Online<ComingOptions>): Promise<void> {
+async function change(requested: RequestedChange, { options, output }: Online<ComingOptions>): Promise<void> {
   const first = connect(options);
   const { body: view } = await leadersView(first);
-  // The change may remove the member that answered. So the client gets the addresses of all members.
+  // The change may remove the member that responded, so give the client the addresses of all members.
   const endpoints = [...new Set([...first.endpoints, ...view.members.flatMap(({ http }) => http ?? [])])];
   const client = createHttpClient({ endpoints, timeoutMs: options.timeout });
-  const asking = new Asking(client, wish, view, options.incarnation);
-  const answer = await asking.answer(options.dryRun);
-  const { state, before, after } = answer.body;
+  const operation = new MembershipChange(client, requested, view, options.incarnation);
+  const response = await operation.answer(options.dryRun);
+  const { state, before, after } = response.body;
   if (state === "dry-run")
-    return output.data(answer, `now:  ${quorumText(before)}\nthen: ${quorumText(after)}`);
+    return output.data(response, `before: ${formatQuorum(before)}\nafter:  ${formatQuorum(after)}`);
   if (options.wait && (state === "started" || view.configuration.phase !== "at-rest"))
-    await asking.watch(after, options.within, output);
-  output.data(answer, `${options.wait ? "done" : state}: ${quorumText(after)}`);
+    await operation.watch(after, options.within, output);
+  output.data(response, `${options.wait ? "done" : state}: ${formatQuorum(after)}`);
 }
 
-class Asking {
+class MembershipChange {
   readonly #client: HttpClient;
-  readonly #wish: Wish;
+  readonly #wish: RequestedChange;
   readonly #before: ClusterView;
-  /** The incarnation of the new node, if it already waits. It alone distinguishes the node from an old one of the same name. */
+  /**
+   * The incarnation of the joining node, if it is already waiting. Only this distinguishes it from an old
+   * node with the same ID.
+   */
   readonly #incarnation: string | undefined;
 
-  constructor(client: HttpClient, wish: Wish, before: ClusterView, incarnation: string | undefined) {
+  constructor(client: HttpClient, requested: RequestedChange, before: ClusterView, incarnation: string | undefined) {
     this.#client = client;
-    this.#wish = wish;
+    this.#wish = requested;
     this.#before = before;
-    const waiting = before.joining?.find(({ id }) => id === wish.comes);
+    const waiting = before.joining?.find(({ id }) => id === requested.joiningId);
     this.#incarnation = waiting && (incarnation ?? waiting.incarnation);
   }
 
   /**
-   * Asks until the leader is ready to begin the change. If an answer is lost, the repeated request is refused, because the members have
-   * changed. If they have changed as requested, this is a success.
+   * Submits the change, retrying until the leader is ready for it. If a response is lost, the retry is
+   * rejected because the membership has changed. That counts as success if it changed as requested.
    */
   async answer(dryRun: boolean | undefined): Promise<Answer<MembersChange>> {
     const startedMs = performance.now();
     const { request } = this.#wish;
     const body = { ...request.body, dryRun, configuration: this.#before.configuration.index };
     for (;;) {
-      const answer = await this.#client.request({ ...request, body });
-      const reason = answer.status === 409 ? problemOf(answer).reason : undefined;
+      const response = await this.#client.request({ ...request, body });
+      const reason = response.status === 409 ? problemOf(response).reason : undefined;
       if (reason === "stale" && dryRun !== true) {
         const { body: now } = await leadersView(this.#client);
-        if (this.#isGranted(now)) return grantedAnswer(this.#before, now);
+        if (this.#isGranted(now)) return synthesizeResponse(this.#before, now);
       }
       if (reason !== "not-ready" || performance.now() - startedMs > notReadyMsMax)
-        return mustSucceed(answer, nameOf);
-      await sleep(lookEveryMs);
+        return mustSucceed(response, nameOf);
+      await sleep(pollIntervalMs);
     }
   }
 
   /**
-   * True when the members have changed, or are about to change, as requested. False when the request adds a member that was there before,
-   * because it may only change its addresses.
+   * Returns true if the membership has changed, or is changing, as requested. Returns false if the request
+   * adds an existing member, because that may only change its addresses.
    */
   #isGranted(now: ClusterView): boolean {
-    const { comes, goes } = this.#wish;
-    const names = new Set(namesOf(this.#before).filter((name) => name !== goes));
-    if (comes !== undefined) {
-      // If the new node has the name of the old one, the names alone do not show that it has taken its place.
-      if (names.has(comes) || (comes === goes && this.#incarnation === undefined)) return false;
-      names.add(comes);
+    const { joiningId, leavingId } = this.#wish;
+    const names = new Set(namesOf(this.#before).filter((name) => name !== leavingId));
+    if (joiningId !== undefined) {
+      // If the new node reuses the old node's ID, the IDs alone do not show that it was replaced.
+      if (names.has(joiningId) || (joiningId === leavingId && this.#incarnation === undefined)) return false;
+      names.add(joiningId);
     }
     return namesOf(now).join() === [...names].sort().join() && this.#isThere(now);
   }
 
   #isThere({ members: all }: ClusterView): boolean {
-    const [comes, known] = [this.#wish.comes, this.#incarnation];
-    return known === undefined || all.some(({ id, incarnation }) => id === comes && incarnation === known);
+    const [joiningId, known] = [this.#wish.joiningId, this.#incarnation];
+    return known === undefined || all.some(({ id, incarnation }) => id === joiningId && incarnation === known);
   }
 
-  /** Waits until the members are `members`, and reports the progress on stderr. */
+  /** Waits until the membership equals `members`, reporting progress on stderr. */
   async watch({ members: wanted }: QuorumView, withinMs: number, output: Output): Promise<void> {
     const startedMs = performance.now();
-    let said = "";
-    let restedMs: number | undefined;
+    let lastMessage = "";
+    let stableSinceMs: number | undefined;
     for (;;) {
       const { body: view } = await leadersView(this.#client);
       const isLeaders = view.leader === view.node;
-      const text = isLeaders ? progressText(view) : "nobody leads at this moment";
-      if (text !== said) output.note("progress", text);
-      said = text;
+      const text = isLeaders ? formatProgress(view) : "no leader at the moment";
+      if (text !== lastMessage) output.note("progress", text);
+      lastMessage = text;
       if (isLeaders && view.configuration.phase === "at-rest" && view.configuration.committed) {
-        const are = view.members.map(({ id }) => id).sort();
-        if (are.join() === [...wanted].sort().join() && this.#isThere(view)) return;
-        // A new leader may not know of the change yet. If the change is still missing after a moment, it was undone.
-        restedMs ??= performance.now();
-        if (performance.now() - restedMs > restMsMax) throw undone(are);
-      } else restedMs = undefined;
-      if (performance.now() - startedMs > withinMs) throw unfinished(text);
-      await sleep(lookEveryMs);
+        const current = view.members.map(({ id }) => id).sort();
+        if (current.join() === [...wanted].sort().join() && this.#isThere(view)) return;
+        // A new leader may not know of the change yet. If it is still missing after `stableMsMax`, it was
+        // rolled back.
+        stableSinceMs ??= performance.now();
+        if (performance.now() - stableSinceMs > stableMsMax) throw rolledBackFailure(current);
+      } else stableSinceMs = undefined;
+      if (performance.now() - startedMs > withinMs) throw unfinishedFailure(text);
+      await sleep(pollIntervalMs);
     }
   }
 }
 
-/** Makes an answer from the current members, in place of the one that was lost. */
-function grantedAnswer(before: ClusterView, now: ClusterView): Answer<MembersChange> {
+/** Synthesizes a response from the current membership, to replace one that was lost. */
+function synthesizeResponse(before: ClusterView, now: ClusterView): Answer<MembersChange> {
   const { index, phase, committed } = now.configuration;
   const state = phase === "at-rest" && committed ? "done" : "started";
   const body = { state, configuration: index, before: quorumOf(before), after: quorumOf(now) } as const;
@@ -212,82 +218,85 @@ function namesOf({ members: all }: ClusterView): readonly string[] {
   return all.flatMap(({ id, leaving }) => (leaving === true ? [] : [id])).sort();
 }
 
-/** The name of a field of the request on the command line. */
+/** Maps a request field to its name on the command line. */
 function nameOf(field: string): string {
   const name = field.replace(/^\//, "");
-  return name === "id" ? "the name" : name === "replaces" ? "the old name" : `--${name}`;
+  return name === "id" ? "the node ID" : name === "replaces" ? "the ID of the member to replace" : `--${name}`;
 }
 
-function quorumText({ members: names, quorum, mayFail }: QuorumView): string {
-  const who = `${names.length} ${names.length === 1 ? "member" : "members"} (${names.join(", ")})`;
-  const bears = mayFail === 0 ? "none may be down" : `${mayFail} may be down`;
-  return `${who}, of which ${quorum} must run: ${bears}`;
+function formatQuorum({ members: names, quorum, mayFail }: QuorumView): string {
+  const summary = `${names.length} ${names.length === 1 ? "member" : "members"} (${names.join(", ")})`;
+const tolerance = `tolerates ${mayFail} ${mayFail === 1 ? "failure" : "failures"}`;
+  return `${summary}, quorum ${quorum}, ${tolerance}`;
 }
 
-function progressText({ configuration, members: all }: ClusterView): string {
+function formatProgress({ configuration, members: all }: ClusterView): string {
   switch (configuration.phase) {
     case "catching-up": {
       const learners = all.filter(({ role }) => role === "learner");
-      return `catching up: ${learners.map(learnerText).join("; ")}`;
+      return `catching up: ${learners.map(formatLearner).join("; ")}`;
     }
     case "joint":
-      return "joint: a majority of the old members and one of the new decide together";
+      return "joint consensus: a quorum of both the old and the new members is required";
     default:
-      return configuration.committed ? "at rest" : "waiting for a majority";
+      return configuration.committed ? "stable" : "waiting for a quorum to commit the change";
   }
 }
 
-function learnerText({ id, state, match, lagEntries, fetchedBytes }: MemberView): string {
-  // A node that was added a moment ago is not connected yet.
-  if (state === "down") return match === 0 ? `${id} is being connected` : `${id} is not connected`;
+function formatLearner({ id, state, match, lagEntries, fetchedBytes }: MemberView): string {
+  // A node that was just added is not connected yet.
+  if (state === "down") return match === 0 ? `connecting to ${id}` : `${id} is not connected`;
   if (fetchedBytes === undefined) return `${id} is ${lagEntries ?? "?"} entries behind`;
-  return `${id} ${fetchText(fetchedBytes)}`;
+  return `${id} is ${fetchText(fetchedBytes)}`;
 }
 
-function undone(are: readonly string[]): CliError {
+function rolledBackFailure(current: readonly string[]): CliError {
   const detail =
-    `the change was undone, or another one took its place: the members are ${are.join(", ")}\n` +
-    "`holdfast cluster members` shows them; ask again if it is still wanted.";
+    `the change was rolled back or superseded: the members are ${current.join(", ")}\n` +
+    "Check `holdfast cluster members`, and retry if the change is still needed.";
   return new CliError({ exitCode: exitCodes.failed, code: "undone", detail });
 }
 
-function unfinished(text: string): CliError {
+function unfinishedFailure(text: string): CliError {
   const detail =
-    `the change is not done yet (${text}), and goes on by itself\n` +
-    "`holdfast cluster members` shows how far it is; `holdfast cluster remove NAME` of the member that comes takes it back.";
+    `the change has not completed yet (${text}) and continues in the background\n` +
+    "Follow its progress with `holdfast cluster members`. To cancel it, remove the joining member with `holdfast cluster remove NAME`.";
   return new CliError({ exitCode: exitCodes.failed, code: "unfinished", detail });
 }
 
-const patienceMsMax = 5_000;
+const probeTimeoutMsMax = 5_000;
 
-/** Throws CliError unless the node `id` answers clients at `http`, and something accepts connections at `peer`. */
-async function mustBeThere(
+/** Throws CliError unless node `id` responds at `http` and `peer` accepts connections. */
+async function checkReachable(
   id: string,
-  places: { readonly peer: string; readonly http: string },
+  addresses: { readonly peer: string; readonly http: string },
   timeoutMs: number,
 ): Promise<void> {
-  const [peer, http] = [readAddress(places.peer), readAddress(places.http)];
+  const [peer, http] = [readAddress(addresses.peer), readAddress(addresses.http)];
   if (peer.kind === "wrong" || http.kind === "wrong") return;
-  const patienceMs = Math.min(timeoutMs, patienceMsMax);
-  const [who, isOpen] = await Promise.all([
-    whoAnswers(http.address, patienceMs),
-    isListening(peer.address, patienceMs),
+  const probeTimeoutMs = Math.min(timeoutMs, probeTimeoutMsMax);
+  const [respondingId, isOpen] = await Promise.all([
+    nodeIdAt(http.address, probeTimeoutMs),
+    isListening(peer.address, probeTimeoutMs),
   ]);
-  const elsewhere = `Start ${id} where it shall be, then ask again; --unchecked believes the address from a machine that cannot reach it.`;
-  if (who === undefined) throw notThere(`no node answers at --http ${places.http}\n${elsewhere}`);
-  if (who !== id) {
-    const detail = `${who} answers at --http ${places.http}, not ${id}\nName the address of ${id}: clients are sent there when it leads.`;
+  const advice = `Start ${id} at that address and retry. If this host cannot reach the address, pass --unchecked.`;
+  if (respondingId === undefined) throw unreachableFailure(`no node responded at --http ${addresses.http}\n${advice}`);
+  if (respondingId !== id) {
+    const detail = `the node at --http ${addresses.http} is ${respondingId}, not ${id}\nPass the address of ${id}: clients are redirected there when it is the leader.`;
     throw new CliError({ exitCode: exitCodes.usage, code: "another-node", detail });
   }
-  if (!isOpen) throw notThere(`nobody takes connections at --peer ${places.peer}\n${elsewhere}`);
+  if (!isOpen) throw unreachableFailure(`cannot connect to --peer ${addresses.peer}\n${advice}`);
 }
 
-function notThere(detail: string): CliError {
+function unreachableFailure(detail: string): CliError {
   return new CliError({ exitCode: exitCodes.unavailable, code: "not-there", detail });
 }
 
-/** The name of the node at this address. Every answer of a node has it, even while the node waits to be added. */
-async function whoAnswers(address: HostPort, ms: number): Promise<string | undefined> {
+/**
+ * Returns the ID of the node at this address. Every response includes it, even while the node is waiting to
+ * join.
+ */
+async function nodeIdAt(address: HostPort, ms: number): Promise<string | undefined> {
   try {
     const signal = AbortSignal.timeout(ms);
     const url = `http://${formatAddress(address)}/livez`;
@@ -300,7 +309,7 @@ async function whoAnswers(address: HostPort, ms: number): Promise<string | undef
 
 function isListening({ host, port }: HostPort, ms: number): Promise<boolean> {
   const socket = dial({ host, port });
-  socket.setTimeout(ms, () => socket.destroy(new Error("nobody answers")));
+  socket.setTimeout(ms, () => socket.destroy(new Error("connection timed out")));
   const opened = once(socket, "connect").then(
     () => true,
     () => false,

@@ -1,4 +1,4 @@
-/** `holdfast note`: writes the note of a lock that is held. */
+/** `holdfast note`: writes the note of a held lock. */
 
 import { printable } from "../../base/printable.ts";
 import { trimName } from "../../base/trim-name.ts";
@@ -25,37 +25,37 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
   const { claimFile } = options;
   const record = claimFile === undefined ? undefined : readClaimFile(claimFile);
   const named = record?.claimId ?? options.claim;
-  const { HOLDFAST_CLAIM: around, HOLDFAST_LOCK: lockAround } = process.env;
-  const claimId = named ?? around;
+  const { HOLDFAST_CLAIM: enclosingClaim, HOLDFAST_LOCK: enclosingLock } = process.env;
+  const claimId = named ?? enclosingClaim;
   if (claimId === undefined)
     throw usageError(
-      "no lock is held here: run this below `holdfast run`, or name the claim with --claim or --claim-file",
+      "no claim given: run this inside `holdfast run`, or pass --claim or --claim-file",
     );
-  const lock = options.lock ?? (named === undefined ? lockAround : undefined);
+  const lock = options.lock ?? (named === undefined ? enclosingLock : undefined);
   const client = connect(options, record?.endpoints);
   const outer =
     named === undefined && options.lock !== undefined ? await holdOf(client, options.lock) : undefined;
-  const answer = await writeNote(client.request, {
-    sessionId: record?.sessionId ?? sessionIdOf(options.session, "name it with --session"),
+  const response = await writeNote(client.request, {
+    sessionId: record?.sessionId ?? sessionIdOf(options.session, "pass it with --session"),
     claimId: outer ?? claimIdOf(claimId),
     lock: lock === undefined ? undefined : lockNameOf(lock),
     note: text,
-    // This process knows no revision. The refusal of this one tells the present one.
+    // This process does not know the claim's revision. The rejection of revision 0 returns the current one.
     seen: 0,
   });
-  if (isInvalidField(problemOf(answer), "/lock"))
+  if (isInvalidField(problemOf(response), "/lock"))
     throw usageError(
       lock === undefined
-        ? "the claim does not hold one lock alone: say with --lock which one is meant"
-        : `only a lock that is held alone has a note to write, and ${printable(lock)} is not held so: leave out --shared or --permits there, or name another lock with --lock`,
+        ? "the claim does not hold exactly one exclusive lock: choose the lock with --lock"
+        : `writing a note requires an exclusive lock, and ${printable(lock)} is not held exclusively: acquire it without --shared or --permits, or choose another lock with --lock`,
     );
-  mustSucceed(answer);
-  // Jobs write notes in a loop, and cron would send a mail with these lines.
-  const told = text === "" ? "the note is removed" : `the note is ${noteText(text)}`;
-  output.data(answer, process.stdout.isTTY ? told : "");
+  mustSucceed(response);
+  // Print only to a terminal: jobs write notes in a loop, and cron would email the output.
+  const message = text === "" ? "note removed" : `note set to ${noteText(text)}`;
+  output.data(response, process.stdout.isTTY ? message : "");
 }
 
-/** The claim of the enclosing run that holds this lock, at whatever depth. */
+/** Returns the ID of the claim through which an enclosing run, at any depth, holds this lock. */
 async function holdOf(client: HttpClient, lock: string): Promise<string | undefined> {
   const name = trimName(lockNameOf(lock));
   return (await enclosingHolds(client)).find((hold) => lockNamesOf(hold).includes(name))?.claimId;

@@ -29,10 +29,10 @@ export async function remove({
   output,
 }: Online<Filters & { readonly all?: boolean }>): Promise<void> {
   const { lock, ofToken, olderThan, all = false } = options;
-  // An unset variable as the prefix must not remove everything.
+  // An empty prefix, such as from an unset shell variable, must not remove every note.
   const isFiltered = prefix !== "" || lock !== undefined || ofToken !== undefined || Boolean(olderThan);
   if (isFiltered === all)
-    throw usageError("give either --all, or a filter: a prefix, --lock, --of-token or --older-than");
+    throw usageError("pass either --all or a filter (a prefix, --lock, --of-token or --older-than)");
   const body = { prefix, lock: lock && lockNameOf(lock), token: ofToken, olderThanMs: olderThan };
   const client = connect(options);
   for (let removed = 0, requests = 1; ; requests++) {

@@ -1,5 +1,6 @@
 /**
- * `holdfast release`: releases a claim. Fails with 90 when the claim had been lost before, because work may have run without protection.
+ * `holdfast release`: releases a claim. Exits with 90 if the claim had already been lost, because work may
+ * have run unprotected.
  */
 
 import { rmSync } from "node:fs";
@@ -28,69 +29,76 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
   const { claimFile, as } = options;
   if (as !== undefined) {
     if (operand !== undefined || claimFile !== undefined)
-      throw usageError("--as releases everything that the name holds: leave out the claim");
+      throw usageError("--as releases everything that the named holder holds and cannot be combined with a claim ID or --claim-file");
     return releaseAll({ options, output }, holderOf(as));
   }
   if ((operand === undefined) === (claimFile === undefined)) {
-    throw usageError("name one claim: its id, or the file that acquire --claim-file wrote");
+    throw usageError("pass either a claim ID or --claim-file");
   }
-  if (operand !== undefined && isLockName(operand, options.session)) throw usageError(nameText(operand));
+  if (operand !== undefined && isLockName(operand, options.session)) throw usageError(formatLockNameHint(operand));
   const record = claimFile === undefined ? undefined : readClaimFile(claimFile);
   const claimId = record?.claimId ?? claimIdOf(operand ?? "");
-  const sessionId = record?.sessionId ?? sessionIdOf(options.session, "name it with --session");
+  const sessionId = record?.sessionId ?? sessionIdOf(options.session, "pass it with --session");
   const client = connect(options, record?.endpoints);
-  const answer = await endClaim(client.request, sessionId, claimId);
-  const isOver = answer.status === 200 || isLost(problemOf(answer).code);
-  // The session was opened for this claim alone, and nothing renews it. If this request fails, the session expires.
-  if (isOver && record?.ownSession === true)
+  const response = await endClaim(client.request, sessionId, claimId);
+  const hasEnded = response.status === 200 || isLost(problemOf(response).code);
+  // The session was opened only for this claim and is not being renewed, so it expires if this request fails.
+  if (hasEnded && record?.ownSession === true)
     await client.request({ method: "DELETE", path: `/v1/sessions/${sessionId}` }).catch(() => {});
-  if (isOver && claimFile !== undefined) rmSync(claimFile, { force: true });
-  if (answer.status !== 200) throw failureOf(apiFailure(answer), claimFile);
-  const { reason } = viewOf<EndedClaimView>(answer) ?? {};
-  output.data(answer, properties({ lock: record?.lock, claim: claimId, state: `ended (${String(reason)})` }));
-  // The cluster gives the same answer for an unknown id, so that a late copy of its acquire grants nothing.
+  if (hasEnded && claimFile !== undefined) rmSync(claimFile, { force: true });
+  if (response.status !== 200) throw failureOf(apiFailure(response), claimFile);
+  const { reason } = viewOf<EndedClaimView>(response) ?? {};
+  output.data(response, properties({ lock: record?.lock, claim: claimId, state: `ended (${String(reason)})` }));
+  // The cluster also responds `cancelled` for an unknown ID, so that a delayed copy of its acquire is never
+  // granted.
   if (reason === "cancelled") {
-    const text = `it was not held, so nothing was released: \`holdfast show NAME\` says which claim is`;
+    const text = `not held, so nothing was released; \`holdfast show NAME\` lists the claim that holds a lock`;
     output.note("not-held", `${claimId}: ${text}`, { claimId });
   }
 }
 
-/** The ids that clients give to their claims. */
+/** The formats of the claim IDs that our clients generate. */
 const usualClaimId = /^[0-9a-f]+_[0-9]+$|^c_[0-9a-f]{32}$/;
 
-/** True for what is probably the name of a lock. Programs may give their claims ids of any form, but then they know the session. */
+/**
+ * Returns true if the operand is probably a lock name. Applications may use claim IDs of any format, but then
+ * they also pass the session.
+ */
 function isLockName(operand: string, session = process.env["HOLDFAST_SESSION"] ?? ""): boolean {
   const isClaim = usualClaimId.test(operand) || (session !== "" && isClaimId(operand));
   return !isClaim && !operand.startsWith("key:") && lockNameFault(oneForm(operand)) === undefined;
 }
 
-function nameText(operand: string): string {
+function formatLockNameHint(operand: string): string {
   const lines = [
-    `${operand} looks like the name of a lock, and \`release\` takes the claim that \`acquire\` printed.`,
-    "To give a lock back by a name, take it with `holdfast acquire NAME --as me`: `holdfast release --as me` releases it.",
+    `${operand} looks like a lock name, but \`release\` takes the claim ID that \`acquire\` printed.`,
+    "To release without a claim ID, acquire as a named holder (`holdfast acquire NAME --as me`), then run `holdfast release --as me`.",
   ];
   const forClaims =
-    "If it is a claim, the session is missing: name it with --session, or set HOLDFAST_SESSION.";
+    "If it is a claim ID, pass its session with --session or HOLDFAST_SESSION.";
   return (isClaimId(operand) ? [...lines, forClaims] : lines).join("\n");
 }
 
-/** Closes the session of a name. It may be called again, and by the last step of a pipeline whether or not the first one has run. */
+/**
+ * Closes a named holder's session. Idempotent, so the last step of a pipeline can call it whether or not the
+ * first step ran.
+ */
 async function releaseAll(
   { options, output }: Pick<Online<ReleaseOptions>, "options" | "output">,
   holder: string,
 ): Promise<void> {
-  const { answer, lost } = await closeNamed(connect(options).request, holder);
+  const { answer: response, lost } = await closeNamed(connect(options).request, holder);
   const name = printable(holder);
   if (lost !== undefined) {
-    const detail = `${printable(lost.what)} was lost before (${lost.reason}), and others may have worked meanwhile; ${name} holds nothing now`;
+    const detail = `${printable(lost.what)} had already been lost (${lost.reason}) and other clients may have acquired it since; ${name} now holds no locks`;
     throw new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail });
   }
-  if (answer.status === 404) return output.note("not-held", `${name} holds nothing`);
-  if (answer.status !== 200) throw apiFailure(answer);
-  output.data(answer, `${name} holds nothing any more`);
+  if (response.status === 404) return output.note("not-held", `${name} holds no locks`);
+  if (response.status !== 200) throw apiFailure(response);
+  output.data(response, `released all locks held by ${name}`);
 }
 
-/** When the session has expired, the claim ended with it before this release. */
+/** An expired session counts as a loss, because its claim ended before this release. */
 function isLost(code: unknown): boolean {
   return code === "claim-lost" || code === "session-expired";
 }
@@ -98,6 +106,6 @@ function isLost(code: unknown): boolean {
 function failureOf({ failure }: CliError, claimFile: string | undefined): CliError {
   if (isLost(failure.code)) return new CliError({ ...failure, exitCode: exitCodes.lost });
   if (failure.code !== "not-found" || claimFile === undefined) return new CliError(failure);
-  const detail = `${failure.detail}\nThe cluster knows nothing of it any more: remove ${claimFile}.`;
+  const detail = `${failure.detail}\nThe cluster no longer has a record of this claim. Delete ${claimFile}.`;
   return new CliError({ ...failure, detail });
 }

@@ -1,6 +1,6 @@
 /**
- * `holdfast try`, `ls`, `show`, `check` and `semaphore set|show|ls|delete`: the state of locks and semaphores, and whether a sequencer is
- * current.
+ * `holdfast try`, `ls`, `show`, `check` and `semaphore set|show|ls|delete`: inspect locks and semaphores, and
+ * validate sequencers.
  */
 
 import { encodeLockName } from "../../api/names.ts";
@@ -32,49 +32,49 @@ export function semaphorePath(operand: string | undefined): string {
   return `/v1/semaphores/${encodeLockName(lockNameOf(operand))}`;
 }
 
-/** Returns 0 when an acquire would get the lock at this moment, and 75 when not. */
+/** Returns 0 if an acquire would succeed right now, and 75 otherwise. */
 export async function tryLock({ operands, options, output }: Online): Promise<number> {
-  const answer = await ask<LockView>(options, { method: "GET", path: lockPath(operands[0]) });
-  const { lock, state, queueLength } = answer.body;
-  output.data(answer, `${printable(lock)} is ${lockText(answer.body)}`);
+  const response = await ask<LockView>(options, { method: "GET", path: lockPath(operands[0]) });
+  const { lock, state, queueLength } = response.body;
+  output.data(response, `${printable(lock)} is ${lockText(response.body)}`);
   return state === "free" && queueLength === 0 ? exitCodes.ok : exitCodes.notAcquired;
 }
 
 export async function showLock({ operands, options, output }: Online): Promise<void> {
   const client = connect(options);
-  const answer = mustSucceed<LockView>(await client.request({ method: "GET", path: lockPath(operands[0]) }));
-  const { lock, state, mode, availableInMs, delayedBy, queueLength, note, noteAt, revision } = answer.body;
-  const isAsked = atLeastText(answer.body) !== undefined;
-  const after = delayedBy === undefined || isAsked ? undefined : endedHolderText(delayedBy);
-  const opening = { "available in": age(availableInMs), "closed after": after };
+  const response = mustSucceed<LockView>(await client.request({ method: "GET", path: lockPath(operands[0]) }));
+  const { lock, state, mode, availableInMs, delayedBy, queueLength, note, noteAt, revision } = response.body;
+  const isMinHold = atLeastText(response.body) !== undefined;
+  const after = delayedBy === undefined || isMinHold ? undefined : endedHolderText(delayedBy);
+  const opening = { "available in": age(availableInMs), "delayed by": after };
   const left = { note: note && noteText(note), "written at": noteAt };
-  const facts = { lock, state, mode, ...opening, waiting: queueLength, ...left, revision };
-  const why = `${printable(lock)} is ${lockText(answer.body, ",\n  ")}`;
+  const fields = { lock, state, mode, ...opening, waiting: queueLength, ...left, revision };
+  const summary = `${printable(lock)} is ${lockText(response.body, ",\n  ")}`;
   const last = await lastChanges(client, lock, output);
-  output.data(answer, [why, "", properties(facts), ...claimants(answer.body), ...last].join("\n"));
+  output.data(response, [summary, "", properties(fields), ...claimants(response.body), ...last].join("\n"));
 }
 
 export async function showSemaphore({ operands, options, output }: Online): Promise<void> {
   const client = connect(options);
   const path = semaphorePath(operands[0]);
-  const answer = mustSucceed<SemaphoreView>(await client.request({ method: "GET", path }));
-  const { semaphore, capacity, available, cooling, isSet, queueLength, revision } = answer.body;
-  const facts = {
+  const response = mustSucceed<SemaphoreView>(await client.request({ method: "GET", path }));
+  const { semaphore, capacity, available, cooling, isSet, queueLength, revision } = response.body;
+  const fields = {
     semaphore,
     capacity,
     available,
     cooling: cooling === 0 ? undefined : cooling,
-    stays: isSet ? "until it is deleted" : "while it is used",
+    lifetime: isSet ? "until deleted" : "while in use",
     waiting: queueLength,
     revision,
   };
   const last = await lastChanges(client, semaphore, output);
-  output.data(answer, [properties(facts), ...claimants(answer.body), ...last].join("\n"));
+  output.data(response, [properties(fields), ...claimants(response.body), ...last].join("\n"));
 }
 
 const changesShown = 5;
 
-/** Lines for people that say what happened last. None when the node does not know it. */
+/** Returns human-readable lines for the most recent changes, or none if the node has no history. */
 async function lastChanges(
   client: HttpClient,
   name: string,
@@ -83,11 +83,11 @@ async function lastChanges(
   if (format !== "text") return [];
   const path = `/v1/changes?name=${encodeURIComponent(name)}&last=${changesShown}`;
   const changes = viewOf<ChangesView>(await client.request({ method: "GET", path }));
-  const told = changes === undefined ? [] : toldIn(changes);
-  return told.length === 0 ? [] : ["", "what happened last", ...told.map((one) => `  ${changeText(one)}`)];
+  const events = changes === undefined ? [] : toldIn(changes);
+  return events.length === 0 ? [] : ["", "recent changes", ...events.map((one) => `  ${changeText(one)}`)];
 }
 
-/** Tables of the holders and of the waiting claims. */
+/** Formats the tables of holders and waiters. */
 function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreView): readonly string[] {
   const isNumbered = holders.some((one) => "slots" in one);
   const held = holders.map((one) => ({
@@ -101,7 +101,7 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
     metadata: one.metadataOmitted === true ? "(too long to show)" : metadataText(one.metadata),
   }));
   const waiting = queue.map((one, index) => ({
-    place: index + 1,
+    position: index + 1,
     claim: one.claimId,
     session: one.sessionRef,
     label: one.label,
@@ -109,15 +109,15 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
     for: age(one.waitedMs),
   }));
   const rest = queueLength - queue.length;
-  const taken = holders.flatMap(({ label, sessionRef, revoke }) => {
+  const revocations = holders.flatMap(({ label, sessionRef, revoke }) => {
     const who = label === "" ? sessionRef : label;
     return revoke === undefined
       ? []
-      : [`  taken back from ${who} in ${age(revoke.leftMs)}: ${revoke.reason}`];
+      : [`  revoking from ${who} in ${age(revoke.leftMs)}: ${revoke.reason}`];
   });
   return [
     ...section("held by", held),
-    ...taken.map(printable),
+    ...revocations.map(printable),
     ...section("waiting", waiting),
     ...(queue.length > 0 && rest > 0 ? [`  and ${rest} more`] : []),
   ];
@@ -130,7 +130,7 @@ function section(title: string, rows: readonly Row[]): readonly string[] {
 export interface ListOptions {
   readonly limit?: number;
   readonly cursor?: string;
-  /** Only for locks. */
+  /** Applies only to locks. */
   readonly state?: string;
 }
 
@@ -138,7 +138,7 @@ export function listLocks(invocation: Online<ListOptions>): Promise<void> {
   const row = (one: LockView): Row => {
     const { lock, state, availableInMs, queueLength } = one;
     const [holder] = one.holders;
-    const opening = availableInMs === undefined ? state : `${state}, opens in ${age(availableInMs)}`;
+    const opening = availableInMs === undefined ? state : `${state}, available in ${age(availableInMs)}`;
     return {
       lock,
       state: atLeastText(one) ?? opening,
@@ -163,8 +163,8 @@ export function listSemaphores(invocation: Online<ListOptions>): Promise<void> {
 const pageItems = 1000;
 
 /**
- * With JSON, prints one page, with its body unchanged and the cursor of the next page. Otherwise prints all items, unless a page was
- * requested.
+ * Prints a listing. With JSON output, prints one page unchanged, including the cursor of the next. Otherwise
+ * prints all items, unless `--limit` was given.
  */
 export async function listAll<Item extends object>(
   { operands: [prefix], options, output }: Online<ListOptions>,
@@ -183,15 +183,15 @@ export async function listAll<Item extends object>(
       query.filter((pair): pair is [string, string] => pair[1] !== undefined),
     );
     const request = { method: "GET", path: `${path}?${search.toString()}` } as const;
-    const answer = mustSucceed<ListView<Item>>(await client.request(request));
-    if (output.format === "json") output.data(answer, "");
-    else if (output.format === "text") rows.push(...answer.body.items.map(row));
-    else for (const item of answer.body.items) output.line(item, "");
-    cursor = answer.body.cursor;
+    const response = mustSucceed<ListView<Item>>(await client.request(request));
+    if (output.format === "json") output.data(response, "");
+    else if (output.format === "text") rows.push(...response.body.items.map(row));
+    else for (const item of response.body.items) output.line(item, "");
+    cursor = response.body.cursor;
   } while (cursor !== undefined && !isOnePage);
   if (rows.length > 0) output.line({}, table(rows));
   if (cursor !== undefined && output.format !== "json")
-    output.note("more", `there is more: go on with --cursor ${cursor}`, { cursor });
+    output.note("more", `more results: continue with --cursor ${cursor}`, { cursor });
 }
 
 export async function setSemaphore({
@@ -201,33 +201,33 @@ export async function setSemaphore({
 }: Online<{ readonly capacity: number }>): Promise<void> {
   const body = { capacity: options.capacity };
   const request = { method: "PUT", path: semaphorePath(operands[0]), body } as const;
-  const answer = await ask<SemaphoreView>(options, request);
-  const { semaphore, capacity, available, queueLength } = answer.body;
+  const response = await ask<SemaphoreView>(options, request);
+  const { semaphore, capacity, available, queueLength } = response.body;
   const waiting = queueLength > 0 ? `, ${queueLength} waiting` : "";
-  output.data(answer, `${printable(semaphore)} has ${capacity} permits, ${available} available${waiting}`);
+  output.data(response, `${printable(semaphore)} has ${capacity} permits, ${available} available${waiting}`);
 }
 
 export async function deleteSemaphore({ operands, options, output }: Online): Promise<void> {
-  const answer = await ask(options, { method: "DELETE", path: semaphorePath(operands[0]) });
-  output.data(answer, `${printable(operands[0] ?? "")} is deleted`);
+  const response = await ask(options, { method: "DELETE", path: semaphorePath(operands[0]) });
+  output.data(response, `deleted ${printable(operands[0] ?? "")}`);
 }
 
-/** Checks sequencers for scripts. Returns 0 only when all of them are current. */
+/** Validates sequencers for scripts. Returns 0 only if all of them are current. */
 export async function check({ operands, options, output }: Online): Promise<number> {
   const request = { method: "POST", path: "/v1/sequencers:check", body: { sequencers: operands } } as const;
-  const answer = await ask<{ readonly results: readonly CheckView[] }>(options, request);
-  const { results } = answer.body;
-  if (output.format === "json") output.data(answer, "");
-  else for (const result of results) output.line(result, checkText(result));
+  const response = await ask<{ readonly results: readonly CheckView[] }>(options, request);
+  const { results } = response.body;
+  if (output.format === "json") output.data(response, "");
+  else for (const result of results) output.line(result, formatCheck(result));
   if (results.some(({ status }) => status === "malformed")) {
-    const text = "give each sequencer whole, as `acquire` prints it or $HOLDFAST_SEQUENCER has it";
+    const text = "pass each sequencer exactly as it appears in the output of `acquire` or in $HOLDFAST_SEQUENCER";
     output.note("malformed", text);
   }
   return results.every(({ status }) => status === "current") ? exitCodes.ok : exitCodes.failed;
 }
 
-function checkText({ status, name, fence, currentFence }: CheckView): string {
+function formatCheck({ status, name, fence, currentFence }: CheckView): string {
   if (name === undefined) return status;
-  const newer = currentFence === undefined || currentFence === fence ? "" : `, the newest is ${currentFence}`;
+  const newer = currentFence === undefined || currentFence === fence ? "" : `, latest is ${currentFence}`;
   return `${status}  ${printable(name)}, fence ${fence}${newer}`;
 }

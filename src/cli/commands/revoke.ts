@@ -1,4 +1,7 @@
-/** `holdfast revoke`: takes one hold back from somebody else, now or soon. The other holds of its session stay. */
+/**
+ * `holdfast revoke`: force-unlocks one hold of another client, now or after a grace period. The session's
+ * other holds are not affected.
+ */
 
 import type { HeldClaimView, LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
@@ -24,24 +27,24 @@ export async function revoke({ operands, options, output }: Online<RevokeOptions
   const name = lockNameOf(operands[0]);
   const { reason, in: inMs = 0, holderIsGone } = options;
   const client = connect(options);
-  const holder = chosen(name, await holdersOf(client, name), options.claim && claimIdOf(options.claim));
-  const answer = mustSucceed<HeldClaimView>(
+  const holder = selectHolder(name, await holdersOf(client, name), options.claim && claimIdOf(options.claim));
+  const response = mustSucceed<HeldClaimView>(
     await client.request({
       method: "POST",
       path: `/v1/claims/${encodeURIComponent(holder.claimId)}:revoke`,
       body: { reason, inMs, holderIsGone },
     }),
   );
-  const { revoke: left } = answer.body;
+  const { revoke: left } = response.body;
   const who = printable(holder.label) || holder.sessionRef;
   const when = left === undefined ? "" : ` in ${age(left.leftMs)}`;
-  const opening =
+  const availability =
     left !== undefined
-      ? "It is told with its next renewal, and the lock opens when it has stopped."
+      ? "The holder is notified on its next renewal. The lock becomes available once it has stopped."
       : holderIsGone === true
-        ? "It opens after its lock-delay."
-        : "It opens when its holder knows that, or when its lease is over. If you know that nobody works under it, say the same again with --holder-is-gone.";
-  output.data(answer, `${printable(name)} is taken back from ${who}${when}\n${opening}`);
+        ? "The lock becomes available after its lock-delay."
+        : "The lock becomes available once the holder is notified or its lease expires. If you know that the holder is dead, repeat this command with --holder-is-gone.";
+  output.data(response, `${left === undefined ? "revoked" : "revoking"} ${printable(name)} from ${who}${when}\n${availability}`);
 }
 
 async function holdersOf(client: HttpClient, name: string): Promise<readonly Holder[]> {
@@ -51,14 +54,14 @@ async function holdersOf(client: HttpClient, name: string): Promise<readonly Hol
     .holders;
 }
 
-/** A lock that is shared, or a semaphore, has several holders. */
-function chosen(name: string, holders: readonly Holder[], claimId: string | undefined): Holder {
+/** Selects the holder to revoke. A shared lock or a semaphore can have several. */
+function selectHolder(name: string, holders: readonly Holder[], claimId: string | undefined): Holder {
   const [first, ...more] = claimId === undefined ? holders : holders.filter((one) => one.claimId === claimId);
   if (first !== undefined && more.length === 0) return first;
   const detail =
     first === undefined
-      ? `nobody has ${printable(name)}${claimId === undefined ? "" : ` by the claim ${claimId}`}`
-      : `${holders.length} have ${printable(name)}: name one of them with --claim\n${holders
+      ? `lock "${printable(name)}" is not held${claimId === undefined ? "" : ` by claim ${claimId}`}`
+      : `"${printable(name)}" has ${holders.length} holders: choose one with --claim\n${holders
           .slice(0, 10)
           .map((one) => `  --claim ${one.claimId}  ${printable(one.label) || one.sessionRef}`)
           .join("\n")}`;

@@ -1,6 +1,7 @@
 /**
- * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, starts and supervises the command, and releases the claim
- * when the last process of its group is gone. docs/RUN.md has the rules and their reasons.
+ * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, starts and supervises the
+ * command, and releases the claim when the last process of its group has exited. docs/RUN.md has the rules
+ * and their rationale.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -29,38 +30,41 @@ export async function run(invocation: Invocation<RunOptions>): Promise<number> {
   return runUnder(invocation, (parts) => new Run(parts).toTheEnd());
 }
 
-/** Campaigns and runs the command as leader, again after each loss, until the command ends by itself or this process is told to stop. */
+/**
+ * Campaigns and runs the command as leader, campaigning again after each loss, until the command exits on its
+ * own or this process is signaled to stop.
+ */
 export async function elect(invocation: Invocation<RunOptions>): Promise<number> {
   return runUnder(invocation, async (parts) => {
     const { plan, report, signals } = parts;
-    let isOutageTold = false;
+    let isOutageReported = false;
     for (let isKnown = false; ; ) {
       const attempt = new Run(parts);
       try {
         const exitCode = await attempt.toTheEnd();
         if (!attempt.isLost) return exitCode;
-        report.warn("again", `${plan.name}: leads no more, and campaigns again`);
-        isOutageTold = false;
+        report.warn("again", `${plan.name}: lost leadership; campaigning again`);
+        isOutageReported = false;
       } catch (error) {
         isKnown ||= attempt.hasSession;
-        const isPassing = error instanceof CliError && passingCodes.has(error.failure.exitCode);
-        // If no cluster has ever answered, the cause is probably a wrong address and not an outage.
-        if (!isKnown || !isPassing) throw error;
-        const text = `${plan.name}: campaigns again: ${error.failure.detail}`;
-        if (isOutageTold) report.tell("again", text);
+        const isTransient = error instanceof CliError && transientCodes.has(error.failure.exitCode);
+        // If the cluster has never responded, the cause is probably a wrong address rather than an outage.
+        if (!isKnown || !isTransient) throw error;
+        const text = `${plan.name}: campaigning again: ${error.failure.detail}`;
+        if (isOutageReported) report.info("again", text);
         else report.warn("again", text);
-        isOutageTold = true;
-        await sleep(againMs, signals.untilStopped()).catch(() => undefined);
+        isOutageReported = true;
+        await sleep(retryDelayMs, signals.untilStopped()).catch(() => undefined);
       }
       isKnown = true;
-      const wish = signals.wishToEnd();
-      if (wish !== undefined) return signalExitCode(wish);
+      const stopSignal = signals.lastStopSignal();
+      if (stopSignal !== undefined) return signalExitCode(stopSignal);
     }
   });
 }
 
-const againMs = 1_000;
-const passingCodes: ReadonlySet<number> = new Set([exitCodes.unavailable, exitCodes.notAcquired]);
+const retryDelayMs = 1_000;
+const transientCodes: ReadonlySet<number> = new Set([exitCodes.unavailable, exitCodes.notAcquired]);
 
 async function runUnder(
   { operands, options, output, argv }: Invocation<RunOptions>,
@@ -68,7 +72,7 @@ async function runUnder(
 ): Promise<number> {
   const words = operands.filter((word) => word !== undefined);
   const report = createRunReport(output, options);
-  // From here on, no signal ends this process before the claim is released.
+  // From here on, signals do not terminate this process until the claim is released.
   const signals = watchRunSignals(options.ignore);
   let plan: RunPlan | undefined;
   try {
@@ -78,31 +82,34 @@ async function runUnder(
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;
     const exitCode = refusalExitCode(failure, plan?.refusalCodes);
-    // A superseded deploy must not look like one that was done.
-    const say = failure.code === "superseded" ? report.warn : report.hint;
-    if (exitCode === exitCodes.ok) say("skipped", `skipped: ${failure.detail.replace(/\n\s*/g, ", ")}`);
+    // Always warn on `superseded`: a skipped deploy must not look like a completed one.
+    const log = failure.code === "superseded" ? report.warn : report.hint;
+    if (exitCode === exitCodes.ok) log("skipped", `skipped: ${failure.detail.replace(/\n\s*/g, ", ")}`);
     else report.failure({ ...failure, exitCode });
     return exitCode;
   }
 }
 
-/** The exit code when the command was ended before the hold was over. */
+/** Exit codes for a command that was terminated because its hold was about to end. */
 const endedCodes = { "max-hold": exitCodes.maxHold, revoked: exitCodes.lost } as const;
 
-/** How long the acknowledgement of an ended hold may take. */
+/** Timeout for acknowledging the end of a hold. */
 const acknowledgeMsMax = 2_000;
 
-/** How often a command asks whether its name still has the lock. With a long ttl, the next renewal may be an hour away. */
-const lookEveryMs = 5_000;
+/**
+ * How often to verify that a named holder still holds the lock. With a long TTL, the next renewal may be an
+ * hour away.
+ */
+const verifyIntervalMs = 5_000;
 
-/** How often a covered command asks whether its hold was released. */
-const coveredLookEveryMs = 1_000;
+/** How often a run that is covered by an outer hold checks whether that hold was released. */
+const coveredPollIntervalMs = 1_000;
 
 class Run {
   readonly #parts: RunParts;
   readonly #acquisition: Acquisition;
   #isStarted = false;
-  /** True when the command was ended because its lock was lost. */
+  /** True if the command was terminated because its lock was lost. */
   isLost = false;
 
   constructor(parts: RunParts) {
@@ -116,7 +123,8 @@ class Run {
 
   async toTheEnd(): Promise<number> {
     const { plan, signals, report } = this.#parts;
-    // With a min-hold, checks the command first. If it cannot run on this machine, the lock must stay open for one where it can.
+    // With a min-hold, check the command first: if it cannot run on this host, the lock must stay available
+    // to a host where it can.
     if (plan.minHoldMs !== undefined) checkCommand(plan.file);
     const stopped = signals.untilStopped();
     try {
@@ -129,7 +137,7 @@ class Run {
       if (!this.#isStarted) await this.#acquisition.abandon();
       if (!stopped.aborted) throw error;
       const { signal, exitCode } = stopped.reason as StopReason;
-      report.tell("cancelled", `cancelled by ${signal}; nothing was run`, { signal, lock: plan.name });
+      report.info("cancelled", `cancelled by ${signal}; the command was not run`, { signal, lock: plan.name });
       return exitCode;
     } finally {
       await this.#acquisition.releaseGuard();
@@ -139,7 +147,7 @@ class Run {
   async #isDue({ session, held, guard }: Acquired, signal: AbortSignal): Promise<boolean> {
     const { client, plan, report } = this.#parts;
     if (plan.once === undefined) return true;
-    const request: HttpClient["request"] = (asked) => client.request({ ...asked, signal });
+    const request: HttpClient["request"] = (apiRequest) => client.request({ ...apiRequest, signal });
     const hold = jobHoldOf(session, held.hold);
     return isDue({ request, report, hold, job: plan.once, isShared: guard !== undefined });
   }
@@ -149,22 +157,23 @@ class Run {
     const { held, session, isNested, lockDelayMs, guard } = acquired;
     const { hold, isCovered } = held;
     const { file, args, ignored, maxHoldMs = Infinity } = plan;
-    // If an outer hold covers this run, the cluster knows only the limit of the outer hold, so the limit of this run is counted here.
+    // If an outer hold covers this run, the cluster enforces only the outer hold's limit, so this run's limit
+    // is tracked locally.
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, isCovered ? Infinity : hold.untilMs);
     const isTerminal = isOnTerminal();
     const environment = childEnvironment(acquired, client);
-    // Lets this process handle signals that have already arrived, before the last check.
+    // Let signals that have already arrived be handled before the final check.
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));
     stopped.throwIfAborted();
-    for (const standing of [session.standingOf(hold.claimId), guard?.()])
-      if (standing?.kind === "over") throw sessionLost(standing.over);
+    for (const status of [session.standingOf(hold.claimId), guard?.()])
+      if (status?.kind === "over") throw sessionLost(status.over);
     const watch =
       isCovered || staysWithName(this.#parts) ? new CoverWatch(client, session, hold.claimId) : undefined;
     const isOwnGroup = !isTerminal && !isNested;
     const group = await startGroup({ file, args, ignored, environment, isOwnGroup });
     this.#isStarted = true;
-    report.tell("started", `started ${file}, process ${group.pid}`, { pid: group.pid });
+    report.info("started", `started ${file} (pid ${group.pid})`, { pid: group.pid });
     const supervising = supervise({
       group,
       session,
@@ -178,21 +187,21 @@ class Run {
       signals,
       report,
     });
-    const look = (): void => {
-      if (session.isOfName) void session.verify(lookEveryMs);
-      void watch?.poll(lookEveryMs);
+    const poll = (): void => {
+      if (session.isOfName) void session.verify(verifyIntervalMs);
+      void watch?.poll(verifyIntervalMs);
     };
-    const isLooking = session.isOfName || watch !== undefined;
-    const looking = isLooking
-      ? setInterval(look, session.isOfName ? lookEveryMs : coveredLookEveryMs)
+    const isPolling = session.isOfName || watch !== undefined;
+    const pollTimer = isPolling
+      ? setInterval(poll, session.isOfName ? verifyIntervalMs : coveredPollIntervalMs)
       : undefined;
     const end = await supervising
       .catch((error: unknown) => {
-        // This is a bug of `run`. Nothing renews the lock any more, so the command must not go on.
+        // This is a bug in `run`. The lock is no longer being renewed, so the command must not continue.
         group.signal("SIGKILL");
         throw error;
       })
-      .finally(() => clearInterval(looking));
+      .finally(() => clearInterval(pollTimer));
     return await this.#afterwards(held, end, watch);
   }
 
@@ -202,16 +211,17 @@ class Run {
     const { hold, isCovered } = held;
     const { name, claimId } = hold;
     const { cause, session } = end;
-    const wish = signals.wishToEnd();
+    const stopSignal = signals.lastStopSignal();
     const isKept = watch !== undefined;
-    // There is no release whose answer would tell whether the lock was held to the end.
+    // No release will be sent, so check explicitly that the lock was held until the end.
     if (isKept && cause === undefined)
       await Promise.all([session.isOfName && session.verify(acknowledgeMsMax), watch.poll(acknowledgeMsMax)]);
     watch?.stop();
-    // The command no longer acts on the hold, so its end may be acknowledged.
+    // The command no longer acts on the hold, so its end can be acknowledged.
     session.remove(hold);
     if (cause?.kind === "lost") {
-      // The group is gone. Only now may the end be acknowledged, which lets the next client in. SEMANTICS §4.
+      // The process group has exited. Only now is it safe to acknowledge the end, which lets the next client
+      // acquire the lock. SEMANTICS §4.
       if (cause.over.kind !== "lapsed" || !cause.isOwnLease) {
         if (session.isOwn) await session.verify(acknowledgeMsMax);
         await session.close();
@@ -224,16 +234,16 @@ class Run {
     }
     this.isLost = cause?.kind === "revoked";
     const endCode = cause === undefined ? childExitCode(end.child) : endedCodes[cause.kind];
-    // The lease may end while the cluster is asked below. The command no longer needs it then.
-    const standing = watch?.standing ?? session.standingOf(claimId);
+    // The lease may expire during the requests below. The command no longer needs it by then.
+    const status = watch?.standing ?? session.standingOf(claimId);
     const isSuccess = cause === undefined && endCode === exitCodes.ok;
-    const ownCode = isSuccess ? await this.#noteDone(hold, session, { wish, stopped }) : endCode;
+    const ownCode = isSuccess ? await this.#noteDone(hold, session, { stopSignal, stopped }) : endCode;
     if (typeof ownCode !== "number") {
       if (!isKept) await session.close();
       return this.#unprotected(ownCode.lost);
     }
     if (isKept) {
-      if (standing.kind !== "held") return this.#unprotected(`${holderAround(this.#parts)} lost ${name}`);
+      if (status.kind !== "held") return this.#unprotected(`${holderAround(this.#parts)} lost ${name}`);
       if (!isCovered) this.#tellKept(name, session);
       return ownCode;
     }
@@ -244,55 +254,62 @@ class Run {
       await session.close();
       return cause === undefined ? this.#unprotected(outcome.detail) : ownCode;
     }
-    if (outcome.kind === "untold") {
-      if (standing.kind === "over") return this.#unprotected(outcome.detail);
-      const text = `${name} could not be released and ends by itself within ${age(outcome.leftMs)}: ${outcome.detail}`;
+    if (outcome.kind === "undecided") {
+      if (status.kind === "over") return this.#unprotected(outcome.detail);
+      const text = `could not release ${name}; it expires within ${age(outcome.leftMs)}: ${outcome.detail}`;
       report.warn("unreleased", text, { lock: name, leftMs: Math.floor(outcome.leftMs) });
       return ownCode;
     }
     await session.close();
-    report.tell("released", `released ${name}`, { lock: name });
+    report.info("released", `released ${name}`, { lock: name });
     return ownCode;
   }
 
-  /** Notes that work is done which is done only once. Gives the exit code of a command that has succeeded, or why the lock was lost. */
+  /**
+   * Records a `--once` or `--newer` job as done. Returns the exit code for a command that succeeded, or the
+   * reason why the lock was lost.
+   */
   async #noteDone(
     hold: Hold,
     session: ClientSession,
-    { wish, stopped }: { readonly wish: NodeJS.Signals | undefined; readonly stopped: AbortSignal },
+    { stopSignal, stopped }: { readonly stopSignal: NodeJS.Signals | undefined; readonly stopped: AbortSignal },
   ): Promise<number | { readonly lost: string }> {
     const { client, plan, report } = this.#parts;
     const { once } = plan;
     const { name } = hold;
     if (once === undefined) return exitCodes.ok;
-    if (wish !== undefined) {
-      // Many programs end with 0 when they are told to end, as at a shutdown, in the middle of their work.
-      const text = `${name}: ${wish} told the command to end, so ${noteText(once.note)} does not count as done, though it ended with 0`;
-      report.warn("unnoted", text, { lock: name, signal: wish });
-      return signalExitCode(wish);
+    if (stopSignal !== undefined) {
+      // Many programs exit with 0 when they are signaled to stop, such as at shutdown, even if their work is
+      // incomplete.
+      const text = `${name}: the command exited with 0 but was interrupted by ${stopSignal}, so ${noteText(once.note)} is not recorded as done`;
+      report.warn("unnoted", text, { lock: name, signal: stopSignal });
+      return signalExitCode(stopSignal);
     }
     const written = await retryUntilDecided(session, stopped, (limits) =>
-      recordJob((asked) => client.request({ ...asked, ...limits }), jobHoldOf(session, hold), once),
+      recordJob((apiRequest) => client.request({ ...apiRequest, ...limits }), jobHoldOf(session, hold), once),
     );
     if (written.kind === "done") return exitCodes.ok;
     if (written.kind === "lost") return { lost: written.detail };
-    const text = `${name}: the command has succeeded, but the cluster does not know it, so it may run again: ${written.detail}`;
+    const text = `${name}: the command succeeded, but that could not be recorded, so it may run again: ${written.detail}`;
     report.warn("unnoted", text, { lock: name });
     return exitCodes.unavailable;
   }
 
-  /** Another command of the same name may work under this claim, so only `holdfast release --as` gives it back. */
+  /**
+   * Reports that the claim stays held. Another command of the same named holder may be working under it, so
+   * only `holdfast release --as` releases it.
+   */
   #tellKept(name: string, session: ClientSession): void {
     const leftMs = session.leftMs();
     const { as = "" } = this.#parts.options;
-    const text = `${name} stays with ${printable(as)} for ${age(leftMs)}: end that with \`holdfast release --as ${quoted(as)}\``;
-    this.#parts.report.tell("kept", text, { lock: name, leftMs: Math.floor(leftMs) });
+    const text = `${name} remains held by ${printable(as)} for ${age(leftMs)}: release it with \`holdfast release --as ${quoted(as)}\``;
+    this.#parts.report.info("kept", text, { lock: name, leftMs: Math.floor(leftMs) });
   }
 
   #unprotected(why: string): number {
     const { plan, report } = this.#parts;
     const { name } = plan;
-    const detail = `${name} was lost while the command ran, and it ran on unprotected: ${why}`;
+    const detail = `${name} was lost while the command was running, so it ran unprotected: ${why}`;
     report.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail, facts: { lock: name } });
     return exitCodes.lost;
   }

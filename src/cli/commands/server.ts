@@ -1,6 +1,6 @@
 /**
- * `holdfast init` and `server`: creates the data directory of one node, and runs the node until it is told to stop or cannot go on. Only
- * `init` ever creates a data directory.
+ * `holdfast init` and `server`: initialize a node's data directory, and run the node until it is stopped or
+ * fails. `server` never creates a data directory.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -23,16 +23,18 @@ export interface NodeOptions extends ConfigOptions {
   readonly config: string;
   readonly id: string;
   readonly data: string;
-  /** Only for `init`. */
+  /** Applies only to `init`. */
   readonly join?: boolean;
   readonly ifNeeded?: boolean;
-  /** Only for `cluster restore`. */
+  /** Applies only to `cluster restore`. */
   readonly despiteClock?: boolean;
-  /** Only for `server`. */
+  /** Applies only to `server`. */
   readonly untilStdinEnds?: boolean;
 }
 
-/** Throws ConfigError, or CliError (78) when the file does not name the node. */
+/**
+ * Loads the cluster file. Throws ConfigError if it is invalid, or CliError (78) if it does not list the node.
+ */
 export function loadNodeConfig(options: NodeOptions, output: Output): ClusterConfig {
   const flags = options.set ?? new Map();
   const { config, warnings } = loadClusterFile(options.config, { environment: process.env, flags });
@@ -40,8 +42,8 @@ export function loadNodeConfig(options: NodeOptions, output: Output): ClusterCon
   if (config.members.some(({ id }) => id === options.id)) return config;
   const known = config.members.map(({ id }) => id).join(", ");
   const detail =
-    `${options.config}: ${options.id} is not among its members: name one of ${known} with --id, ` +
-    `or add it there with its addresses`;
+    `${options.config}: ${options.id} is not a member: pass one of ${known} with --id, ` +
+    `or add the node and its addresses to the file`;
   throw new CliError({ exitCode: exitCodes.configuration, code: "configuration", detail });
 }
 
@@ -49,18 +51,18 @@ export async function init({ options, output }: Invocation<NodeOptions>): Promis
   const { clusterName } = loadNodeConfig(options, output);
   const { initDataDirectory } = await import("../../server/storage/data-directory.ts");
   const { config, id, data, join: joins = false, ifNeeded = false } = options;
-  const facts = { id, clusterName, data };
-  // `server` checks later whether the directory belongs to this node and is complete.
+  const fields = { id, clusterName, data };
+  // `server` later verifies that the directory is complete and belongs to this node.
   if (ifNeeded && existsSync(join(data, identityFileName))) {
     const { joinIfLate } = await import("../../server/storage/rejoin.ts");
     const isLate = joinIfLate(data);
     return output.line(
-      { ...facts, existed: true, ...(isLate ? { joins: true } : {}) },
+      { ...fields, existed: true, ...(isLate ? { joins: true } : {}) },
       isLate
-        ? `The cluster exists already, so ${data} joins it in place of founding one. It waits to be named, at a member:\n` +
+        ? `The cluster already exists, so ${data} will join it instead of bootstrapping a new one. Admit the node through an existing member:\n` +
             `  holdfast cluster replace ${id}   # if the old data of ${id} is lost\n` +
             `  holdfast cluster add ${id}       # if ${id} is new`
-        : `${data} is a data directory already: nothing was changed.`,
+        : `${data} is already initialized; nothing was changed.`,
     );
   }
   const { incarnation } = initDataDirectory({
@@ -71,17 +73,17 @@ export async function init({ options, output }: Invocation<NodeOptions>): Promis
     isUnattended: ifNeeded,
   });
   const next = `holdfast server --config ${config} --id ${id} --data ${data}`;
-  const then = joins ? `\nIt waits then to be named, at a member:\n  holdfast cluster add ${id}` : "";
+  const then = joins ? `\nThe node then waits to join. Admit it through an existing member:\n  holdfast cluster add ${id}` : "";
   output.line(
-    { ...facts, incarnation, joins },
-    `${data} is the data directory of ${id} now. Start it with:\n  ${next}${then}`,
+    { ...fields, incarnation, joins },
+    `Initialized ${data} for node ${id}. Start it with:\n  ${next}${then}`,
   );
 }
 
-/** A close that hangs longer than this is given up. */
+/** Timeout for a graceful shutdown. */
 const closeMsMax = 10_000;
 
-type Ending =
+type StopCause =
   | { readonly kind: "stop"; readonly why: string }
   | { readonly kind: "failed"; readonly failure: ServerFailure };
 
@@ -89,8 +91,8 @@ export async function server({ options, output }: Invocation<NodeOptions>): Prom
   const config = loadNodeConfig(options, output);
   const log = createServerLog(output.format);
   const { startServer } = await import("../../server/server.ts");
-  let end: (ending: Ending) => void = () => {};
-  const ended = new Promise<Ending>((resolve) => {
+  let end: (cause: StopCause) => void = () => {};
+  const ended = new Promise<StopCause>((resolve) => {
     end = resolve;
   });
   const reload = async (): Promise<void> => {
@@ -98,10 +100,10 @@ export async function server({ options, output }: Invocation<NodeOptions>): Prom
       (await starting).reload(loadNodeConfig(options, output));
     } catch (error) {
       const why = asFailure(error).detail.replaceAll("\n", "; ");
-      log("warn", "reload-failed", { text: `nothing was changed: ${why}` });
+      log("warn", "reload-failed", { text: `configuration not reloaded: ${why}` });
     }
   };
-  watchForTheEnd(options, end, () => void reload());
+  watchForShutdown(options, end, () => void reload());
   const starting = startServer({
     config,
     id: options.id,
@@ -110,45 +112,47 @@ export async function server({ options, output }: Invocation<NodeOptions>): Prom
     log,
     fail: (failure) => end({ kind: "failed", failure }),
   });
-  // The node may fail before its start is complete, and then the start may never complete.
+  // The node may fail during startup, in which case `starting` may never settle.
   const early = await Promise.race([starting.then(() => undefined), ended]);
   optimizeSooner();
-  const ending = early?.kind === "failed" ? early : await starting.then(() => ended);
-  // After a failure nothing may be written any more, so the node is not closed.
-  if (ending.kind === "failed") throw failureOf(ending.failure);
-  log("info", "stopping", { why: ending.why });
-  await withinLimit((await starting).close(), log);
+  const cause = early?.kind === "failed" ? early : await starting.then(() => ended);
+  // After a failure, nothing more may be written, so skip the graceful shutdown.
+  if (cause.kind === "failed") throw failureOf(cause.failure);
+  log("info", "stopping", { why: cause.why });
+  await awaitClose((await starting).close(), log);
   log("info", "stopped", {});
 }
 
 /**
- * Makes V8 11 (Node 20) optimize functions sooner. It waits for many calls of a function, and a node of a quiet cluster calls each only now
- * and then. So the first thousands of locks of such a node would take several times as long as later ones. Later versions of V8 have
- * another compiler for this.
+ * Makes V8 11 (Node 20) optimize functions sooner. V8 optimizes only after many calls, which takes a long
+ * time in a lightly loaded cluster, so the first few thousand locks would be several times slower than later
+ * ones. Later V8 versions have a mid-tier compiler for this.
  */
 function optimizeSooner(): void {
   if (process.versions.v8.startsWith("11.")) setFlagsFromString("--interrupt-budget=20000");
 }
 
-function watchForTheEnd(options: NodeOptions, end: (ending: Ending) => void, reload: () => void): void {
+function watchForShutdown(options: NodeOptions, end: (cause: StopCause) => void, reload: () => void): void {
   process.on("SIGTERM", () => end({ kind: "stop", why: "SIGTERM" }));
-  // Node.js does not keep SIGHUP ignored, as `nohup` wants it. But a node that was started by `nohup` has no terminal.
+  // Node.js does not preserve the ignored SIGHUP that `nohup` sets up, so detect `nohup` by the absence of a
+  // terminal.
   const isOnTerminal = [0, 1, 2].some(isatty);
   process.on("SIGHUP", () => {
     if (isOnTerminal) end({ kind: "stop", why: "SIGHUP" });
     else reload();
   });
   process.on("SIGINT", () => {
-    // On a terminal, every process of the group gets SIGINT. The parent decides when its nodes stop.
+    // A terminal sends SIGINT to the whole process group. Under `holdfast dev`, the parent decides when its
+    // nodes stop.
     if (options.untilStdinEnds !== true) end({ kind: "stop", why: "SIGINT" });
   });
   if (options.untilStdinEnds === true) {
-    const stop = () => end({ kind: "stop", why: "the parent process has gone" });
+    const stop = () => end({ kind: "stop", why: "parent process exited" });
     process.stdin.on("end", stop).on("close", stop).on("error", stop);
     process.stdin.resume();
   }
   process.on("uncaughtException", (error) => {
-    const text = `an internal error: ${error.stack ?? error.message}`;
+    const text = `internal error: ${error.stack ?? error.message}`;
     end({ kind: "failed", failure: { exitCode: exitCodes.fault, text } });
   });
 }
@@ -159,10 +163,10 @@ function failureOf({ exitCode, text }: ServerFailure): CliError {
   return new CliError({ exitCode, code, detail: text });
 }
 
-async function withinLimit(closing: Promise<void>, log: Logger): Promise<void> {
+async function awaitClose(closing: Promise<void>, log: Logger): Promise<void> {
   const closed = new AbortController();
   const late = sleep(closeMsMax, closed.signal).then(
-    () => log("warn", "stopping", { text: `not everything was closed within ${closeMsMax} ms` }),
+    () => log("warn", "stopping", { text: `shutdown did not complete within ${closeMsMax} ms` }),
     () => undefined,
   );
   await Promise.race([closing, late]);

@@ -1,6 +1,6 @@
 /**
- * `holdfast session create`, `ls`, `show`, `close`, `kill`. The id of a session is a secret: only the command that creates the session
- * prints it.
+ * `holdfast session create`, `ls`, `show`, `close` and `kill`. A session ID is a secret: only the command
+ * that creates the session prints it.
  */
 
 import { randomBytes } from "node:crypto";
@@ -22,14 +22,14 @@ export interface CreateOptions {
   readonly label?: string;
 }
 
-/** The id is made here, so that a repeated request finds the session of the first. */
+/** Opens a session. The ID is generated client-side, so that retries are idempotent. */
 export async function create({ options, output }: Online<CreateOptions>): Promise<void> {
   const { id, ttl: ttlMs, lockDelay: lockDelayMs, label } = options;
   const sessionId = id === undefined ? randomBytes(16).toString("hex") : sessionIdOf(id, "");
   const body = { sessionId, ttlMs, lockDelayMs, label };
-  const answer = await ask<SessionView>(options, { method: "POST", path: "/v1/sessions", body });
-  const { sessionRef: ref, ttlMs: granted } = answer.body;
-  output.data(answer, properties({ session: sessionId, ref, ttl: age(granted) }));
+  const response = await ask<SessionView>(options, { method: "POST", path: "/v1/sessions", body });
+  const { sessionRef: ref, ttlMs: granted } = response.body;
+  output.data(response, properties({ session: sessionId, ref, ttl: age(granted) }));
 }
 
 export function list(invocation: Online<ListOptions>): Promise<void> {
@@ -45,20 +45,20 @@ export function list(invocation: Online<ListOptions>): Promise<void> {
 export async function show({ operands, options, output }: Online): Promise<void> {
   const id = operands[0] ?? process.env["HOLDFAST_SESSION"] ?? "";
   if (!/^[A-Za-z0-9._~-]{1,64}$/.test(id))
-    throw usageError("name a session by its id or its ref, or set HOLDFAST_SESSION");
-  const answer = await ask<SessionView>(options, { method: "GET", path: `/v1/sessions/${id}` });
-  const { sessionRef, label, ttlMs, expiresInMs, lockDelayMs, createdAt, claims = [] } = answer.body;
-  const facts = {
+    throw usageError("pass a session ID or ref, or set HOLDFAST_SESSION");
+  const response = await ask<SessionView>(options, { method: "GET", path: `/v1/sessions/${id}` });
+  const { sessionRef, label, ttlMs, expiresInMs, lockDelayMs, createdAt, claims = [] } = response.body;
+  const fields = {
     ref: sessionRef,
     label: label === "" ? undefined : label,
     ttl: age(ttlMs),
     "expires in": age(expiresInMs),
     "lock-delay": age(lockDelayMs),
     created: createdAt,
-    claims: answer.body.claimCount ?? claims.length,
+    claims: response.body.claimCount ?? claims.length,
   };
   const rows = aligned(claims.map(claimRow)).map((line) => `  ${line}`);
-  output.data(answer, [properties(facts), ...rows].join("\n"));
+  output.data(response, [properties(fields), ...rows].join("\n"));
 }
 
 function claimRow(claim: ClaimView): readonly string[] {
@@ -68,12 +68,12 @@ function claimRow(claim: ClaimView): readonly string[] {
   return [claimId, state, names.join(" "), age(state === "held" ? claim.heldMs : claim.waitedMs)];
 }
 
-/** Closes a session cleanly: its locks are released without lock-delay. */
+/** Closes a session cleanly, which releases its locks without a lock-delay. */
 export async function close({ operands, options, output }: Online): Promise<void> {
-  const path = `/v1/sessions/${sessionIdOf(operands[0], "name its id")}`;
-  const answer = await ask<Partial<EndedSessionView>>(options, { method: "DELETE", path });
-  const { sessionRef, reason = "closed" } = answer.body;
-  output.data(answer, `session ${sessionRef} is ${reason}`);
+  const path = `/v1/sessions/${sessionIdOf(operands[0], "pass its ID")}`;
+  const response = await ask<Partial<EndedSessionView>>(options, { method: "DELETE", path });
+  const { sessionRef, reason = "closed" } = response.body;
+  output.data(response, `session ${sessionRef} ${reason}`);
 }
 
 export interface KillOptions {
@@ -83,30 +83,33 @@ export interface KillOptions {
 }
 
 /**
- * Ends the session of another client. It must be named by its ref, because others never see ids. An id would look like a session that does
- * not exist.
+ * Kills another client's session. Accepts only a ref, because other clients never see IDs and the server
+ * would report an ID as a nonexistent session.
  */
 export async function kill(invocation: Online<KillOptions>): Promise<void> {
   const { operands, options, output } = invocation;
   const [ref = ""] = operands;
   if (options.ofToken !== undefined) {
     if (ref !== "")
-      throw usageError("name one session by its ref, or all of a token with --of-token, not both");
+      throw usageError("pass either a session ref or --of-token, not both");
     return killOfToken(invocation, options.ofToken);
   }
   if (!/^[0-9a-f]{16}$/.test(ref))
-    throw usageError("name the session by its ref: 16 hex digits, as `holdfast session ls` prints it");
+    throw usageError("pass a session ref: 16 hex digits, as printed by `holdfast session ls`");
   const { reason, holderIsGone } = options;
   const path = `/v1/sessions/${ref}`;
   const client = connect(options);
   const before = await client.request({ method: "GET", path });
   const request = { method: "POST", path: `${path}:kill`, body: { reason, holderIsGone } } as const;
-  const answer = mustSucceed<EndedSessionView>(await client.request(request));
-  const opening = holderIsGone ? "\nWhat it held opens after its lock-delay." : openingText(before);
-  output.data(answer, `session ${answer.body.sessionRef} is killed${opening}`);
+  const response = mustSucceed<EndedSessionView>(await client.request(request));
+  const availability = holderIsGone ? "\nIts locks become available after their lock-delay." : formatAvailability(before);
+  output.data(response, `session ${response.body.sessionRef} killed${availability}`);
 }
 
-/** Asks again until the token has no session left, because one request ends a limited number of them. */
+/**
+ * Kills all sessions of a token. Repeats the request until none are left, because each request ends a limited
+ * number.
+ */
 async function killOfToken({ options, output }: Online<KillOptions>, name: string): Promise<void> {
   const { reason, holderIsGone } = options;
   const client = connect(options);
@@ -114,22 +117,25 @@ async function killOfToken({ options, output }: Online<KillOptions>, name: strin
   let ended = 0;
   let left = 1;
   while (left > 0) {
-    const answer = await client.request({ method: "POST", path, body: { reason, holderIsGone } });
-    const { body } = mustSucceed<EndedSessionsView>(answer);
+    const response = await client.request({ method: "POST", path, body: { reason, holderIsGone } });
+    const { body } = mustSucceed<EndedSessionsView>(response);
     ended += body.ended;
     left = body.left;
   }
   const all = { name, ended, left };
-  const text = `${ended} ${ended === 1 ? "session" : "sessions"} of the token ${name} killed`;
+  const text = `killed ${ended} ${ended === 1 ? "session" : "sessions"} of token ${name}`;
   output.data({ text: jsonOf(all), body: all }, text);
 }
 
-/** The locks of a killed session stay closed for as long as its holder may rely on an earlier answer. */
-function openingText(answer: ApiResponse): string {
-  const { claims = [], expiresInMs = 0 } = viewOf<SessionView>(answer) ?? {};
+/**
+ * Describes when a killed session's locks become available: not while its holder may still rely on an earlier
+ * renewal.
+ */
+function formatAvailability(response: ApiResponse): string {
+  const { claims = [], expiresInMs = 0 } = viewOf<SessionView>(response) ?? {};
   if (expiresInMs === 0 || !claims.some(({ state }) => state === "held")) return "";
   return (
-    `\nWhat it held opens in ${age(expiresInMs)}: until then its holder may believe that it has it.\n` +
-    "If you know that its holder is gone, say the same again with --holder-is-gone, within the hour."
+    `\nIts locks become available in ${age(expiresInMs)}; until then, the holder may still consider its lease valid.\n` +
+    "If you know that the holder is dead, repeat this command with --holder-is-gone within an hour."
   );
 }

@@ -15,7 +15,7 @@ import { type ApiResponse, ask, connect, createHttpClient, type HttpClient } fro
 import { table } from "../output.ts";
 
 export async function setToken({
-  operands: [name = "", ...asked],
+  operands: [name = "", ...grantArgs],
   options,
   output,
 }: Online<{
@@ -26,7 +26,7 @@ export async function setToken({
   readonly sessionsMax?: number;
   readonly claimsMax?: number;
 }>): Promise<void> {
-  const grants = asked.length === 0 ? undefined : asked.map((text = "") => grantOf(text));
+  const grants = grantArgs.length === 0 ? undefined : grantArgs.map((text = "") => parseGrant(text));
   const { newSecret, now = false, expires, sessionsMax, claimsMax } = options;
   const expiresAt = expires === 0 ? "never" : expires && new Date(Date.now() + expires).toISOString();
   const oldSecretMs = now ? 0 : newSecret ? oldSecretMsDefault : undefined;
@@ -35,70 +35,74 @@ export async function setToken({
   if (options.to !== undefined) await checkFile(options.to, name, client);
   const put = (more?: object): Promise<ApiResponse> =>
     client.request({ method: "PUT", path: pathOf(name), body: { ...body, ...more } });
-  let given = await put();
-  // A node with an older release does not know the field, and ends the old secret at once.
-  if (given.status === 422 && oldSecretMs !== undefined) given = await put({ oldSecretMs: undefined });
-  // A cluster that has just started refuses tokens until it knows that all its members support them.
-  for (let i = 0; problemOf(given).reason === "version" && i < triesMax; i++) {
+  let rawResponse = await put();
+  // Older nodes reject this field, and always invalidate the old secret immediately.
+  if (rawResponse.status === 422 && oldSecretMs !== undefined) rawResponse = await put({ oldSecretMs: undefined });
+  // A freshly started cluster rejects tokens until it knows that all its members support them.
+  for (let i = 0; problemOf(rawResponse).reason === "version" && i < triesMax; i++) {
     await sleep(250);
-    given = await put();
+    rawResponse = await put();
   }
-  const answer = mustSucceed<TokenView>(given);
-  const { token, grants: granted, expiresAt: until } = answer.body;
+  const response = mustSucceed<TokenView>(rawResponse);
+  const { token, grants: granted, expiresAt: until } = response.body;
   if (options.to !== undefined && token !== undefined) writeSecret(options.to, token);
-  output.data(answer, options.to === undefined ? (token ?? "") : "");
+  output.data(response, options.to === undefined ? (token ?? "") : "");
   if (output.format !== "text") return;
-  const may = granted.map(({ role, names }) => `${role} ${names}`).join(", ");
-  const shown = options.to === undefined ? "Its secret is shown once" : `Its secret is in ${options.to}`;
-  const secret = token === undefined ? "Its secret stays as it was: --new-secret makes another" : shown;
-  const bare = asked.find((word) => word === "read" || word === "acquire" || word === "operate");
+  const permissions = granted.map(({ role, names }) => `${role} ${names}`).join(", ");
+  const shown = options.to === undefined ? "The secret is shown only once" : `The secret was written to ${options.to}`;
+  const secret = token === undefined ? "The secret is unchanged; rotate it with --new-secret" : shown;
+  const bare = grantArgs.find((word) => word === "read" || word === "acquire" || word === "operate");
   if (bare !== undefined)
-    output.note("all-names", `${bare} is for all names: write ${bare}:billing/ for those below billing/`);
-  const { oldSecretUntil } = answer.body;
+    output.note("all-names", `${bare} without names applies to all of them: use ${bare}:billing/ to limit it to a prefix`);
+  const { oldSecretUntil } = response.body;
   const old =
-    oldSecretUntil === undefined ? "" : ` The old one is accepted until ${oldSecretUntil}: --now ends it.`;
+    oldSecretUntil === undefined ? "" : ` The old secret stays valid until ${oldSecretUntil}; invalidate it immediately with --now.`;
   output.note(
     "token",
-    `${name} may: ${may}${until === undefined ? "" : `, until ${until}`}. ${secret}.${old}`,
+    `Token ${name} grants: ${permissions}${until === undefined ? "" : `; expires ${until}`}. ${secret}.${old}`,
   );
 }
 
 const triesMax = 20;
-/** The old secret is accepted for this time, because programs read the new one at different times. */
+/** How long the old secret stays valid by default, because clients pick up the new one at different times. */
 const oldSecretMsDefault = 10 * 60_000;
 
 /**
- * Checks the file before the cluster changes anything. Refuses a file that cannot be written, or that has the secret of another token. A
- * secret that this cluster does not know may be the only copy of one for another cluster.
+ * Validates the output file before changing anything in the cluster. Throws if it is not writable or contains
+ * another token's secret. A secret that this cluster does not recognize may be the only copy of another
+ * cluster's token.
  */
 async function checkFile(file: string, name: string, client: HttpClient): Promise<void> {
   const before = contentToReplace(file);
   if (!isToken(before)) return;
   const { endpoints, timeoutMs } = client;
   const bearer = createHttpClient({ endpoints, timeoutMs, host: hostTrusting({ token: before }) });
-  const answer = await bearer.request({ method: "GET", path: "/v1/whoami" });
-  const other = answer.status === 401 ? undefined : mustSucceed<WhoamiView>(answer).body.name;
+  const response = await bearer.request({ method: "GET", path: "/v1/whoami" });
+  const other = response.status === 401 ? undefined : mustSucceed<WhoamiView>(response).body.name;
   if (other === name) return;
   const [whose, orRemove] =
     other === undefined
-      ? ["a token that this cluster does not know", ", or remove this one if its token was deleted"]
-      : [`the token ${other}, and not ${name}`, ""];
-  throw fileError(`${file} holds ${whose}: nothing was changed\nName another file with --to${orRemove}.`);
+      ? ["a token that this cluster does not recognize", ", or delete this one if its token was deleted"]
+      : [`token ${other}, not ${name}`, ""];
+  throw fileError(`${file} contains ${whose}; nothing was changed\nChoose another file with --to${orRemove}.`);
 }
 
-/** The secret that the file has now. Empty when the file does not exist or is no regular file, such as a pipe. */
+/**
+ * Returns the file's current contents, or an empty string if it does not exist or is not a regular file (such
+ * as a pipe).
+ */
 function contentToReplace(file: string): string {
   try {
     const found = statSync(file, { throwIfNoEntry: false });
     if (found === undefined) accessSync(dirname(file), constants.W_OK);
     if (found === undefined || !(found.isFile() || found.isDirectory())) return "";
     const text = readFileSync(file, "utf8").trim();
-    // Keeps the mode as it is, but fails if `writeSecret` could not make the file private.
+    // Leaves the mode unchanged, but fails now if `writeSecret` would be unable to make the file private.
     chmodSync(file, found.mode & 0o7777);
     return text;
   } catch (error) {
     throw fileError(
-      `cannot write ${file}: ${(error as Error).message}\nNothing was changed: name another file with --to.`,
+      `cannot write ${file}: ${(error as Error).message}\nNothing was changed. Choose another file with --to.`,
     );
   }
 }
@@ -114,27 +118,27 @@ function writeSecret(file: string, token: string): void {
     writeFileSync(file, `${token}\n`, { mode: 0o600 });
   } catch (error) {
     throw fileError(
-      `cannot write ${file}: ${(error as Error).message}\nThe token was made: run this again with --new-secret and another file.`,
+      `cannot write ${file}: ${(error as Error).message}\nThe token was saved, but its secret is lost. Run this again with --new-secret and another file.`,
     );
   }
 }
 
-function grantOf(text: string): { readonly role: Role; readonly names: string } {
+function parseGrant(text: string): { readonly role: Role; readonly names: string } {
   const colon = text.indexOf(":");
   const [word, names] = colon < 0 ? [text, "*"] : [text.slice(0, colon), text.slice(colon + 1)];
   const role = roles.find((one) => one === word && one !== "none");
   if (role !== undefined && names !== "") return { role, names };
   throw usageError(
-    `${text}: write ROLE:NAMES, as acquire:billing/ or read:*; roles are ${roles.slice(1).join(", ")}`,
+    `invalid grant ${text}: expected ROLE:NAMES, such as acquire:billing/ or read:*; valid roles are ${roles.slice(1).join(", ")}`,
   );
 }
 
 export async function listTokens({ options, output }: Online): Promise<void> {
-  const answer = await ask<{ readonly items: readonly TokenView[] }>(options, {
+  const response = await ask<{ readonly items: readonly TokenView[] }>(options, {
     method: "GET",
     path: "/v1/tokens",
   });
-  const rows = answer.body.items.map(({ name, grants, createdAt, expiresAt, ...rest }) => ({
+  const rows = response.body.items.map(({ name, grants, createdAt, expiresAt, ...rest }) => ({
     name,
     grants: grants.map(({ role, names }) => `${role}:${names}`).join(" "),
     created: createdAt,
@@ -142,17 +146,17 @@ export async function listTokens({ options, output }: Online): Promise<void> {
     sessions: `${rest.counts?.sessions ?? "?"} of ${rest.sessionsMax ?? "?"}`,
     claims: `${rest.counts?.claims ?? "?"} of ${rest.claimsMax ?? "?"}`,
   }));
-  output.data(answer, table(rows));
+  output.data(response, table(rows));
 }
 
 export async function deleteToken({ operands: [name = ""], options, output }: Online): Promise<void> {
   if (name === firstToken) {
-    const detail = `${firstToken} is the first token, which cannot be deleted\nReplace it with \`holdfast cert --config FILE --new-admin\`, and copy the folders to the nodes: the old one ends then.`;
+    const detail = `${firstToken} is the initial admin token and cannot be deleted\nTo invalidate it, run \`holdfast cert --config FILE --new-admin\` and copy the directories to the nodes.`;
     throw new CliError({ exitCode: exitCodes.failed, code: "not-found", detail });
   }
-  const answer = await ask(options, { method: "DELETE", path: pathOf(name) });
-  const ending = `\`holdfast session kill --of-token ${name} --reason TEXT\` ends them now.`;
-  output.data(answer, `${name} is deleted: its sessions end when their leases do\n${ending}`);
+  const response = await ask(options, { method: "DELETE", path: pathOf(name) });
+  const ending = `To end them now, run \`holdfast session kill --of-token ${name} --reason TEXT\`.`;
+  output.data(response, `deleted token ${name}; its sessions end when their leases expire\n${ending}`);
 }
 
 function pathOf(name: string): string {

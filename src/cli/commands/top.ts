@@ -1,5 +1,6 @@
 /**
- * `holdfast top`: shows the state of a cluster and refreshes it. Prints it once for programs, and when there is no terminal.
+ * `holdfast top`: a live view of the cluster. Prints a single sample for JSON output, or if stdout is not a
+ * terminal.
  */
 
 import type { ChangesView } from "../../api/types.ts";
@@ -21,65 +22,69 @@ export interface TopOptions {
   readonly once?: boolean;
 }
 
-/** With a shorter interval, `top` itself would load the cluster. */
+/** A shorter interval would put noticeable load on the cluster. */
 const intervalMsMin = 250;
-/** The time limit of requests in the refreshed view, so that it soon shows when the cluster does not answer. */
-const watchedMs = 3_000;
+/** Request timeout in the live view, short enough to show an outage promptly. */
+const liveTimeoutMs = 3_000;
 
-/** A single picture returns 69 when there is no leader. The refreshed view returns 0, or the code of the signal that ended it. */
+/**
+ * For a single sample, returns 69 if there is no leader. The live view returns 0, or the exit code for the
+ * signal that ended it.
+ */
 export async function top({ operands, options, output }: Online<TopOptions>): Promise<number> {
   if (options.interval < intervalMsMin)
-    throw usageError(`--interval ${options.interval}ms is too short: at least ${intervalMsMin}ms`);
-  const isWatched = options.once !== true && output.format === "text" && process.stdout.isTTY === true;
-  const timeout = isWatched ? Math.min(options.timeout, watchedMs) : options.timeout;
+    throw usageError(`--interval must be at least ${intervalMsMin}ms, got ${options.interval}ms`);
+  const isLive = options.once !== true && output.format === "text" && process.stdout.isTTY === true;
+  const timeout = isLive ? Math.min(options.timeout, liveTimeoutMs) : options.timeout;
   const client = connect({ ...options, timeout });
-  const look = createLook(client, operands[0]);
-  return isWatched ? watch(look, client, options.interval) : once(look, output);
+  const collect = createLook(client, operands[0]);
+  return isLive ? watch(collect, client, options.interval) : once(collect, output);
 }
 
-async function once(look: Look, output: Output): Promise<number> {
-  const picture = await look(undefined);
-  const lines = linesOf(picture, {
+async function once(collect: Look, output: Output): Promise<number> {
+  const sample = await collect(undefined);
+  const lines = linesOf(sample, {
     width: process.stdout.isTTY ? process.stdout.columns || 80 : Infinity,
     height: Infinity,
     trouble: undefined,
     foot: undefined,
   });
-  output.line(objectOf(picture), lines.join("\n"));
-  if (picture.cluster.leader !== undefined) return exitCodes.ok;
-  output.note("no-leader", "the cluster has no leader at this moment, as this node sees it");
+  output.line(objectOf(sample), lines.join("\n"));
+  if (sample.cluster.leader !== undefined) return exitCodes.ok;
+  output.note("no-leader", "this node reports that the cluster has no leader");
   return exitCodes.unavailable;
 }
 
-async function watch(look: Look, client: HttpClient, intervalMs: number): Promise<number> {
+async function watch(collect: Look, client: HttpClient, intervalMs: number): Promise<number> {
   const stop = watchForStop();
   const { controller, release } = deriveController(stop.signal);
   const { signal } = controller;
-  const ask = (path: string, heldMs: number) => client.plain.request({ method: "GET", path, heldMs, signal });
-  let picture: Picture | undefined;
-  let trouble: string | undefined;
+  const poll = (path: string, heldMs: number) => client.plain.request({ method: "GET", path, heldMs, signal });
+  let sample: Picture | undefined;
+  let failure: string | undefined;
   const screen = openScreen(() => draw());
   const draw = (): void => {
     const { width, height } = screen;
-    const foot = `at most every ${age(intervalMs)}; q quits`;
-    screen.show(linesOf(picture, { width, height, trouble, foot }));
+    const footer = `refreshes at most every ${age(intervalMs)}; press q to quit`;
+    screen.show(linesOf(sample, { width, height, trouble: failure, foot: footer }));
   };
   const quit: StopReason = { signal: undefined, exitCode: exitCodes.ok };
   const releaseKeys = watchKeys({ q: () => controller.abort(quit) });
   try {
     for (;;) {
       try {
-        picture = await look(signal);
-        trouble = undefined;
+        sample = await collect(signal);
+        failure = undefined;
       } catch (error) {
         if (signal.aborted) break;
-        trouble = asFailure(error).detail.split("\n")[0];
+        failure = asFailure(error).detail.split("\n")[0];
       }
       draw();
-      const isWell = trouble === undefined && picture?.nodes.every(({ answers }) => answers) === true;
-      // The state of an ailing cluster changes although no lock does.
-      const news = isWell && picture !== undefined && awaitNews(ask, picture).catch(() => undefined);
-      await Promise.all([news, sleep(intervalMs, signal)]);
+      const isHealthy = failure === undefined && sample?.nodes.every(({ answers: isReachable }) => isReachable) === true;
+      // Long-poll only while the cluster is healthy. Otherwise its state can change without any lock
+      // changing.
+      const changed = isHealthy && sample !== undefined && awaitChange(poll, sample).catch(() => undefined);
+      await Promise.all([changed, sleep(intervalMs, signal)]);
     }
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -91,12 +96,12 @@ async function watch(look: Look, client: HttpClient, intervalMs: number): Promis
   return (signal.reason as StopReason).exitCode;
 }
 
-/** Returns when another look may show something else. Rates change until they are 0. */
-async function awaitNews(ask: Ask, { cluster, rates }: Picture): Promise<void> {
+/** Resolves when a new sample may differ from this one. Rates keep changing until they reach 0. */
+async function awaitChange(poll: Ask, { cluster, rates }: Picture): Promise<void> {
   const isAtRest = rates !== undefined && rates.proposals + rates.reads + rates.refusals === 0;
   for (let isSame = true; isSame; ) {
-    const answer = await askForChanges(ask, "prefix=", cluster.revision);
-    isSame = isAtRest && viewOf<ChangesView>(answer)?.unchanged === true;
+    const response = await askForChanges(poll, "prefix=", cluster.revision);
+    isSame = isAtRest && viewOf<ChangesView>(response)?.unchanged === true;
   }
 }
 
@@ -104,8 +109,8 @@ const enter = "\u001b[?1049h\u001b[?25l\u001b[?7l";
 const leave = "\u001b[?7h\u001b[?25h\u001b[?1049l";
 
 /**
- * Takes over the terminal: alternate screen, no cursor, no wrapping. It is restored whenever the process ends, except by SIGKILL. `resized`
- * is called when the size has changed, to draw again.
+ * Takes over the terminal: alternate screen, no cursor, no line wrapping. The terminal is restored on any
+ * exit except SIGKILL. Calls `resized` when its size changes.
  */
 function openScreen(resized: () => void) {
   const { stdout: stream } = process;
@@ -119,17 +124,18 @@ function openScreen(resized: () => void) {
   };
   stream.write(enter);
   stream.on("resize", resized);
-  // Restores the terminal also when a second signal or a bug ends the process at once.
+  // Restore the terminal even if a second signal or a bug ends the process abruptly.
   process.on("exit", close);
   return {
-    // Some terminals report 0.
+    // Some terminals report a size of 0.
     get width() {
       return stream.columns || 80;
     },
     get height() {
       return stream.rows || 24;
     },
-    // Writes over the old lines and then clears the rest of each. Clearing the screen first would flicker.
+    // Overwrites the previous lines and clears the rest of each, because clearing the screen first would
+    // flicker.
     show: (lines: readonly string[]): void => {
       if (isOpen) stream.write(`\u001b[H${lines.map((line) => `${line}\u001b[K`).join("\r\n")}\u001b[J`);
     },

@@ -1,4 +1,4 @@
-/** `holdfast watch`: prints what happens to locks and semaphores, until it is stopped or nobody reads it any more. */
+/** `holdfast watch`: prints changes to locks and semaphores until it is stopped or stdout is closed. */
 
 import type { ChangesView } from "../../api/types.ts";
 import { deriveController } from "../../clients/typescript/abort.ts";
@@ -20,35 +20,35 @@ export async function watch({ operands, options, output }: Online<WatchOptions>)
   const client = connect(options);
   const { controller } = deriveController(watchForStop().signal);
   const { signal } = controller;
-  const unread: StopReason = { signal: undefined, exitCode: exitCodes.ok };
-  process.stdout.on("error", () => controller.abort(unread));
-  let isAnswered = false;
-  let isSilent = false;
-  const answers = follow({
+  const stdoutClosed: StopReason = { signal: undefined, exitCode: exitCodes.ok };
+  process.stdout.on("error", () => controller.abort(stdoutClosed));
+  let hasConnected = false;
+  let isOutageReported = false;
+  const responses = follow({
     prefix: operands[0] ?? "",
     since: options.since,
     signal,
     ask: async (path, heldMs) => {
-      // A node that was away may have forgotten what others still know.
-      const isEnough = (answer: RawResponse): boolean => viewOf<ChangesView>(answer)?.forgotten !== true;
-      const answer = await client.plain.request({ method: "GET", path, heldMs, signal, isEnough });
-      mustSucceed(answer);
-      if (!isAnswered) await client.learnMembers();
-      isAnswered = true;
-      isSilent = false;
-      return answer;
+      // A node that was down may lack changes that other nodes still retain.
+      const isEnough = (response: RawResponse): boolean => viewOf<ChangesView>(response)?.forgotten !== true;
+      const response = await client.plain.request({ method: "GET", path, heldMs, signal, isEnough });
+      mustSucceed(response);
+      if (!hasConnected) await client.learnMembers();
+      hasConnected = true;
+      isOutageReported = false;
+      return response;
     },
     failed: (error) => {
-      if (!isAnswered || !(error instanceof NoAnswer)) throw unanswered(error);
-      if (!isSilent) output.note("silent", `${unansweredText(error)}: asking on`);
-      isSilent = true;
+      if (!hasConnected || !(error instanceof NoAnswer)) throw unanswered(error);
+      if (!isOutageReported) output.note("silent", `${unansweredText(error)}; retrying`);
+      isOutageReported = true;
     },
   });
-  for await (const answer of answers) {
-    const { forgotten, revision } = answer;
+  for await (const response of responses) {
+    const { forgotten, revision } = response;
     if (forgotten === true)
-      output.note("missed", "some changes are missing here: no node remembers them any more", { revision });
-    output.lines(toldIn(answer), changeText);
+      output.note("missed", "some changes were missed: no node retains them anymore", { revision });
+    output.lines(toldIn(response), changeText);
   }
   return (signal.reason as StopReason).exitCode;
 }
