@@ -1,6 +1,4 @@
-/**
- * Turns a refusal of the API into the failure of a command: the text for people and the exit code.
- */
+/** Converts an API error response into a command failure: a human-readable message and an exit code. */
 
 import type { ApiResponse } from "../clients/typescript/attempt.ts";
 import type { RefusedError } from "../clients/typescript/errors.ts";
@@ -15,25 +13,25 @@ import {
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { atLeastText, blockersText } from "./messages.ts";
 
-/** The command line's name for a field of the request. */
+/** Maps a request field to its name on the command line. */
 export type FieldName = (path: string) => string;
 
-/** `answer` must have another status than 2xx. */
-export function apiFailure(answer: ApiResponse, nameOf: FieldName = flagOf): CliError {
-  const { status, text } = answer;
-  const body = parseProblem(answer.body);
+/** Converts an error response into a CliError. The status must not be 2xx. */
+export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): CliError {
+  const { status, text } = response;
+  const body = parseProblem(response.body);
   const unknown = unknownField(body);
-  if (unknown !== undefined) return apiFailure(olderLeader(answer, `does not know \`${nameOf(unknown)}\``));
+  if (unknown !== undefined) return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
   const code = typeof body.code === "string" ? body.code : `http-${status}`;
   const fields = invalidFields(body, nameOf);
-  const first = status === 423 ? [lockedText(body)] : fields.length > 0 ? fields : [detailOf(answer)];
+  const first = status === 423 ? [formatNotAcquired(body)] : fields.length > 0 ? fields : [detailOf(response)];
   const detail = [[...first, ...blockersText(body)].join("\n  "), remedyOf(body, code) ?? ""]
     .join("\n")
     .trimEnd();
   return new CliError({ exitCode: exitCodeFor(status, code), code, detail, body: text });
 }
 
-/** The flags that stand for a field of a request. */
+/** The flags that correspond directly to a request field. */
 const flags = /^--(ttl|lock-delay|max-hold|wait|permits|capacity|label|reason|to|cursor)$/;
 
 function flagOf(path: string): string {
@@ -42,66 +40,66 @@ function flagOf(path: string): string {
   return flags.test(flag) ? flag : field;
 }
 
-/** Advice for command lines. The server's own text is for people who write requests. */
+/** Returns advice in CLI terms. The server's own message is written for users of the HTTP API. */
 function remedyOf(body: Problem, code: string): string | undefined {
   switch (code) {
     case "unauthenticated":
-      return "Name the file of a token with --token-file or HOLDFAST_TOKEN_FILE; `holdfast whoami` shows what it may do.";
+      return "Pass a token with --token-file or HOLDFAST_TOKEN_FILE. `holdfast whoami` shows its permissions.";
     case "forbidden":
-      return "`holdfast whoami` shows what it may do; `holdfast token set NAME ROLE:NAMES`, with the first token, gives it more.";
+      return "Check your permissions with `holdfast whoami`. An admin can change them with `holdfast token set NAME ROLE:NAMES`.";
     case "not-holder":
-      return "Name the session that made it, with --session or HOLDFAST_SESSION; `holdfast session kill REF --reason TEXT` ends somebody else's.";
+      return "Pass the session that created the claim with --session or HOLDFAST_SESSION. To end another client's session, run `holdfast session kill REF --reason TEXT`.";
     case "not-found":
       return missingRemedy(String(body.detail));
     case "session-expired":
-      return "Open another with `holdfast session create`, or leave out --session and HOLDFAST_SESSION.";
+      return "Open a new session with `holdfast session create`, or omit --session and unset HOLDFAST_SESSION.";
     case "exceeds-capacity":
-      return "Write fewer with --permits, or give it more with `holdfast semaphore set NAME --capacity N`.";
+      return "Request fewer with --permits, or raise the capacity with `holdfast semaphore set NAME --capacity N`.";
     case "capacity-conflict":
-      return "Leave out --capacity, or change it with `holdfast semaphore set NAME --capacity N`.";
+      return "Omit --capacity, or resize the semaphore with `holdfast semaphore set NAME --capacity N`.";
     case "kind-mismatch":
-      return `\`holdfast ${body.is === "semaphore" ? "semaphore show" : "show"} ${wordOf(body.name)}\` shows it.`;
+      return `Inspect it with \`holdfast ${body.is === "semaphore" ? "semaphore show" : "show"} ${shellSafeName(body.name)}\`.`;
     case "in-use":
-      return "`holdfast semaphore show NAME` says by whom; `holdfast semaphore set NAME --capacity 0` lets nobody else in.";
+      return "`holdfast semaphore show NAME` lists its holders and waiters. `holdfast semaphore set NAME --capacity 0` blocks new grants.";
     case "quota":
       if (!String(body.limit).startsWith("claims")) return undefined;
-      return "The note of a lock counts as a claim, too: `holdfast notes ls` lists them, and `holdfast run NAME -- holdfast note ''` removes one.";
+      return "A lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast run NAME -- holdfast note ''`.";
     case "config-conflict":
       if (body.reason === "version")
-        return "Start the new release on every member: `holdfast_build_info` in /metrics is that of a node, and `holdfast cluster status` says which ones can be reached.";
-      return "`holdfast cluster status` says which members can be reached.";
+        return "Upgrade every member to the new release. `holdfast_build_info` in /metrics shows a node's release, and `holdfast cluster status` shows which members are reachable.";
+      return "`holdfast cluster status` shows which members are reachable.";
     default:
       return undefined;
   }
 }
 
-/** The name, if it can be pasted into a command line without quotes. Otherwise the placeholder NAME. */
-function wordOf(name: unknown): string {
+/** Returns the name if it can be pasted into a shell without quoting, and otherwise the placeholder NAME. */
+function shellSafeName(name: unknown): string {
   return typeof name === "string" && /^[\w./:@%+,-]+$/.test(name) ? name : "NAME";
 }
 
-/** The API has one code for everything that does not exist. Only the text tells what is missing. */
+/** The API uses `not-found` for every kind of missing object, so only the message identifies the kind. */
 function missingRemedy(detail: string): string | undefined {
   if (detail.startsWith("No semaphore")) {
-    return "Make it with `holdfast semaphore set NAME --capacity N`; --capacity N beside --permits does so too.";
+    return "Pass `--capacity N` with --permits, or create it with `holdfast semaphore set NAME --capacity N`.";
   }
   if (!detail.startsWith("No session")) return undefined;
-  return "`holdfast session ls` lists those that live; `holdfast session create` opens one.";
+  return "List live sessions with `holdfast session ls`, or open one with `holdfast session create`.";
 }
 
-/** The server's text names `waitMs`, which is not a word of the command line. */
-function lockedText(body: Problem): string {
+/** Replaces the server's message, which mentions `waitMs`, a field that CLI users never see. */
+function formatNotAcquired(body: Problem): string {
   const { code, reason } = body;
   const inTime = code === "wait-timeout" ? " in time" : "";
-  // After a job that ended well, the rest of its `--at-least` is a lock-delay for the API.
-  const isTold = typeof reason !== "string" || (reason === "lock-delay" && atLeastText(body) !== undefined);
-  return `not acquired${inTime}${isTold ? "" : ` (${reason})`}`;
+  // After a successful run, the API reports the remainder of its `--at-least` as a lock-delay.
+  const omitsReason = typeof reason !== "string" || (reason === "lock-delay" && atLeastText(body) !== undefined);
+  return `not acquired${inTime}${omitsReason ? "" : ` (${reason})`}`;
 }
 
-/** The answer's own words, without a remedy. */
-export function detailOf(answer: ApiResponse): string {
-  const { detail } = problemOf(answer);
-  return typeof detail === "string" ? detail : `the node answers ${answer.status}`;
+/** Returns the server's error message, without advice. */
+export function detailOf(response: ApiResponse): string {
+  const { detail } = problemOf(response);
+  return typeof detail === "string" ? detail : `the node responded with status ${response.status}`;
 }
 
 function exitCodeFor(status: number, code: string): number {
@@ -112,7 +110,10 @@ function exitCodeFor(status: number, code: string): number {
   return exitCodes.failed;
 }
 
-/** Commands send only fields that nodes of their own release know. */
+/**
+ * Returns the field that the server rejected as unknown, if any. Commands send only fields that their own
+ * release supports, so such a server is older.
+ */
 function unknownField(body: Problem): string | undefined {
   return fieldErrorsOf(body).find(({ message }) => message === "is not a field of this request")?.path;
 }
@@ -125,19 +126,19 @@ function invalidFields(body: Problem, nameOf: FieldName): readonly string[] {
   });
 }
 
-/** An answer whose body has a known type. */
+/** An API response with a typed body. */
 export interface Answer<View> extends Omit<ApiResponse, "body"> {
   readonly body: View;
 }
 
-/** Returns the answer if its status is 2xx. Throws CliError otherwise. */
-export function mustSucceed<View extends object>(answer: ApiResponse, nameOf?: FieldName): Answer<View> {
-  const body = viewOf<View>(answer);
-  if (body === undefined) throw apiFailure(answer, nameOf);
-  return { status: answer.status, text: answer.text, body };
+/** Returns the response if its status is 2xx. Throws CliError otherwise. */
+export function mustSucceed<View extends object>(response: ApiResponse, nameOf?: FieldName): Answer<View> {
+  const body = viewOf<View>(response);
+  if (body === undefined) throw apiFailure(response, nameOf);
+  return { status: response.status, text: response.text, body };
 }
 
-/** The failure for a rejection that the library has reported. */
+/** Converts a rejection reported by the client library into a CliError. */
 export function refusedFailure({ problem }: RefusedError): CliError {
   return apiFailure({
     status: Number(parseProblem(problem).status),

@@ -1,7 +1,7 @@
 /**
- * The file that `acquire --claim-file` writes for `release --claim-file`: session id, claim id and the endpoints of their cluster. Only its
- * owner can read it, because a session id is a secret. It is written before the claim is requested. So after a crash in between, there is
- * no claim that nobody can release.
+ * The file that `acquire --claim-file` writes for `release --claim-file`: the session ID, the claim ID and
+ * the cluster's endpoints. Only its owner can read it, because a session ID is a secret. It is written before
+ * the claim is requested, so a crash in between cannot leave a claim whose IDs are unknown.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isClaimId, isSessionId } from "../api/names.ts";
@@ -11,14 +11,14 @@ export interface ClaimRecord {
   readonly lock: string;
   readonly claimId: string;
   readonly sessionId: string;
-  /** True: the session was opened for this claim and ends with it. */
+  /** True if the session was opened for this claim and is closed when the claim is released. */
   readonly ownSession: boolean;
   /** Absent until the claim is held. */
   readonly fence?: number | undefined;
   readonly endpoints: readonly string[];
 }
 
-/** The file of one `acquire`. */
+/** The claim file of one `acquire` command. */
 export class ClaimFile {
   readonly path: string;
   #isOurs = false;
@@ -28,8 +28,8 @@ export class ClaimFile {
   }
 
   /**
-   * Replaces the record, whole or not at all. The first write throws CliError (73) when the file already exists, because it may be the only
-   * record of a held claim.
+   * Replaces the record atomically. The first write throws CliError (73) if the file already exists, because
+   * that file may be the only record of a held claim.
    */
   write(record: ClaimRecord): void {
     const { path } = this;
@@ -44,30 +44,32 @@ export class ClaimFile {
   }
 }
 
-/** Throws CliError: 73 when it cannot be read, 64 when it holds something else. */
+/**
+ * Reads a claim file. Throws CliError with exit code 73 if it is unreadable, or 64 if it is not a claim file.
+ */
 export function readClaimFile(path: string): ClaimRecord {
   let text: string;
   try {
     text = readFileSync(path, "utf8");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const why = code === "ENOENT" ? "there is no such file; was the claim released already?" : message;
-    throw fileError(`cannot read the claim file ${path}: ${why}`, error);
+    const reason = code === "ENOENT" ? "no such file (was the claim already released?)" : message;
+    throw fileError(`cannot read the claim file ${path}: ${reason}`, error);
   }
   try {
     const record = JSON.parse(text) as ClaimRecord;
     const { lock, claimId, sessionId, ownSession, endpoints } = record;
-    const isWhole =
+    const isValid =
       typeof lock === "string" &&
       isClaimId(String(claimId)) &&
       isSessionId(String(sessionId)) &&
       typeof ownSession === "boolean" &&
       Array.isArray(endpoints);
-    if (isWhole) return record;
+    if (isValid) return record;
   } catch {
-    // Falls through to the message for a file that is no such record.
+    // Invalid JSON: fall through to the usage error below.
   }
-  const detail = `${path} is no claim file\nName the file that \`holdfast acquire --claim-file\` wrote.`;
+  const detail = `${path} is not a claim file\nPass the file that \`holdfast acquire --claim-file\` wrote.`;
   throw new CliError({ exitCode: exitCodes.usage, code: "usage", detail });
 }
 
@@ -79,8 +81,8 @@ function write(path: string, record: ClaimRecord, flag: "wx" | "w"): void {
     const { code, message } = error as NodeJS.ErrnoException;
     const detail =
       code === "EEXIST"
-        ? `the claim file ${path} is there already, and may be all that is left of a held claim\nRelease it with \`holdfast release --claim-file ${path}\`, or remove the file.`
-        : `cannot write the claim file ${path}: ${message}\nName a file in a folder that is there and can be written.`;
+        ? `the claim file ${path} already exists and may be the only record of a held claim\nRelease the claim with \`holdfast release --claim-file ${path}\`, or delete the file.`
+        : `cannot write the claim file ${path}: ${message}\nChoose a path in an existing, writable directory.`;
     throw fileError(detail, error);
   }
 }

@@ -1,7 +1,8 @@
 /**
- * Opens the session of a command, and acquires a claim in it. The client library sends the claim, counts the time, renews the session and
- * retries. A command keeps one request under way while it waits. When the command is killed, the cluster sees the connection close and
- * removes the claim from the queue at once. Each answer also names the claims that are in the way.
+ * Opens a command's session and acquires a claim in it. The client library sends the claim, tracks the lease,
+ * renews the session and retries. While waiting, a command keeps one long poll in flight. If the command is
+ * killed, the cluster sees the connection close and dequeues the claim immediately. Each response also lists
+ * the blocking claims.
  */
 
 import type { ClaimView, HeldClaimView, WaitingClaimView } from "../api/types.ts";
@@ -33,19 +34,19 @@ export interface SessionOptions {
   readonly ttlMs: number | undefined;
   readonly label: string | undefined;
   readonly signal: AbortSignal;
-  /** Default: a new one. Deadlines of two sessions can be compared only if they share it. */
+  /** Defaults to a new clock. Deadlines of two sessions are comparable only if they share a clock. */
   readonly clock?: ElapsedClock;
 }
 
-/** A new session. Rejects with CliError, or with the signal's reason. */
+/** Opens a new session. Rejects with CliError, or with the signal's reason. */
 export function openSession(client: HttpClient, options: SessionOptions): Promise<ClientSession> {
   const none = { lockDelayMs: undefined, metadata: undefined };
-  return explained(ClientSession.open({ ...surroundings(client, options.signal), ...none, ...options }));
+  return withCliErrors(ClientSession.open({ ...sessionContext(client, options.signal), ...none, ...options }));
 }
 
 /**
- * Uses the session of a name, and opens it if it is not there. Rejects as `openSession` does, and with 90 while nobody has acknowledged that
- * the session ended with something held.
+ * Joins the session of a named holder, opening it if necessary. Rejects like `openSession`, and with exit
+ * code 90 if the previous session ended while holding a lock and that loss has not been acknowledged.
  */
 export async function openNamed(
   client: HttpClient,
@@ -53,26 +54,30 @@ export async function openNamed(
 ): Promise<ClientSession> {
   const { name, signal } = options;
   const none = { lockDelayMs: undefined, metadata: undefined };
-  return explained(
-    ClientSession.openNamed({ ...surroundings(client, signal), ...none, ...options }, name),
+  return withCliErrors(
+    ClientSession.openNamed({ ...sessionContext(client, signal), ...none, ...options }, name),
   ).catch((error: unknown) => {
     const { ended } = parseProblem(error instanceof CliError ? error.failure.body : undefined);
     if (ended?.lostHolds !== true) throw error;
-    const next = `\`holdfast release --as ${quoted(name)}\` says that you know it: then the name can be used again`;
-    const detail = `${printable(name)} has lost what it held (session ${ended.reason}), and others may have worked meanwhile\n${next}`;
+    const next = `Acknowledge the loss with \`holdfast release --as ${quoted(name)}\` before using this name again.`;
+    const detail = `named holder ${printable(name)} lost its locks (session ${ended.reason}); other clients may have acquired them since\n${next}`;
     throw new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail }, error);
   });
 }
 
-/** Uses a session that was opened elsewhere. Rejects with CliError if it does not live, or with the signal's reason. */
+/**
+ * Attaches to a session that was opened elsewhere. Rejects with CliError if it is not live, or with the
+ * signal's reason.
+ */
 export function borrowSession(client: HttpClient, id: string, signal: AbortSignal): Promise<ClientSession> {
-  return explained(ClientSession.borrow(surroundings(client, signal), id));
+  return withCliErrors(ClientSession.borrow(sessionContext(client, signal), id));
 }
 
-function surroundings({ plain, timeoutMs }: HttpClient, signal: AbortSignal): SessionSurroundings {
+function sessionContext({ plain, timeoutMs }: HttpClient, signal: AbortSignal): SessionSurroundings {
   return {
     requests: plain,
-    // The signal does not end these requests, because a command that is stopped must still release its claims. Only their time limit does.
+    // The signal does not abort these requests, because an interrupted command must still release its claims.
+    // They are bounded only by their timeout.
     claims: createClaims({ requests: plain, host: machineHost, timeoutMs }),
     clock: createElapsedClock(),
     timeoutMs,
@@ -81,18 +86,18 @@ function surroundings({ plain, timeoutMs }: HttpClient, signal: AbortSignal): Se
   };
 }
 
-function explained<T>(opening: Promise<T>): Promise<T> {
+function withCliErrors<T>(opening: Promise<T>): Promise<T> {
   return opening.catch((error: unknown) => {
     throw error instanceof RefusedError ? refusedFailure(error) : unanswered(error);
   });
 }
 
-/** How long the release of a claim may take. */
+/** Timeout for releasing a claim. */
 export const releaseMsMax = 5_000;
 
 /**
- * Releases the claim and closes the session, as far as that is possible, when nothing relies on them. `held` is undefined before there was
- * a claim.
+ * Releases the claim and closes the session on a best-effort basis, once nothing relies on them. `held` is
+ * undefined if no claim was granted.
  */
 export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
   if (held?.isCovered === false && !session.isOwn)
@@ -118,45 +123,54 @@ export interface ClaimRequest
   readonly client: HttpClient;
   readonly session: ClientSession;
   readonly signal: AbortSignal;
-  /** Called before a claim with this id is requested. */
+  /** Called before a claim with this ID is requested. */
   asking?(claimId: string): void;
-  /** Called at every answer that says that the claim waits. */
+  /** Called for every response that reports the claim as waiting. */
   waiting(claim: Partial<WaitingClaimView>): void;
 }
 
 export interface HeldClaim {
   readonly hold: Hold;
-  /** The answer that says `held`. When the owner has the lock already, this claim is taken from the answer 409. */
+  /**
+   * The response that reported `held`. If the owner already holds the lock, it is built from the claim in the
+   * 409 response.
+   */
   readonly answer: Answer<HeldClaimView>;
-  /** True when the same owner already holds the lock by the claim named here. Nothing new was acquired, so nothing is to be released. */
+  /**
+   * True if the same owner already holds the lock through this claim. Nothing new was acquired, so nothing
+   * must be released.
+   */
   readonly isCovered: boolean;
 }
 
-/** The pause before a claim is requested again. */
-const againAfterMs = 500;
+/** Delay before a claim is retried. */
+const retryDelayMs = 500;
 
-/** How long giving up a claim may take. */
-const giveUpMsMax = 5_000;
+/** Timeout for cancelling a claim. */
+const cancelMsMax = 5_000;
 
-/** Rejects with CliError (75 when it was not acquired or the session was lost), or with an aborted signal's reason. */
+/**
+ * Acquires a claim. Rejects with CliError (75 if it was not acquired or the session was lost), or with the
+ * signal's reason.
+ */
 export async function claim(request: ClaimRequest): Promise<HeldClaim> {
   const { session, waitMs } = request;
   const startedMs = session.clock.now();
-  const wish = { since: undefined };
+  const sharedRequest = { since: undefined };
   for (;;) {
     const passedMs = session.clock.now() - startedMs;
     const leftMs = waitMs === undefined ? undefined : Math.max(0, waitMs - passedMs);
-    const result = await claimOnce({ ...request, wish }, leftMs);
+    const result = await claimOnce({ ...request, wish: sharedRequest }, leftMs);
     if (result !== "again") return result;
-    await sleep(againAfterMs, request.signal);
+    await sleep(retryDelayMs, request.signal);
   }
 }
 
-/** Returns `again` when the connection broke, and the claim must be requested once more. */
+/** Makes one attempt. Returns `again` if the connection broke and the claim must be retried. */
 async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Promise<HeldClaim | "again"> {
   const { client, session, signal } = request;
-  const said: { last?: ApiResponse } = {};
-  const undone: Promise<unknown>[] = [];
+  const seen: { last?: ApiResponse } = {};
+  const cleanups: Promise<unknown>[] = [];
   try {
     const context = {
       clock: session.clock,
@@ -164,45 +178,48 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
         signal,
         asking: request.asking?.bind(request),
         waiting: request.waiting.bind(request),
-        answered: (answer) => {
-          said.last = answer;
-          if (session.isOfName) reportNestedHolder(request, problemOf(answer).claim);
+        answered: (response) => {
+          seen.last = response;
+          if (session.isOfName) reportNestedHolder(request, problemOf(response).claim);
         },
-        ask: async (asked) => decisive(await client.request(asked)),
+        ask: async (apiRequest) => checkDecisive(await client.request(apiRequest)),
       }),
-      session: async () => living(session),
+      session: async () => checkLive(session),
       waitMsMax: async () =>
         waitMsMaxIn(await client.request({ method: "GET", path: "/v1/cluster", signal })),
     };
-    const undoing = (work: Promise<unknown>) => void undone.push(work);
+    const trackCleanup = (work: Promise<unknown>) => void cleanups.push(work);
     const { metadata } = request;
-    const hold = await acquire(context, { ...request, metadata, waitMs, undoing, isOneOfMany: true });
-    const answer = present(said.last, "an answer that says held");
-    const { claim: covering } = problemOf(answer);
+    const hold = await acquire(context, { ...request, metadata, waitMs, undoing: trackCleanup, isOneOfMany: true });
+    const response = present(seen.last, "the response that granted the claim");
+    const { claim: covering } = problemOf(response);
     return covering?.state === "held"
       ? coveredBy(hold, covering)
-      : { hold, answer: mustSucceed(answer), isCovered: false };
+      : { hold, answer: mustSucceed(response), isCovered: false };
   } catch (error) {
-    // A session that was opened for this claim is closed afterwards, which also ends the claim. In a borrowed session, the claim must be
-    // released first.
-    if (!session.isOwn) await Promise.race([Promise.all(undone), sleep(giveUpMsMax)]);
+    // A session opened for this claim is closed afterward, which also ends the claim. In a borrowed session,
+    // wait for the claim's release.
+    if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(cancelMsMax)]);
     if (!(error instanceof HoldfastError)) throw error;
     if (error instanceof LockLostError)
       throw session.isOfName ? lossOf(error) : sessionLost({ kind: "claim-ended", reason: error.reason });
     if (error.code === "unavailable" || error.code === "indeterminate")
       throw new CliError({ exitCode: exitCodes.unavailable, code: error.code, detail: error.message }, error);
-    const last = present(said.last, "an answer that decides");
+    const last = present(seen.last, "the response that decided the claim");
     // The connection broke, and the cluster cancelled the claim.
     if (problemOf(last).code === "claim-ended") return "again";
     throw failureOf(error, last);
   }
 }
 
-/** The wait for a nested run of the same named holder is a poll, so no response describes it. */
+/**
+ * Reports a wait for a nested run of the same named holder. The client polls in that case, so no response
+ * describes the wait.
+ */
 function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined): void {
   if (claim?.state !== "held" || !isScopedClaim(claim.claimId) || request.waitMs === 0) return;
   const { claimId, sessionRef, heldMs } = claim;
-  const label = `a nested run of this named holder, with claim ${claimId}`;
+  const label = `a nested run of this named holder (claim ${claimId})`;
   request.waiting({ blockedBy: [{ claimId, sessionRef, label, heldMs, metadata: {} }] });
 }
 
@@ -210,37 +227,41 @@ export function coveredBy(hold: Hold, body: HeldClaimView): HeldClaim {
   return { hold, answer: { status: 200, text: JSON.stringify(body), body }, isCovered: true };
 }
 
-/** Throws for an internal fault of the node, because it decides nothing. The claim may be held, so the caller gives it up. */
-function decisive(answer: ApiResponse): ApiResponse {
-  if (answer.status >= 500) throw apiFailure(answer);
-  return answer;
+/**
+ * Throws on a 5xx response, which leaves the outcome unknown. The claim may be held, so the caller must
+ * cancel it.
+ */
+function checkDecisive(response: ApiResponse): ApiResponse {
+  if (response.status >= 500) throw apiFailure(response);
+  return response;
 }
 
-function living(session: ClientSession): ClientSession {
-  const standing = session.standingOf(undefined);
-  if (standing.kind === "over") throw sessionLost(standing.over);
+function checkLive(session: ClientSession): ClientSession {
+  const status = session.standingOf(undefined);
+  if (status.kind === "over") throw sessionLost(status.over);
   return session;
 }
 
-/** Ends of a wait by others, with the words for people. */
+/** Messages for the reasons for which the cluster ends a waiting claim. */
 const notAcquired: Readonly<Record<string, string>> = {
   "wait-timeout": "not acquired in time",
   refused: "not acquired in time",
-  superseded: "not acquired: a newer claim waits in its place",
+  superseded: "not acquired: superseded by a newer claim",
 };
 
-/** The failure for people. It uses the last answer of the cluster if that answer decided the claim. */
+/** Builds the user-facing error, from the cluster's last response if that response decided the claim. */
 function failureOf(error: HoldfastError, last: ApiResponse): CliError {
   if (problemOf(last).code === "already-held") {
     const [code, detail] =
       error instanceof NotAcquiredError
-        ? ["locked", "not acquired: a nested run of the same named holder has it"]
+        ? ["locked", "not acquired: held by a nested run of the same named holder"]
         : ["already-held", error.message];
     return new CliError({ exitCode: exitCodes.notAcquired, code, detail, body: last.text });
   }
   if (last.status !== 200) return apiFailure(last);
-  // The last answer may say `held` although the claim had ended when the library asked again.
-  const { reason = "for no known reason" } = parseProblem(
+  // The last response may report `held` even though the claim had ended by the time the library checked
+  // again.
+  const { reason = "reason unknown" } = parseProblem(
     error instanceof RefusedError ? error.problem : last.body,
   );
   const why = notAcquired[reason];
@@ -252,13 +273,13 @@ function failureOf(error: HoldfastError, last: ApiResponse): CliError {
   return new CliError({ exitCode, code: reason, detail, body: last.text });
 }
 
-/** The failure when a command of the same name has lost the lock. */
+/** Builds the error for a lock that another command of the same named holder has lost. */
 function lossOf({ lock, reason }: LockLostError): CliError {
-  const detail = `${printable(lock)} was lost (${reason}), and others may have worked meanwhile`;
+  const detail = `${printable(lock)} was lost (${reason}); other clients may have acquired it since`;
   return new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail });
 }
 
-/** The failure when the session ended while the claim waited. */
+/** Builds the error for a session that ended while the claim was waiting. */
 export function sessionLost(over: LeaseOver): CliError {
   const [exitCode, code, why] =
     over.kind === "lapsed"

@@ -1,6 +1,6 @@
 /**
- * Completion scripts for shells, made from the tree of commands: words, options, and the values of options that have a fixed set.
- * Completion never asks a cluster.
+ * Generates shell completion scripts from the command tree: commands, options, and the values of options with
+ * fixed choices. Completion never queries a cluster.
  */
 import { type Command, Option } from "commander";
 import type { Invocation } from "./declare.ts";
@@ -10,20 +10,23 @@ import { quoted } from "./messages.ts";
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];
 
-/** One command as a shell sees it. */
+/** One command, as seen by a completion script. */
 interface Node {
-  /** Words after `holdfast`, joined by blanks; empty for the program. */
+  /** The words after `holdfast`, joined by spaces. Empty for the root command. */
   readonly path: string;
   readonly children: readonly { readonly name: string; readonly summary: string }[];
   readonly options: readonly ReturnType<typeof flagOf>[];
 }
 
-/** `holdfast completion`. `program` is the whole tree, the same that parses the command line. */
+/**
+ * Returns the handler of `holdfast completion`. `program` is the same command tree that parses the command
+ * line.
+ */
 export function completionOf(program: Command) {
   return async ({ operands, output }: Invocation): Promise<void> => {
     const shell = shells.find((name) => name === operands[0]);
     if (shell === undefined)
-      throw usageError(`there is no completion for ${operands[0]}: name ${shells.join(", ")}`);
+      throw usageError(`unsupported shell ${operands[0]}: expected one of ${shells.join(", ")}`);
     const script = completionScript(shell, program);
     output.data({ text: JSON.stringify({ shell, script }), body: { shell, script } }, script);
   };
@@ -50,8 +53,8 @@ function flagOf({ short, long, description, required, argChoices: choices = [] }
 }
 
 /**
- * Finds the longest path of known words before the cursor, and offers the words that follow it. Words after `--` belong to another program
- * and are completed as file names.
+ * The script finds the longest known command path before the cursor and offers what can follow it. Words
+ * after `--` belong to another program and are completed as file names.
  */
 function bash(nodes: readonly Node[]): string {
   const words = nodes.map(
@@ -95,15 +98,15 @@ complete -F _holdfast holdfast
 `;
 }
 
-/** Escapes colons and brackets, which have a meaning for `_describe` and `_arguments`. */
-function zshText(text: string): string {
+/** Escapes colons and brackets, which are special to `_describe` and `_arguments`. */
+function escapeZsh(text: string): string {
   return text.replace(/[[\]:\\]/g, "\\$&");
 }
 
 function zsh(nodes: readonly Node[]): string {
   const functions = nodes.map(({ path, children, options }) => {
     const specs = options.map(({ words, description, takesValue, choices }) => {
-      const text = `[${zshText(description)}]`;
+      const text = `[${escapeZsh(description)}]`;
       const value = takesValue ? `:value:${choices.length > 0 ? `(${choices.join(" ")})` : "_files"}` : "";
       if (words.length === 1) return quoted(`${words[0]}${text}${value}`);
       return `${quoted(`(${words.join(" ")})`)}{${words.join(",")}}${quoted(`${text}${value}`)}`;
@@ -112,7 +115,7 @@ function zsh(nodes: readonly Node[]): string {
     if (children.length === 0) {
       return `${name}() {\n  _arguments -s \\\n    ${[...specs, "'*::: :_default'"].join(" \\\n    ")}\n}`;
     }
-    const listed = children.map((child) => `    ${quoted(`${child.name}:${zshText(child.summary)}`)}`);
+    const listed = children.map((child) => `    ${quoted(`${child.name}:${escapeZsh(child.summary)}`)}`);
     const cases = children.map(
       (child) => `      ${child.name}) ${functionName(`${path} ${child.name}`.trim())} ;;`,
     );

@@ -1,6 +1,6 @@
 /**
- * How commands are declared: a table of words, options and examples. The code that runs a command is loaded only when it runs, so that
- * `--help` loads nothing but commander.
+ * Declarative command tables: names, options and examples. A command's implementation is loaded only when it
+ * runs, so `--help` loads nothing but commander.
  */
 import type { Command, OutputConfiguration } from "commander";
 import { closest } from "../server/config/closest.ts";
@@ -14,51 +14,57 @@ import {
 } from "./options.ts";
 import { createOutput, type Output } from "./output.ts";
 
-export interface Invocation<Given = object> {
-  /** A repeatable operand has one item for each time it was given. */
+export interface Invocation<CommandOptions = object> {
+  /** A variadic operand contributes one item per value. */
   readonly operands: readonly (string | undefined)[];
-  /** The whole command line, as it was given. */
+  /** The full, unparsed command line. */
   readonly argv: readonly string[];
-  readonly options: Given;
+  readonly options: CommandOptions;
   readonly output: Output;
 }
 
-/** One run of a command that talks to a cluster. */
-export type Online<Given = object> = Invocation<Given & ConnectionOptions>;
+/** An invocation of a command that connects to a cluster. */
+export type Online<CommandOptions = object> = Invocation<CommandOptions & ConnectionOptions>;
 
-/** Resolves with the exit code, or with nothing for 0; throws CliError and whatever `asFailure` knows. */
-type CommandCode<Given> = (invocation: Invocation<Given>) => Promise<number | void>;
+/**
+ * Resolves with the exit code, or with nothing for 0. Throws CliError, or any other error that `asFailure`
+ * recognizes.
+ */
+type CommandCode<CommandOptions> = (invocation: Invocation<CommandOptions>) => Promise<number | void>;
 
-/** Command lines and what they do. */
+/** Maps example command lines to their descriptions. */
 type Examples = Readonly<Record<string, string>>;
 
 interface Declaration {
   readonly summary: string;
-  /** Further sentences of the help, one paragraph. */
+  /** Additional help text, joined into one paragraph. */
   readonly details?: string | readonly string[];
-  /** Replaces the usage line that commander makes from the operands. */
+  /** Overrides the usage line that commander derives from the operands. */
   readonly usage?: string;
   readonly operands?: Readonly<Record<string, string>>;
   readonly options?: Options | undefined;
-  /** Leaves out the options that the other commands of its table share. */
+  /** Omits the options shared by the other commands in the table. */
   readonly isLocal?: true;
   readonly examples: Examples;
-  /** Absent for a word that only groups other commands, such as `semaphore`. */
+  /** Absent for a command that only groups subcommands, such as `semaphore`. */
   readonly load?: () => Promise<CommandCode<never>>;
 }
 
-/** The key has the words of the command and its operands: `semaphore set <name>`. A command must come before its subcommands. */
+/**
+ * Each key is a command path followed by its operands, such as `semaphore set <name>`. A command must precede
+ * its subcommands.
+ */
 export type CommandTable = Readonly<Record<string, Declaration>>;
 
-/** What the parser of the command line needs from its process. */
+/** What the command-line parser needs from the process. */
 export interface Host {
   readonly argv: readonly string[];
-  /** Replaces the streams to which commander writes. */
+  /** Overrides commander's output streams. */
   readonly talk?: OutputConfiguration;
   ended(exitCode: number): void;
 }
 
-/** `shared`: options that every command of the table has after its own. */
+/** Declares a table's commands under a help heading. `shared` is appended to each command's own options. */
 export function declareAll(
   program: Command,
   host: Host,
@@ -86,29 +92,30 @@ function declare(parent: Command, host: Host, words: string, declaration: Declar
   finish(command, examples, load && options);
   if (load === undefined) return refuseUnknownWords(command);
   command.action(async (...received: unknown[]) => {
-    // If a parent command has an option of the same name, commander gives the value to the parent. This call finds both.
+    // If a parent command has an option of the same name, commander assigns the value to the parent. This
+    // call covers both.
     const options = command.optsWithGlobals();
     shareFiles(options);
-    const isPatient = command.getOptionValueSourceWithGlobals("timeout") === "cli";
+    const hasExplicitTimeout = command.getOptionValueSourceWithGlobals("timeout") === "cli";
     const run = await load();
-    const given = received.slice(0, command.registeredArguments.length).flat() as (string | undefined)[];
+    const operandValues = received.slice(0, command.registeredArguments.length).flat() as (string | undefined)[];
     const exitCode = await run({
-      operands: given,
+      operands: operandValues,
       argv: host.argv,
-      options: { ...options, isPatient } as never,
+      options: { ...options, hasExplicitTimeout } as never,
       output: createOutput(outputFormatOf(host.argv, process.env)),
     });
     host.ended(exitCode ?? 0);
   });
 }
 
-/** Adds the parts that every command has: `-o`, examples, and the hint after a usage error. */
+/** Adds what every command has: `-o`, examples, and the hint shown after a usage error. */
 export function finish(command: Command, examples: Examples, options: Options = {}): void {
   const takesText = command.registeredArguments.some((argument) => argument.name() === "text");
   const hint = command.usage().includes(" -- ")
-    ? "Options of the command itself stand after --.\n"
+    ? "Put the command and its own options after --.\n"
     : takesText
-      ? "A text that begins with - stands after --.\n"
+      ? "Put text that starts with - after --.\n"
       : "";
   command.showHelpAfterError(`${hint}See: ${["holdfast", ...pathOf(command)].join(" ")} --help`);
   for (const option of optionsOf({ ...options, ...formats })) command.addOption(option);
@@ -116,27 +123,33 @@ export function finish(command: Command, examples: Examples, options: Options = 
   command.addHelpText("after", `\nExamples:\n${lines.join("\n")}`);
 }
 
-/** Replaces the suggestion of commander, which knows neither words of later versions nor those of other groups. */
+/** Replaces commander's suggestions, which cover neither planned commands nor commands in other groups. */
 export function refuseUnknownWords(group: Command): void {
   group.on("command:*", ([word]: readonly string[]) => {
-    group.error(unknownWordText(group, word ?? ""), { code: "commander.unknownCommand" });
+    group.error(formatUnknownCommand(group, word ?? ""), { code: "commander.unknownCommand" });
   });
 }
 
-/** Commands that the documents announce for later versions, by their place in the tree, and what can be used today. */
-const laterWords: ReadonlyMap<string, string> = new Map([
-  ["why", "`holdfast show NAME` says who holds it and who waits."],
-  ["history", "`holdfast watch NAME --since 0` prints what the nodes remember."],
-  ["graph", "`holdfast show NAME` says who holds it and who waits."],
-  ["freeze", "`holdfast semaphore set NAME --capacity 0` lets nobody into a semaphore."],
-  ["unfreeze", "`holdfast semaphore set NAME --capacity N` lets them in again."],
+/**
+ * Planned commands that the docs mention, keyed by command path, each with the alternative available today.
+ */
+const plannedCommands: ReadonlyMap<string, string> = new Map([
+  ["why", "`holdfast show NAME` lists a lock's holders and waiters."],
+  ["history", "`holdfast watch NAME --since 0` prints the changes that the nodes retain."],
+  ["graph", "`holdfast show NAME` lists a lock's holders and waiters."],
+  ["freeze", "`holdfast semaphore set NAME --capacity 0` blocks new grants of a semaphore."],
+  ["unfreeze", "`holdfast semaphore set NAME --capacity N` allows new grants again."],
 ]);
 
-/** Names that other programs use for these commands, by their place in the tree. */
-const otherWords: ReadonlyMap<string, string> = new Map([
+/** Command names used by other tools, keyed by command path, and their Holdfast equivalents. */
+const commandSynonyms: ReadonlyMap<string, string> = new Map([
   ["start", "server"],
   ["lock", "run or acquire"],
   ["force-release", "revoke"],
+["force-unlock", "revoke"],
+["election", "elect"],
+["campaign", "elect"],
+["tls", "cert"],
   ["flock", "run"],
   ["unlock", "release"],
   ["list", "ls"],
@@ -149,8 +162,8 @@ const otherWords: ReadonlyMap<string, string> = new Map([
   ["cluster create", "init"],
 ]);
 
-/** Names that other programs use in any group. The first command that the group has is meant. */
-const usualWords: ReadonlyMap<string, readonly string[]> = new Map([
+/** Verbs that other tools use in any group. The first candidate that exists in the group is suggested. */
+const verbSynonyms: ReadonlyMap<string, readonly string[]> = new Map([
   ["list", ["ls"]],
   ["create", ["set"]],
   ["new", ["create", "set"]],
@@ -161,41 +174,44 @@ const usualWords: ReadonlyMap<string, readonly string[]> = new Map([
   ["rm", ["delete", "remove", "close"]],
 ]);
 
-/** The message for `word`, which stood where a command of `group` was expected. */
-function unknownWordText(group: Command, word: string): string {
-  const wrong = `error: unknown command '${word}'`;
-  const place = [...pathOf(group), word].join(" ");
-  const later = laterWords.get(place);
-  if (later !== undefined) return `${wrong}: it comes with a later version\n${later}`;
-  const meant = meantBy(group, word, place);
-  return meant.length === 0 ? wrong : `${wrong}\n(Did you mean ${meant.join(" or ")}?)`;
+/** Formats the error for `word`, which is not a subcommand of `group`. */
+function formatUnknownCommand(group: Command, word: string): string {
+  const message = `error: unknown command '${word}'`;
+  const commandPath = [...pathOf(group), word].join(" ");
+  const later = plannedCommands.get(commandPath);
+  if (later !== undefined) return `${message}: it is planned for a later release\n${later}`;
+  const suggestions = suggestionsFor(group, word, commandPath);
+  return suggestions.length === 0 ? message : `${message}\n(Did you mean ${suggestions.join(" or ")}?)`;
 }
 
-/** The words that lead to a command, without the program's own name. */
+/** Returns a command's path, without the program name. */
 function pathOf(command: Command): readonly string[] {
   return command.parent === null ? [] : [...pathOf(command.parent), command.name()];
 }
 
-/** Our command for a word of other programs, or a similar word of this group. Else the places in the tree where the same word exists. */
-function meantBy(group: Command, word: string, place: string): readonly string[] {
-  const other = otherWords.get(place);
+/**
+ * Suggests commands for an unknown word: the equivalent of another tool's command, a similar name in this
+ * group, or else the same name elsewhere in the tree.
+ */
+function suggestionsFor(group: Command, word: string, commandPath: string): readonly string[] {
+  const other = commandSynonyms.get(commandPath);
   if (other !== undefined) return [other];
   const names = group.commands.map((command) => command.name());
-  const usual = usualWords.get(word)?.find((name) => names.includes(name));
+  const usual = verbSynonyms.get(word)?.find((name) => names.includes(name));
   if (usual !== undefined) return [[...pathOf(group), usual].join(" ")];
   const begun = word.length < 3 ? undefined : names.find((name) => name.startsWith(word));
   const near = begun ?? closest(word, names);
   if (near !== undefined) return [near];
-  return elsewhere(rootOf(group), word).map((command) => pathOf(command).join(" "));
+  return findByName(rootOf(group), word).map((command) => pathOf(command).join(" "));
 }
 
 function rootOf(command: Command): Command {
   return command.parent === null ? command : rootOf(command.parent);
 }
 
-function elsewhere(command: Command, word: string): readonly Command[] {
+function findByName(command: Command, word: string): readonly Command[] {
   return command.commands.flatMap((child) => [
     ...(child.name() === word ? [child] : []),
-    ...elsewhere(child, word),
+    ...findByName(child, word),
   ]);
 }

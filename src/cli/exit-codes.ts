@@ -1,28 +1,26 @@
-/**
- * The exit codes of commands, as in the docs, and the error that carries them. Nothing here prints.
- */
+/** The documented exit codes, and the error that carries them. Never prints. */
 
 export const exitCodes = {
   ok: 0,
-  /** A refusal that has no other code. */
+  /** A failure that has no more specific code. */
   failed: 1,
   usage: 64,
-  /** No node answered, or there is no leader. Nothing was acquired. */
+  /** No node responded, or there is no leader. Nothing was acquired. */
   unavailable: 69,
-  /** A fault of the disk or of the program itself. */
+  /** A disk failure, or a bug in Holdfast. */
   fault: 70,
   cannotListen: 71,
   /** This node was removed from the cluster. */
   removed: 72,
-  /** A file or directory that cannot be created or used. */
+  /** A file or directory cannot be created or used. */
   cannotCreate: 73,
-  /** Not acquired: somebody else holds it, or the wait timed out. */
+  /** Not acquired: another client holds the lock, or the wait timed out. */
   notAcquired: 75,
   notAllowed: 77,
   configuration: 78,
-  /** A lock was lost while it was relied on. */
+  /** A lock was lost while in use. */
   lost: 90,
-  /** The command was ended because its max-hold was over. */
+  /** The command was terminated because its max-hold expired. */
   maxHold: 91,
   /** `run`: the command cannot be executed, or does not exist. */
   notExecutable: 126,
@@ -31,16 +29,19 @@ export const exitCodes = {
 
 export interface CliFailure {
   readonly exitCode: number;
-  /** A stable word for programs: one of the API's codes, or `usage`, `unreachable`, `timeout`, `configuration`, … */
+  /**
+   * A stable, machine-readable code: one of the API's, or `usage`, `unreachable`, `timeout`, `configuration`,
+   * …
+   */
   readonly code: string;
-  /** One sentence. Further lines say what to do. */
+  /** The first line says what happened; any further lines say what to do. */
   readonly detail: string;
-  /** The body of the answer, printed unchanged where JSON is asked for. */
+  /** The response body, printed unchanged with JSON output. */
   readonly body?: string | undefined;
   readonly facts?: Readonly<Record<string, unknown>> | undefined;
 }
 
-/** Ends the command; `main.ts` prints it and exits with its code. */
+/** Fails the command. `main.ts` prints the error and exits with its code. */
 export class CliError extends Error {
   override readonly name = "CliError";
   readonly failure: CliFailure;
@@ -55,7 +56,7 @@ export function usageError(detail: string): CliError {
   return new CliError({ exitCode: exitCodes.usage, code: "usage", detail });
 }
 
-/** Turns any error into a failure. Errors of other parts carry their own `exitCode`. */
+/** Converts any error into a CliFailure. Errors from other modules may carry their own `exitCode`. */
 export function asFailure(error: unknown): CliFailure {
   if (error instanceof CliError) return error.failure;
   const { name, message, exitCode, code, problems } = error as {
@@ -70,12 +71,12 @@ export function asFailure(error: unknown): CliFailure {
     return { exitCode: exitCodes.configuration, code: "configuration", detail, facts: { problems } };
   }
   if (name === "ListenError" || name === "HttpListenError") {
-    const detail = `${message}\nStop that process, or give this node another address in the cluster file.`;
+    const detail = `${message}\nStop the process that is using the address, or change this node's address in the cluster file.`;
     return { exitCode: exitCodes.cannotListen, code: "cannot-listen", detail };
   }
   if (typeof exitCode === "number" && name !== "CommanderError") {
     return { exitCode, code: typeof code === "string" ? code : "failed", detail: message ?? String(error) };
   }
   const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return { exitCode: exitCodes.fault, code: "internal", detail: `an internal error: ${detail}` };
+  return { exitCode: exitCodes.fault, code: "internal", detail: `internal error: ${detail}` };
 }

@@ -1,4 +1,4 @@
-/** Errors of the library and of commands, as a person at a terminal reads them. */
+/** Formats client library and CLI errors for display in a terminal. */
 import { noAnswerOf } from "../clients/typescript/claims.ts";
 import { HoldfastError, RefusedError } from "../clients/typescript/errors.ts";
 import { refusedFailure } from "./api-failure.ts";
@@ -8,6 +8,6 @@ import { unanswered } from "./http-client.ts";
 export function explain(error: unknown): string {
   if (error instanceof RefusedError) return refusedFailure(error).message;
   if (!(error instanceof HoldfastError)) return asFailure(error).detail;
-  const noAnswer = noAnswerOf(error);
-  return noAnswer === undefined ? error.message : asFailure(unanswered(noAnswer)).detail;
+  const noResponse = noAnswerOf(error);
+  return noResponse === undefined ? error.message : asFailure(unanswered(noResponse)).detail;
 }

@@ -1,5 +1,5 @@
 /**
- * The HTTP API as the commands use it: the requests of `typescript/requests.ts`, with failures that a person at a terminal can act on.
+ * The CLI's HTTP client: wraps `typescript/requests.ts` and turns its failures into actionable CLI errors.
  */
 
 import { localEndpoints } from "../api/endpoints.ts";
@@ -20,26 +20,26 @@ export type HttpClient = ReturnType<typeof createHttpClient>;
 
 export function connect(
   options: ConnectionOptions,
-  otherwise: readonly string[] = localEndpoints,
+  defaultEndpoints: readonly string[] = localEndpoints,
   more: Pick<RequestsOptions, "refusedRounds"> = {},
 ): HttpClient {
   try {
-    // Checks the files now. Later, a missing file would look as if no node answered.
+    // Validate the files now. Later, a missing file would look like an unreachable cluster.
     authorityFor(undefined);
     tokenFor(undefined);
   } catch (error) {
     throw usageError(errorText(error));
   }
-  const { endpoint: endpoints = otherwise, timeout: timeoutMs, isPatient = false, output = "text" } = options;
-  const text = `no answer yet: asking for up to ${age(timeoutMs)}, as --timeout says`;
+  const { endpoint: endpoints = defaultEndpoints, timeout: timeoutMs, hasExplicitTimeout = false, output = "text" } = options;
+  const text = `no response yet; retrying for up to ${age(timeoutMs)} (--timeout)`;
   const slow = (): void => createOutput(output).note("waiting", text);
-  return createHttpClient({ endpoints, timeoutMs, isPatient, ...more }, slow);
+  return createHttpClient({ endpoints, timeoutMs, isPatient: hasExplicitTimeout, ...more }, slow);
 }
 
-/** A command that prints nothing for longer looks as if it hung. */
-const silentMs = 3_000;
+/** Delay before a progress notice is printed, so that the command does not appear to hang. */
+const slowNoticeMs = 3_000;
 
-/** One request and its answer. Rejects with CliError unless the status is 2xx. */
+/** Sends one request and returns its response. Rejects with CliError unless the status is 2xx. */
 export async function ask<View extends object>(
   options: ConnectionOptions,
   request: ApiRequest,
@@ -48,20 +48,23 @@ export async function ask<View extends object>(
   return mustSucceed(await connect(options).request(request), nameOf);
 }
 
-/** Requests that reject with CliError 69 instead of NoAnswer. `slow` is called when a request has had no answer for a while. */
+/**
+ * Creates a client whose requests reject with CliError (69) if no node responds. Calls `slow` when a request
+ * has been pending for a while.
+ */
 export function createHttpClient(options: RequestsOptions, slow: () => void = () => undefined) {
   const requests = createRequests(options);
   return {
-    /** The same requests with the library's own errors, for parts of the library. */
+    /** The underlying requests, which reject with the library's own errors. For use by library code. */
     plain: requests,
-    /** The time limit of one request. */
+    /** The timeout of one request. */
     timeoutMs: options.timeoutMs,
     get endpoints(): readonly string[] {
       return requests.endpoints;
     },
     learnMembers: (): Promise<void> => requests.learnMembers(),
     request: async (request: ApiRequest): Promise<ApiResponse> => {
-      const timer = setTimeout(slow, silentMs + (request.heldMs ?? 0));
+      const timer = setTimeout(slow, slowNoticeMs + (request.heldMs ?? 0));
       try {
         return await requests.request(request);
       } catch (error) {
@@ -73,41 +76,44 @@ export function createHttpClient(options: RequestsOptions, slow: () => void = ()
   };
 }
 
-/** Adds advice to the error of a cluster that did not answer. Any other error is returned as it is. */
+/**
+ * Converts the error for an unresponsive cluster into a CliError with advice. Returns any other error
+ * unchanged.
+ */
 export function unanswered(error: unknown): unknown {
   return error instanceof NoAnswer ? unavailable(error) : error;
 }
 
 function unavailable(error: NoAnswer): CliError {
-  const { trouble } = error;
-  const { kind } = trouble;
+  const { trouble: failure } = error;
+  const { kind } = failure;
   const failed = (code: string, remedy = ""): CliError => {
     const detail = `${unansweredText(error)}\n${remedy}`.trimEnd();
     return new CliError({ exitCode: exitCodes.unavailable, code, detail });
   };
-  if (trouble.code === "two-clusters") return failed(trouble.code);
+  if (failure.code === "two-clusters") return failed(failure.code);
   if (kind === "stranger")
-    return failed("not-holdfast", "Name the `http` address of a node with --endpoint or HOLDFAST_ENDPOINTS.");
-  if (trouble.code === "tls-required") return failed(trouble.code);
+    return failed("not-holdfast", "Pass a node's `http` address with --endpoint or HOLDFAST_ENDPOINTS.");
+  if (failure.code === "tls-required") return failed(failure.code);
   if (kind === "answered") {
-    // The text of a node that does not take part yet already says what it waits for.
+    // The message from a node that has not joined yet already explains what it is waiting for.
     const remedy =
-      trouble.isOutside === true
+      failure.isOutside === true
         ? ""
-        : "It may be electing a leader, or a majority of its nodes is down; `holdfast cluster status` says more, and `holdfast top` what the nodes knew last.";
-    return failed(trouble.code ?? "unavailable", remedy);
+        : "An election may be in progress, or quorum may be lost. Check `holdfast cluster status`, or `holdfast top` for each node's last known state.";
+    return failed(failure.code ?? "unavailable", remedy);
   }
   if (kind === "untrusted") return failed("untrusted");
-  if (trouble.via !== undefined) {
+  if (failure.via !== undefined) {
     const remedy =
-      "Clients are sent to the address that the cluster file of the leader has as its `http`: give it one that they reach.";
+      "Clients are redirected to the leader's `http` address from its cluster file. Set that to an address that clients can reach.";
     return failed("unreachable", remedy);
   }
-  const isLate = kind === "late";
-  // Something answers or listens there, so the advice to start a cluster would not help.
+  const isTimeout = kind === "late";
+  // Unless the connection was refused, something is listening there, so do not suggest starting a cluster.
   const remedy =
     kind === "refused"
-      ? "Start a cluster here with `holdfast dev`, or name its nodes with --endpoint or HOLDFAST_ENDPOINTS."
-      : `Name the \`http\` address of a node, not its \`peer\` one, with --endpoint or HOLDFAST_ENDPOINTS${isLate ? "; or wait longer with --timeout" : ""}.`;
-  return failed(isLate ? "timeout" : "unreachable", remedy);
+      ? "Start a local cluster with `holdfast dev`, or pass the node addresses with --endpoint or HOLDFAST_ENDPOINTS."
+      : `Pass a node's \`http\` address, not its \`peer\` address, with --endpoint or HOLDFAST_ENDPOINTS${isTimeout ? ", or increase --timeout" : ""}.`;
+  return failed(isTimeout ? "timeout" : "unreachable", remedy);
 }

@@ -1,4 +1,4 @@
-/** The options of `holdfast mcp`, and the repository that they name. */
+/** The options of `holdfast mcp`, and the repository that they select. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { lockNameFault } from "../api/names.ts";
@@ -6,7 +6,7 @@ import { usageError } from "./exit-codes.ts";
 import { type Things, thingsFrom } from "./mcp/lock-names.ts";
 
 export interface McpCommandOptions {
-  /** With a value, the hook of git that has this name. */
+  /** `true` for the agent hook, or the name of a git hook. */
   readonly hook?: true | "pre-commit";
   readonly root?: string;
   readonly prefix?: string;
@@ -15,17 +15,17 @@ export interface McpCommandOptions {
   readonly maxHold?: number;
 }
 
-/** `folder`: where the agent works. */
+/** Creates the resolver for the selected repository. `folder` is the agent's working directory. */
 export function thingsOf({ root, prefix }: McpCommandOptions, folder = process.cwd()): Things {
-  const given = resolve(root ?? folder);
-  if (!existsSync(given)) throw usageError(`there is no folder ${given}: name the repository with --root`);
-  const things = thingsFrom({
+  const rootPath = resolve(root ?? folder);
+  if (!existsSync(rootPath)) throw usageError(`directory ${rootPath} does not exist: pass the repository with --root`);
+  const resolver = thingsFrom({
     folder,
-    root: given,
+    root: rootPath,
     ...(prefix === undefined ? {} : { prefix }),
   });
-  const fault = lockNameFault(things.prefix);
-  if (fault !== undefined)
-    throw usageError(`the name of the repository, ${things.prefix}, ${fault}: give another with --prefix`);
-  return things;
+  const validationError = lockNameFault(resolver.prefix);
+  if (validationError !== undefined)
+    throw usageError(`the repository name ${resolver.prefix} ${validationError}: choose another with --prefix`);
+  return resolver;
 }

@@ -1,6 +1,4 @@
-/**
- * Texts for times, holders and losses, the same in every command.
- */
+/** Formats durations, holders and losses consistently across commands. */
 
 import type {
   BlockerView,
@@ -19,11 +17,12 @@ import type { LeaseOver, SessionEnd } from "../clients/typescript/lease.ts";
 import { type Problem } from "../clients/typescript/responses.ts";
 
 /**
- * The `sessionRef` of all keys of Redis clients. Nobody can look at this session or end it. The value of a key tells which client holds it.
+ * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. A key's value
+ * identifies the client that holds it.
  */
 const keysRef = "_keys";
 
-/** Rounds for people: `812ms`, `3.4s`, `25s`, `1h30m`. */
+/** Formats a duration, rounded for display: `812ms`, `3.4s`, `25s`, `1h30m`. */
 export function age(ms: number): string;
 export function age(ms: number | undefined): string | undefined;
 export function age(ms: number | undefined): string | undefined {
@@ -34,99 +33,109 @@ export function age(ms: number | undefined): string | undefined {
 }
 
 /**
- * `held by billing@host (session 3f9a…) for 25s, who waits for db/9 (20s), held by …`. A claim that only waits can block too.
+ * Formats a blocking claim: `held by billing@host (session 3f9a…) for 25s, which is waiting for db/9 (20s),
+ * held by …`. A waiting claim can also block.
  */
-function blockerText(one: HolderView | BlockerView, glue = ", "): string {
+function formatBlocker(one: HolderView | BlockerView, glue = ", "): string {
   const { label, sessionRef, heldMs, metadata, waitsFor } = one;
   const who =
     sessionRef === keysRef
-      ? `a client of Redis (${printable(metadataText(metadata)).slice(0, 80)})`
+      ? `a Redis client (${printable(metadataText(metadata)).slice(0, 80)})`
       : label === ""
         ? `session ${sessionRef}`
         : `${printable(label)} (session ${sessionRef})`;
-  const place = heldMs === undefined ? `behind ${who}` : `held by ${who} for ${age(heldMs)}`;
-  if (waitsFor === undefined) return heldMs === undefined ? `${place}, who waits too` : place;
+  const position = heldMs === undefined ? `behind ${who}` : `held by ${who} for ${age(heldMs)}`;
+  if (waitsFor === undefined) return heldMs === undefined ? `${position}, which is also waiting` : position;
   const { lock, semaphore = "", waitedMs, blockedBy, availableInMs } = waitsFor;
   const [first] = blockedBy;
   const why =
     first !== undefined
-      ? `, ${blockerText(first, glue)}`
+      ? `, ${formatBlocker(first, glue)}`
       : availableInMs === undefined
         ? ""
-        : `, which opens in ${age(availableInMs)}`;
-  return `${place}${glue}who waits for ${printable(lock ?? semaphore)} (${age(waitedMs)})${why}`;
+        : `, which becomes available in ${age(availableInMs)}`;
+  return `${position}${glue}which is waiting for ${printable(lock ?? semaphore)} (${age(waitedMs)})${why}`;
 }
 
-/** One line for each of the first three claims in the way, as an answer 423 or a waiting claim names them. */
+/** Returns one line for each of the first three blockers in a 423 response or a waiting claim. */
 export function blockersText(obstacles: Obstacles): readonly string[] {
   const { blockedBy: blockers = [], availableInMs, delayedBy, reason } = obstacles;
   const lines = blockers
     .slice(0, 3)
-    .map((one) => `${one.name === undefined ? "" : `${one.name} `}${blockerText(one)}`);
+    .map((one) => `${one.name === undefined ? "" : `${one.name} `}${formatBlocker(one)}`);
   if (blockers.length > 3) lines.push(`and ${blockers.length - 3} more`);
   if (availableInMs === undefined) return lines;
-  const asked = atLeastText(obstacles);
-  if (asked !== undefined) return [...lines, asked];
+  const minHold = atLeastText(obstacles);
+  if (minHold !== undefined) return [...lines, minHold];
   const why = reason === "hand-back" ? "hand-back" : "lock-delay";
-  const after = delayedBy === undefined ? "" : `, closed after ${endedHolderText(delayedBy)}`;
+  const after = delayedBy === undefined ? "" : `, previously held by ${endedHolderText(delayedBy)}`;
   return [...lines, `available in ${age(availableInMs)} (${why})${after}`];
 }
 
 type Obstacles = Pick<Problem, "blockedBy" | "availableInMs" | "delayedBy" | "reason">;
-type Closing = Pick<LockView, "availableInMs" | "delayedBy">;
+type Delay = Pick<LockView, "availableInMs" | "delayedBy">;
 
-/** Ends after which a lock stays closed only for the rest of its `--at-least`. */
-const goodEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
+/** End reasons after which a lock is delayed only for the remainder of its `--at-least`. */
+const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
-/** `closed for 57s more, as billing@host asked (--at-least)`. Undefined for a lock that is open, or closed for another reason. */
-export function atLeastText({ availableInMs, delayedBy }: Closing): string | undefined {
-  if (availableInMs === undefined || delayedBy === undefined || !goodEnds.has(delayedBy.reason))
+/**
+ * Formats `unavailable for another 57s (--at-least of billing@host)`. Returns undefined if the lock is
+ * available, or delayed for another reason.
+ */
+export function atLeastText({ availableInMs, delayedBy }: Delay): string | undefined {
+  if (availableInMs === undefined || delayedBy === undefined || !cleanEndReasons.has(delayedBy.reason))
     return undefined;
   const { label, sessionRef } = delayedBy;
-  return `closed for ${age(availableInMs)} more, as ${printable(label) || sessionRef} asked (--at-least)`;
+  return `unavailable for another ${age(availableInMs)} (--at-least of ${printable(label) || sessionRef})`;
 }
 
-/** `billing@host (session-expired)`: who had a lock that is closed now, and why that ended. */
+/** Formats the previous holder of a delayed lock and why its hold ended: `billing@host (session-expired)`. */
 export function endedHolderText({ label, sessionRef, reason, note }: EndedHolderView): string {
   const why = note === undefined ? reason : `${reason}: ${printable(note)}`;
   return `${printable(label) || sessionRef} (${why})`;
 }
 
-/** `held by …`, `free`, `delayed, available in …`. `glue`: before each further wait. */
+/**
+ * Formats a lock's state: `held by …`, `free`, or `delayed, available in …`. `glue` separates the links of a
+ * wait chain.
+ */
 export function lockText(lock: LockView, glue?: string): string {
   const { state, holders, availableInMs, queueLength } = lock;
   const waiting = queueLength > 0 ? `, ${queueLength} waiting` : "";
-  const asked = atLeastText(lock);
-  if (asked !== undefined) return `${asked}${waiting}`;
+  const minHold = atLeastText(lock);
+  if (minHold !== undefined) return `${minHold}${waiting}`;
   const holder = holders[0];
-  // Only a claim that also waits for another name leaves a free lock alone.
-  const free = queueLength > 0 ? "kept for the first in the queue, who waits for more than this" : state;
+  // A free lock has waiters only if the first one is also waiting for another resource.
+  const free = queueLength > 0 ? "reserved for the first waiter, which is also waiting for another resource" : state;
   const words =
-    state === "held" && holder !== undefined ? blockerText(holder, glue) : state === "free" ? free : state;
+    state === "held" && holder !== undefined ? formatBlocker(holder, glue) : state === "free" ? free : state;
   const available = availableInMs === undefined ? "" : `, available in ${age(availableInMs)}`;
   return `${words}${available}${waiting}`;
 }
 
-/** `waiting for NAME at place 2, held by …`. */
+/** Formats `waiting for NAME at position 2, held by …`. */
 export function waitingText(name: string, claim: Partial<WaitingClaimView>): string {
   const { position } = claim;
-  const place = typeof position === "number" ? ` at place ${position}` : "";
-  return [`waiting for ${name}${place}`, ...blockersText(claim)].join(", ");
+  const suffix = typeof position === "number" ? ` at position ${position}` : "";
+  return [`waiting for ${name}${suffix}`, ...blockersText(claim)].join(", ");
 }
 
-/** Why a node without a leader shows no counts. */
+/** Explains why a node without a leader shows no counts. */
 export function uncountedText(node: string): string {
-  return `${node} cannot tell before it hears from a leader`;
+  return `unknown until ${node} is contacted by a leader`;
 }
 
-/** `name=value` pairs, for one cell. */
+/** Formats metadata as `name=value` pairs for one table cell. */
 export function metadataText(metadata: WireMetadata): string {
   return Object.entries(metadata)
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");
 }
 
-/** How far a member is behind the leader, and when the leader last heard it. Undefined in the view of another node. */
+/**
+ * Returns a member's replication lag and its last contact with the leader. Both are undefined unless the view
+ * is the leader's.
+ */
 export function lagOf({ lagEntries, fetchedBytes, lastContactMs }: MemberView) {
   return {
     lag:
@@ -138,22 +147,22 @@ export function lagOf({ lagEntries, fetchedBytes, lastContactMs }: MemberView) {
 }
 
 export function fetchText(bytes: number): string {
-  return `fetches a snapshot, ${(bytes / 2 ** 20).toFixed(1)} MiB so far`;
+  return `receiving a snapshot (${(bytes / 2 ** 20).toFixed(1)} MiB so far)`;
 }
 
-/** The words that follow "the session". */
+/** Completes the sentence "the session …" for a session that has ended. */
 export function sessionEndText({ reason, note, detail }: SessionEnd): string {
-  if (reason === undefined) return `is over: ${detail}`;
-  const said = note === undefined ? "" : `: ${printable(note)}`;
-  return reason === "expired" ? "has expired" : `was ${reason}${said}`;
+  if (reason === undefined) return `has ended: ${detail}`;
+  const suffix = note === undefined ? "" : `: ${printable(note)}`;
+  return reason === "expired" ? "has expired" : `was ${reason}${suffix}`;
 }
 
-/** The words that follow "the session" when no renewal succeeded. */
+/** Completes the sentence "the session …" for a session that could not be renewed. */
 export function lapseText({ why }: { readonly why?: string }): string {
   return `could not be renewed in time${why === undefined ? "" : `: ${why}`}`;
 }
 
-/** The end of a sentence: why a claim can no longer be relied on. */
+/** Returns a clause that explains why a claim is no longer valid. */
 export function lossText(over: LeaseOver): string {
   switch (over.kind) {
     case "lapsed":
@@ -161,43 +170,43 @@ export function lossText(over: LeaseOver): string {
     case "session-ended":
       return `its session ${sessionEndText(over)}`;
     case "claim-ended":
-      return `it was ended (${over.reason}${over.note === undefined ? "" : `: ${printable(over.note)}`})`;
+      return `the cluster ended the hold (${over.reason}${over.note === undefined ? "" : `: ${printable(over.note)}`})`;
     default:
       return unreachable(over);
   }
 }
 
-/** `2026-11-23T09:55:53.780Z deploy/prod: held by ann after 3.4s`. */
+/** Formats a change: `2026-11-23T09:55:53.780Z deploy/prod: held by ann after 3.4s`. */
 export function changeText(change: ToldView): string {
   const { at, resources, label, sessionRef } = change;
   const names = resources.map((one) => ("lock" in one ? one.lock : one.semaphore)).join(" + ");
   const who = label === "" ? sessionRef : label;
-  return printable(`${at} ${names}: ${whatHappened(change, who)}`);
+  return printable(`${at} ${names}: ${describeChange(change, who)}`);
 }
 
-function whatHappened(change: ToldView, who: string): string {
+function describeChange(change: ToldView, who: string): string {
   if (change.state === "noted")
     return change.note === ""
       ? `${who} removed the note`
       : `${who} wrote the note ${quoted(noteText(change.note))}`;
   if (change.state === "revoked") {
     const { leftMs, reason: why } = change.revoke;
-    return `taken back from ${who} in ${age(leftMs)}: ${why}`;
+    return `revoking from ${who} in ${age(leftMs)}: ${why}`;
   }
   const { state, reason = "", note, heldMs, waitedMs = 0 } = change;
-  if (state === "waiting") return `${who} waits`;
+  if (state === "waiting") return `${who} is waiting`;
   if (state === "held") return `held by ${who}${waitedMs > 0 ? ` after ${age(waitedMs)}` : ""}`;
   const why = note === undefined ? reason : `${reason}: ${note}`;
-  if (heldMs === undefined) return `${who} waits no more after ${age(waitedMs)} (${why})`;
+  if (heldMs === undefined) return `${who} stopped waiting after ${age(waitedMs)} (${why})`;
   return `no longer held by ${who} after ${age(heldMs)} (${why})`;
 }
 
-/** A note on one line, whose breaks and tabs can still be seen. */
+/** Formats a note on one line, with newlines and tabs escaped. */
 export function noteText(note: string): string {
   return printable(note.replaceAll("\n", "\\n").replaceAll("\t", "\\t"));
 }
 
-/** Quotes any text as one word for a shell. */
+/** Quotes a string as a single shell word. */
 export function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

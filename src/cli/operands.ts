@@ -1,4 +1,4 @@
-/** Checks names, ids, paths and the flags of a claim. Each function throws a usage error for a wrong value. */
+/** Validates names, IDs, paths and claim flags. Each function throws a usage error for an invalid value. */
 import { isClaimId, isSessionId, isWellFormed, lockNameFault, oneForm } from "../api/names.ts";
 import {
   type LockThing,
@@ -8,60 +8,60 @@ import {
 } from "../clients/typescript/resources.ts";
 import { usageError } from "./exit-codes.ts";
 
-/** The name of a lock or semaphore. */
+/** Parses the name of a lock or semaphore. */
 export function lockNameOf(operand = ""): string {
   if (operand === "")
-    throw usageError("the name is empty: write one, as billing/close (is a variable not set?)");
+    throw usageError("the name is empty: expected a name such as billing/close (is a variable unset?)");
   const name = oneForm(operand);
-  const fault = lockNameFault(name);
-  if (fault !== undefined) throw usageError(`the name ${JSON.stringify(operand)} ${fault}`);
+  const validationError = lockNameFault(name);
+  if (validationError !== undefined) throw usageError(`the name ${JSON.stringify(operand)} ${validationError}`);
   return name;
 }
 
-/** A name whose holds outlive the programs that say it. */
+/** Parses the name of a named holder, whose holds outlive the processes that use it. */
 export function holderOf(name: string): string {
-  if (name === "") throw usageError("--as is empty: write a name, as release-42 (is a variable not set?)");
+  if (name === "") throw usageError("--as is empty: expected a name such as release-42 (is a variable unset?)");
   if (isWellFormed(name) && !/\p{Cc}/u.test(name)) return name;
-  throw usageError("--as takes a name without line breaks and other control characters");
+  throw usageError("--as must not contain line breaks or other control characters");
 }
 
 export function claimIdOf(operand: string): string {
   if (isClaimId(operand)) return operand;
   if (operand.startsWith("key:"))
-    throw usageError(`${operand} is held by a client of Redis: end it with \`redis-cli -p PORT del KEY\``);
-  throw usageError(`${JSON.stringify(operand)} is no claim id: 1 to 64 letters, digits and .-_~`);
+    throw usageError(`${operand} is held by a Redis client: release it with \`redis-cli -p PORT del KEY\``);
+  throw usageError(`invalid claim ID ${JSON.stringify(operand)}: expected 1 to 64 letters, digits and .-_~`);
 }
 
-/** The id from the operand, the flag or the environment. `what` tells the user how to give it. */
-export function sessionIdOf(given: string | undefined, what: string): string {
+/** Returns the session ID from the operand, flag or environment. `hint` tells the user how to pass it. */
+export function sessionIdOf(given: string | undefined, hint: string): string {
   const id = given ?? process.env["HOLDFAST_SESSION"] ?? "";
-  if (id === "") throw usageError(`the session is missing: ${what}, or set HOLDFAST_SESSION`);
+  if (id === "") throw usageError(`no session given: ${hint}, or set HOLDFAST_SESSION`);
   if (isSessionId(id)) return id;
   throw usageError(
-    "what was given as the session is no session id: 16 to 64 letters, digits and .-_~, as `holdfast session create` prints it",
+    "invalid session ID: expected 16 to 64 letters, digits and .-_~, as printed by `holdfast session create`",
   );
 }
 
-/** Refuses an empty path, which would mean the current folder. */
+/** Rejects an empty path, which would resolve to the working directory. */
 export function pathOf(operand: string | undefined, what: "file" | "data directory"): string {
   if (operand !== undefined && operand !== "") return operand;
-  throw usageError(`the name of the ${what} is empty: write its path (is a variable not set?)`);
+  throw usageError(`the ${what} path is empty (is a variable unset?)`);
 }
 
-/** The claim of `acquire` and `run`: a lock in one of its modes, or permits of a semaphore. */
+/** What `acquire` and `run` claim: a lock in either mode, or semaphore permits. */
 export interface TargetOptions {
   readonly exclusive?: boolean;
   readonly shared?: boolean;
   readonly permits?: number;
-  /** As `permits`, with their numbers. */
+  /** Like `permits`, but numbered. */
   readonly slots?: number;
   readonly capacity?: number;
-  /** The name that the hold belongs to. */
+  /** The named holder that owns the hold. */
   readonly as?: string;
-  /** Further locks and permits, granted together with it. */
+  /** Additional locks and permits, acquired atomically with the first. */
   readonly also?: readonly string[];
   readonly alsoShared?: readonly string[];
-  /** Each as `COUNT:NAME`. */
+  /** Each in the form `COUNT:NAME`. */
   readonly alsoPermits?: readonly string[];
   readonly latest?: string;
   readonly nonblock?: boolean;
@@ -71,16 +71,16 @@ export interface TargetOptions {
 export function checkTarget(options: TargetOptions): void {
   const { exclusive, shared, slots, capacity, nonblock, wait } = options;
   const permits = options.permits ?? slots;
-  if (exclusive === true && shared === true) throw usageError("-x and -s exclude each other: leave out one");
+  if (exclusive === true && shared === true) throw usageError("-x and -s are mutually exclusive");
   if (options.permits !== undefined && slots !== undefined)
-    throw usageError("--slots are permits with numbers: leave out --permits");
+    throw usageError("--slots and --permits are mutually exclusive: slots are numbered permits");
   if (permits !== undefined && (exclusive === true || shared === true))
-    throw usageError("--permits and --slots ask for a semaphore, -x and -s for a lock: leave out one");
+    throw usageError("--permits and --slots (for semaphores) cannot be combined with -x or -s (for locks)");
   if (capacity !== undefined && permits === undefined)
-    throw usageError("--capacity belongs to a semaphore: add --permits 1");
+    throw usageError("--capacity applies only to semaphores: add --permits 1");
   if (nonblock === true && options.latest !== undefined)
-    throw usageError("--latest is for claims that wait: leave out -n");
-  if (nonblock === true && wait !== undefined) throw usageError("-n does not wait: leave out --wait");
+    throw usageError("--latest applies only to waiting claims and cannot be combined with -n");
+  if (nonblock === true && wait !== undefined) throw usageError("-n and --wait are mutually exclusive");
 }
 
 export function wantedOf(name: string, options: TargetOptions): RequestedResources {
@@ -98,17 +98,20 @@ export function wantedOf(name: string, options: TargetOptions): RequestedResourc
   return more.length === 0 ? first : { resources: withoutRepeats([first, ...more]) };
 }
 
-/** `2:pool` is two permits of the semaphore `pool`. */
+/** Parses `COUNT:NAME`: `2:pool` is two permits of the semaphore `pool`. */
 function permitsOf(operand: string): PermitsThing {
   const [, count, name] = /^([1-9][0-9]{0,8}):(.*)$/s.exec(operand) ?? [];
-  if (name === undefined) throw usageError(`write COUNT:NAME, as 2:pool, not ${JSON.stringify(operand)}`);
+  if (name === undefined) throw usageError(`expected COUNT:NAME, such as 2:pool, got ${JSON.stringify(operand)}`);
   return { semaphore: lockNameOf(name), permits: Number(count) };
 }
 
-/** Node.js replaces bytes of an argument that are not UTF-8 with U+FFFD, so two different arguments would become the same note. */
+/**
+ * Validates a note. Node.js replaces invalid UTF-8 in an argument with U+FFFD, so two different arguments
+ * could become the same note.
+ */
 export function noteOf(text: string, what: string): string {
   if (!text.includes("\ufffd")) return text;
   throw usageError(
-    `${what} is not valid UTF-8, or contains U+FFFD: convert it with iconv, or encode it with base64`,
+    `${what} is not valid UTF-8 or contains U+FFFD: convert it with iconv, or encode it with base64`,
   );
 }

@@ -1,6 +1,6 @@
 /**
- * Prints data on stdout and messages on stderr: as text for people, as JSON or NDJSON for programs. `json` prints the body of an answer
- * as it came, and `ndjson` prints one line for each item. Failures have the same forms, on stderr.
+ * Prints data to stdout and messages to stderr, as text, JSON or NDJSON. `json` prints the response body as
+ * received, and `ndjson` prints one line per item. Failures use the same formats, on stderr.
  */
 import { styleText } from "node:util";
 import { directionMarks, printable } from "../base/printable.ts";
@@ -9,18 +9,18 @@ import type { CliFailure } from "./exit-codes.ts";
 export const outputFormats = ["text", "json", "ndjson"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
-type Facts = Readonly<Record<string, unknown>>;
+type Fields = Readonly<Record<string, unknown>>;
 
 export type Output = ReturnType<typeof createOutput>;
 
 const unescapedByJson = new RegExp(`[\\u007f-\\u009f${directionMarks}]`, "g");
 
-/** JSON without characters that control a terminal. */
+/** Serializes to JSON with terminal control characters escaped. */
 export function jsonOf(value: unknown): string {
   return escaped(JSON.stringify(value));
 }
 
-/** The same JSON without C1 controls and direction marks, which JSON need not escape. */
+/** Escapes C1 controls and bidirectional marks, which JSON does not require to be escaped. */
 function escaped(json: string): string {
   return json.replace(
     unescapedByJson,
@@ -32,21 +32,24 @@ export function createOutput(format: OutputFormat) {
   const isText = format === "text";
   return {
     format,
-    /** Data. `text` is what people see, without a final line break; empty prints nothing. */
-    data: (answer: { readonly text: string; readonly body: unknown }, text: string): void => {
-      if (format === "json") write(process.stdout, escaped(answer.text));
-      else write(process.stdout, isText ? text : jsonOf(answer.body));
+    /**
+     * Prints a response. `text` is the human-readable form, without a trailing newline; an empty string
+     * prints nothing.
+     */
+    data: (response: { readonly text: string; readonly body: unknown }, text: string): void => {
+      if (format === "json") write(process.stdout, escaped(response.text));
+      else write(process.stdout, isText ? text : jsonOf(response.body));
     },
-    /** One line of data: NDJSON for programs whatever the format, else `text`. */
+    /** Prints one record: as a JSON line for either JSON format, and otherwise as `text`. */
     line: (value: object, text: string): void => write(process.stdout, isText ? text : jsonOf(value)),
-    /** Several lines of data, written at once: whoever reads them gets all or none. */
+    /** Prints several records in a single write, so that a reader gets all or none. */
     lines: <Value extends object>(values: readonly Value[], textOf: (value: Value) => string): void =>
       write(process.stdout, values.map((value) => (isText ? textOf(value) : jsonOf(value))).join("\n")),
-    /** A message on stderr. `event` and `facts` are for programs. */
-    note: (event: string, text: string, facts: Facts = {}): void =>
-      write(process.stderr, isText ? text : jsonOf({ event, ...facts, text })),
+    /** Prints a message to stderr. `event` and `fields` appear only in JSON output. */
+    note: (event: string, text: string, fields: Fields = {}): void =>
+      write(process.stderr, isText ? text : jsonOf({ event, ...fields, text })),
     failure: (failure: CliFailure): void =>
-      write(process.stderr, isText ? failureText(failure) : failureJson(failure)),
+      write(process.stderr, isText ? formatFailure(failure) : failureJson(failure)),
   };
 }
 
@@ -54,18 +57,18 @@ function write(stream: NodeJS.WriteStream, text: string): void {
   if (text !== "") stream.write(text.endsWith("\n") ? text : `${text}\n`);
 }
 
-function failureText({ detail, code }: CliFailure): string {
+function formatFailure({ detail, code }: CliFailure): string {
   if (code === "configuration") return detail;
   return `${paint("red", "holdfast:", process.stderr)} ${detail}`;
 }
 
-function failureJson({ body, code, detail, exitCode, facts }: CliFailure): string {
+function failureJson({ body, code, detail, exitCode, facts: fields }: CliFailure): string {
   return body === undefined
-    ? jsonOf({ type: `urn:holdfast:error:${code}`, code, detail, exitCode, ...facts })
+    ? jsonOf({ type: `urn:holdfast:error:${code}`, code, detail, exitCode, ...fields })
     : escaped(body);
 }
 
-/** Colour only on a terminal, and never against NO_COLOR. */
+/** Colors text only on a terminal, and honors NO_COLOR. */
 export function paint(
   style: "red" | "green" | "yellow" | "bold" | "dim",
   text: string,
@@ -76,30 +79,36 @@ export function paint(
   return styleText(style, text);
 }
 
-/** One row of a table: its cells by the names of their columns. An empty cell is shown as `-`, so that programs can count the columns. */
+/**
+ * One table row: cells keyed by column name. An empty cell is shown as `-`, so that scripts can count
+ * columns.
+ */
 export type Row = Readonly<Record<string, string | number | undefined>>;
 
 function cellsOf(row: Row): readonly string[] {
   return Object.values(row).map((cell = "") => (cell === "" ? "-" : printable(String(cell))));
 }
 
-/** The head and the rows, aligned. */
+/** Returns the aligned header and rows. */
 export function columns(rows: readonly Row[]): readonly string[] {
   return aligned([Object.keys(rows[0] ?? {}), ...rows.map(cellsOf)]);
 }
 
-/** Aligned and with a head on a terminal; plain columns with tabs and without a head otherwise. */
+/** Formats a table: aligned with a header on a terminal, and otherwise tab-separated without a header. */
 export function table(rows: readonly Row[]): string {
   if (!process.stdout.isTTY) return rows.map((row) => cellsOf(row).join("\t")).join("\n");
   const [head = "", ...lines] = columns(rows);
   return [paint("bold", head.toUpperCase()), ...lines].join("\n");
 }
 
-/** Lines of the form `name  value`. A fact with several values has one line for each, and one without a value has none. */
+/**
+ * Formats `name  value` lines. A field with several values gets one line for each, and a field without a
+ * value is omitted.
+ */
 export function properties(
-  facts: Readonly<Record<string, string | number | undefined | readonly string[]>>,
+  fields: Readonly<Record<string, string | number | undefined | readonly string[]>>,
 ): string {
-  const rows = Object.entries(facts).flatMap(([name, value = []]) =>
+  const rows = Object.entries(fields).flatMap(([name, value = []]) =>
     [value].flat().map((one) => [name, printable(String(one))]),
   );
   return aligned(rows).join("\n");

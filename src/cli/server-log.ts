@@ -1,6 +1,6 @@
 /**
- * The log of a running node: one line an event on stderr, for people or as NDJSON for collectors. Clients choose some of the texts in it, so
- * each text has a limited length: else anybody could fill the disk of the log.
+ * The log of a running node: one line per event on stderr, as text or NDJSON. Some values come from clients,
+ * so every value is truncated; otherwise any client could fill the log disk.
  */
 
 import type { Logger, LogLevel } from "../base/logger.ts";
@@ -8,45 +8,45 @@ import { printable } from "../base/printable.ts";
 import type { OutputFormat } from "./output.ts";
 import { jsonOf } from "./output.ts";
 
-type Facts = Readonly<Record<string, unknown>>;
+type Fields = Readonly<Record<string, unknown>>;
 
-/** The longest text of a line. An error has its stack, and there are few of them. */
+/** The maximum length of one value. Errors get more, because they include a stack trace and are rare. */
 const charactersMax: Readonly<Record<LogLevel, number>> = { info: 1_500, warn: 1_500, error: 10_000 };
 
 export function createServerLog(
   format: OutputFormat,
   write: (line: string) => void = (line) => void process.stderr.write(line),
 ): Logger {
-  return (level, event, given) => {
+  return (level, event, rawFields) => {
     const time = new Date().toISOString();
-    const facts = Object.fromEntries(
-      Object.entries(given).map(([name, value]) => [name, shortened(value, charactersMax[level])]),
+    const fields = Object.fromEntries(
+      Object.entries(rawFields).map(([name, value]) => [name, truncate(value, charactersMax[level])]),
     );
     const line =
-      format === "text" ? textLine(time, level, event, facts) : jsonOf({ time, level, event, ...facts });
+      format === "text" ? formatLine(time, level, event, fields) : jsonOf({ time, level, event, ...fields });
     write(`${line}\n`);
   };
 }
 
-/** The value, or the beginning and the end of its text when that is too long. */
-function shortened(value: unknown, max: number): unknown {
+/** Returns the value, or just the start and end of its string form if that is too long. */
+function truncate(value: unknown, max: number): unknown {
   const text = typeof value === "object" ? jsonOf(value) : value;
   if (typeof text !== "string" || text.length <= max) return value;
-  const leftOut = text.length - max;
-  return `${text.slice(0, max / 2)} [… ${leftOut} characters left out …] ${text.slice(-max / 2)}`;
+  const omitted = text.length - max;
+  return `${text.slice(0, max / 2)} [… ${omitted} characters omitted …] ${text.slice(-max / 2)}`;
 }
 
 /** `2026-05-01T10:00:00.000Z info  listening http=7400 data=/var/lib/holdfast` */
-function textLine(time: string, level: LogLevel, event: string, facts: Facts): string {
-  const { text, ...others } = facts;
+function formatLine(time: string, level: LogLevel, event: string, fields: Fields): string {
+  const { text, ...others } = fields;
   const words = Object.entries(others).flatMap(([name, value]) =>
-    value === undefined ? [] : [`${name}=${shown(value)}`],
+    value === undefined ? [] : [`${name}=${formatValue(value)}`],
   );
   const tail = typeof text === "string" ? [printable(text)] : [];
   return [time, level.padEnd(5), event, ...words, ...tail].join(" ");
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   const text = typeof value === "string" ? value : jsonOf(value);
   return /^[\w./:@+-]+$/.test(text) || typeof value !== "string" ? text : jsonOf(text);
 }

@@ -1,37 +1,37 @@
 /**
- * The names of signals, and their effect on a command. The first signal to end asks the command to stop in good order. The second one ends
- * the process at once.
+ * Signal names, and their effect on a command. The first termination signal requests a graceful stop; the
+ * second exits the process immediately.
  */
 import { fstatSync } from "node:fs";
 import { constants } from "node:os";
 import { InvalidArgumentError } from "commander";
 
-/** Signals that ask a process to end. */
+/** Signals that terminate a process. */
 export const endSignals = ["TERM", "HUP", "INT", "QUIT", "USR1", "USR2", "ABRT", "KILL"] as const;
 export type EndSignal = (typeof endSignals)[number];
 
-/** Signals that `run` forwards to its command, unless it is told to ignore them. */
+/** Signals that `run` forwards to its command, unless they are listed in `--ignore`. */
 export const forwardedSignals = ["HUP", "INT", "QUIT", "TERM", "USR1", "USR2"] as const;
 export type ForwardedName = (typeof forwardedSignals)[number];
 export type ForwardedSignal = `SIG${ForwardedName}`;
 
-/** Reads `TERM`, `SIGTERM`, `term` or `15` as one of `names`. */
+/** Parses `TERM`, `SIGTERM`, `term` or `15` as one of `names`. */
 export function parseSignal<Name extends EndSignal>(text: string, names: readonly Name[]): Name {
   const word = text.toUpperCase().replace(/^SIG/, "");
   const found = names.find((name) => name === word || String(constants.signals[`SIG${name}`]) === word);
-  if (found === undefined) throw new InvalidArgumentError(`Write one of ${names.join(", ")}.`);
+  if (found === undefined) throw new InvalidArgumentError(`Expected one of ${names.join(", ")}.`);
   return found;
 }
 
-/** The exit code that a shell shows for a process that a signal ended. */
+/** Returns the exit code that a shell reports for a process killed by this signal. */
 export function signalExitCode(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal];
 }
 
-/** Why a command was asked to stop. */
+/** Why a command is stopping. */
 export interface StopReason {
   readonly signal: NodeJS.Signals | undefined;
-  /** The exit code of the signal, or 0 for the end of stdin. */
+  /** The signal's exit code, or 0 for EOF on stdin. */
   readonly exitCode: number;
 }
 
@@ -42,8 +42,9 @@ function stop(controller: AbortController, signal: NodeJS.Signals): void {
 }
 
 /**
- * `signal` is aborted with a StopReason when a signal asks the process to end. After `watchStdin`, the end of stdin does the same if stdin
- * is a pipe. A file or /dev/null ends at once and means nothing.
+ * Returns a `signal` that is aborted with a StopReason on a termination signal. After `watchStdin`, EOF on
+ * stdin has the same effect if stdin is a pipe. A file or /dev/null reaches EOF immediately, so it is
+ * ignored.
  */
 export function watchForStop(): { readonly signal: AbortSignal; watchStdin(): void } {
   const controller = new AbortController();
@@ -60,7 +61,9 @@ export function watchForStop(): { readonly signal: AbortSignal; watchStdin(): vo
   };
 }
 
-/** A parent process of Node.js gives its child a socket where others give a pipe. */
+/**
+ * Sockets count as pipes, because a Node.js parent gives its child a socket where other parents use a pipe.
+ */
 function isPipe(descriptor: number): boolean {
   try {
     const stat = fstatSync(descriptor);
@@ -70,45 +73,50 @@ function isPipe(descriptor: number): boolean {
   }
 }
 
-/** Receives the signals while the command of a `run` lives. */
+/** Receives signals while the command of a `run` is running. */
 export interface SignalReceiver {
   forward(signal: ForwardedSignal): void;
-  /** Called when this process is about to be stopped (TSTP). */
+  /** Called when this process is about to be suspended (TSTP). */
   stopping(): void;
-  /** Called when this process continues after a stop. */
+  /** Called when this process resumes after being suspended. */
   continued(): void;
 }
 
 export type RunSignals = ReturnType<typeof watchRunSignals>;
 
 /**
- * Signals that reach `holdfast run`. Before the command starts they stop the waiting. While it runs they are forwarded to it. Afterwards
- * they stop the release. All of them are caught from the start, so that none ends this process by its default action. Those in `ignored`
- * have no effect at any time. Node does not show whether a signal was ignored before its start, so `nohup` has no effect here.
+ * Handles the signals of `holdfast run`. Before the command starts, they cancel the wait. While it runs, they
+ * are forwarded to it. Afterward, they abort the release. All are caught from the start, so that no default
+ * action terminates this process. Signals in `ignored` never have any effect. Node.js does not reveal whether
+ * a signal was ignored at startup, so `nohup` has no effect here.
  */
 export function watchRunSignals(ignored: readonly ForwardedName[] = []) {
   let controller = new AbortController();
   let receiver: SignalReceiver | undefined;
-  let wish: ForwardedSignal | undefined;
+  let stopSignal: ForwardedSignal | undefined;
   for (const name of forwardedSignals) {
     process.on(`SIG${name}`, () => {
       if (ignored.includes(name)) return;
-      if (name !== "USR1" && name !== "USR2") wish = `SIG${name}`;
+      if (name !== "USR1" && name !== "USR2") stopSignal = `SIG${name}`;
       if (receiver !== undefined) receiver.forward(`SIG${name}`);
-      // USR1 and USR2 have no meaning while `run` only waits.
+      // USR1 and USR2 are ignored unless the command is running.
       else if (name !== "USR1" && name !== "USR2") stop(controller, `SIG${name}`);
     });
   }
-  // Caught from the start. Otherwise the default action could stop this process and not the command, while the command is being started.
+  // Caught from the start. Otherwise, while the command is starting, the default action could suspend this
+  // process but not the command.
   process.on("SIGTSTP", () => {
     receiver?.stopping();
     process.kill(process.pid, "SIGSTOP");
   });
   process.on("SIGCONT", () => receiver?.continued());
   return {
-    /** The last signal that asked to end, whether `run` or its command received it. */
-    wishToEnd: (): ForwardedSignal | undefined => wish,
-    /** Returns a new AbortSignal. The next signal that asks to end aborts it with a StopReason, and the one after that ends the process. */
+    /** Returns the last termination signal, whether it was handled by `run` or forwarded to its command. */
+    lastStopSignal: (): ForwardedSignal | undefined => stopSignal,
+    /**
+     * Returns a new AbortSignal. The next termination signal aborts it with a StopReason, and the one after
+     * that exits the process.
+     */
     untilStopped: (): AbortSignal => {
       receiver = undefined;
       controller = new AbortController();

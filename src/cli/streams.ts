@@ -1,11 +1,12 @@
-/** What a command does when it cannot write to stdout or stderr. */
+/** Handles write errors on stdout and stderr. */
 import { fstatSync, writeFileSync } from "node:fs";
 import { exitCodes } from "./exit-codes.ts";
 import type { Output } from "./output.ts";
 
 /**
- * Lost output fails the command, because a script would continue without it. There are two exceptions: a reader of stdout that has exited
- * (`holdfast ls | head -1`), and any failure of stderr. If `run` exited for those, its command would keep working with a lock that expires.
+ * Makes lost output fail the command, because a script would otherwise continue without it. Two cases are
+ * ignored: a reader of stdout that has exited (`holdfast ls | head -1`), and any error on stderr. If `run`
+ * exited on those, its command would keep running while its lock expired.
  */
 export function guardStreams(output: Output): void {
   const fail = (error: NodeJS.ErrnoException): void => {
@@ -17,7 +18,8 @@ export function guardStreams(output: Output): void {
   process.stdout.on("error", fail);
   process.stderr.on("error", () => {});
   if (!isFile(process.stdout)) return;
-  // For files, Node.js ignores a short write and emits errors only after a short command has exited. `writeFileSync` does neither.
+  // For files, Node.js ignores short writes and emits errors only after a short-lived command has exited.
+  // `writeFileSync` does neither.
   process.stdout._write = (chunk: Buffer, _encoding, done) => {
     try {
       writeFileSync(process.stdout.fd, chunk);
@@ -29,7 +31,7 @@ export function guardStreams(output: Output): void {
 }
 
 function isFile({ fd, isTTY }: typeof process.stdout): boolean {
-  // Worker threads have no descriptor.
+  // Worker threads have no file descriptor.
   if (isTTY || fd === undefined) return false;
   const stat = fstatSync(fd);
   return stat.isFile() || stat.isCharacterDevice();

@@ -1,6 +1,4 @@
-/**
- * Reads the version of this package from its package.json.
- */
+/** Reads the package version from package.json. */
 import { readFileSync } from "node:fs";
 
 export function version(): string {
