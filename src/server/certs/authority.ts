@@ -1,11 +1,14 @@
 /**
- * The folder with a cluster's authority and one folder for each member. `holdfast cert` writes these files.
+ * Manages the directory that holds a cluster's CA and one subdirectory per member. `holdfast cert` writes
+ * these files:
  *
- *   ca.key   signs; belongs on no node       ca.crt   for clients, and in the folder of each member
- *   ca-next.key ca-next.crt   the next authority, while the cluster changes to it
- *   admin.token   the first token, with all rights       curl   options for `curl -K`: authority, token, redirects
- *   sequencer.pub   for resources that check signed sequencers
- *   n1/      ca.crt node.crt node.key admin.hash sequencer.key        (folder.ts reads it)
+ *    ca.key                    CA private key; must not be copied to any node
+ *    ca.crt                    CA certificate, for clients; also copied to each member's directory
+ *    ca-next.key ca-next.crt   the next CA, during a rotation
+ *    admin.token               the initial admin token, with all permissions
+ *    curl                      options for `curl -K`: CA, token, redirects
+ *    sequencer.pub             for resources that verify signed sequencers
+ *    n1/                       ca.crt node.crt node.key admin.hash sequencer.key (read by folder.ts)
  */
 import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -19,32 +22,36 @@ const authorityDays = 3_650;
 const memberDays = 400;
 
 export interface Renewal {
-  /** True when the authority was created by this call. */
+  /** True if this call created the CA. */
   readonly isNew: boolean;
-  /** Members whose folders have changed, with the reasons. */
+  /** The members whose directories changed, each with the reason. */
   readonly issued: readonly { readonly id: string; readonly why: string; readonly expiresAt: Date }[];
-  /** The step of the change to another authority. Undefined when no change was requested. */
+  /** The CA rotation step that was performed, or undefined if no rotation was requested. */
   readonly rotation: Rotation | undefined;
-  /** True when the first token was created by this call. */
+  /** True if this call created the admin token. */
   readonly isNewAdmin: boolean;
-  /** Members whose certificates stay. */
+  /** The members whose certificates were left unchanged. */
   readonly kept: readonly { readonly id: string; readonly expiresAt: Date }[];
 }
 
 /**
- * A cluster changes its authority in three steps: both authorities are trusted, the new one signs, the old one is no longer trusted. The
- * folders are copied to the nodes after each step. So each node always trusts the certificates of all others.
+ * A CA rotation has three steps: trust both CAs, sign with the new one, and stop trusting the old one. The
+ * operator copies the directories to the nodes after each step, so every node always trusts the certificates
+ * of all its peers.
  */
 export type Rotation = "both-trusted" | "new-signs" | "old-gone";
 
-/** Creates missing files, and renews those that are due. `isForced`: renews the certificates of all members. Throws CertificateError. */
+/**
+ * Creates missing files and renews certificates that are due, or all member certificates if `isForced` is
+ * set. Throws CertificateError.
+ */
 export function renewCertificates(
   folder: string,
   members: readonly MemberNames[],
   {
     now,
     isForced = false,
-    isNewAdmin: isAnother = false,
+    isNewAdmin: isReplacing = false,
     isRotating = false,
   }: {
     readonly now: Date;
@@ -54,31 +61,31 @@ export function renewCertificates(
   },
 ): Renewal {
   const clusterName = members[0]?.clusterName ?? "";
-  for (const path of [folder, ...members.map(({ id }) => join(folder, id))]) checkWriters(path);
+  for (const path of [folder, ...members.map(({ id }) => join(folder, id))]) checkNotWritableByOthers(path);
   const opened = openAuthority(folder, members, now);
   const rotation = isRotating ? rotate(folder, clusterName, now) : undefined;
   const { authority, isNew } = isRotating ? openAuthority(folder, members, now) : opened;
-  const { hash, isNewAdmin } = openAdmin(folder, isAnother);
+  const { hash, isNewAdmin } = openAdmin(folder, isReplacing);
   const sequencerKey = sequencerKeyOf(authority.key);
   writePublicKeys(folder, authority.certificate, publicPartOf(sequencerKey));
   const issued: Renewal["issued"][number][] = [];
   const kept: Renewal["kept"][number][] = [];
   for (const member of members) {
-    const place = join(folder, member.id);
-    const before = certificateAt(join(place, "node.crt"));
+    const memberDir = join(folder, member.id);
+    const before = readCertificate(join(memberDir, "node.crt"));
     const why = isForced
-      ? "asked for"
-      : (reasonToRenew(before, member, authority, now) ?? damageIn(place, now));
-    const hashFile = join(place, "admin.hash");
-    const isOtherHash = textAt(hashFile)?.trim() !== hash;
-    makeFolder(place);
-    if (isOtherHash) write(hashFile, `${hash}\n`, false);
-    if (textAt(join(place, "sequencer.key")) !== sequencerKey)
-      write(join(place, "sequencer.key"), sequencerKey, true);
-    const isOtherTrust = textAt(join(place, "ca.crt")) !== authority.certificate;
-    if (isOtherTrust) write(join(place, "ca.crt"), authority.certificate, false);
-    if (why === undefined && (isOtherHash || isOtherTrust)) {
-      const changed = isOtherHash ? "another first token" : "other authorities are trusted";
+      ? "requested"
+      : (reasonToRenew(before, member, authority, now) ?? damageOf(memberDir, now));
+    const hashFile = join(memberDir, "admin.hash");
+    const hasHashChanged = readIfExists(hashFile)?.trim() !== hash;
+    createFolder(memberDir);
+    if (hasHashChanged) write(hashFile, `${hash}\n`, false);
+    if (readIfExists(join(memberDir, "sequencer.key")) !== sequencerKey)
+      write(join(memberDir, "sequencer.key"), sequencerKey, true);
+    const hasTrustChanged = readIfExists(join(memberDir, "ca.crt")) !== authority.certificate;
+    if (hasTrustChanged) write(join(memberDir, "ca.crt"), authority.certificate, false);
+    if (why === undefined && (hasHashChanged || hasTrustChanged)) {
+      const changed = hasHashChanged ? "admin token changed" : "trusted CAs changed";
       issued.push({ id: member.id, why: changed, expiresAt: new Date(before?.validTo ?? 0) });
       continue;
     }
@@ -88,25 +95,27 @@ export function renewCertificates(
     }
     const validity = validFor(memberDays, now);
     const { certificate, key } = issueMember(authority, member, validity);
-    // The key comes last: a node that reads in between sees a pair that does not fit, and keeps the old one.
-    write(join(place, "node.crt"), certificate, false);
-    write(join(place, "node.key"), key, true);
+    // Write the key last. A node that reloads between the two writes sees a mismatched pair and keeps its old
+    // one.
+    write(join(memberDir, "node.crt"), certificate, false);
+    write(join(memberDir, "node.key"), key, true);
     issued.push({ id: member.id, why, expiresAt: validity.to });
   }
   return { isNew, isNewAdmin, rotation, issued, kept };
 }
 
 /**
- * Refuses a folder that others may write: a node trusts the `admin.hash` in its folder, and whoever replaces it may do everything. A node
- * does not check this, because Kubernetes mounts secrets as folders that everybody could write if they were not read-only.
+ * Rejects a group- or world-writable directory. A node trusts the `admin.hash` in its directory, so replacing
+ * that file grants admin access. Nodes skip this check, because Kubernetes mounts secrets as read-only
+ * directories whose mode is world-writable.
  */
-function checkWriters(path: string): void {
+function checkNotWritableByOthers(path: string): void {
   const mode = statSync(path, { throwIfNoEntry: false })?.mode ?? 0;
   if (process.platform === "win32" || (mode & 0o022) === 0) return;
   throw new CertificateError(
     path,
-    "can be written by others than its owner, who may have put files of their own there",
-    `Remove what is not yours, then run: chmod go-w ${path}`,
+    "is writable by other users, who may have planted files in it",
+    `Remove any files that are not yours, then run: chmod go-w ${path}`,
   );
 }
 
@@ -117,37 +126,38 @@ function openAuthority(
 ): { readonly authority: Issued; readonly isNew: boolean } {
   const certificateFile = join(folder, "ca.crt");
   const keyFile = join(folder, "ca.key");
-  const certificate = textAt(certificateFile);
-  const key = textAt(keyFile);
+  const certificate = readIfExists(certificateFile);
+  const key = readIfExists(keyFile);
   if (certificate !== undefined && key !== undefined)
     return { authority: { certificate, key }, isNew: false };
   if (certificate !== undefined || key !== undefined) {
     const missing = key === undefined ? keyFile : certificateFile;
-    const remedy = "Run this where the authority was made, or name another folder with --to for a new one";
-    throw new CertificateError(missing, "is missing, and its other half is there", remedy);
+    const remedy = "Run this command on the host where the CA was created, or pass another directory with --to to create a new CA";
+    throw new CertificateError(missing, "is missing, but the other file of the CA key pair exists", remedy);
   }
-  // This machine may be that of a node, which has only its own folder. With a new authority, the other members would refuse the node.
+  // This host may be a node that has only its own directory. With a new CA, the other members would reject
+  // the node.
   const signed = members
     .map(({ id }) => join(folder, id, "node.crt"))
-    .find((file) => textAt(file) !== undefined);
+    .find((file) => readIfExists(file) !== undefined);
   if (signed !== undefined)
     throw new CertificateError(
       signed,
-      "is of an authority whose ca.key is not in the folder above",
-      "Run this where ca.key is kept. If it is lost, name another folder with --to for a new authority, and copy that to all nodes at once",
+      "was issued by a CA whose ca.key is not in the parent directory",
+      "Run this command on the host that has ca.key. If the key is lost, pass another directory with --to to create a new CA, and copy it to all nodes at the same time",
     );
   const authority = createAuthority(members[0]?.clusterName ?? "", validFor(authorityDays, now));
-  makeFolder(folder);
+  createFolder(folder);
   write(keyFile, authority.key, true);
   write(certificateFile, authority.certificate, false);
   return { authority, isNew: true };
 }
 
-/** Takes the next step of the change to another authority. `ca.crt` begins with the authority that signs. */
+/** Performs the next step of a CA rotation. The first certificate in `ca.crt` is the signing CA. */
 function rotate(folder: string, clusterName: string, now: Date): Rotation {
   const file = (name: string): string => join(folder, name);
-  const trusted = (textAt(file("ca.crt")) ?? "").match(certificateBlock) ?? [];
-  const next = { certificate: textAt(file("ca-next.crt")), key: textAt(file("ca-next.key")) };
+  const trusted = (readIfExists(file("ca.crt")) ?? "").match(certificateBlock) ?? [];
+  const next = { certificate: readIfExists(file("ca-next.crt")), key: readIfExists(file("ca-next.key")) };
   if (next.certificate !== undefined && next.key !== undefined) {
     const others = trusted.filter((one) => one.trim() !== next.certificate?.trim());
     write(file("ca.key"), next.key, true);
@@ -161,30 +171,30 @@ function rotate(folder: string, clusterName: string, now: Date): Rotation {
     write(file("ca.crt"), `${signer}\n`, false);
     return "old-gone";
   }
-  const made = createAuthority(clusterName, validFor(authorityDays, now));
-  write(file("ca-next.key"), made.key, true);
-  write(file("ca-next.crt"), made.certificate, false);
-  write(file("ca.crt"), `${signer}\n${made.certificate}`, false);
+  const created = createAuthority(clusterName, validFor(authorityDays, now));
+  write(file("ca-next.key"), created.key, true);
+  write(file("ca-next.crt"), created.certificate, false);
+  write(file("ca.crt"), `${signer}\n${created.certificate}`, false);
   return "both-trusted";
 }
 
-/** Resources trust the sequencers of all authorities that members trust. */
+/** Writes `sequencer.pub`, so that resources accept sequencers from every CA that the members trust. */
 function writePublicKeys(folder: string, trusted: string, own: string): void {
   const file = join(folder, "sequencer.pub");
-  const next = textAt(join(folder, "ca-next.key"));
+  const next = readIfExists(join(folder, "ca-next.key"));
   const isChanging = (trusted.match(certificateBlock) ?? []).length > 1;
-  const before = isChanging ? (textAt(file)?.match(publicKeyBlock) ?? []) : [];
+  const before = isChanging ? (readIfExists(file)?.match(publicKeyBlock) ?? []) : [];
   const keys = [own, ...(next === undefined ? [] : [publicPartOf(sequencerKeyOf(next))]), ...before];
   write(file, `${[...new Set(keys.map((key) => key.trim()))].join("\n")}\n`, false);
 }
 
-/** Writes the first token, and a file with which curl sends it. */
+/** Loads or creates the admin token. With a new token, also writes a curl config file that sends it. */
 function openAdmin(
   folder: string,
-  isAnother: boolean,
+  isReplacing: boolean,
 ): { readonly hash: string; readonly isNewAdmin: boolean } {
   const file = join(folder, "admin.token");
-  const before = isAnother ? undefined : textAt(file)?.trim();
+  const before = isReplacing ? undefined : readIfExists(file)?.trim();
   const token = before ?? tokenOf(randomBytes(tokenBytes));
   if (before === undefined) {
     write(file, `${token}\n`, true);
@@ -200,7 +210,7 @@ function openAdmin(
   return { hash: createHash("sha256").update(token).digest("hex"), isNewAdmin: before === undefined };
 }
 
-/** Why the certificate must be renewed. Undefined when it is not due yet. */
+/** Returns the reason to renew the certificate, or undefined if it is not due yet. */
 function reasonToRenew(
   before: X509Certificate | undefined,
   member: MemberNames,
@@ -208,20 +218,20 @@ function reasonToRenew(
   now: Date,
 ): string | undefined {
   if (before === undefined) return "new";
-  if (!before.verify(new X509Certificate(authority.certificate).publicKey)) return "of another authority";
+  if (!before.verify(new X509Certificate(authority.certificate).publicKey)) return "issued by another CA";
   const from = new Date(before.validFrom).getTime();
   const to = new Date(before.validTo).getTime();
-  if (now.getTime() > to - (to - from) / 3) return "in the last third of its life";
+  if (now.getTime() > to - (to - from) / 3) return "in the last third of its lifetime";
   const names = before.subjectAltName ?? "";
   const isNamed = names.split(", ").includes(`URI:${memberUri(member)}`);
-  const isReached = member.hosts.every((host) => isFor(before, host));
-  return isNamed && isReached ? undefined : "other names";
+  const coversHosts = member.hosts.every((host) => isFor(before, host));
+  return isNamed && coversHosts ? undefined : "names changed";
 }
 
-/** The reason to renew a certificate that its node could not use. Undefined when the node can use it. */
-function damageIn(place: string, now: Date): string | undefined {
+/** Returns a reason to renew if the node could not load its certificate and key, otherwise undefined. */
+function damageOf(memberDir: string, now: Date): string | undefined {
   try {
-    readPair(place, "node", now);
+    readPair(memberDir, "node", now);
     return undefined;
   } catch (error) {
     if (error instanceof CertificateError) return "damaged";
@@ -229,8 +239,8 @@ function damageIn(place: string, now: Date): string | undefined {
   }
 }
 
-function certificateAt(file: string): X509Certificate | undefined {
-  const text = textAt(file);
+function readCertificate(file: string): X509Certificate | undefined {
+  const text = readIfExists(file);
   if (text === undefined) return undefined;
   try {
     return new X509Certificate(text);
@@ -239,19 +249,19 @@ function certificateAt(file: string): X509Certificate | undefined {
   }
 }
 
-/** Undefined when there is no such file. */
-function textAt(file: string): string | undefined {
+/** Returns the contents of the file, or undefined if it does not exist. */
+function readIfExists(file: string): string | undefined {
   return statSync(file, { throwIfNoEntry: false }) === undefined ? undefined : readFileSync(file, "utf8");
 }
 
-function makeFolder(path: string): void {
+function createFolder(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
 }
 
-/** Replaces the file in one step, so that nobody reads half of it. */
+/** Replaces the file atomically, so that readers never see a partial write. */
 function write(file: string, text: string, isSecret: boolean): void {
-  const unfinished = `${file}.new`;
-  writeFileSync(unfinished, text, { mode: isSecret ? 0o600 : 0o644 });
-  chmodSync(unfinished, isSecret ? 0o600 : 0o644);
-  renameSync(unfinished, file);
+  const tempFile = `${file}.new`;
+  writeFileSync(tempFile, text, { mode: isSecret ? 0o600 : 0o644 });
+  chmodSync(tempFile, isSecret ? 0o600 : 0o644);
+  renameSync(tempFile, file);
 }

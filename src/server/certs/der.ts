@@ -1,4 +1,4 @@
-/** Writes the few structures of DER (X.690) that a certificate is made of. Reading certificates is left to OpenSSL. */
+/** Encodes the few DER (X.690) structures needed for a certificate. Parsing is left to OpenSSL. */
 
 export type Der = Uint8Array;
 
@@ -17,15 +17,15 @@ export function set(...parts: readonly Der[]): Der {
   return tagged(0x31, Buffer.concat(parts));
 }
 
-/** `bytes` as a positive number, with the most significant byte first. */
+/** Encodes `bytes` as a positive big-endian integer. */
 export function integer(bytes: Uint8Array): Der {
   const isNegative = ((bytes[0] ?? 0) & 0x80) !== 0;
   return tagged(0x02, isNegative ? Buffer.concat([Uint8Array.of(0), bytes]) : bytes);
 }
 
-/** Written with dots, as `2.5.29.17`. */
-export function objectId(text: string): Der {
-  const [first = 0, second = 0, ...rest] = text.split(".").map(Number);
+/** Encodes an OID given in dotted notation, such as `2.5.29.17`. */
+export function objectId(dotted: string): Der {
+  const [first = 0, second = 0, ...rest] = dotted.split(".").map(Number);
   const bytes = [40 * first + second];
   for (const number of rest) {
     const groups = [number & 0x7f];
@@ -47,12 +47,12 @@ export function octets(content: Uint8Array): Der {
   return tagged(0x04, content);
 }
 
-/** `unused`: how many bits at the end of the last byte do not count. */
+/** Encodes a bit string. `unused` is the number of padding bits in the last byte. */
 export function bits(content: Uint8Array, unused = 0): Der {
   return tagged(0x03, Buffer.concat([Uint8Array.of(unused), content]));
 }
 
-/** Whole seconds. The years until 2049 have two digits (RFC 5280 §4.1.2.5). */
+/** Encodes a time with second precision. Years up to 2049 use two digits (RFC 5280 §4.1.2.5). */
 export function time(at: Date): Der {
   const digits = at.toISOString().replace(/[-:T]|\.\d+/g, "");
   return at.getUTCFullYear() < 2050
@@ -60,7 +60,7 @@ export function time(at: Date): Der {
     : tagged(0x18, Buffer.from(digits));
 }
 
-/** A part with a context-specific tag. `isNested`: its content is DER. */
+/** Encodes a value with a context-specific tag. Set `isNested` if the content is itself DER. */
 export function numbered(number: number, content: Uint8Array, isNested = false): Der {
   return tagged(0x80 | (isNested ? 0x20 : 0) | number, content);
 }

@@ -1,12 +1,12 @@
 /**
- * The certificates of one node, read from its folder (`<security.tls>/<id>`). They are used all together or not at all: a half-copied
- * folder, or a key that belongs to another certificate, is refused with the file and what to do.
+ * Reads one node's certificates from its directory (`<security.tls>/<id>`). Loading is all-or-nothing: a
+ * partially copied directory or a mismatched key is rejected with an error that names the file and the fix.
  *
- *   ca.crt    authorities that members trust; two of them while the cluster changes from one to the other
- *   node.crt  node.key    this member, towards members and clients
- *   http.crt  http.key    optional: towards clients, in place of node.crt and node.key
- *   admin.hash            SHA-256 of the first token
- *   sequencer.key         signs sequencers; the same for all nodes
+ *    ca.crt               the CAs that members trust; two during a CA rotation
+ *    node.crt  node.key   this member's identity, presented to peers and clients
+ *    http.crt  http.key   optional: presented to clients instead of node.crt
+ *    admin.hash           SHA-256 of the initial admin token
+ *    sequencer.key        signs sequencers; the same on all nodes
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
@@ -17,7 +17,7 @@ import { memberUses, publicKeyOf } from "./issue.ts";
 import { memberIn } from "./verify-peer.ts";
 
 export interface Pair {
-  /** PEM. Further certificates of its chain may follow the first one. */
+  /** PEM. The leaf certificate may be followed by the rest of its chain. */
   readonly certificate: string;
   readonly key: string;
   readonly expiresAt: Date;
@@ -25,47 +25,50 @@ export interface Pair {
 
 export interface NodeCertificates {
   readonly ca: string;
-  /** When the first of the authorities in `ca` expires. */
+  /** The earliest expiry among the CAs in `ca`. */
   readonly caExpiresAt: Date;
   readonly member: Pair;
-  /** The certificate that clients get. */
+  /** The certificate presented to clients. */
   readonly http: Pair;
-  /** SHA-256 of the first token, as hexadecimal digits. Undefined without one. */
+  /** Hex-encoded SHA-256 of the initial admin token, or undefined if `admin.hash` does not exist. */
   readonly adminHash: string | undefined;
-  /** PEM. Undefined without one. */
+  /** The PEM key that signs sequencers, or undefined if `sequencer.key` does not exist. */
   readonly sequencerKey: string | undefined;
 }
 
-/** The folder cannot be used. `message` says which file, why, and what to do. */
+/** Thrown if the certificate directory is unusable. `message` names the file, the problem and the fix. */
 export class CertificateError extends Error {
   override readonly name = "CertificateError";
   readonly code = "certificate";
   readonly exitCode = 78;
 
-  constructor(file: string, what: string, remedy = remedyFor(file)) {
-    super(`${file} ${what}. ${remedy}.`);
+  constructor(file: string, problem: string, remedy = remedyFor(file)) {
+    super(`${file} ${problem}. ${remedy}.`);
   }
 }
 
-/** `holdfast cert` makes all files except http.crt and http.key. */
+/** Returns the default fix for a bad file. `holdfast cert` creates all files except http.crt and http.key. */
 function remedyFor(file: string): string {
   return basename(file).startsWith("http.")
-    ? "http.crt and http.key come from whoever signed the certificate: put both here together, or remove both, and clients are shown node.crt"
-    : "Make it anew with `holdfast cert --config FILE` on the machine that keeps ca.key, and copy the node's whole folder here";
+    ? "Get http.crt and http.key from the certificate's issuer and install both together, or remove both to present node.crt to clients"
+    : "Regenerate it with `holdfast cert --config FILE` on the host that has ca.key, then copy the node's whole directory here";
 }
 
-/** `holdfast cert` does not replace an expired authority by itself, because that authority signed all certificates in use. */
-const anotherAuthority =
-  "Run `holdfast cert --config FILE --rotate` three times on the machine that keeps ca.key, and copy the folders of all nodes";
+/**
+ * `holdfast cert` does not replace an expired CA automatically, because that CA signed every certificate in
+ * use.
+ */
+const rotateRemedy =
+  "Run `holdfast cert --config FILE --rotate` three times on the host that has ca.key, then copy each node's directory to that node";
 
-/** Throws CertificateError. */
+/** Reads and validates a node's certificate directory. Throws CertificateError. */
 export function readNodeFolder(
   folder: string,
   self: { readonly clusterName: string; readonly id: string },
   now: Date,
 ): NodeCertificates {
   const caFile = join(folder, "ca.crt");
-  const ca = textOf(caFile);
+  const ca = readTextFile(caFile);
   const authorities = certificatesIn(caFile, ca);
   for (const authority of authorities) checkDates(caFile, authority, now);
   const member = readPair(folder, "node", now);
@@ -75,24 +78,24 @@ export function readNodeFolder(
     (authority) => certificate.checkIssued(authority) && certificate.verify(authority.publicKey),
   );
   if (signer === undefined)
-    throw new CertificateError(memberFile, "is signed by no authority of ca.crt beside it");
+    throw new CertificateError(memberFile, "is not signed by any CA in the ca.crt next to it");
   const named = memberIn(certificate);
   if (named?.clusterName !== self.clusterName || named.id !== self.id) {
-    const whose =
-      named === undefined ? "names no member" : `belongs to ${named.id} of the cluster ${named.clusterName}`;
-    throw new CertificateError(memberFile, `${whose}, and this node is ${self.id} of ${self.clusterName}`);
+    const identity =
+      named === undefined ? "does not identify a member" : `belongs to ${named.id} of cluster ${named.clusterName}`;
+    throw new CertificateError(memberFile, `${identity}, but this node is ${self.id} of cluster ${self.clusterName}`);
   }
   const uses: readonly string[] = certificate.keyUsage ?? [];
   if (!memberUses.every((use) => uses.includes(use)))
     throw new CertificateError(
       memberFile,
-      "is not made for members: they need one for servers and for clients",
+      "is not a member certificate: it must allow both server and client authentication",
     );
-  const hasOwnHttp = isThere(join(folder, "http.crt")) || isThere(join(folder, "http.key"));
-  const ends = authorities.map(({ validTo }) => new Date(validTo).getTime());
+  const hasOwnHttp = exists(join(folder, "http.crt")) || exists(join(folder, "http.key"));
+  const expiries = authorities.map(({ validTo }) => new Date(validTo).getTime());
   return {
     ca,
-    caExpiresAt: new Date(Math.min(...ends)),
+    caExpiresAt: new Date(Math.min(...expiries)),
     member,
     http: hasOwnHttp ? readPair(folder, "http", now) : member,
     adminHash: readAdminHash(join(folder, "admin.hash")),
@@ -100,20 +103,23 @@ export function readNodeFolder(
   };
 }
 
-/** The file whose certificate expires first. */
+/** Returns the file whose certificate expires first, with its expiry time. */
 export function firstEnd({ caExpiresAt, member, http }: NodeCertificates): {
   readonly file: "node.crt" | "http.crt" | "ca.crt";
   readonly at: Date;
 } {
-  const ends = [
+  const expiries = [
     { file: "node.crt", at: member.expiresAt },
     { file: "http.crt", at: http.expiresAt },
     { file: "ca.crt", at: caExpiresAt },
   ] as const;
-  return ends.reduce((first, one) => (one.at < first.at ? one : first));
+  return expiries.reduce((first, one) => (one.at < first.at ? one : first));
 }
 
-/** The names of `http.crt`, if `host` is not among them. Clients that connect to `host` then refuse the certificate. */
+/**
+ * Returns the names in `http.crt` if they do not cover `host`, in which case clients that connect to `host`
+ * reject the certificate.
+ */
 export function otherNames({ member, http }: NodeCertificates, host: string): string | undefined {
   if (http === member) return undefined;
   const certificate = new X509Certificate(http.certificate);
@@ -121,46 +127,49 @@ export function otherNames({ member, http }: NodeCertificates, host: string): st
   return certificate.subjectAltName ?? certificate.subject.replaceAll("\n", ", ");
 }
 
-/** `host` is a name or an address. The certificate may have wildcards. */
+/**
+ * Returns true if the certificate is valid for `host`, a DNS name or an IP address. Supports wildcard
+ * certificates.
+ */
 export function isFor(certificate: X509Certificate, host: string): boolean {
   return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
 function readSequencerKey(file: string): string | undefined {
-  if (!isThere(file)) return undefined;
-  const key = privateTextOf(file);
+  if (!exists(file)) return undefined;
+  const key = readSecretFile(file);
   try {
     if (createPrivateKey(key).asymmetricKeyType === "ed25519") return key;
   } catch {
-    // Refused below, like a key of another kind.
+    // Rejected below, like a key of the wrong type.
   }
-  throw new CertificateError(file, "is no Ed25519 key in PEM");
+  throw new CertificateError(file, "is not a PEM-encoded Ed25519 key");
 }
 
 function readAdminHash(file: string): string | undefined {
-  if (!isThere(file)) return undefined;
-  const text = textOf(file).trim();
+  if (!exists(file)) return undefined;
+  const text = readTextFile(file).trim();
   if (/^[0-9a-f]{64}$/.test(text)) return text;
-  throw new CertificateError(file, "is no hash of a token: it has 64 digits from 0 to 9 and a to f");
+  throw new CertificateError(file, "is not a token hash: expected 64 lowercase hex digits");
 }
 
-/** Throws CertificateError. */
+/** Reads and validates a certificate and its private key. Throws CertificateError. */
 export function readPair(folder: string, name: "node" | "http", now: Date): Pair {
   const certificateFile = join(folder, `${name}.crt`);
   const keyFile = join(folder, `${name}.key`);
-  const certificate = textOf(certificateFile);
-  const key = privateTextOf(keyFile);
+  const certificate = readTextFile(certificateFile);
+  const key = readSecretFile(keyFile);
   const first = certificatesIn(certificateFile, certificate)[0] as X509Certificate;
   checkDates(certificateFile, first, now);
-  let isIts: boolean;
+  let isMatchingKey: boolean;
   try {
-    isIts = publicKeyOf(key).equals(first.publicKey);
+    isMatchingKey = publicKeyOf(key).equals(first.publicKey);
   } catch {
-    throw new CertificateError(keyFile, "is no private key in PEM without a password");
+    throw new CertificateError(keyFile, "is not an unencrypted PEM private key");
   }
-  if (!isIts) throw new CertificateError(keyFile, `does not belong to ${name}.crt: one of them is older`);
+  if (!isMatchingKey) throw new CertificateError(keyFile, `does not match ${name}.crt: one of the two is out of date`);
   try {
-    // Reads the whole chain, and refuses what is too weak for TLS.
+    // Parses the whole chain and rejects anything too weak for TLS.
     createSecureContext({ cert: certificate, key });
   } catch (error) {
     throw new CertificateError(certificateFile, `cannot be used for TLS (${(error as Error).message})`);
@@ -172,53 +181,55 @@ function checkDates(file: string, { validFrom, validTo }: X509Certificate, now: 
   if (new Date(validTo) <= now)
     throw new CertificateError(
       file,
-      `ended on ${validTo}`,
-      basename(file) === "ca.crt" ? anotherAuthority : remedyFor(file),
+      `expired on ${validTo}`,
+      basename(file) === "ca.crt" ? rotateRemedy : remedyFor(file),
     );
   if (new Date(validFrom) > now)
     throw new CertificateError(
       file,
-      `counts only from ${validFrom} on`,
-      `Is the clock of this machine right? If so, the file is at fault. ${remedyFor(file)}`,
+      `is not valid until ${validFrom}`,
+      `Check this host's clock. If it is correct, the file is invalid. ${remedyFor(file)}`,
     );
 }
 
 export const certificateBlock = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** Returns at least one certificate. Throws CertificateError when there is none. */
+/** Parses the certificates in a PEM file. Throws CertificateError if there are none. */
 function certificatesIn(file: string, text: string): readonly X509Certificate[] {
   const blocks = text.match(certificateBlock) ?? [];
   try {
     if (blocks.length > 0) return blocks.map((one) => new X509Certificate(one));
   } catch {
-    // Refused below, like a file without certificates.
+    // Rejected below, like a file without certificates.
   }
-  throw new CertificateError(file, "has no certificate in PEM");
+  throw new CertificateError(file, "does not contain a PEM certificate");
 }
 
-function textOf(file: string): string {
+function readTextFile(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") throw new CertificateError(file, "is missing");
-    throw new CertificateError(file, `cannot be read (${message})`, "Let the user of the node read it");
+    throw new CertificateError(file, `cannot be read (${message})`, "Make it readable by the user that runs the node");
   }
 }
 
-/** The text of a file that must be secret. Refuses it when everybody on this machine can read it. */
-function privateTextOf(file: string): string {
-  const text = textOf(file);
+/** Reads a secret file. Throws CertificateError if it is world-readable. */
+function readSecretFile(file: string): string {
+  const text = readTextFile(file);
   if (process.platform === "win32" || (statSync(file).mode & 0o004) === 0) return text;
   throw new CertificateError(
     file,
-    "can be read by everybody on this machine",
-    `Make it private: chmod o-rwx ${file} (for a secret of Kubernetes: defaultMode: 0440)`,
+    "is world-readable",
+    `Restrict its permissions: chmod o-rwx ${file} (for a Kubernetes secret, set defaultMode: 0440)`,
   );
 }
 
-/** Also true for a file that cannot be examined. Reading it then reports why. */
-function isThere(file: string): boolean {
+/**
+ * Returns true if the file exists or stat fails. In the latter case, the subsequent read reports the error.
+ */
+function exists(file: string): boolean {
   try {
     return statSync(file, { throwIfNoEntry: false }) !== undefined;
   } catch {

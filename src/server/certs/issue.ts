@@ -1,6 +1,5 @@
 /**
- * Makes the certificate authority of a cluster and the certificates of its members (RFC 5280). One curve and one signature: ECDSA with P-256
- * and SHA-256.
+ * Creates a cluster's CA and issues member certificates (RFC 5280). Always uses ECDSA with P-256 and SHA-256.
  */
 import {
   createHash,
@@ -27,7 +26,7 @@ import {
   utf8,
 } from "./der.ts";
 
-/** A certificate and its key, both as PEM. */
+/** A certificate and its private key, both PEM-encoded. */
 export interface Issued {
   readonly certificate: string;
   readonly key: string;
@@ -40,16 +39,16 @@ export interface Validity {
 
 const dayMs = 86_400_000;
 
-/** Valid from the day before `now`, because the clocks of machines differ. */
+/** Returns a validity period that is backdated by one day to tolerate clock skew. */
 export function validFor(days: number, now: Date): Validity {
   return { from: new Date(now.getTime() - dayMs), to: new Date(now.getTime() + days * dayMs) };
 }
 
-/** A new authority for this cluster. */
+/** Creates a self-signed CA for the cluster. */
 export function createAuthority(clusterName: string, validity: Validity): Issued {
-  const { privateKey, publicKey } = newKeys();
+  const { privateKey, publicKey } = generateKeys();
   const id = keyId(publicKey);
-  // Two authorities of one cluster, while it changes from one to the other, need different names.
+  // Include the key ID, because the old and the new CA need distinct names during a rotation.
   const name = nameOf(`Holdfast ${clusterName} ${id.toString("hex").slice(0, 8)}`);
   const extensions = [
     extension("2.5.29.19", sequence(boolean(true)), true),
@@ -57,22 +56,22 @@ export function createAuthority(clusterName: string, validity: Validity): Issued
     extension("2.5.29.15", bits(Uint8Array.of(0x06), 1), true),
     extension("2.5.29.14", octets(id)),
   ];
-  return issued({ subject: name, issuer: name, validity, publicKey, extensions }, privateKey, privateKey);
+  return signCertificate({ subject: name, issuer: name, validity, publicKey, extensions }, privateKey, privateKey);
 }
 
 export interface MemberNames {
   readonly clusterName: string;
   readonly id: string;
-  /** Host names and IP addresses by which clients and members reach it. */
+  /** The host names and IP addresses at which clients and peers reach the member. */
   readonly hosts: readonly string[];
 }
 
-/** The name of a member inside its certificate. */
+/** Returns the URI that identifies a member in its certificate. */
 export function memberUri({ clusterName, id }: Pick<MemberNames, "clusterName" | "id">): string {
   return `holdfast://${clusterName}/${id}`;
 }
 
-/** A certificate for both ports of a member, as a server and as a client. */
+/** Issues a member certificate that is valid on both ports, for server and client authentication. */
 export function issueMember(authority: Issued, names: MemberNames, validity: Validity): Issued {
   const { id, hosts } = names;
   return issue(authority, { name: id, uris: [memberUri(names)], hosts, uses: memberUses }, validity);
@@ -90,7 +89,7 @@ export interface Subject {
 
 export function issue(authority: Issued, { name, uris, hosts, uses }: Subject, validity: Validity): Issued {
   const signer = new X509Certificate(authority.certificate);
-  const { privateKey, publicKey } = newKeys();
+  const { privateKey, publicKey } = generateKeys();
   const extensions = [
     extension("2.5.29.19", sequence(), true),
     // digitalSignature.
@@ -101,15 +100,15 @@ export function issue(authority: Issued, { name, uris, hosts, uses }: Subject, v
     extension("2.5.29.35", sequence(numbered(0, keyId(signer.publicKey)))),
   ];
   const issuer = nameOf(signer.subject.replace(/^CN=/, ""));
-  const wanted = { subject: nameOf(name), issuer, validity, publicKey, extensions };
-  return issued(wanted, createPrivateKey(authority.key), privateKey);
+  const template = { subject: nameOf(name), issuer, validity, publicKey, extensions };
+  return signCertificate(template, createPrivateKey(authority.key), privateKey);
 }
 
-function newKeys(): { readonly privateKey: KeyObject; readonly publicKey: KeyObject } {
+function generateKeys(): { readonly privateKey: KeyObject; readonly publicKey: KeyObject } {
   return generateKeyPairSync("ec", { namedCurve: "P-256" });
 }
 
-interface Wanted {
+interface CertificateTemplate {
   readonly subject: Der;
   readonly issuer: Der;
   readonly validity: Validity;
@@ -119,10 +118,10 @@ interface Wanted {
 
 const ecdsaWithSha256 = sequence(objectId("1.2.840.10045.4.3.2"));
 
-function issued(wanted: Wanted, signer: KeyObject, key: KeyObject): Issued {
-  const { subject, issuer, validity, publicKey, extensions } = wanted;
+function signCertificate(template: CertificateTemplate, signer: KeyObject, key: KeyObject): Issued {
+  const { subject, issuer, validity, publicKey, extensions } = template;
   const serial = randomBytes(16);
-  // Neither negative nor with a leading zero.
+  // Keep the serial number positive and free of a leading zero byte.
   serial[0] = ((serial[0] ?? 0) & 0x7f) | 0x40;
   const content = sequence(
     numbered(0, integer(Uint8Array.of(2)), true),
@@ -157,10 +156,10 @@ function hostName(host: string): Der {
   return isIP(host) === 0 ? numbered(2, Buffer.from(host, "latin1")) : numbered(7, addressBytes(host));
 }
 
-/** Four bytes of an IPv4 address, sixteen of an IPv6 one. */
+/** Returns the 4 bytes of an IPv4 address or the 16 bytes of an IPv6 address. */
 function addressBytes(address: string): Uint8Array {
   if (isIP(address) === 4) return Uint8Array.from(address.split(".").map(Number));
-  // A URL writes every IPv6 address in groups of hexadecimal digits, with at most one gap.
+  // URL normalizes an IPv6 address to hex groups with at most one `::`.
   const [before = "", after] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
   const groups = (text: string): readonly string[] => (text === "" ? [] : text.split(":"));
   const head = groups(before);
@@ -181,7 +180,7 @@ function keyId(key: KeyObject): Buffer {
     .subarray(0, 20);
 }
 
-/** The public key that belongs to a private one, to compare it with that of a certificate. */
+/** Derives the public key from a private key, for comparison with a certificate's key. */
 export function publicKeyOf(key: string): KeyObject {
   return createPublicKey(createPrivateKey(key));
 }

@@ -1,41 +1,41 @@
 /**
- * Loads new certificates while the node runs. It reads the files again from time to time and at a signal, and compares their contents. It
- * does not use events of the file system, because these miss files that are replaced through links, such as mounted secrets. If the new
- * files cannot be used, the old certificates stay, and the log says why.
+ * Reloads certificates while the node runs. Rereads the files periodically and on a signal, and compares
+ * their contents. File system events are not used, because they miss files replaced through symlinks, such as
+ * mounted secrets. If the new files are invalid, keeps the old certificates and logs the reason.
  */
 
 import { join } from "node:path";
 import type { Logger } from "../../base/logger.ts";
 import { CertificateError, firstEnd, type NodeCertificates, otherNames, readNodeFolder } from "./folder.ts";
 
-/** TLS of one port. */
+/** The TLS settings of one port. */
 export interface PortTls {
   readonly certificates: Pick<CertificateReloader, "current" | "follow">;
-  /** True while a running cluster changes to TLS: connections without TLS are accepted too. */
+  /** Returns true while a running cluster migrates to TLS and still accepts plaintext connections. */
   readonly isPlainAllowed: () => boolean;
 }
 
 export interface ReloaderOptions {
   readonly folder: string;
   readonly self: { readonly clusterName: string; readonly id: string };
-  /** The host of the node's `http` in the cluster file. Other nodes send clients to it. */
+  /** The host of this node's `http` address in the cluster file. Other nodes redirect clients to it. */
   readonly host: string;
   readonly log: Logger;
 }
 
 const dayMs = 86_400_000;
-/** The end of a certificate is logged every day, beginning this many days before. */
-const warnedDays = 30;
+/** A daily expiry warning is logged starting this many days before a certificate expires. */
+const expiryWarningDays = 30;
 
 export class CertificateReloader {
   #current: NodeCertificates;
   readonly #options: ReloaderOptions;
   readonly #users: ((certificates: NodeCertificates) => void)[] = [];
-  /** The last reason why new files were not used, so that it is logged once. */
+  /** The most recent reload error, kept so that it is logged only once. */
   #keptBecause = "";
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Throws CertificateError when the folder cannot be used now. */
+  /** Throws CertificateError if the initial load fails. */
   constructor(options: ReloaderOptions) {
     this.#options = options;
     this.#current = this.#read();
@@ -51,74 +51,77 @@ export class CertificateReloader {
     return readNodeFolder(this.#options.folder, this.#options.self, new Date());
   }
 
-  /** Calls `use` now, and whenever new certificates were loaded. */
+  /** Calls `use` immediately, and again whenever new certificates are loaded. */
   follow(use: (certificates: NodeCertificates) => void): void {
     this.#users.push(use);
     use(this.#current);
   }
 
-  /** Reads the files again. */
+  /** Rereads the files and switches to them if they have changed and are valid. */
   reload(): void {
     this.#warnOfEnds();
-    let found: NodeCertificates;
+    let loaded: NodeCertificates;
     try {
-      found = this.#read();
-      this.#checkNames(found);
+      loaded = this.#read();
+      this.#checkNames(loaded);
     } catch (error) {
       if (!(error instanceof CertificateError)) throw error;
       if (error.message !== this.#keptBecause)
         this.#options.log("warn", "tls-kept", {
-          text: `the certificates of before stay in use: ${error.message}`,
+          text: `certificate reload failed, keeping the previous certificates: ${error.message}`,
         });
       this.#keptBecause = error.message;
       return;
     }
     this.#keptBecause = "";
-    if (JSON.stringify(found) === JSON.stringify(this.#current)) return;
-    this.#current = found;
-    for (const use of this.#users) use(found);
-    const { file, at } = firstEnd(found);
+    if (JSON.stringify(loaded) === JSON.stringify(this.#current)) return;
+    this.#current = loaded;
+    for (const use of this.#users) use(loaded);
+    const { file, at } = firstEnd(loaded);
     this.#options.log("info", "tls-renewed", { expiresAt: at.toISOString(), file });
     this.#warnOfNames();
   }
 
-  /** Throws CertificateError when clients accept the current certificate for this host, and would refuse the new one. */
-  #checkNames(found: NodeCertificates): void {
+  /** Throws CertificateError if the current certificate covers this node's host but the new one does not. */
+  #checkNames(loaded: NodeCertificates): void {
     const { folder, host } = this.#options;
-    const names = otherNames(found, host);
+    const names = otherNames(loaded, host);
     if (names === undefined || otherNames(this.#current, host) !== undefined) return;
     throw new CertificateError(
       join(folder, "http.crt"),
-      `is for ${names}, and clients come to ${host}`,
-      `Get one that is for ${host} too. If all clients come by another name, restart the node: it takes this one then`,
+      `is valid for ${names}, but clients connect to ${host}`,
+      `Get a certificate that also covers ${host}. If all clients use a different name, restart the node to load this one`,
     );
   }
 
-  /** Only warns, because a node behind a proxy may not need its own name in the certificate. */
+  /**
+   * Logs a warning instead of failing, because a node behind a proxy may not need its own name in the
+   * certificate.
+   */
   #warnOfNames(): void {
     const { folder, host } = this.#options;
     const names = otherNames(this.#current, host);
     if (names === undefined) return;
-    const text = `${join(folder, "http.crt")} is for ${names}: clients that come to ${host}, as the cluster file has it, refuse it. Get one that is for ${host} too`;
+    const text = `${join(folder, "http.crt")} is valid for ${names}: clients that connect to ${host}, the address in the cluster file, will reject it. Get a certificate that also covers ${host}`;
     this.#options.log("warn", "tls-names", { text });
   }
 
   #warnOfEnds(): void {
     const nowMs = Date.now();
     const { file, at } = firstEnd(this.#current);
-    const leftMs = at.getTime() - nowMs;
-    if (leftMs > warnedDays * dayMs || nowMs - this.#warnedAtMs < dayMs) return;
+    const remainingMs = at.getTime() - nowMs;
+    if (remainingMs > expiryWarningDays * dayMs || nowMs - this.#warnedAtMs < dayMs) return;
     this.#warnedAtMs = nowMs;
-    const days = Math.max(0, Math.floor(leftMs / dayMs));
-    const text = `${join(this.#options.folder, file)} ends in ${days} days: ${renewals[file]}; no restart is needed`;
+    const days = Math.max(0, Math.floor(remainingMs / dayMs));
+    const text = `${join(this.#options.folder, file)} expires in ${days} days: ${renewalHints[file]}; no restart is needed`;
     this.#options.log("warn", "tls-ends", { days, text });
   }
 }
 
-const renewals: Readonly<Record<ReturnType<typeof firstEnd>["file"], string>> = {
+const renewalHints: Readonly<Record<ReturnType<typeof firstEnd>["file"], string>> = {
   "node.crt":
-    "run `holdfast cert --config FILE` on the machine that keeps ca.key, and copy the node's folder here",
-  "http.crt": "get a new one from whoever signed it, and put it here with its http.key",
+    "run `holdfast cert --config FILE` on the host that has ca.key, then copy the node's directory here",
+  "http.crt": "get a new certificate from its issuer and install it here with its http.key",
   "ca.crt":
-    "change the authority with `holdfast cert --config FILE --rotate` on the machine that keeps ca.key, in three steps",
+    "rotate the CA in three steps with `holdfast cert --config FILE --rotate` on the host that has ca.key",
 };

@@ -1,19 +1,19 @@
-/** Tells the protocols of one port apart, by the first byte that a client sends. */
+/** Detects the protocol of a connection from the first byte that the client sends. */
 import type { Socket } from "node:net";
 
-/** The type of a TLS record that begins a handshake (RFC 8446 §5.1). */
+/** The content type of a TLS handshake record (RFC 8446 §5.1). */
 export const tlsHandshake = 0x16;
 
 /**
- * Calls `decide` once, when the first bytes have come. They can still be read from the socket. A client that sends nothing in time is
- * disconnected. Until then errors of the socket are ignored, because they only end it.
+ * Calls `decide` once with the first bytes, which remain readable from the socket. Disconnects a client that
+ * sends nothing within `timeoutMs`. Socket errors are ignored until then, because they only close the socket.
  */
 export function whenSpoken(socket: Socket, timeoutMs: number, decide: (firstBytes: Buffer) => void): void {
   const ignore = (): void => undefined;
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   const readable = (): void => {
     const chunk = socket.read() as Buffer | null;
-    // A socket is also readable at its end, and then has no data.
+    // `readable` also fires at end of stream, without data.
     if (chunk === null) return;
     stop();
     socket.unshift(chunk);

@@ -1,7 +1,7 @@
 /**
- * Decides by its certificate which member is at the other end of a connection. The accepting side and the dialling side both use this
- * check, and nothing else lets a member in. A missing certificate, a missing name and a resumed session are refused, because each of them
- * proves nothing.
+ * Authenticates a peer by its certificate. Both the accepting and the dialing side use this check, and there
+ * is no other way to authenticate a member. Rejects a missing certificate, a certificate without a member
+ * name, and a resumed TLS session, because none of them proves identity.
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -10,52 +10,53 @@ export type Proof =
   | { readonly kind: "member"; readonly name: string; readonly expiresAt: Date }
   | { readonly kind: "refused"; readonly why: string };
 
-/** For a socket whose handshake is done. `clusterName`: the cluster of this node. */
+/** Verifies the peer of a socket that has completed its handshake. `clusterName` is this node's cluster. */
 export function proofOf(socket: TLSSocket, clusterName: string): Proof {
   const certificate = socket.getPeerX509Certificate();
-  if (certificate === undefined) return refused("it shows no certificate");
-  if (socket.isSessionReused()) return refused("it resumed an earlier session and proved nothing");
-  // Node's types call this property an Error, but it is the code of OpenSSL's reason.
-  if (!socket.authorized) return refused(reasonOf(String(socket.authorizationError), certificate));
+  if (certificate === undefined) return rejected("it presented no certificate");
+  if (socket.isSessionReused()) return rejected("it resumed a TLS session instead of authenticating");
+  // Node's types declare this property as an Error, but it is an OpenSSL error code.
+  if (!socket.authorized) return rejected(describeVerifyError(String(socket.authorizationError), certificate));
   const named = memberIn(certificate);
-  if (named === undefined) return refused("its certificate names no member of a cluster, or several");
+  if (named === undefined) return rejected("its certificate does not identify exactly one cluster member");
   if (named.clusterName !== clusterName)
-    return refused(`its certificate is of the cluster ${named.clusterName}, and this one is ${clusterName}`);
+    return rejected(`its certificate belongs to cluster ${named.clusterName}, but this cluster is ${clusterName}`);
   return { kind: "member", name: named.id, expiresAt: new Date(certificate.validTo) };
 }
 
-function refused(why: string): Proof {
+function rejected(why: string): Proof {
   return { kind: "refused", why };
 }
 
-/** The member that a certificate names. Undefined when it names none, or more than one. */
+/** Returns the member that a certificate identifies, or undefined unless it names exactly one. */
 export function memberIn(
   certificate: X509Certificate,
 ): { readonly clusterName: string; readonly id: string } | undefined {
   const names = (certificate.subjectAltName ?? "").split(", ").filter((name) => /holdfast:/i.test(name));
-  // Node puts a name with unusual characters in quotes. A member's name never has any, so a quoted name does not match.
+  // Node quotes names that contain unusual characters. Member names never do, so a quoted name does not
+  // match.
   const [, clusterName, id] = /^URI:holdfast:\/\/([\w.-]+)\/([\w.-]+)$/.exec(names[0] ?? "") ?? [];
   return names.length !== 1 || clusterName === undefined || id === undefined
     ? undefined
     : { clusterName, id };
 }
 
-/** Both sides log this text, so it does not say "here". */
+/** Both sides log this message, so its wording must not depend on which side reads it. */
 export const ofUnknownAuthority =
-  "its certificate is signed by an authority that is not in the ca.crt of the node that refuses it";
+  "its certificate is signed by a CA that is not in the rejecting node's ca.crt";
 
-/** OpenSSL's reason in words. */
-function reasonOf(
+/** Translates an OpenSSL verification error code into a message. */
+function describeVerifyError(
   code: string,
   { validFrom, validTo }: Pick<X509Certificate, "validFrom" | "validTo">,
 ): string {
   switch (code) {
     case "CERT_HAS_EXPIRED":
-      return `its certificate ended on ${validTo}`;
+      return `its certificate expired on ${validTo}`;
     case "CERT_NOT_YET_VALID":
-      return `its certificate counts only from ${validFrom} on`;
+      return `its certificate is not valid until ${validFrom}`;
     case "INVALID_PURPOSE":
-      return "its certificate is not made for members: they need one for servers and for clients";
+      return "its certificate is not a member certificate: it must allow both server and client authentication";
     case "DEPTH_ZERO_SELF_SIGNED_CERT":
     case "SELF_SIGNED_CERT_IN_CHAIN":
     case "UNABLE_TO_GET_ISSUER_CERT":
