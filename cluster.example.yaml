@@ -1,36 +1,37 @@
 # yaml-language-server: $schema=docs/cluster.schema.json
-# A cluster of three nodes on one machine: one lock service, three copies.
-# The same file goes to every node. Start each node with its own id and its own data directory:
+# A three-node cluster on a single host.
+# Every node uses this same file. Start each one with its own ID and data directory:
 #
-#   holdfast init   --config cluster.example.yaml --id n1 --data data/n1      once
-#   holdfast server --config cluster.example.yaml --id n1 --data data/n1      at every start
+#   holdfast init   --config cluster.example.yaml --id n1 --data data/n1      (first start only)
+#   holdfast server --config cluster.example.yaml --id n1 --data data/n1      (every start)
 #
-# `holdfast config check FILE` says what is wrong with a file, and where.
-# Every key below `members` can also be given as an environment variable: HOLDFAST_TIMING_TICK_MS=20.
+# `holdfast config check FILE` validates a file and reports each error with its location.
+# Every key except `members` can also be set by an environment variable, such as HOLDFAST_TIMING_TICK_MS=20.
 
 clusterName: example
 
-# The founding members. All of them are needed at the very first start; afterwards a majority is enough, and members come and
-# go by `holdfast cluster add`, `replace` and `remove`. The file of a node that joins names itself and members that run.
+# The initial members. All of them must be running to bootstrap the cluster; after that, a quorum is enough.
+# Change the membership with `holdfast cluster add`, `replace` and `remove`.
+# On a joining node, list the node itself and some running members.
 members:
   - id: n1
-    peer: 127.0.0.1:7410 # traffic between members
-    http: 127.0.0.1:7400 # the API, as clients reach it
+    peer: 127.0.0.1:7410 # address that the other members connect to
+    http: 127.0.0.1:7400 # address that clients connect to
   - { id: n2, peer: 127.0.0.1:7411, http: 127.0.0.1:7401 }
   - { id: n3, peer: 127.0.0.1:7412, http: 127.0.0.1:7402 }
 
-# Everything below has a default, which is what stands here. All times are whole milliseconds.
+# Everything below is optional, and the values shown are the defaults. All durations are in whole milliseconds.
 
 timing:
-  tickMs: 50 # the other two are multiples of it
+  tickMs: 50 # heartbeatMs and electionTimeoutMs must be multiples of this
   heartbeatMs: 100
-  electionTimeoutMs: 750 # more than twice the heartbeat; a new leader is there after one to two of these
+  electionTimeoutMs: 750 # must exceed twice heartbeatMs; failover takes one to two times this value
 
-# Replicated: taken from the file of the first leader when the cluster is founded, then the same on every node.
+# Replicated settings. They are read from the first leader's file at bootstrap, and then apply to every node.
 settings:
-  defaultTtlMs: 15000 # a session lives that long after its last renewal
+  defaultTtlMs: 15000 # a session expires this long after its last renewal
   ttlMsMax: 1814400000
-  lockDelayMs: 5000 # nobody gets a lock that long after its holder vanished
+  lockDelayMs: 5000 # a lock stays unavailable this long after its holder's session expires
   lockDelayMsMax: 60000
   waitMsMax: 86400000
   disconnectGraceMs: 10000
@@ -46,20 +47,21 @@ settings:
   metadataBytes: 4096
   sweepBudget: 2000
 
-# This node's own limits.
+# Per-node limits.
 node:
   bodyBytes: 65536
   batchBytes: 1048576
   connections: 10000
-  redirectedClients: 250 # per ten seconds, from a node that does not lead to the leader; 0 behind a balancer
-  logBytes: 1073741824 # writes are refused beyond it
-  snapshotEveryBytes: 33554432 # so much log later the next snapshot is made, and the log behind the one before given up
+  redirectedClients: 250 # clients that a follower redirects to the leader per 10 s; use 0 behind a load balancer
+  logBytes: 1073741824 # writes are rejected once the log reaches this size
+  snapshotEveryBytes: 33554432 # log growth that triggers a snapshot, and compaction up to the previous one
 
-# What this node binds, when it differs from its entry above (behind a port mapping, for example).
+# Addresses to bind, if they differ from this node's entry in `members` (for example, behind a port mapping).
 # listen: { http: 127.0.0.1:7400, peer: 127.0.0.1:7410 }
 
-# `holdfast cert --config FILE` makes certificates and a first token; with `security: { tls: tls }` both ports speak TLS then, and clients
-# need the token (docs/SECURITY.md). Without it addresses that other machines can reach are refused, unless this says `open: true`.
-# `hosts`: more names by which clients reach this node, as those of a proxy: "locks.example, locks.internal". Others are refused,
-# so that no web page in somebody's browser can reach it by a name of its own.
+# `holdfast cert --config FILE` creates certificates and an admin token. Then set `security: { tls: tls }`
+# to enable TLS on both ports and require a token from clients (docs/SECURITY.md).
+# Without TLS, addresses that other hosts can reach are rejected unless you set `open: true`.
+# `hosts` lists additional host names at which clients reach this node, such as a proxy's:
+# "locks.example, locks.internal". Requests for any other host name are rejected, to prevent DNS rebinding.
 # security: { open: false, hosts: "" }

@@ -1,10 +1,8 @@
-/**
- * "Did you mean …?": the known word that a wrong one most likely stands for.
- */
+/** Finds the "did you mean" suggestion for a misspelled word. */
 
 /**
- * The nearest candidate, ignoring case. It may differ from the word by a third of the word's length. If several are as near, the first one
- * counts.
+ * Returns the closest candidate, ignoring case, within an edit distance of a third of the word's length. Ties
+ * go to the first candidate.
  */
 export function closest(word: string, candidates: readonly string[]): string | undefined {
   let best: string | undefined;
@@ -19,7 +17,7 @@ export function closest(word: string, candidates: readonly string[]): string | u
   return best;
 }
 
-/** Levenshtein, one row at a time; a transposition counts two. */
+/** Computes the Levenshtein distance row by row. A transposition counts as two edits. */
 function editDistance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let i = 1; i <= a.length; i++) {

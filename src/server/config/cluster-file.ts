@@ -1,7 +1,7 @@
 /**
- * Turns the text of a cluster file, the environment and flags into a `ClusterConfig` with all defaults. Precedence: default < file <
- * environment < flag. Anything unknown is refused. All problems are reported at once, each with its place, the fault and the correction.
- * Never writes, and never looks at a running cluster.
+ * Builds a `ClusterConfig` from a cluster file, the environment and flags, filling in defaults. Precedence:
+ * default < file < environment < flag. Rejects unknown keys. Reports all problems together, each with its
+ * location, cause and fix. Never writes files or contacts a running cluster.
  */
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -22,19 +22,19 @@ import type { ClusterConfig, HostPort, MemberConfig } from "./types.ts";
 import { type FieldValue, readValue, type ValueReading } from "./values.ts";
 import { type YamlMap, YamlReader, type YamlValue } from "./yaml-source.ts";
 
-/** Everything that a configuration is made of. */
+/** The inputs from which a configuration is built. */
 export interface ConfigSources {
-  /** The name of the file for messages. */
+  /** The file name to use in error messages. */
   readonly file: string;
   readonly text: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** The values of `--set PATH=VALUE` as text, by path. */
+  /** The unparsed values of `--set PATH=VALUE`, by path. */
   readonly flags: ReadonlyMap<string, string>;
 }
 
 export interface LoadedConfig {
   readonly config: ClusterConfig;
-  /** Warnings for people. The configuration works. */
+  /** Non-fatal warnings to show to the operator. */
   readonly warnings: readonly string[];
   /** The values by path. `origins` has the same keys. */
   readonly values: ReadonlyMap<string, FieldValue>;
@@ -43,7 +43,7 @@ export interface LoadedConfig {
 
 const fileBytesMax = 1_048_576;
 
-/** Reads the file at `path`. Throws ConfigError with every problem. */
+/** Reads and parses the file at `path`. Throws a ConfigError that lists every problem. */
 export function loadClusterFile(
   path: string,
   sources: Pick<ConfigSources, "environment" | "flags">,
@@ -51,19 +51,19 @@ export function loadClusterFile(
   return parseClusterFile({ ...sources, file: path, text: readText(path) });
 }
 
-/** Throws ConfigError with every problem. Pure. */
+/** Parses a configuration without doing I/O. Throws a ConfigError that lists every problem. */
 export function parseClusterFile(sources: ConfigSources): LoadedConfig {
-  const derived = { what: "is not set by hand", right: "remove it; it is twice timing.electionTimeoutMs" };
+  const derived = { what: "cannot be set", right: "remove it; it is always twice timing.electionTimeoutMs" };
   const mistakes = { [`settings.${derivedSetting}`]: derived };
   const reader = new YamlReader({ ...sources, topKeys: keysOf(""), mistakes });
-  const builder = new Builder(reader, sources);
+  const builder = new ConfigBuilder(reader, sources);
   builder.readFields();
   const members = builder.readMembers();
   builder.checkFlags();
-  if (reader.problems.length > 0) throw sorted(reader.problems);
+  if (reader.problems.length > 0) throw toConfigError(reader.problems);
   const config = builder.build(members);
   const { problems, warnings } = checkRelations(config, builder.origins);
-  if (problems.length > 0) throw sorted(problems);
+  if (problems.length > 0) throw toConfigError(problems);
   return {
     config,
     warnings: [...builder.strangeVariables(), ...warnings],
@@ -76,26 +76,26 @@ function readText(path: string): string {
   try {
     const bytes = readFileSync(path);
     if (bytes.length > fileBytesMax)
-      throw new Error(`it has ${bytes.length} bytes, more than ${fileBytesMax}`);
+      throw new Error(`its size of ${bytes.length} bytes exceeds the limit of ${fileBytesMax}`);
     return plainText(bytes);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const why = unreadable.get(code ?? "") ?? message;
+    const reason = readErrorMessages.get(code ?? "") ?? message;
     const origin: Origin = { kind: "file", file: path, line: undefined, column: undefined };
-    const right = "name a cluster file; cluster.example.yaml is one to start from";
-    throw new ConfigError([{ origin, path: "", what: `cannot be read, ${why}`, right }]);
+    const fix = "specify a cluster file; see cluster.example.yaml for a template";
+    throw new ConfigError([{ origin, path: "", what: `cannot be read (${reason})`, right: fix }]);
   }
 }
 
-const unreadable: ReadonlyMap<string, string> = new Map([
-  ["ENOENT", "there is no such file"],
+const readErrorMessages: ReadonlyMap<string, string> = new Map([
+  ["ENOENT", "no such file"],
   ["EISDIR", "it is a directory"],
-  ["ERR_ENCODING_INVALID_ENCODED_DATA", "it is not text in UTF-8"],
+  ["ERR_ENCODING_INVALID_ENCODED_DATA", "it is not valid UTF-8"],
 ]);
 
 /**
- * The text of a file. It may be in UTF-16, have lines that end with CR, or have no-break spaces from a web page, which YAML does not accept
- * as spaces. Throws when the bytes are no text.
+ * Decodes a UTF-8 or UTF-16 file. Normalizes CR line endings and no-break spaces (pasted from web pages),
+ * which YAML does not treat as spaces. Throws if the encoding is invalid.
  */
 export function plainText(bytes: Uint8Array): string {
   const [first, second] = bytes;
@@ -106,14 +106,14 @@ export function plainText(bytes: Uint8Array): string {
   return text.replace(/\r(?!\n)/g, "\n").replaceAll("\u00a0", " ");
 }
 
-/** Sorts the problems in the order of the file. Those of other sources come last. */
-function sorted(problems: readonly ConfigProblem[]): ConfigError {
-  const place = ({ origin }: ConfigProblem): number =>
+/** Returns a ConfigError with the problems in file order, followed by those from other sources. */
+function toConfigError(problems: readonly ConfigProblem[]): ConfigError {
+  const position = ({ origin }: ConfigProblem): number =>
     origin.kind === "file" ? (origin.line ?? 0) * 100_000 + (origin.column ?? 0) : Number.MAX_SAFE_INTEGER;
-  return new ConfigError([...problems].sort((a, b) => place(a) - place(b)));
+  return new ConfigError([...problems].sort((a, b) => position(a) - position(b)));
 }
 
-class Builder {
+class ConfigBuilder {
   readonly origins = new Map<string, Origin>();
   readonly #reader: YamlReader;
   readonly #sources: ConfigSources;
@@ -136,7 +136,9 @@ class Builder {
     }
   }
 
-  /** Checks the value of every source that names the field. The one with the highest precedence counts. */
+  /**
+   * Validates the field's value in every source that sets it. The source with the highest precedence wins.
+   */
   #readField(field: Field, inFile: YamlValue | undefined): void {
     const { path, type } = field;
     if ("fallback" in type) this.#take(path, { kind: "value", value: type.fallback }, { kind: "default" });
@@ -161,27 +163,27 @@ class Builder {
     return this.#take(path, readValue(type, raw, this.#reader.spelling(value)), value.origin);
   }
 
-  #take(path: string, reading: ValueReading, origin: Origin): FieldValue | undefined {
-    if (reading.kind === "wrong") {
-      this.#reader.report(origin, path, reading.what, reading.right);
+  #take(path: string, result: ValueReading, origin: Origin): FieldValue | undefined {
+    if (result.kind === "wrong") {
+      this.#reader.report(origin, path, result.what, result.right);
       return undefined;
     }
-    this.values.set(path, reading.value);
+    this.values.set(path, result.value);
     this.origins.set(path, origin);
-    return reading.value;
+    return result.value;
   }
 
   readMembers(): readonly MemberConfig[] {
     const value = this.#reader.top.values.get("members");
-    const right = "list the founding members, each with id, peer and http";
+    const fix = "list the initial members, each with id, peer and http";
     if (value === undefined) {
-      this.#reader.report(this.#reader.top.origin, "members", "is missing", right);
+      this.#reader.report(this.#reader.top.origin, "members", "is missing", fix);
       return [];
     }
     const items = this.#reader.list(value, "members");
     if (items === undefined) return [];
     if (items.length === 0 || items.length > membersMax) {
-      this.#reader.report(value.origin, "members", `must be 1 to ${membersMax}, are ${items.length}`, right);
+      this.#reader.report(value.origin, "members", `must have 1 to ${membersMax} entries, got ${items.length}`, fix);
     }
     return items.flatMap((item, index) => this.#readMember(item, `members[${index}]`) ?? []);
   }
@@ -198,8 +200,8 @@ class Builder {
     const value = map.values.get(key);
     const full = `${path}.${key}`;
     if (value === undefined) {
-      const right = key === "id" ? "add it, as id: n1" : `add it, as ${key}: 127.0.0.1:7400`;
-      this.#reader.report(map.origin, full, "is missing", right);
+      const fix = key === "id" ? "add it, such as id: n1" : `add it, such as ${key}: 127.0.0.1:7400`;
+      this.#reader.report(map.origin, full, "is missing", fix);
       return undefined;
     }
     return this.#takeScalar(full, { kind: key === "id" ? "name" : "address" }, value);
@@ -209,25 +211,31 @@ class Builder {
     const paths = fields.map(({ path }) => path);
     for (const name of this.#sources.flags.keys()) {
       if (paths.includes(name)) continue;
-      const near = closest(name, paths);
-      const right = near === undefined ? "see the keys in cluster.example.yaml" : `did you mean ${near}?`;
+      const suggestion = closest(name, paths);
+      const fix = suggestion === undefined ? "see the keys in cluster.example.yaml" : `did you mean ${suggestion}?`;
       const origin: Origin = { kind: "flag", name: `--set ${name}` };
-      this.#reader.report(origin, name, "is no key of the cluster file", right);
+      this.#reader.report(origin, name, "is not a cluster file key", fix);
     }
   }
 
-  /** Warns of unknown variables, because a mistyped one has no effect. It is no error, because a platform may set such names itself. */
+  /**
+   * Returns warnings for unknown environment variables, because a misspelled one is silently ignored. They
+   * are not errors, because the platform may set such names itself.
+   */
   strangeVariables(): readonly string[] {
     const names = fields.map(({ path }) => environmentName(path));
     const prefixes = groupNames.map((name) => `${environmentName(name)}_`);
     return Object.keys(this.#sources.environment).flatMap((name) => {
       if (names.includes(name) || !prefixes.some((prefix) => name.startsWith(prefix))) return [];
-      const near = closest(name, names);
-      return [`${name} sets nothing${near === undefined ? "" : `: did you mean ${near}?`}`];
+      const suggestion = closest(name, names);
+      return [`${name} is unknown and has no effect${suggestion === undefined ? "" : `: did you mean ${suggestion}?`}`];
     });
   }
 
-  /** Must be called only when no problem was reported. Then every field has a value of its type, or none if it is optional. */
+  /**
+   * Must be called only if no problem was reported, which guarantees that every required field has a value of
+   * its type.
+   */
   build(members: readonly MemberConfig[]): ClusterConfig {
     const groups: Record<string, Record<string, FieldValue | undefined>> = {};
     for (const { path, type } of fields) {

@@ -1,6 +1,7 @@
 /**
- * The cluster file as JSON Schema (draft 2020-12), for editors that complete and check the text. Made from the table of keys (`schema.ts`).
- * It finds fewer faults than `config check`, which also compares values with each other. Pure.
+ * Generates a JSON Schema (draft 2020-12) for the cluster file from the key table in `schema.ts`, for
+ * completion and validation in editors. It catches fewer errors than `config check`, which also validates
+ * values against each other.
  */
 import { unreachable } from "../../base/assert.ts";
 import { type FieldType, fieldsOf, groupNames, membersMax, splitPath } from "./schema.ts";
@@ -20,7 +21,7 @@ const address: JsonSchema = {
 
 const name: JsonSchema = { type: "string", pattern: namePattern.source };
 
-/** The schema of the whole document. */
+/** Returns the schema of the whole cluster file. */
 export function clusterFileSchema(): JsonSchema {
   return {
     $schema: "https://json-schema.org/draft/2020-12/schema",
@@ -37,14 +38,14 @@ export function clusterFileSchema(): JsonSchema {
   };
 }
 
-/** The text that is printed and published. */
+/** Returns the schema as formatted JSON, as it is printed and published. */
 export function clusterFileSchemaText(): string {
   return `${JSON.stringify(clusterFileSchema(), undefined, 2)}\n`;
 }
 
 const membersSchema: JsonSchema = {
   description:
-    "The founding members, the same on every node; of a node that joins, itself and members that run.",
+    "The initial members, identical on every node. On a joining node, list the node itself and some running members.",
   type: "array",
   minItems: 1,
   maxItems: membersMax,
@@ -53,15 +54,15 @@ const membersSchema: JsonSchema = {
     additionalProperties: false,
     required: ["id", "peer", "http"],
     properties: {
-      id: { ...name, description: `Name of the member: ${nameRule}.` },
-      peer: { ...address, description: "Where the other members dial it, host:port." },
-      http: { ...address, description: "Where clients reach it, host:port." },
+      id: { ...name, description: `Member name: ${nameRule}.` },
+      peer: { ...address, description: "Address that the other members connect to, as host:port." },
+      http: { ...address, description: "Address that clients connect to, as host:port." },
     },
   },
 };
 
 function groupSchema(group: string): JsonSchema {
-  // A group without keys is null in YAML, and means the same as no group.
+  // YAML parses an empty group as null, which is equivalent to omitting the group.
   return { type: ["object", "null"], additionalProperties: false, properties: propertiesOf(group) };
 }
 

@@ -1,5 +1,6 @@
 /**
- * The faults of a configuration, in words for the person who must correct it. All faults are collected; a reader never stops at the first.
+ * Configuration errors and their formatting for the operator. Parsing collects all errors instead of stopping
+ * at the first.
  */
 
 import { unreachable } from "../../base/assert.ts";
@@ -7,7 +8,7 @@ import { unreachable } from "../../base/assert.ts";
 /** Where a value came from. */
 export type Origin =
   | { readonly kind: "default" }
-  /** `line` and `column` count from 1; absent when the file could not be read at all. */
+  /** `line` and `column` are 1-based, and undefined if the file could not be read. */
   | {
       readonly kind: "file";
       readonly file: string;
@@ -19,15 +20,15 @@ export type Origin =
 
 export interface ConfigProblem {
   readonly origin: Origin;
-  /** `timing.tickMs`, `members[0].peer`; empty when the whole file is meant. */
+  /** For example `timing.tickMs` or `members[0].peer`. Empty if the problem concerns the whole file. */
   readonly path: string;
-  /** The fault, as the rest of a sentence that begins with the path. */
+  /** Describes the problem, continuing a sentence that starts with the path. */
   readonly what: string;
-  /** The correction. */
+  /** The suggested fix. `what` and `right` are keys in the output of `config check --json`. */
   readonly right: string;
 }
 
-/** Carries every problem of one configuration; the process exits with 78. */
+/** Lists every problem in a configuration. The process exits with 78. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
   readonly exitCode = 78;
@@ -39,7 +40,7 @@ export class ConfigError extends Error {
   }
 }
 
-/** `cluster.yaml:5:9: timing.tickMs must be …: write …` */
+/** Formats a problem as `cluster.yaml:5:9: timing.tickMs must be …: use …`. */
 export function formatProblem(problem: ConfigProblem): string {
   const subject = problem.path === "" ? "" : `${problem.path} `;
   return `${formatOrigin(problem.origin)}: ${subject}${problem.what}: ${problem.right}`;

@@ -1,6 +1,6 @@
 /**
- * The rules between the values of a cluster file: timing, limits, members and their addresses. Each problem is reported at a value that
- * somebody wrote, never at a default.
+ * Cross-field validation of a cluster file: timing, limits, members and addresses. Each problem is reported
+ * at an explicitly set value, never at a default.
  */
 import { isAllowed } from "../../api/access.ts";
 import { formatAddress } from "../../base/host-port.ts";
@@ -12,41 +12,41 @@ import { anonymousRole, type ClusterConfig, type HostPort } from "./types.ts";
 /** Where each value came from, by path (`timing.tickMs`, `members[0].peer`). */
 export type Origins = ReadonlyMap<string, Origin>;
 
-/** The warnings are about values that work but may not be intended. */
+/** Returns the problems, and warnings about values that are valid but probably unintended. */
 export function checkRelations(config: ClusterConfig, origins: Origins) {
   const problems: ConfigProblem[] = [];
-  const report: Report = ([path, ...others], what, right) => {
-    const written = [path, ...others]
+  const report: Report = ([path, ...others], what, fix) => {
+    const explicit = [path, ...others]
       .map((one) => origins.get(one))
       .find((origin) => origin?.kind !== "default");
-    problems.push({ origin: written ?? { kind: "default" }, path, what, right });
+    problems.push({ origin: explicit ?? { kind: "default" }, path, what, right: fix });
   };
   checkTiming(config, report);
   checkLimits(config, report);
   checkMembers(config, report);
-  checkDoors(config, report);
+  checkExposure(config, report);
   return { problems, warnings: problems.length > 0 ? [] : warningsOf(config) };
 }
 
 /**
- * The path of the wrong value comes first, then those of the values that it depends on. The problem is reported at the first one that the
- * file contains.
+ * `paths` lists the invalid value first, then the values it depends on. The problem is reported at the first
+ * one that is set explicitly.
  */
-type Report = (paths: readonly [string, ...string[]], what: string, right: string) => void;
+type Report = (paths: readonly [string, ...string[]], what: string, fix: string) => void;
 
 function checkTiming({ timing }: ClusterConfig, report: Report): void {
   const { tickMs, heartbeatMs, electionTimeoutMs } = timing;
   for (const [name, value] of Object.entries({ heartbeatMs, electionTimeoutMs })) {
     if (value % tickMs === 0) continue;
-    const right = `write ${Math.max(1, Math.round(value / tickMs)) * tickMs}`;
-    const what = `must be a multiple of tickMs (${tickMs}), is ${value}`;
-    report([`timing.${name}`, "timing.tickMs"], what, right);
+    const fix = `use ${Math.max(1, Math.round(value / tickMs)) * tickMs}`;
+    const what = `must be a multiple of tickMs (${tickMs}), got ${value}`;
+    report([`timing.${name}`, "timing.tickMs"], what, fix);
   }
   if (electionTimeoutMs > 2 * heartbeatMs) return;
   report(
     ["timing.electionTimeoutMs", "timing.heartbeatMs"],
-    `must be more than twice heartbeatMs (${heartbeatMs}), is ${electionTimeoutMs}`,
-    `two lost heartbeats must not look like a dead leader, write ${((2 * heartbeatMs) / tickMs + 1) * tickMs} or more`,
+    `must be more than twice heartbeatMs (${heartbeatMs}), got ${electionTimeoutMs}`,
+    `use ${((2 * heartbeatMs) / tickMs + 1) * tickMs} or more, so that two lost heartbeats do not trigger an election`,
   );
 }
 
@@ -59,8 +59,8 @@ function checkLimits({ settings, node }: ClusterConfig, report: Report): void {
   ];
   for (const [low, lowValue, high, highValue] of pairs) {
     if (lowValue <= highValue) continue;
-    const what = `is ${lowValue} and must not exceed ${high}, which is ${highValue}`;
-    report([low, high], what, "lower it or raise the other");
+    const what = `must not exceed ${high} (${highValue}), got ${lowValue}`;
+    report([low, high], what, "lower this value or raise the other");
   }
 }
 
@@ -72,44 +72,44 @@ function checkMembers({ members, listen }: ClusterConfig, report: Report): void 
     const first = ids.get(id);
     if (first === undefined) ids.set(id, index);
     else {
-      const what = `is ${id}, which members[${first}] has already`;
-      report([`${at}.id`], what, "give each member an id of its own");
+      const what = `is ${id}, which is already used by members[${first}]`;
+      report([`${at}.id`], what, "give each member a unique id");
     }
     for (const [key, address] of Object.entries({ peer, http })) {
       const path = `${at}.${key}`;
-      const shown = formatAddress(address);
-      const taken = addresses.get(canonicalAddress(address));
-      if (taken === undefined) addresses.set(canonicalAddress(address), path);
-      else report([path], `is ${shown}, which ${taken} has already`, "give it a port of its own");
+      const formatted = formatAddress(address);
+      const usedBy = addresses.get(canonicalAddress(address));
+      if (usedBy === undefined) addresses.set(canonicalAddress(address), path);
+      else report([path], `is ${formatted}, which is already used by ${usedBy}`, "use a different port");
       if (isWildcard(address.host)) {
-        const right = "write how others reach it here, and the wildcard under listen";
-        report([path], `is ${shown}, which nobody can dial`, right);
+        const fix = "use a reachable address here, and put the wildcard under listen";
+        report([path], `is ${formatted}, a wildcard address that cannot be dialed`, fix);
       }
     }
   });
   const { http, peer } = listen;
   if (http !== undefined && peer !== undefined && canonicalAddress(http) === canonicalAddress(peer)) {
-    const what = `is ${formatAddress(peer)}, which listen.http has already`;
-    report(["listen.peer"], what, "give it a port of its own");
+    const what = `is ${formatAddress(peer)}, which is already used by listen.http`;
+    report(["listen.peer"], what, "use a different port");
   }
 }
 
-/** A port that other machines reach must be encrypted, and must ask callers who they are. */
-function checkDoors(config: ClusterConfig, report: Report): void {
-  if (config.security.open || isGuarded(config)) return;
-  for (const [path, address] of openDoors(config)) {
-    const what = `is ${formatAddress(address)}, which other machines may reach, and nothing protects it`;
-    const right =
-      "run `holdfast cert` and write `security: { tls: tls }`; or a loopback address; or `security: { open: true }` if the network itself is closed";
-    report([path], what, right);
+/** Requires encryption and authentication on every port that other hosts can reach. */
+function checkExposure(config: ClusterConfig, report: Report): void {
+  if (config.security.open || isSecured(config)) return;
+  for (const [path, address] of exposedAddresses(config)) {
+    const what = `is ${formatAddress(address)}, which other hosts may reach without TLS or without a token`;
+    const fix =
+      "run `holdfast cert` and set `security: { tls: tls }`, use a loopback address, or set `security: { open: true }` if the network is trusted";
+    report([path], what, fix);
   }
 }
 
-function isGuarded({ security }: ClusterConfig): boolean {
+function isSecured({ security }: ClusterConfig): boolean {
   return security.tls !== undefined && !security.plain && isAllowed("read", anonymousRole(security));
 }
 
-function openDoors({ members, listen }: ClusterConfig): readonly (readonly [string, HostPort])[] {
+function exposedAddresses({ members, listen }: ClusterConfig): readonly (readonly [string, HostPort])[] {
   const all: (readonly [string, HostPort])[] = members.flatMap(({ peer, http }, index) => [
     [`members[${index}].peer`, peer] as const,
     [`members[${index}].http`, http] as const,
@@ -121,15 +121,15 @@ function openDoors({ members, listen }: ClusterConfig): readonly (readonly [stri
 
 function warningsOf(config: ClusterConfig): readonly string[] {
   const warnings: string[] = [];
-  const doors = openDoors(config);
-  if (doors.length > 0 && !isGuarded(config)) {
-    const list = doors.map(([, address]) => formatAddress(address)).join(", ");
-    warnings.push(`security.open is true: ${list} can be reached without encryption, or without a token`);
+  const exposed = exposedAddresses(config);
+  if (exposed.length > 0 && !isSecured(config)) {
+    const list = exposed.map(([, address]) => formatAddress(address)).join(", ");
+    warnings.push(`security.open is true: ${list} can be reached without encryption or without a token`);
   }
   const count = config.members.length;
   if (count % 2 === 0) {
     warnings.push(
-      `${count} members bear the loss of ${count / 2 - 1}, as ${count - 1} would: an odd number is better`,
+      `${count} members tolerate the loss of ${count / 2 - 1}, the same as ${count - 1} members: use an odd number`,
     );
   }
   return warnings;

@@ -1,12 +1,13 @@
 /**
- * The table of all keys of the cluster file except `members`. The parser, the names of environment variables and the docs are made from it.
+ * The table of all cluster file keys except `members`. The parser, the environment variable names and the
+ * docs are derived from it.
  */
 import { roles } from "../../api/access.ts";
 import { type SettingName, settingBounds, settingNames } from "../../core/locks/settings.ts";
 import { defaultNode, defaultTiming } from "./types.ts";
 
 export type FieldType =
-  /** Whole numbers from `min` to `max`, both included. */
+  /** An integer from `min` to `max`, inclusive. */
   | {
       readonly kind: "integer";
       readonly unit: "milliseconds" | "bytes" | "count";
@@ -15,29 +16,29 @@ export type FieldType =
       readonly fallback: number;
     }
   | { readonly kind: "boolean"; readonly fallback: boolean }
-  /** Host names with commas in between. */
+  /** A comma-separated list of host names. */
   | { readonly kind: "hosts"; readonly fallback: readonly string[] }
   /** `host:port`; absent by default. */
   | { readonly kind: "address" }
-  /** One of these words; absent by default. */
+  /** One of `words`; absent by default. */
   | { readonly kind: "word"; readonly words: readonly string[] }
-  /** A file or folder, relative to the cluster file; absent by default. */
+  /** A file or directory, relative to the cluster file; absent by default. */
   | { readonly kind: "path" }
-  /** 1–64 of `A-Za-z0-9._-`; must be given. */
+  /** 1–64 characters from `A-Za-z0-9._-`; required. */
   | { readonly kind: "name" };
 
 export interface Field {
-  /** `timing.tickMs`: at most one dot. */
+  /** For example `timing.tickMs`. Contains at most one dot. */
   readonly path: string;
   readonly type: FieldType;
-  /** One sentence for help and docs. */
+  /** The description shown in help and docs. */
   readonly doc: string;
 }
 
-/** How many founding members a file may name. */
+/** The maximum number of initial members in a cluster file. */
 export const membersMax = 15;
 
-/** The setting that nobody writes, because it is computed: twice the election timeout. */
+/** The one setting that cannot be configured. It is always twice the election timeout. */
 export const derivedSetting = "electionTimeoutMaxMs" satisfies SettingName;
 
 type Bounds = readonly [min: number, max: number, doc: string];
@@ -56,34 +57,34 @@ function group<Name extends string>(
   return names.map((name) => integer(`${prefix}.${name}`, defaults[name], bounds[name]));
 }
 
-/** Every replicated setting that a file may give. A test compares this list with `settingNames`. */
+/** The replicated settings that a cluster file may set. A test compares this list with `settingNames`. */
 export const fileSettingNames: readonly SettingName[] = settingNames.filter(
   (name) => name !== derivedSetting,
 );
 
-/** The settings of the lock machine, without the derived one. */
+/** The lock machine's settings, except the derived one. */
 const settingFields: readonly Field[] = fileSettingNames.map((name) => {
   const { fallback, min, max, doc } = settingBounds[name];
   return integer(`settings.${name}`, fallback, [min, max, doc]);
 });
 
-/** In the order in which they are written and documented. */
+/** All fields, in the order in which they are printed and documented. */
 export const fields: readonly Field[] = [
-  { path: "clusterName", type: { kind: "name" }, doc: "Name of the cluster, the same on every node." },
+  { path: "clusterName", type: { kind: "name" }, doc: "Cluster name. Must be the same on every node." },
   ...group(
     "timing",
     {
-      tickMs: [5, 1000, "Clock tick; heartbeat and election timeout are multiples of it."],
+      tickMs: [5, 1000, "Tick interval. The heartbeat interval and the election timeout must be multiples of it."],
       heartbeatMs: [
         5,
         1000,
-        "How often the leader shows that it is there. Half as often while nothing happens.",
+        "Interval between leader heartbeats. Doubled while the cluster is idle.",
       ],
-      // `server.ts` gives the handshake of a peer connection more time than this.
+      // The peer handshake timeout in `server.ts` must stay above this maximum.
       electionTimeoutMs: [
         15,
         2500,
-        "Silence after which a follower may start an election, drawn from one to two of these.",
+        "Time without leader contact before a follower starts an election, randomized between one and two times this value.",
       ],
     },
     defaultTiming,
@@ -92,19 +93,19 @@ export const fields: readonly Field[] = [
   ...group(
     "node",
     {
-      bodyBytes: [1024, 1_048_576, "Largest request body."],
-      batchBytes: [1024, 8_388_608, "Largest body of a batch."],
-      connections: [1, 1_000_000, "Client connections."],
+      bodyBytes: [1024, 1_048_576, "Maximum size of a request body."],
+      batchBytes: [1024, 8_388_608, "Maximum size of a batch request body."],
+      connections: [1, 1_000_000, "Maximum number of client connections."],
       redirectedClients: [
         0,
         1_000_000,
-        "A node that does not lead sends so many clients to the leader in ten seconds, and keeps the others.",
+        "Maximum number of clients that a follower redirects to the leader every 10 seconds. It proxies the rest.",
       ],
-      logBytes: [65_536, 68_719_476_736, "Log size at which writes are refused; the log is kept in memory."],
+      logBytes: [65_536, 68_719_476_736, "Log size at which writes are rejected. The log is kept in memory."],
       snapshotEveryBytes: [
         4_096,
         17_179_869_184,
-        "Log written since the last snapshot at which the next one is made; at most a quarter of logBytes counts.",
+        "Log growth since the last snapshot that triggers the next one. Capped at a quarter of logBytes.",
       ],
     },
     defaultNode,
@@ -112,41 +113,43 @@ export const fields: readonly Field[] = [
   {
     path: "listen.http",
     type: { kind: "address" },
-    doc: "What this node binds for clients, when it differs from its own entry in members.",
+    doc: "Address to bind for clients, if it differs from this node's entry in members.",
   },
   {
     path: "listen.peer",
     type: { kind: "address" },
-    doc: "What this node binds for the other members, when it differs.",
+    doc: "Address to bind for peers, if it differs from this node's entry in members.",
   },
   {
     path: "security.tls",
     type: { kind: "path" },
-    doc: "The folder that `holdfast cert` fills, relative to this file; with it both ports speak TLS.",
+    doc: "Certificate directory written by `holdfast cert`, relative to this file. Enables TLS on both ports.",
   },
   {
     path: "security.plain",
     type: { kind: "boolean", fallback: false },
-    doc: "Take connections without TLS too, while a running cluster changes over.",
+    doc: "Also accept plaintext connections, while migrating a running cluster to TLS.",
   },
   {
     path: "security.anonymous",
     type: { kind: "word", words: roles },
-    doc: "What a caller without a token may do: none with `tls`, else admin.",
+    doc: "Role of callers without a token. Defaults to none if `tls` is set, otherwise admin.",
   },
   {
     path: "security.open",
     type: { kind: "boolean", fallback: false },
-    doc: "Start without `tls`, or with rights for callers without a token, although other machines reach this node.",
+    doc: "Allow starting without `tls`, or with anonymous access, even though other hosts can reach this node.",
   },
   {
     path: "security.hosts",
     type: { kind: "hosts", fallback: [] },
-    doc: "More host names by which clients reach this node, as those of a proxy or a service, with commas in between.",
+    doc: "Additional comma-separated host names at which clients reach this node, such as a proxy or service name.",
   },
 ];
 
-/** `timing.tickMs` is the key `tickMs` of the group `timing`. Keys at the top are of the group "". */
+/**
+ * Splits `timing.tickMs` into the group `timing` and the key `tickMs`. Top-level keys are in the group "".
+ */
 export function splitPath(path: string): readonly [group: string, key: string] {
   const dot = path.indexOf(".");
   return [path.slice(0, Math.max(0, dot)), path.slice(dot + 1)];
@@ -160,13 +163,16 @@ export const groupNames: readonly string[] = [
   ...new Set(fields.map(({ path }) => splitPath(path)[0]).filter((group) => group !== "")),
 ];
 
-/** The keys below a group, or at the top for "". */
+/** Returns the keys of a group, or the top-level keys for "". */
 export function keysOf(group: string): readonly string[] {
   const below = fieldsOf(group).map(({ path }) => splitPath(path)[1]);
   return group === "" ? [...below, "members", ...groupNames] : below;
 }
 
-/** `timing.electionTimeoutMs` → `HOLDFAST_TIMING_ELECTION_TIMEOUT_MS`. */
+/**
+ * Maps a path to its environment variable: `timing.electionTimeoutMs` →
+ * `HOLDFAST_TIMING_ELECTION_TIMEOUT_MS`.
+ */
 export function environmentName(path: string): string {
   return `HOLDFAST_${path.replaceAll(".", "_").replace(/[A-Z]/g, "_$&").toUpperCase()}`;
 }

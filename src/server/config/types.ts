@@ -1,6 +1,4 @@
-/**
- * The cluster file as typed data, every default filled in. Types only; `cluster-file.ts` reads and checks it.
- */
+/** The types and defaults of a parsed cluster file. `cluster-file.ts` does the parsing and validation. */
 import type { Role } from "../../api/access.ts";
 import type { Settings } from "../../core/locks/settings.ts";
 
@@ -19,38 +17,46 @@ export interface MemberConfig {
 export interface ClusterConfig {
   readonly clusterName: string;
   /**
-   * The founding members, the same on every node. For a node that joins: the node itself, and members that run. At least one, with distinct
-   * ids.
+   * The initial members, identical on every node. A joining node lists itself and some running members. Never
+   * empty, and IDs are unique.
    */
   readonly members: readonly MemberConfig[];
   readonly timing: TimingConfig;
-  /** The first leader of a new cluster proposes these values. Afterwards only the replicated settings count. */
+  /**
+   * The first leader of a new cluster proposes these values. After that, only the replicated settings apply.
+   */
   readonly settings: Settings;
   readonly node: NodeConfig;
-  /** Addresses that this node binds, where they differ from its own `members` entry. */
+  /** The addresses to bind, if they differ from this node's `members` entry. */
   readonly listen: { readonly http: HostPort | undefined; readonly peer: HostPort | undefined };
   readonly security: {
     readonly open: boolean;
-    /** More host names at which clients reach this node, such as that of a proxy. */
+    /** Additional host names at which clients reach this node, such as a proxy's. */
     readonly hosts: readonly string[];
-    /** The folder above this node's certificates, as an absolute path. With it both ports speak TLS. */
+    /**
+     * Absolute path of the directory that contains this node's certificate directory. Enables TLS on both
+     * ports.
+     */
     readonly tls: string | undefined;
-    /** Both ports also accept connections without TLS, while a running cluster changes to TLS. */
+    /** Whether both ports also accept plaintext connections, while a running cluster migrates to TLS. */
     readonly plain: boolean;
-    /** The rights of a caller without a token. Undefined: `none` with `tls`, else `admin`. */
+    /** The role of callers without a token. Defaults to `none` if `tls` is set, otherwise `admin`. */
     readonly anonymous: Role | undefined;
   };
 }
 
-/** Milliseconds. Invariant: electionTimeoutMs > 2 × heartbeatMs, both multiples of tickMs. */
+/**
+ * All values are in milliseconds. Invariant: electionTimeoutMs > 2 × heartbeatMs, and both are multiples of
+ * tickMs.
+ */
 export interface TimingConfig {
   readonly tickMs: number;
   readonly heartbeatMs: number;
-  /** B of docs/PAPERS.md: timeouts are drawn from [B, 2B). */
+  /** The base timeout B in docs/PAPERS.md. Actual timeouts are drawn from [B, 2B). */
   readonly electionTimeoutMs: number;
 }
 
-/** This node's own limits. */
+/** Per-node limits, which are not replicated. */
 export interface NodeConfig {
   readonly bodyBytes: number;
   readonly batchBytes: number;
@@ -71,7 +77,7 @@ export const defaultNode: NodeConfig = {
   snapshotEveryBytes: 33_554_432,
 };
 
-/** The rights of a caller without a token. */
+/** Returns the role of callers without a token. */
 export function anonymousRole({ tls, anonymous }: ClusterConfig["security"]): Role {
   return anonymous ?? (tls === undefined ? "admin" : "none");
 }

@@ -1,6 +1,6 @@
 /**
- * Converts one value from YAML, from the environment or from a flag to the type of its field. Checks each value alone; `relations.ts`
- * compares them with each other.
+ * Converts a value from YAML, the environment or a flag to its field's type. Validates each value in
+ * isolation; cross-field rules are in `relations.ts`.
  */
 import { unreachable } from "../../base/assert.ts";
 import { parseDuration } from "../../base/duration.ts";
@@ -15,11 +15,11 @@ export type ValueReading =
   | { readonly kind: "wrong"; readonly what: string; readonly right: string };
 
 export const namePattern = /^[A-Za-z0-9._-]{1,64}$/;
-export const nameRule = "write 1 to 64 letters, digits, dots, underscores or hyphens";
+export const nameRule = "use 1 to 64 letters, digits, dots, underscores or hyphens";
 
 /**
- * `raw` is a scalar of the file, or text from the environment or a flag. In the file, numbers and booleans may also be in quotes.
- * `spelling` is how the file writes `raw`.
+ * Parses `raw`, a YAML scalar or a string from the environment or a flag. Numbers and booleans may be quoted
+ * in the file. `spelling` is the source text of `raw` in the file.
  */
 export function readValue(
   type: FieldType,
@@ -32,22 +32,22 @@ export function readValue(
     case "boolean":
       if (String(raw) === "true" || String(raw) === "false")
         return { kind: "value", value: String(raw) === "true" };
-      return wrong(`must be true or false, is ${shown(raw)}`, "write true or false");
+      return invalid(`must be true or false, got ${describeValue(raw)}`, "use true or false");
     case "address":
       return readAddressValue(raw);
     case "hosts":
       return readHosts(spelling);
     case "word":
       if (type.words.includes(String(raw))) return { kind: "value", value: raw };
-      return wrong(
-        `must be one of ${type.words.join(", ")}, is ${shown(raw)}`,
-        `write ${type.words[0]}, for example`,
+      return invalid(
+        `must be one of ${type.words.join(", ")}, got ${describeValue(raw)}`,
+        `use ${type.words[0]}, for example`,
       );
     case "path":
       if (typeof raw !== "string")
-        return wrong(`must be a path, is ${spelling}`, `put it in quotes: "${spelling}"`);
+        return invalid(`must be a path, got ${spelling}`, `put it in quotes: "${spelling}"`);
       if (/^[^\p{Cc}]+$/u.test(raw)) return { kind: "value", value: raw };
-      return wrong(`must be a path, is ${shown(raw)}`, "write the name of a file or folder, as tls");
+      return invalid(`must be a path, got ${describeValue(raw)}`, "use a file or directory name, such as tls");
     case "name":
       return readName(raw, spelling);
     default:
@@ -56,25 +56,25 @@ export function readValue(
 }
 
 function readAddressValue(raw: string | number | boolean): ValueReading {
-  const reading = readAddress(String(raw));
-  if (reading.kind === "wrong") return wrong(`must be an address, is ${shown(raw)}`, reading.right);
-  return { kind: "value", value: reading.address };
+  const result = readAddress(String(raw));
+  if (result.kind === "wrong") return invalid(`must be an address, got ${describeValue(raw)}`, result.right);
+  return { kind: "value", value: result.address };
 }
 
 function readHosts(text: string): ValueReading {
   const hosts = text.trim() === "" ? [] : text.split(",").map((host) => host.trim());
-  const strange = hosts.find((host) => !isHostName(host));
-  if (strange === undefined) return { kind: "value", value: hosts };
-  const right = 'write names without scheme and port, as "locks.example, locks.internal"';
-  return wrong(`must be host names, is ${shown(text)}`, right);
+  const invalidHost = hosts.find((host) => !isHostName(host));
+  if (invalidHost === undefined) return { kind: "value", value: hosts };
+  const fix = "omit the scheme and port, as in \"locks.example, locks.internal\"";
+  return invalid(`must be host names, got ${describeValue(text)}`, fix);
 }
 
-/** A name may look like a number in YAML. Then it must be quoted to be taken as it is written. */
+/** Parses a name. One that YAML reads as a number must be quoted to keep its spelling. */
 function readName(raw: string | number | boolean, spelling: string): ValueReading {
   if (typeof raw !== "string")
-    return wrong(`must be text, is the ${typeof raw} ${spelling}`, `put it in quotes: "${spelling}"`);
+    return invalid(`must be a string, got the ${typeof raw} ${spelling}`, `put it in quotes: "${spelling}"`);
   if (namePattern.test(raw)) return { kind: "value", value: raw };
-  return wrong(`must be a name, is ${shown(raw)}`, nameRule);
+  return invalid(`must be a name, got ${describeValue(raw)}`, nameRule);
 }
 
 type IntegerType = Extract<FieldType, { kind: "integer" }>;
@@ -83,29 +83,29 @@ function inRange(type: IntegerType, value: number): ValueReading {
   const { min, max } = type;
   if (!Number.isSafeInteger(value)) return notInteger(type, value);
   if (value >= min && value <= max) return { kind: "value", value: value === 0 ? 0 : value };
-  const right = `write a number from ${min} to ${max}`;
-  return wrong(`must be between ${min} and ${max} ${type.unit}, is ${value}`, right);
+  const fix = `use a number from ${min} to ${max}`;
+  return invalid(`must be between ${min} and ${max} ${type.unit}, got ${value}`, fix);
 }
 
 function notInteger(type: IntegerType, raw: string | number | boolean): ValueReading {
-  const meant = typeof raw === "string" ? meantNumber(type, raw) : undefined;
-  const right = meant === undefined ? `write a number from ${type.min} to ${type.max}` : `write ${meant}`;
+  const intended = typeof raw === "string" ? guessNumber(type, raw) : undefined;
+  const fix = intended === undefined ? `use a number from ${type.min} to ${type.max}` : `use ${intended}`;
   const unit = type.unit === "count" ? "" : ` of ${type.unit}`;
-  return wrong(`must be a whole number${unit}, is ${shown(raw)}`, right);
+  return invalid(`must be a whole number${unit}, got ${describeValue(raw)}`, fix);
 }
 
-/** The number that `"750"`, `1_000` or, for milliseconds, `10s` was meant to be. */
-function meantNumber(type: IntegerType, raw: string): number | undefined {
+/** Guesses the number intended by `"750"`, `1_000` or, for milliseconds, `10s`. */
+function guessNumber(type: IntegerType, raw: string): number | undefined {
   const plain = raw.replaceAll("_", "");
   if (/^\d+$/.test(plain)) return Number(plain);
   return type.unit === "milliseconds" ? parseDuration(raw) : undefined;
 }
 
-function shown(raw: string | number | boolean): string {
+function describeValue(raw: string | number | boolean): string {
   if (typeof raw !== "string") return String(raw);
-  return `the text ${JSON.stringify(raw.length > 60 ? `${raw.slice(0, 60)}…` : raw)}`;
+  return `the string ${JSON.stringify(raw.length > 60 ? `${raw.slice(0, 60)}…` : raw)}`;
 }
 
-function wrong(what: string, right: string): ValueReading {
-  return { kind: "wrong", what, right };
+function invalid(what: string, fix: string): ValueReading {
+  return { kind: "wrong", what, right: fix };
 }

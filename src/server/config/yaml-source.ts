@@ -1,6 +1,7 @@
 /**
- * Reads the YAML text of a cluster file as maps with positions. Checks the syntax, unknown keys, and where maps, lists and single values
- * belong. The meaning of values is checked elsewhere. Never evaluates tags, and follows an alias only where a value is read.
+ * Parses the YAML of a cluster file into maps with source positions. Checks syntax, unknown keys and
+ * structure (map, list or scalar), but not the meaning of values. Never evaluates tags, and resolves an alias
+ * only when its value is read.
  */
 import {
   type Document,
@@ -16,7 +17,7 @@ import {
 import { closest } from "./closest.ts";
 import type { ConfigProblem, Origin } from "./problems.ts";
 
-/** One value in the file and where it stands. */
+/** A YAML value and its position in the file. */
 export interface YamlValue {
   readonly node: Node | null;
   readonly origin: Origin;
@@ -27,7 +28,7 @@ export interface YamlMap {
   readonly values: ReadonlyMap<string, YamlValue>;
 }
 
-/** Keys that people write by mistake, by path, each with its fault and correction. */
+/** Keys that are commonly set by mistake, by path, each with its error message and fix. */
 type KnownMistakes = Readonly<Record<string, { readonly what: string; readonly right: string }>>;
 
 export interface YamlOptions {
@@ -37,14 +38,17 @@ export interface YamlOptions {
   readonly mistakes: KnownMistakes;
 }
 
-/** Reports faults of the syntax, and gives the parts that could be read. */
+/** Reports syntax errors and exposes the parts of the file that could be parsed. */
 export class YamlReader {
   readonly problems: ConfigProblem[] = [];
   readonly top: YamlMap;
   readonly #options: YamlOptions;
   readonly #lines = new LineCounter();
   readonly #document: Document.Parsed;
-  /** True when lines are indented with tabs. The parser then guesses what belongs where, so no other fault of the file is sure. */
+  /**
+   * True if lines are indented with tabs. The parser then guesses the structure, so other errors in the file
+   * are unreliable.
+   */
   #isTabbed = false;
 
   constructor(options: YamlOptions) {
@@ -56,11 +60,11 @@ export class YamlReader {
     for (const error of [...errors, ...warnings]) {
       const { message, pos, code } = error;
       const at = this.#at(pos[0]);
-      if (this.#isTab(error)) this.report(at, "", "tabs are not allowed as indentation", "write spaces");
+      if (this.#isTab(error)) this.report(at, "", "tabs are not allowed as indentation", "use spaces");
       else if (pos[0] < firstTab) {
-        const right = code === "DUPLICATE_KEY" ? "give each key once" : "correct the YAML here";
+        const fix = code === "DUPLICATE_KEY" ? "remove the duplicate key" : "fix the YAML syntax";
         const what = message.replace(/\s+/g, " ").trim();
-        this.report(at, "", what.charAt(0).toLowerCase() + what.slice(1), right);
+        this.report(at, "", what.charAt(0).toLowerCase() + what.slice(1), fix);
       }
     }
     this.#isTabbed = firstTab < Infinity;
@@ -68,16 +72,19 @@ export class YamlReader {
     this.top = this.map(root, "", options.topKeys) ?? { origin: root.origin, values: new Map() };
   }
 
-  /** The parser has several words for a tab, by what stands before it. */
+  /**
+   * Detects a tab indentation error. The parser uses different error codes depending on what precedes the
+   * tab.
+   */
   #isTab({ code, pos }: YAMLError): boolean {
     if (code === "TAB_AS_INDENT") return true;
     const start = this.#lines.lineStarts[this.#lines.linePos(pos[0]).line - 1];
     return code === "BAD_INDENT" && /^ *\t/.test(this.#options.text.slice(start));
   }
 
-  report(origin: Origin, path: string, what: string, right: string): void {
+  report(origin: Origin, path: string, what: string, fix: string): void {
     if (this.#isTabbed && origin.kind === "file") return;
-    this.problems.push({ origin, path, what, right });
+    this.problems.push({ origin, path, what, right: fix });
   }
 
   #at(offset: number): Origin {
@@ -93,13 +100,16 @@ export class YamlReader {
     return isAlias(node) ? node.resolve(this.#document) : node;
   }
 
-  /** The map at `value`; an empty value is an empty map. Undefined when it is something else. Reports unknown keys. */
+  /**
+   * Returns `value` as a map, or undefined if it has another type. An empty value is an empty map. Reports
+   * unknown keys.
+   */
   map(value: YamlValue, path: string, keys: readonly string[]): YamlMap | undefined {
     const node = this.#resolved(value.node);
     if (isEmpty(node)) return { origin: value.origin, values: new Map() };
     if (!isMap(node)) {
-      const what = `${path === "" ? "the file " : ""}must be a map, is ${describe(node)}`;
-      this.report(value.origin, path, what, `write keys below it (${keys.slice(0, 3).join(", ")}…)`);
+      const what = `${path === "" ? "the file " : ""}must be a map, got ${describe(node)}`;
+      this.report(value.origin, path, what, `nest keys under it (${keys.slice(0, 3).join(", ")}…)`);
       return undefined;
     }
     const values = new Map<string, YamlValue>();
@@ -116,31 +126,31 @@ export class YamlReader {
   #unknownKey(at: YamlValue, path: string, key: string, keys: readonly string[]): void {
     const full = path === "" ? key : `${path}.${key}`;
     const known = this.#options.mistakes[full];
-    const near = closest(key, keys);
-    const right = near === undefined ? `known here: ${keys.join(", ")}` : `did you mean ${near}?`;
-    this.report(at.origin, full, known?.what ?? "is not known", known?.right ?? right);
+    const suggestion = closest(key, keys);
+    const fix = suggestion === undefined ? `valid keys: ${keys.join(", ")}` : `did you mean ${suggestion}?`;
+    this.report(at.origin, full, known?.what ?? "is an unknown key", known?.right ?? fix);
   }
 
-  /** The items of a list; undefined when it is none. */
+  /** Returns the items of a list, or undefined if `value` is not a list. */
   list(value: YamlValue, path: string): readonly YamlValue[] | undefined {
     const node = this.#resolved(value.node);
     if (isSeq(node)) return node.items.map((item) => this.#value(item as Node | null, value.origin));
-    this.report(value.origin, path, `must be a list, is ${describe(node)}`, 'begin each item with "- "');
+    this.report(value.origin, path, `must be a list, got ${describe(node)}`, 'start each item with "- "');
     return undefined;
   }
 
-  /** A scalar's value; undefined when it is none or empty. */
+  /** Returns a scalar's value, or undefined if `value` is empty or not a scalar. */
   scalar(value: YamlValue, path: string): string | number | boolean | undefined {
     const node = this.#resolved(value.node);
     const content: unknown = isScalar(node) ? node.value : undefined;
     if (typeof content === "string" || typeof content === "number" || typeof content === "boolean")
       return content;
-    if (isEmpty(node)) this.report(value.origin, path, "has no value", "write one or remove the key");
-    else this.report(value.origin, path, `must be one value, is ${describe(node)}`, "write a single value");
+    if (isEmpty(node)) this.report(value.origin, path, "has no value", "set a value or remove the key");
+    else this.report(value.origin, path, `must be a scalar, got ${describe(node)}`, "use a single value");
     return undefined;
   }
 
-  /** A scalar as the file spells it: `07`, where YAML reads the number 7. */
+  /** Returns a scalar's source text, such as `07` for the number 7. */
   spelling(value: YamlValue): string | undefined {
     const node = this.#resolved(value.node);
     return isScalar(node) ? node.source : undefined;
@@ -154,5 +164,5 @@ function isEmpty(node: Node | null | undefined): boolean {
 function describe(node: Node | null | undefined): string {
   if (isMap(node)) return "a map";
   if (isSeq(node)) return "a list";
-  return isEmpty(node) ? "empty" : "a single value";
+  return isEmpty(node) ? "an empty value" : "a single value";
 }
