@@ -1,8 +1,8 @@
 /**
- * Counts what applied entries did: sessions opened and ended, grants, how long claims waited and were held. Every node counts as it
- * applies, so a change of leader leaves no gap. Times are cluster time from the entries, so they are right even if an entry is applied
- * late. Entries that this process found in its log are not counted again. This code runs for every entry: it reads no clock and allocates
- * nothing.
+ * Counts the effects of applied entries: sessions opened and ended, grants, and wait and hold times. Every
+ * node counts as it applies, so a leader change leaves no gap. Durations use the cluster time in the entries,
+ * so they are correct even if an entry is applied late. Entries replayed from the log at startup are not
+ * counted again. This is a hot path: it never reads a clock or allocates.
  */
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import {
@@ -15,7 +15,7 @@ import {
 } from "../../core/locks/records.ts";
 import type { Distribution } from "./distribution.ts";
 
-/** The place of an entry in the log. */
+/** The position of an entry in the log. */
 export interface Place {
   readonly index: number;
   readonly term: number;
@@ -24,7 +24,7 @@ export interface Place {
 type GrantMode = "exclusive" | "shared" | "permits";
 
 export class AppliedCounts {
-  /** Every possible value begins with 0, because a rate does not see the event that creates a series. */
+  /** Every label value starts at 0, because `rate()` misses the event that creates a series. */
   readonly granted: Map<GrantMode, number> = zeros(["exclusive", "shared", "permits"]);
   readonly holdsEnded: Map<ClaimEndReason, number> = zeros([
     "released",
@@ -54,7 +54,10 @@ export class AppliedCounts {
   readonly #holdSeconds: Distribution;
   /** The last entry that was in the log when this process started. */
   #found: Place = { index: 0, term: 0 };
-  /** Live sessions before the next entry. The difference gives the expired ones, which no outcome names. */
+  /**
+   * The number of live sessions before the next entry. Expirations appear in no outcome, so they are derived
+   * from the change in this count.
+   */
   #sessions = 0;
   #lastFence = 0;
 
@@ -63,18 +66,24 @@ export class AppliedCounts {
     this.#holdSeconds = holdSeconds;
   }
 
-  /** Call it before the first entry, with the end of the log on disk and the number of sessions in the state. */
-  noteStart(found: Place, sessions: number): void {
-    this.#found = found;
+  /**
+   * Must be called before the first entry is applied, with the last entry on disk and the current number of
+   * sessions.
+   */
+  noteStart(lastAtStartup: Place, sessions: number): void {
+    this.#found = lastAtStartup;
     this.#sessions = sessions;
   }
 
-  /** A snapshot of another member replaced the state. The results of its entries are not known here and are never counted. */
+  /**
+   * Records that a snapshot from another member replaced the state. The entries it covers are never counted,
+   * because their results are unknown here.
+   */
   noteInstalled(sessions: number): void {
     this.#sessions = sessions;
   }
 
-  /** `state` is the one right after the entry. */
+  /** Counts one applied entry. `state` is the state immediately after it. */
   noteApplied(
     { index, term }: Place,
     outcome: Outcome,
@@ -84,7 +93,7 @@ export class AppliedCounts {
     const before = this.#sessions;
     const after = countSessions(state);
     this.#sessions = after;
-    // With a higher term than the log had, the entry has replaced one that was never committed. So it is new.
+    // Skip replayed entries. An entry with a higher term replaced an uncommitted one, so it is new.
     if (index <= this.#found.index && term <= this.#found.term) return;
     this.#noteSessions(before, after, outcome, index);
     for (const { claim, state: became } of changes) {
@@ -93,22 +102,28 @@ export class AppliedCounts {
     }
   }
 
-  /** A session is closed or killed only by the command of the entry. All other sessions that are gone have expired. */
+  /**
+   * Counts opened and ended sessions. Only the entry's own command can close or kill a session, so any others
+   * that ended have expired.
+   */
   #noteSessions(before: number, after: number, outcome: Outcome, index: number): void {
     const opened = outcome.kind === "session" && outcome.created ? 1 : 0;
     this.sessionsOpened += opened;
     let ended = before + opened - after;
     if (ended === 0) return;
-    const isCommanded = outcome.kind === "session-closed" || outcome.kind === "session-killed";
-    // A repeated command gets the same outcome, although its session ended earlier.
-    if (isCommanded && outcome.session.end?.revision === index) {
+    const isClosedOrKilled = outcome.kind === "session-closed" || outcome.kind === "session-killed";
+    // A retried command has the same outcome even though its session ended earlier.
+    if (isClosedOrKilled && outcome.session.end?.revision === index) {
       add(this.sessionsEnded, outcome.session.end.reason, 1);
       ended--;
     }
     add(this.sessionsEnded, "expired", ended);
   }
 
-  /** A hold that gave back some of its permits is also reported as held. Only a new fence is a grant. */
+  /**
+   * Counts a grant. A hold that releases some of its permits is also reported as held, so only a new fencing
+   * token counts.
+   */
   #noteHeld({ grant, asked, enqueuedAt }: Claim, index: number): void {
     if (grant === undefined || grant.revision !== index || grant.fence <= this.#lastFence) return;
     this.#lastFence = grant.fence;

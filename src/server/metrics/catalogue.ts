@@ -1,25 +1,25 @@
 /**
- * Every metric there is: its name, kind, labels and meaning. A test compares the names with `docs/METRICS.md`, and nothing is
- * published that is not in this table. Data only.
+ * The name, type, labels and help of every metric. Only metrics in this table are exported. A test compares
+ * the names with `docs/METRICS.md`.
  */
 
 export interface MetricEntry {
   readonly kind: "counter" | "gauge" | "histogram";
-  /** A sentence for people who look at a graph. */
+  /** The Prometheus `HELP` string. */
   readonly help: string;
   readonly labels?: readonly string[];
   readonly buckets?: readonly number[];
 }
 
-/** The beginning of all names. */
+/** The prefix of all metric names. */
 export const metricPrefix = "holdfast_";
 
-/** From a tenth of a millisecond to ten seconds. */
+/** Buckets from 0.1 ms to 10 s. */
 const seconds = [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10];
-/** From ten milliseconds to ten minutes, for work that takes longer when the state is larger. */
+/** Buckets from 10 ms to 10 minutes, for work that scales with the size of the state. */
 const longSeconds = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600];
-/** From a millisecond to a day of cluster time, for how long claims wait and are held. */
-const spans = [0.001, 0.005, 0.02, 0.1, 0.5, 1, 2, 5, 15, 60, 300, 1_800, 7_200, 86_400];
+/** Buckets from 1 ms to one day of cluster time, for claim wait and hold times. */
+const claimSeconds = [0.001, 0.005, 0.02, 0.1, 0.5, 1, 2, 5, 15, 60, 300, 1_800, 7_200, 86_400];
 const counts = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000];
 
 const counter = (help: string, ...labels: string[]): MetricEntry => ({ kind: "counter", help, labels });
@@ -28,129 +28,129 @@ const histogram = (help: string, buckets: readonly number[], ...labels: string[]
   return { kind: "histogram", help, labels, buckets };
 };
 
-/** By name, without the prefix, in the order of `docs/METRICS.md`. */
+/** All metrics, keyed by unprefixed name, in the order of `docs/METRICS.md`. */
 export const catalogue = {
-  build_info: gauge("1, with the versions as labels", "version", "node"),
-  start_time_seconds: gauge("when the process began, in Unix seconds"),
-  cpu_seconds_total: counter("processor time of the process", "mode"),
-  resident_memory_bytes: gauge("memory of the process"),
-  heap_used_bytes: gauge("memory of the JavaScript heap that is in use"),
-  gc_seconds_total: counter("time in garbage collections, during which nothing else ran", "kind"),
+  build_info: gauge("always 1, labeled with the Holdfast and Node.js versions", "version", "node"),
+  start_time_seconds: gauge("process start time, in Unix seconds"),
+  cpu_seconds_total: counter("CPU time used by the process", "mode"),
+  resident_memory_bytes: gauge("resident memory of the process"),
+  heap_used_bytes: gauge("JavaScript heap memory in use"),
+  gc_seconds_total: counter("time spent in garbage collection pauses", "kind"),
   event_loop_delay_seconds: gauge(
-    "how late timers ran, of the last half minute at the least: the median, the 99th percentile, the worst",
+    "event loop delay over at least the last 30 seconds: median, 99th percentile and maximum",
     "quantile",
   ),
-  late_ticks_total: counter("ticks that were more than five ticks late: the process did not run"),
-  tls_expiry_timestamp_seconds: gauge("when a certificate of this node ends, in Unix seconds", "certificate"),
+  late_ticks_total: counter("ticks that ran more than five tick intervals late because the process was stalled"),
+  tls_expiry_timestamp_seconds: gauge("expiry time of each of this node's certificates, in Unix seconds", "certificate"),
 
-  raft_term: gauge("the newest term that this node knows of"),
-  raft_is_leader: gauge("1 while this node leads"),
-  raft_is_serving: gauge("1 while this node leads and answers"),
-  raft_has_leader: gauge("1 while this node knows a leader"),
-  raft_role_changes_total: counter("how often this node took a role", "role"),
-  raft_campaigns_total: counter("campaigns that this node began, by phase and reason", "phase", "reason"),
-  raft_leaders_lost_total: counter("leaders whose process was proven to be gone"),
-  raft_truncations_total: counter("how often entries of another leader were replaced"),
-  raft_transfers_total: counter("hand-overs of leadership, by what came of them", "result"),
+  raft_term: gauge("current Raft term of this node"),
+  raft_is_leader: gauge("1 if this node is the leader"),
+  raft_is_serving: gauge("1 if this node is the leader and is serving requests"),
+  raft_has_leader: gauge("1 if this node knows of a leader"),
+  raft_role_changes_total: counter("Raft role transitions of this node, by new role", "role"),
+  raft_campaigns_total: counter("election campaigns started by this node, by phase and reason", "phase", "reason"),
+  raft_leaders_lost_total: counter("times that the leader's process was detected to have exited"),
+  raft_truncations_total: counter("times that conflicting log entries from an earlier leader were truncated"),
+  raft_transfers_total: counter("leadership transfers, by result", "result"),
   raft_configuration_index: gauge(
-    "log index of the newest configuration; it moves with each step of a change of members",
+    "log index of the latest configuration; advances with each step of a membership change",
   ),
-  raft_changing_members: gauge("1 while a change of members is under way"),
+  raft_changing_members: gauge("1 if a membership change is in progress"),
   raft_members: gauge(
-    "members of the newest configuration: voters that stay, voters that leave, learners",
+    "members in the latest configuration: remaining voters, outgoing voters and learners",
     "part",
   ),
-  raft_joiners: gauge("nodes that wait to be added, and are connected with this one"),
-  raft_last_index: gauge("the last entry of the log"),
-  raft_commit_index: gauge("the last entry that is known to be committed"),
-  raft_applied_index: gauge("the last entry that was applied: the revision"),
-  raft_log_bytes: gauge("bytes of entries that are held"),
+  raft_joiners: gauge("nodes that are connected to this node and waiting to join"),
+  raft_last_index: gauge("index of the last log entry"),
+  raft_commit_index: gauge("index of the last entry known to be committed"),
+  raft_applied_index: gauge("index of the last applied entry, which is the revision"),
+  raft_log_bytes: gauge("size of the retained log entries"),
   raft_quiet_seconds: gauge(
-    "since this node heard from a leader or, leading, from a majority; absent when never",
+    "time since the last contact with the leader or, on the leader, with a quorum; absent before the first contact",
   ),
   raft_peer_up: gauge(
-    "1 while this member is heard: 0 without a connection, and after five seconds without a word",
+    "1 if the member is reachable; 0 if it is disconnected or has been silent for five seconds",
     "member",
   ),
-  raft_peer_match_index: gauge("of the leader: the last entry that this member is known to hold", "member"),
-  raft_peer_lag_entries: gauge("of the leader: entries that this member lacks", "member"),
+  raft_peer_match_index: gauge("leader only: index of the last entry known to be replicated to the member", "member"),
+  raft_peer_lag_entries: gauge("leader only: number of entries that the member is behind", "member"),
   raft_peer_inflight_appends: gauge(
-    "of the leader: appends with entries that this member has not answered",
+    "leader only: non-empty appends that the member has not yet acknowledged",
     "member",
   ),
-  raft_peer_inflight_bytes: gauge("of the leader: bytes of the commands in them", "member"),
+  raft_peer_inflight_bytes: gauge("leader only: size of the commands in appends that the member has not yet acknowledged", "member"),
   raft_peer_round_trip_seconds: gauge(
-    "of the leader: from a heartbeat to this member's answer, smoothed; the network and both processes, no disk",
+    "leader only: smoothed heartbeat round-trip time to the member; includes the network and both processes, but no disk I/O",
     "member",
   ),
-  raft_peer_contact_seconds: gauge("since this member was heard last", "member"),
+  raft_peer_contact_seconds: gauge("time since the last message from the member", "member"),
   raft_proposals_total: counter(
-    "commands that clients asked of this node, by how they ended; renewals are not among them",
+    "client commands submitted to this node, by result; excludes renewals",
     "result",
   ),
   raft_proposal_seconds: histogram(
-    "of the same: from the request to the answer; `applied` went through log, majority and disk",
+    "latency of client commands; result `applied` includes the log append, quorum replication and disk sync",
     seconds,
     "result",
   ),
   raft_reads_total: counter(
-    "linearizable reads that clients asked of this node, by how they ended",
+    "linearizable client reads submitted to this node, by result",
     "result",
   ),
   raft_read_seconds: histogram(
-    "of the same: from the request to the answer; `confirmed` took a round of messages",
+    "latency of linearizable reads; result `confirmed` includes a round trip to a quorum",
     seconds,
     "result",
   ),
 
-  storage_write_seconds: histogram("one durable step, from handing it over to its fsync", seconds),
-  storage_write_entries: histogram("entries in one durable step", counts),
+  storage_write_seconds: histogram("latency of one durable write, from submission through fsync", seconds),
+  storage_write_entries: histogram("log entries per durable write", counts),
 
   state_disagreements_total: counter(
-    "results of other members that differ from the own; anything but 0 means faulty memory or a faulty build",
+    "state hashes from other members that differ from this node's; any nonzero value indicates faulty memory or a faulty build",
   ),
 
-  snapshots_total: counter("snapshots of the own state, by what came of them", "result"),
-  snapshot_seconds: histogram("making one, in its process", longSeconds),
-  snapshot_bytes: gauge("of the newest one that was made"),
-  snapshot_index: gauge("the last entry of the newest one; 0 without any"),
-  snapshot_fetches_total: counter("snapshots fetched from another member, by what came of them", "result"),
-  snapshot_installs_total: counter("how often a snapshot of another member replaced the state"),
+  snapshots_total: counter("snapshots of this node's state, by result", "result"),
+  snapshot_seconds: histogram("time to create a snapshot in the child process", longSeconds),
+  snapshot_bytes: gauge("size of the latest snapshot created by this node"),
+  snapshot_index: gauge("index of the last entry in the latest snapshot; 0 if there is none"),
+  snapshot_fetches_total: counter("snapshots fetched from another member, by result", "result"),
+  snapshot_installs_total: counter("snapshots from another member that replaced this node's state"),
 
-  sessions: gauge("sessions that live, as this node has applied them"),
-  claims: gauge("claims that are held, and that wait", "state"),
-  oldest_hold_seconds: gauge("how long the oldest hold has lasted; 0 without any"),
-  longest_wait_seconds: gauge("how long the oldest waiting claim has waited; 0 without any"),
-  resources: gauge("locks and semaphores that are in use", "kind"),
-  notes: gauge("notes of locks"),
-  note_bytes: gauge("the approximate memory of all notes"),
-  note_bytes_max: gauge("the memory budget of notes while this node leads; one token may use half of it"),
-  cluster_time_seconds: gauge("the clock inside the state machine; stands while nobody leads"),
-  sessions_opened_total: counter("sessions that were opened"),
-  sessions_ended_total: counter("sessions that ended, by reason", "reason"),
-  claims_granted_total: counter("claims that were granted, by mode; `permits` is a semaphore", "mode"),
-  claim_wait_seconds: histogram("cluster time from acquire to grant; 0 for one that did not wait", spans),
-  claim_hold_seconds: histogram("cluster time from the grant to the end of the hold", spans),
-  holds_ended_total: counter("holds that ended, by reason", "reason"),
+  sessions: gauge("live sessions in this node's applied state"),
+  claims: gauge("held and waiting claims, by state", "state"),
+  oldest_hold_seconds: gauge("age of the oldest hold; 0 if there is none"),
+  longest_wait_seconds: gauge("age of the oldest waiting claim; 0 if there is none"),
+  resources: gauge("locks and semaphores in use", "kind"),
+  notes: gauge("number of lock notes"),
+  note_bytes: gauge("approximate memory used by all notes"),
+  note_bytes_max: gauge("memory budget for notes while this node is the leader; a single token may use half of it"),
+  cluster_time_seconds: gauge("the state machine's clock; does not advance while there is no leader"),
+  sessions_opened_total: counter("sessions opened"),
+  sessions_ended_total: counter("sessions ended, by reason", "reason"),
+  claims_granted_total: counter("claims granted, by mode; `permits` means a semaphore", "mode"),
+  claim_wait_seconds: histogram("cluster time from acquire to grant; 0 for claims that did not wait", claimSeconds),
+  claim_hold_seconds: histogram("cluster time from grant to the end of the hold", claimSeconds),
+  holds_ended_total: counter("holds ended, by reason", "reason"),
   waits_ended_total: counter(
-    "claims that ended without a grant, by reason; one that was `refused` did not wait",
+    "claims that ended without a grant, by reason; `refused` claims never waited",
     "reason",
   ),
 
-  client_connections: gauge("connections of clients, whatever protocol they speak"),
-  client_connections_max: gauge("so many may be open; others are refused"),
-  watchers: gauge("requests for changes that wait for news; a node refuses more than 1000"),
+  client_connections: gauge("open client connections, across all protocols"),
+  client_connections_max: gauge("maximum number of client connections; further connections are rejected"),
+  watchers: gauge("pending long-poll requests for changes; a node accepts at most 1,000"),
   http_requests_total: counter(
-    "requests that were answered, by route and status; `none` is no route",
+    "completed HTTP requests, by route and status; route `none` means that no route matched",
     "route",
     "status",
   ),
   http_request_seconds_total: counter(
-    "time from request to answer, the time that it was held included",
+    "total time from request to response, including long-poll waits",
     "route",
   ),
   http_problems_total: counter(
-    "refusals, by the code of docs/API.md; also those inside the answer to a batch",
+    "error responses, by the error code in docs/API.md; includes errors inside batch responses",
     "code",
   ),
 } satisfies Readonly<Record<string, MetricEntry>>;

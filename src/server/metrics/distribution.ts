@@ -1,9 +1,9 @@
 /**
- * A histogram in which an observation costs an addition: it hashes no labels and allocates nothing. The text for Prometheus is made at a
- * scrape. Values are never forgotten.
+ * A cumulative histogram with cheap observations: no label hashing and no allocation. Prometheus samples are
+ * built at scrape time.
  */
 
-/** One line of the text: `name{labels} value`. */
+/** One line of the Prometheus text format: `name{labels} value`. */
 export interface Sample {
   readonly metricName: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -12,10 +12,10 @@ export interface Sample {
 
 export class Distribution {
   readonly #bounds: readonly number[];
-  /** For each bound, the number of values between it and the one before. Then the number above all bounds, and the sum of all values. */
+  /** One non-cumulative count per bucket, followed by the overflow count and the sum of all values. */
   readonly #cells: Float64Array;
 
-  /** Upper bounds, ascending. */
+  /** `bounds` are the buckets' upper bounds, in ascending order. */
   constructor(bounds: readonly number[]) {
     this.#bounds = bounds;
     this.#cells = new Float64Array(bounds.length + 2);
@@ -49,15 +49,15 @@ export class Distribution {
   }
 }
 
-/** One distribution for each outcome. */
+/** One distribution per value of the `result` label. */
 export class Distributions {
   readonly #bounds: readonly number[];
   readonly #parts = new Map<string, Distribution>();
 
-  /** The outcome `usual` begins with 0, because a rate does not see the event that creates a series. */
-  constructor(bounds: readonly number[], usual: string) {
+  /** The series for `defaultResult` starts at 0, because `rate()` misses the event that creates a series. */
+  constructor(bounds: readonly number[], defaultResult: string) {
     this.#bounds = bounds;
-    this.#parts.set(usual, new Distribution(bounds));
+    this.#parts.set(defaultResult, new Distribution(bounds));
   }
 
   observe(result: string, value: number): void {

@@ -1,6 +1,6 @@
 /**
- * The metrics of one process, for Prometheus. Some are counted when something happens, the others are read at a scrape. Counting costs an
- * addition; nothing here may slow a request or throw into its caller.
+ * The Prometheus metrics of one process. Some are updated on events, and the rest are read at scrape time.
+ * Recording costs one addition; nothing here may slow down a request or throw to its caller.
  */
 import { createHistogram, type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
@@ -14,7 +14,7 @@ import { AppliedCounts, type Place } from "./applied.ts";
 import { catalogue, type MetricEntry, type MetricName, metricPrefix } from "./catalogue.ts";
 import { Distribution, Distributions } from "./distribution.ts";
 
-/** The state of the process, read when metrics are asked for. */
+/** The gauge values of the process, read at scrape time. */
 export interface Gauges {
   readonly status: NodeStatus;
   readonly sessions: number;
@@ -28,16 +28,16 @@ export interface Gauges {
   readonly noteBytes: number;
   readonly noteBytesMax: number;
   readonly clusterTimeMs: number;
-  /** Of clients. */
+  /** Open client connections. */
   readonly connections: number;
   readonly connectionsMax: number;
-  /** Requests for changes that are not answered yet. */
+  /** Pending long-poll requests for changes. */
   readonly watchers: number;
 }
 
 export interface MetricsOptions {
   readonly version: string;
-  /** Undefined until the node takes part in a cluster. */
+  /** Returns the current gauge values, or undefined until the node has joined a cluster. */
   look(): Gauges | undefined;
 }
 
@@ -45,7 +45,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
   return new Metrics(options);
 }
 
-/** Kinds of garbage collection, by the bits of `performance.constants`. */
+/** Garbage collection kinds, keyed by the flags in `performance.constants`. */
 const gcKinds: Readonly<Record<number, string>> = { 1: "minor", 4: "major", 8: "incremental", 16: "weak" };
 type Role = Extract<NodeEvent, { kind: "role" }>["role"];
 type TransferResult = Extract<NodeEvent, { kind: "transfer" }>["result"];
@@ -55,9 +55,10 @@ const roles = Object.keys({ follower: 0, "pre-candidate": 0, candidate: 0, leade
 >);
 const transfers = Object.keys({ started: 0, sent: 0, aborted: 0 } satisfies Record<TransferResult, 0>);
 /**
- * Counters with a label and its values. They begin with 0, because a query for an increase does not see the event that creates a series.
+ * Labeled counters that are initialized to 0 for every label value, because `increase()` misses the event
+ * that creates a series.
  */
-const fromTheStart: readonly (readonly [MetricName, string, readonly string[]])[] = [
+const zeroInitialized: readonly (readonly [MetricName, string, readonly string[]])[] = [
   ["gc_seconds_total", "kind", Object.values(gcKinds)],
   ["raft_role_changes_total", "role", roles],
   ["raft_transfers_total", "result", transfers],
@@ -65,10 +66,10 @@ const fromTheStart: readonly (readonly [MetricName, string, readonly string[]])[
   ["snapshot_fetches_total", "result", ["done", "dropped"]],
 ];
 const microsecond = 1e-6;
-/** The usual time between two scrapes of Prometheus. */
+/** A typical Prometheus scrape interval. */
 const delayWindowMs = 30_000;
 
-/** Fields that Node's types leave out. */
+/** Adds the fields that Node's type declarations omit. */
 interface NodeGCEntry extends PerformanceEntry {
   readonly detail?: { readonly kind?: number };
 }
@@ -84,17 +85,20 @@ export class Metrics implements Timings {
   readonly #proposalSeconds: Distributions;
   readonly #readSeconds: Distributions;
   readonly #applied: AppliedCounts;
-  /** Answers by route and status. They go into the counters at a scrape, so that no request pays for the hashing of labels. */
+  /**
+   * Response counts by route and status. They are copied to the counters at scrape time, so that requests do
+   * not pay for label hashing.
+   */
   readonly #answers = new Map<string, Map<number, number>>();
   readonly #answerMs = new Map<string, number>();
   readonly #problems = new Map<string, number>(errorCodes.map((code) => [code, 0]));
-  /** By how many microseconds the ticks of the node were late. */
+  /** Histogram of tick delays, in microseconds. */
   readonly #delay = createHistogram();
-  /** Quantiles of the window before the current one. */
+  /** The delay quantiles of the previous window. */
   #delaysBefore: readonly number[] = [];
   #delaySinceMs = performance.now();
   readonly #collections: PerformanceObserver;
-  /** Milliseconds of garbage collection so far. The last collection may be missing for a moment. */
+  /** Total garbage collection time in milliseconds. May briefly lag behind the latest collection. */
   gcMs = 0;
 
   constructor(options: MetricsOptions) {
@@ -118,22 +122,22 @@ export class Metrics implements Timings {
       }
     });
     this.#collections.observe({ entryTypes: ["gc"] });
-    for (const [name, label, values] of fromTheStart)
+    for (const [name, label, values] of zeroInitialized)
       for (const value of values) this.#count(name, { [label]: value }, 0);
     this.#set("build_info", 1, { version: options.version, node: process.version });
     this.#set("start_time_seconds", performance.timeOrigin / 1_000);
   }
 
   noteCertificates({ member, http, caExpiresAt }: NodeCertificates): void {
-    const ends = { member: member.expiresAt, http: http.expiresAt, ca: caExpiresAt };
-    for (const [certificate, end] of Object.entries(ends))
-      this.#set("tls_expiry_timestamp_seconds", end.getTime() / 1_000, { certificate });
+    const expiries = { member: member.expiresAt, http: http.expiresAt, ca: caExpiresAt };
+    for (const [certificate, expiresAt] of Object.entries(expiries))
+      this.#set("tls_expiry_timestamp_seconds", expiresAt.getTime() / 1_000, { certificate });
   }
 
   #register(name: MetricName, { kind, help, labels = [] }: MetricEntry): void {
-    const shape = { name: metricPrefix + name, help, labelNames: [...labels], registers: [this.#registry] };
-    if (kind === "gauge") this.#gauges.set(name, new Gauge(shape));
-    if (kind === "counter") this.#counters.set(name, new Counter(shape));
+    const config = { name: metricPrefix + name, help, labelNames: [...labels], registers: [this.#registry] };
+    if (kind === "gauge") this.#gauges.set(name, new Gauge(config));
+    if (kind === "counter") this.#counters.set(name, new Counter(config));
   }
 
   #distribution(name: MetricName): Distribution {
@@ -141,29 +145,30 @@ export class Metrics implements Timings {
     return this.#publish(name, new Distribution(buckets));
   }
 
-  #distributions(name: MetricName, usual: string): Distributions {
+  #distributions(name: MetricName, defaultResult: string): Distributions {
     const { buckets = [] }: MetricEntry = catalogue[name];
-    return this.#publish(name, new Distributions(buckets, usual));
+    return this.#publish(name, new Distributions(buckets, defaultResult));
   }
 
   /**
-   * Registers a histogram of our own, because that of the library hashes labels at every observation. The registry needs only these fields.
+   * Registers a custom histogram, because the library's own hashes labels on every observation. The registry
+   * needs only `name` and `get`.
    */
-  #publish<Seen extends Distribution | Distributions>(name: MetricName, seen: Seen): Seen {
+  #publish<D extends Distribution | Distributions>(name: MetricName, distribution: D): D {
     const { help } = catalogue[name];
     const full = metricPrefix + name;
     const metric = {
       name: full,
-      get: async () => ({ name: full, help, type: "histogram", values: seen.samples(full) }),
+      get: async () => ({ name: full, help, type: "histogram", values: distribution.samples(full) }),
     };
     this.#registry.registerMetric(metric as unknown as Metric);
-    return seen;
+    return distribution;
   }
 
-  /** Sets a gauge. An unknown value is removed. */
+  /** Sets a gauge, or removes the series if `value` is undefined. */
   #set(name: MetricName, value: number | undefined, labels: Readonly<Record<string, string>> = {}): void {
     const gauge = this.#gauges.get(name);
-    // A gauge without labels begins at 0, which would look like a known value.
+    // An unlabeled gauge starts at 0, which would look like a real value.
     if (value === undefined) gauge?.remove(labels);
     else gauge?.set(labels, value);
   }
@@ -172,7 +177,7 @@ export class Metrics implements Timings {
     this.#counters.get(name)?.inc(labels, by);
   }
 
-  /** Sets a counter to what was summed up elsewhere. */
+  /** Sets a counter to a total that is accumulated elsewhere. */
   #sum(name: MetricName, value: number, labels: Readonly<Record<string, string>> = {}): void {
     const counter = this.#counters.get(name);
     counter?.remove(labels);
@@ -183,13 +188,13 @@ export class Metrics implements Timings {
     return this.#registry.contentType;
   }
 
-  /** All of them, in the text format of Prometheus. */
+  /** Returns all metrics in the Prometheus text format. */
   async text(): Promise<string> {
     this.#lookAtProcess();
     this.#lookAtAnswers();
     this.#lookAtApplied();
-    const sight = this.#options.look();
-    if (sight !== undefined) this.#lookAtNode(sight);
+    const gauges = this.#options.look();
+    if (gauges !== undefined) this.#lookAtNode(gauges);
     return this.#registry.metrics();
   }
 
@@ -204,8 +209,8 @@ export class Metrics implements Timings {
   }
 
   /**
-   * A scraper that reads often must not hide a stall from one that reads rarely. So the delays of a window are kept for half a minute at
-   * least, and dropped at the second scrape after that.
+   * Publishes the event loop delay. A frequent scraper must not hide a stall from an infrequent one, so each
+   * window lasts at least 30 seconds and is still reported during the next window.
    */
   #lookAtDelay(): void {
     const delay = this.#delay;
@@ -213,8 +218,8 @@ export class Metrics implements Timings {
       (late) => late * microsecond,
     );
     for (const [i, quantile] of ["0.5", "0.99", "1"].entries()) {
-      const worse = Math.max(measured[i] ?? 0, this.#delaysBefore[i] ?? 0);
-      this.#set("event_loop_delay_seconds", worse, { quantile });
+      const worst = Math.max(measured[i] ?? 0, this.#delaysBefore[i] ?? 0);
+      this.#set("event_loop_delay_seconds", worst, { quantile });
     }
     if (performance.now() - this.#delaySinceMs < delayWindowMs) return;
     this.#delaysBefore = measured;
@@ -243,8 +248,8 @@ export class Metrics implements Timings {
     for (const [reason, count] of waitsEnded) this.#sum("waits_ended_total", count, { reason });
   }
 
-  #lookAtNode(sight: Gauges): void {
-    const { status } = sight;
+  #lookAtNode(gauges: Gauges): void {
+    const { status } = gauges;
     const isLeader = status.role === "leader";
     this.#set("raft_term", status.term);
     this.#set("raft_is_leader", Number(isLeader));
@@ -267,26 +272,26 @@ export class Metrics implements Timings {
     this.#set("raft_applied_index", status.appliedIndex);
     this.#set("raft_log_bytes", status.logBytes);
     this.#set("raft_quiet_seconds", secondsOf(status.quietMs));
-    // Members come and go, so old values are removed before the current ones are set.
+    // Membership changes, so remove the old per-member series before setting the current ones.
     for (const [name, gauge] of this.#gauges) if (name.startsWith("raft_peer_")) gauge.reset();
     for (const member of members) if (member.name !== status.name) this.#lookAtPeer(member, status);
-    this.#set("sessions", sight.sessions);
-    this.#set("claims", sight.claimsHeld, { state: "held" });
-    this.#set("claims", sight.claimsWaiting, { state: "waiting" });
-    this.#set("oldest_hold_seconds", sight.oldestHoldMs / 1_000);
-    this.#set("longest_wait_seconds", sight.longestWaitMs / 1_000);
-    this.#set("resources", sight.locks, { kind: "lock" });
-    this.#set("resources", sight.semaphores, { kind: "semaphore" });
-    this.#set("notes", sight.notes);
-    this.#set("note_bytes", sight.noteBytes);
-    this.#set("note_bytes_max", sight.noteBytesMax);
-    this.#set("cluster_time_seconds", sight.clusterTimeMs / 1_000);
-    this.#set("client_connections", sight.connections);
-    this.#set("client_connections_max", sight.connectionsMax);
-    this.#set("watchers", sight.watchers);
+    this.#set("sessions", gauges.sessions);
+    this.#set("claims", gauges.claimsHeld, { state: "held" });
+    this.#set("claims", gauges.claimsWaiting, { state: "waiting" });
+    this.#set("oldest_hold_seconds", gauges.oldestHoldMs / 1_000);
+    this.#set("longest_wait_seconds", gauges.longestWaitMs / 1_000);
+    this.#set("resources", gauges.locks, { kind: "lock" });
+    this.#set("resources", gauges.semaphores, { kind: "semaphore" });
+    this.#set("notes", gauges.notes);
+    this.#set("note_bytes", gauges.noteBytes);
+    this.#set("note_bytes_max", gauges.noteBytesMax);
+    this.#set("cluster_time_seconds", gauges.clusterTimeMs / 1_000);
+    this.#set("client_connections", gauges.connections);
+    this.#set("client_connections_max", gauges.connectionsMax);
+    this.#set("watchers", gauges.watchers);
   }
 
-  /** Facts that only a leader knows are left out on other nodes. */
+  /** Publishes the metrics of one peer. Values that only the leader knows are omitted on other nodes. */
   #lookAtPeer(peer: MemberStatus, { role, lastIndex }: NodeStatus): void {
     const { name: member, matchIndex, inflightAppends, inflightBytes, roundTripMs, lastContactMs } = peer;
     this.#set("raft_peer_up", Number(peer.state === "up"), { member });
@@ -333,15 +338,15 @@ export class Metrics implements Timings {
   }
 
   /**
-   * Call it at every tick. The event loop was busy for about as long as the tick was late. A timer of its own for this measurement would wake
-   * an idle process as often as the ticks do.
+   * Must be called on every tick. The tick's delay approximates how long the event loop was busy. A dedicated
+   * timer for this would double the wakeups of an idle process.
    */
   noteTick({ lateMs, isLate }: { readonly lateMs: number; readonly isLate: boolean }): void {
     this.#delay.record(Math.max(1, Math.round(lateMs * 1_000)));
     if (isLate) this.#count("late_ticks_total");
   }
 
-  /** Counts a durable step. */
+  /** Records one durable write. */
   noteWrite(entries: number, ms: number): void {
     this.#writeSeconds.observe(ms / 1_000);
     this.#writeEntries.observe(entries);
@@ -353,7 +358,7 @@ export class Metrics implements Timings {
     this.#answerMs.set(route, (this.#answerMs.get(route) ?? 0) + ms);
   }
 
-  /** A request, or an operation of a batch, was refused with this code. */
+  /** Counts a request, or a batch operation, that failed with this error code. */
   noteProblem(code: string): void {
     this.#problems.set(code, (this.#problems.get(code) ?? 0) + 1);
   }
@@ -367,15 +372,15 @@ export class Metrics implements Timings {
   }
 
   /**
-   * Call it before the first entry applies, with the end of the log on disk, the number of sessions in the state, and the
-   * index of its snapshot or 0.
+   * Must be called before the first entry is applied, with the last entry on disk, the current number of
+   * sessions, and the snapshot index (0 if there is no snapshot).
    */
-  noteStart(found: Place, sessions: number, snapshot: number): void {
+  noteStart(lastAtStartup: Place, sessions: number, snapshot: number): void {
     this.#set("snapshot_index", snapshot);
-    this.#applied.noteStart(found, sessions);
+    this.#applied.noteStart(lastAtStartup, sessions);
   }
 
-  /** An entry was applied, and `state` is the state right after it. */
+  /** Counts one applied entry. `state` is the state immediately after it. */
   noteApplied(
     entry: Place,
     outcome: Outcome,
@@ -385,12 +390,12 @@ export class Metrics implements Timings {
     this.#applied.noteApplied(entry, outcome, changes, state);
   }
 
-  /** A snapshot of another member replaced the state, which now has this many sessions. */
+  /** Records that a snapshot from another member replaced the state. `sessions` is the new session count. */
   noteInstalled(sessions: number): void {
     this.#applied.noteInstalled(sessions);
   }
 
-  /** Ends the measurements of the process. May be called twice. */
+  /** Stops observing the process. Idempotent. */
   close(): void {
     this.#collections.disconnect();
   }
