@@ -1,6 +1,7 @@
 /**
- * Knows which clients listen for which claims, and what to propose when the last of them goes away (SEMANTICS §3, connection loss). None of
- * it is replicated: the leader keeps it in memory, and forgets it when the leadership ends.
+ * Tracks which clients are listening for which claims, and decides what to propose when the last one
+ * disconnects (SEMANTICS §3, connection loss). This state is not replicated: the leader keeps it in memory
+ * and discards it when it steps down.
  */
 import { SlotMap } from "../../base/slot-map.ts";
 import type { Claim, ClaimChange } from "../../core/locks/records.ts";
@@ -14,17 +15,29 @@ export interface CancelRequest {
 export class Attachments {
   readonly #listeners = new SlotMap<string, Set<ClaimListener>>();
   readonly #sessionListeners = new SlotMap<string, Set<SessionListener>>();
-  /** Requests under way, by session and claim. They outlive a leadership. */
+  /** Counts of in-flight requests, by session and claim. Kept across leader terms. */
   readonly #requests = new Map<string, number>();
-  /** Claims that lost a request while another one was under way. When the other one ends, they may be given up. */
+  /**
+   * Claims for which one request was aborted while another was still in flight. They may be cancelled once
+   * the other one ends.
+   */
   readonly #left = new Set<string>();
-  /** Live claims of this leadership that no answer has named yet. Older claims are left out: another leader may have told their clients. */
+  /**
+   * Live claims created in this term that no response has reported yet. Older claims are excluded, because a
+   * previous leader may have reported them.
+   */
   readonly #unheard = new Set<string>();
-  /** Waiting claims that nobody polls, each with the monotonic time at which that began. A claim is cancelled when this lasts too long. */
+  /**
+   * Waiting claims that no client is polling, each with the monotonic time at which polling stopped. They are
+   * cancelled after the grace period.
+   */
   readonly #unattendedSince = new SlotMap<string, { readonly claim: Claim; readonly since: number }>();
-  /** Claims that lost their last request before any answer named them. */
+  /** Claims whose last request was aborted before any response reported them. */
   readonly #gone = new Set<string>();
-  /** True once the first entry of this leadership is applied. Clients may know older claims from another leader. */
+  /**
+   * True once the first entry of this leader term is applied. Clients may know of older claims through a
+   * previous leader.
+   */
   #isTenured = false;
 
   watch(claimId: string, listener: ClaimListener): () => void {
@@ -38,7 +51,9 @@ export class Attachments {
     };
   }
 
-  /** `waiting` are the session's claims that wait now. */
+  /**
+   * Registers a listener for all claims of a session. `waiting` lists the claims that are currently waiting.
+   */
   watchSession(sessionId: string, waiting: Iterable<Claim>, listener: SessionListener): () => void {
     const listeners = this.#sessionListeners.get(sessionId) ?? new Set();
     this.#sessionListeners.set(sessionId, listeners.add(listener));
@@ -55,15 +70,16 @@ export class Attachments {
   }
 
   /**
-   * Counts a request for this claim as under way until the returned function is called. Call that function once. During a request of the
-   * claim's own session, its client does not count as gone.
+   * Marks a request for this claim as in flight until the returned function is called, which must happen
+   * exactly once. While the claim's own session has a request in flight, its client does not count as
+   * disconnected.
    */
   attend(sessionId: string, claimId: string): () => void {
     const key = requestKey(sessionId, claimId);
     this.#requests.set(key, (this.#requests.get(key) ?? 0) + 1);
     return () => {
-      const left = (this.#requests.get(key) ?? 1) - 1;
-      if (left > 0) this.#requests.set(key, left);
+      const remaining = (this.#requests.get(key) ?? 1) - 1;
+      if (remaining > 0) this.#requests.set(key, remaining);
       else this.#requests.delete(key);
     };
   }
@@ -72,14 +88,20 @@ export class Attachments {
     return this.#requests.has(requestKey(session.id, id));
   }
 
-  /** A request for the claim has ended. If no other is under way, the client's time to come back begins. */
+  /**
+   * Records that a request for the claim has ended. Starts the reconnect grace period unless another request
+   * is in flight.
+   */
   noteLeft(claim: Claim, monotonicMs: number): void {
     if (this.#isRequested(claim)) return;
     if (this.#left.delete(claim.id) && this.#unheard.has(claim.id)) this.#gone.add(claim.id);
     this.#noteUnattended(claim, monotonicMs);
   }
 
-  /** The last poll of the session has ended. The clients of its waiting claims have the usual time to come back. */
+  /**
+   * Records that the session's last poll has ended, and starts the reconnect grace period for its waiting
+   * claims.
+   */
   leaveSession(waiting: Iterable<Claim>, monotonicMs: number): void {
     for (const claim of waiting) this.#noteUnattended(claim, monotonicMs);
   }
@@ -90,25 +112,31 @@ export class Attachments {
 
   noteAnswered(claim: Claim, monotonicMs: number): void {
     if (claim.state === "ended") return;
-    // The client learns of the claim from this answer.
+    // This response reports the claim to its client.
     this.#noteHeard(claim.id);
     this.#noteUnattended(claim, monotonicMs);
   }
 
   #noteUnattended(claim: Claim, monotonicMs: number): void {
-    const wants = claim.state === "waiting" && claim.terms.cancelOnDisconnect;
-    // The map is in the order of time, so a claim that was polled again goes to the end.
+    const shouldCancel = claim.state === "waiting" && claim.terms.cancelOnDisconnect;
+    // Reinsert the claim to keep the map ordered by time.
     this.#unattendedSince.delete(claim.id);
-    if (wants && !this.#isAttended(claim)) this.#unattendedSince.set(claim.id, { claim, since: monotonicMs });
+    if (shouldCancel && !this.#isAttended(claim)) this.#unattendedSince.set(claim.id, { claim, since: monotonicMs });
   }
 
-  /** A new leader does not know which clients were attached. All of them get the full time to come back. */
+  /**
+   * Gives every waiting claim the full grace period, because a new leader does not know which clients were
+   * connected.
+   */
   startTerm(waiting: Iterable<Claim>, monotonicMs: number): void {
     this.#isTenured = true;
     for (const claim of waiting) this.#noteUnattended(claim, monotonicMs);
   }
 
-  /** A request ended without an answer. Returns the cancel to propose, if any: none while another request is under way. */
+  /**
+   * Handles a request that was aborted before its response. Returns the cancel to propose, if any. Never
+   * cancels while another request is in flight.
+   */
   abandon(claim: Claim): CancelRequest | undefined {
     if (!claim.terms.cancelOnDisconnect || this.#isAttended(claim)) return undefined;
     if (this.#isRequested(claim)) {
@@ -122,13 +150,16 @@ export class Attachments {
     return claim.state === "held" ? this.#giveBack(claim) : undefined;
   }
 
-  /** The cancel that gives back a hold which no answer has named. Undefined when an answer has named it. */
+  /** Returns the cancel that releases a grant, or undefined if a response has already reported the claim. */
   #giveBack(claim: Claim): CancelRequest | undefined {
     if (!this.#unheard.has(claim.id) || claim.grant === undefined) return undefined;
     return { claimId: claim.id, fence: claim.grant.fence };
   }
 
-  /** An entry was applied. Call it before any request is answered with the outcome. */
+  /**
+   * Records the claims that an applied entry created. Must be called before any response reports the entry's
+   * outcome.
+   */
   noteNew(changes: readonly ClaimChange[]): void {
     if (!this.#isTenured) return;
     for (const { claim, state } of changes) {
@@ -137,52 +168,62 @@ export class Attachments {
     }
   }
 
-  /** Somebody else is sent to this hold, so it is not given back when its own client has gone. */
+  /**
+   * Marks a claim as known to a client, so that its hold is not released when the original requester
+   * disconnects.
+   */
   #noteHeard(claimId: string): void {
     this.#unheard.delete(claimId);
     this.#gone.delete(claimId);
   }
 
-  /** Tells the listeners of a change. Returns the cancel to propose when the claim was granted after its client had gone. */
+  /**
+   * Notifies the listeners of a change. Returns the cancel to propose if the claim was granted after its
+   * client disconnected.
+   */
   handleChange(change: ClaimChange, view: () => View): CancelRequest | undefined {
     const { claim } = change;
     if (change.state === "waiting") return undefined;
     const listeners = this.#listeners.get(claim.id);
     this.#listeners.delete(claim.id);
     this.#unattendedSince.delete(claim.id);
-    const wasGone = this.#gone.delete(claim.id);
+    const wasDisconnected = this.#gone.delete(claim.id);
     if (change.state === "ended") {
       this.#unheard.delete(claim.id);
       this.#left.delete(claim.id);
     }
     if (listeners !== undefined) for (const listener of listeners) listener(claim, view());
-    const ofSession = this.#sessionListeners.get(claim.session.id);
-    if (ofSession !== undefined) {
+    const sessionListeners = this.#sessionListeners.get(claim.session.id);
+    if (sessionListeners !== undefined) {
       this.#sessionListeners.delete(claim.session.id);
-      for (const listener of ofSession) listener(view());
+      for (const listener of sessionListeners) listener(view());
     }
-    return change.state === "held" && wasGone && listeners === undefined && ofSession === undefined
+    return change.state === "held" && wasDisconnected && listeners === undefined && sessionListeners === undefined
       ? this.#giveBack(claim)
       : undefined;
   }
 
-  /** Waiting claims that nobody has polled for `graceMs`. Each is returned once. */
+  /** Removes and returns the waiting claims that have not been polled for `graceMs`. */
   takeUnattended(monotonicMs: number, graceMs: number): readonly Claim[] {
-    const old: Claim[] = [];
-    // The map is in the order of time, so the first claim that has not waited long enough ends the search.
+    const expired: Claim[] = [];
+    // The map is ordered by time, so stop at the first claim that is still within its grace period.
     for (const { claim, since } of this.#unattendedSince.values()) {
       if (monotonicMs - since < graceMs) break;
-      old.push(claim);
+      expired.push(claim);
     }
-    for (const { id } of old) this.#unattendedSince.delete(id);
-    // A request may still wait for a majority before it can watch the claim. When it ends, the time begins again.
-    return old.filter((claim) => !this.#isRequested(claim));
+    for (const { id } of expired) this.#unattendedSince.delete(id);
+    // A request may still be waiting for a quorum before it can watch the claim. The grace period restarts
+    // when that request ends.
+    return expired.filter((claim) => !this.#isRequested(claim));
   }
 
-  /** This node stopped leading: the clients that listen here must ask the next leader. */
+  /**
+   * Clears the term's state when this node steps down, and notifies all listeners so that their clients retry
+   * on the next leader.
+   */
   endTerm(view: View): void {
     const all = [...this.#listeners.values()];
-    const ofSessions = [...this.#sessionListeners.values()];
+    const allSessionListeners = [...this.#sessionListeners.values()];
     this.#listeners.clear();
     this.#sessionListeners.clear();
     this.#isTenured = false;
@@ -191,23 +232,26 @@ export class Attachments {
     this.#unattendedSince.clear();
     this.#gone.clear();
     for (const listeners of all) for (const listener of listeners) listener(undefined, view);
-    for (const listeners of ofSessions) for (const listener of listeners) listener(undefined);
+    for (const listeners of allSessionListeners) for (const listener of listeners) listener(undefined);
   }
 }
 
-/** The space separates the two ids, because a session id has none. */
+/** A space is a safe separator, because session IDs never contain one. */
 function requestKey(sessionId: string, claimId: string): string {
   return `${sessionId} ${claimId}`;
 }
 
 /**
- * Grants that no client has heard of and that are being given back. Until the cancel is applied, no answer may name such a grant: a client
- * would believe in a hold that is about to end. SEMANTICS §3 (connection loss).
+ * Tracks grants that were never reported to a client and are being cancelled. Until the cancel is applied, no
+ * response may report such a grant, or a client would rely on a hold that is about to end. SEMANTICS §3
+ * (connection loss).
  */
 export class UndeliveredGrants {
   readonly #claims = new Set<string>();
   #answersHeldBack: (() => void)[] = [];
-  /** Claims that were abandoned while answers waited for earlier ones. They are looked at again afterwards. */
+  /**
+   * Claims that were abandoned while responses were deferred for earlier ones. They are rechecked afterwards.
+   */
   #abandonedLater: string[] = [];
 
   get isEmpty(): boolean {
@@ -219,11 +263,12 @@ export class UndeliveredGrants {
   }
 
   /**
-   * Returns false when the claim must wait, because answers already wait for earlier claims. Otherwise impatient clients could delay these
-   * answers for ever. `isAnswerWaiting`: answers that are not held back here wait too.
+   * Adds a claim, or postpones it and returns false if responses are already waiting for earlier claims.
+   * Otherwise, clients that keep disconnecting could delay those responses forever. `isResponseWaiting` is
+   * true if responses other than the ones deferred here are waiting.
    */
-  add(claimId: string, isAnswerWaiting: boolean): boolean {
-    if (!this.isEmpty && (isAnswerWaiting || this.#answersHeldBack.length > 0)) {
+  add(claimId: string, isResponseWaiting: boolean): boolean {
+    if (!this.isEmpty && (isResponseWaiting || this.#answersHeldBack.length > 0)) {
       this.#abandonedLater.push(claimId);
       return false;
     }
@@ -235,15 +280,15 @@ export class UndeliveredGrants {
     this.#claims.delete(claimId);
   }
 
-  holdBack(answer: () => void): void {
-    this.#answersHeldBack.push(answer);
+  holdBack(respond: () => void): void {
+    this.#answersHeldBack.push(respond);
   }
 
-  /** The answers that may be given now. */
+  /** Removes and returns the deferred responses. */
   takeAnswers(): readonly (() => void)[] {
-    const answers = this.#answersHeldBack;
+    const responses = this.#answersHeldBack;
     this.#answersHeldBack = [];
-    return answers;
+    return responses;
   }
 
   takeAbandoned(): readonly string[] {
@@ -252,7 +297,7 @@ export class UndeliveredGrants {
     return abandoned;
   }
 
-  /** The leadership has ended. `takeAnswers` still returns the answers that were held back. */
+  /** Resets the claims when the leader term ends. `takeResponses` still returns the deferred responses. */
   clear(): void {
     this.#claims.clear();
     this.#abandonedLater = [];

@@ -1,11 +1,12 @@
 /**
- * The newest changes of claims, in the order in which this node applied them: who waits, who holds, and whose claim has ended. They are
- * no part of the replicated state and of no snapshot. A started node fills the list again from the entries of its log.
+ * A bounded feed of recent claim changes (waiting, held, ended), in the order in which this node applied
+ * them. The feed is not part of the replicated state or of snapshots. After a restart, it is rebuilt from the
+ * log.
  */
 import type { ResourceRequest } from "../../core/locks/commands.ts";
 import { type Claim, type ClaimChange, type ClaimEndReason, isKey } from "../../core/locks/records.ts";
 
-/** A copy of what matters, because a claim goes on changing. */
+/** An immutable copy of the relevant fields, because the claim itself keeps changing. */
 export interface Change {
   readonly revision: number;
   readonly wallMs: number;
@@ -15,17 +16,20 @@ export interface Change {
   readonly label: string;
   readonly owner: string | undefined;
   readonly asked: readonly ResourceRequest[];
-  /** The permits that a claim of one semaphore has from now on. */
+  /** For a claim on a single semaphore, the number of permits after this change. */
   readonly permits: number | undefined;
   readonly fence: number | undefined;
-  /** For a hold: how long it waited. For an end: how long it was held, or waited if it has no fence. */
+  /**
+   * For a grant, how long the claim waited. For an ended claim, how long it was held, or how long it waited
+   * if it was never granted.
+   */
   readonly lastedMs: number;
   readonly reason: ClaimEndReason | undefined;
-  /** The reason that an operator gave for the end. */
+  /** The reason that the operator gave for ending the claim. */
   readonly note: string | undefined;
-  /** Present when an operator takes the hold back: its holder has so much time left. */
+  /** Set if an operator is revoking the hold: the time that the holder has left. */
   readonly leftMs: number | undefined;
-  /** Present when the holder has written the note of the lock in `asked`. */
+  /** The new note, if the holder wrote the note of the lock in `asked`. */
   readonly noted: string | undefined;
 }
 
@@ -35,11 +39,17 @@ export interface ChangesBounds {
 }
 
 const defaultBounds: ChangesBounds = { count: 50_000, bytes: 18_000_000 };
-/** Memory of a change without its texts. */
+/** Memory used by one change, excluding its strings. */
 const recordBytes = 160;
-/** The oldest changes are forgotten in parts of this share, because each time the others must move. */
-const forgottenShare = 1 / 50;
-/** An entry that fills more than this share of the list is not kept: all its changes would have to be in one answer. */
+/**
+ * The fraction of the list that is evicted at a time. Eviction is batched because it shifts the remaining
+ * changes.
+ */
+const evictionShare = 1 / 50;
+/**
+ * An entry whose changes exceed this fraction of the list is not kept, because they would all have to fit in
+ * one response.
+ */
 const entryShare = 1 / 4;
 
 export class Changes {
@@ -50,7 +60,7 @@ export class Changes {
   #completeAfter: number;
   #waiting: (() => void)[] = [];
 
-  /** `revision`: that of the state to which the first entry will be applied. */
+  /** `revision` is the revision of the state before the first entry is applied. */
   constructor(revision: number, bounds = defaultBounds) {
     this.#completeAfter = revision;
     this.#bounds = bounds;
@@ -61,12 +71,12 @@ export class Changes {
     return this.#completeAfter;
   }
 
-  /** The oldest first. Valid until the next entry applies. */
+  /** The changes, oldest first. Valid until the next entry is applied. */
   get list(): readonly Change[] {
     return this.#list;
   }
 
-  /** The place in `list` of the first change after a revision. */
+  /** Returns the index in `list` of the first change after `revision`. */
   placeAfter(revision: number): number {
     let from = 0;
     let to = this.#list.length;
@@ -78,12 +88,15 @@ export class Changes {
     return from;
   }
 
-  /** Calls `run` once, after the next entry that changes something. It runs inside the node's turn, so it must not throw. */
+  /**
+   * Calls `run` once, after the next entry that produces a change. It runs inside the node's turn and must
+   * not throw.
+   */
   onNext(run: () => void): void {
     this.#waiting.push(run);
   }
 
-  /** An entry was applied. `changes` need to be valid only until this returns. */
+  /** Records the changes of an applied entry. `changes` only needs to stay valid during this call. */
   note(revision: number, wallMs: number, changes: readonly ClaimChange[]): void {
     if (changes.length === 0) return;
     const before = { count: this.#list.length, bytes: this.#bytes };
@@ -94,15 +107,15 @@ export class Changes {
       this.#bytes += bytesOf(change);
     }
     const { count, bytes } = this.#bounds;
-    const isTooMuch =
+    const isTooLarge =
       this.#list.length - before.count > count * entryShare ||
       this.#bytes - before.bytes > bytes * entryShare;
-    if (isTooMuch) return this.forgetAll(revision);
+    if (isTooLarge) return this.forgetAll(revision);
     while (this.#list.length > count || this.#bytes > bytes) this.#forgetOldest();
     if (this.#list.length > before.count) this.#tell();
   }
 
-  /** The state is that of `revision` now, and it is not known how it came about. */
+  /** Clears the feed after the state jumped to `revision` through changes that are not available. */
   forgetAll(revision: number): void {
     this.#list = [];
     this.#bytes = 0;
@@ -110,9 +123,9 @@ export class Changes {
     this.#tell();
   }
 
-  /** Forgets whole revisions: readers get all changes of a revision or none. */
+  /** Evicts whole revisions, so that readers get either all changes of a revision or none. */
   #forgetOldest(): void {
-    let count = Math.ceil(this.#list.length * forgottenShare);
+    let count = Math.ceil(this.#list.length * evictionShare);
     const { revision } = this.#list[count - 1] as Change;
     while (this.#list[count]?.revision === revision) count++;
     for (const change of this.#list.splice(0, count)) this.#bytes -= bytesOf(change);
@@ -121,15 +134,16 @@ export class Changes {
 
   #tell(): void {
     if (this.#waiting.length === 0) return;
-    const waiting = this.#waiting;
+    const callbacks = this.#waiting;
     this.#waiting = [];
-    for (const run of waiting) run();
+    for (const run of callbacks) run();
   }
 }
 
 /**
- * True for what nobody would call a change of a lock: a claim that was granted or refused without a wait has also been in the queue for a
- * moment, and a refused one never was more. A Redis client that renews its lock keeps the same hold.
+ * Returns true for changes that are not worth reporting: the momentary queueing of a claim that was granted
+ * or rejected immediately, the end of a rejected claim, and a Redis client's renewal of a hold that it
+ * already has.
  */
 function isMomentary({ claim, state }: ClaimChange, revision: number): boolean {
   if (state === "waiting") return claim.state !== "waiting";
@@ -166,7 +180,7 @@ function noteOf({ revocation, session }: Claim, reason: ClaimEndReason | undefin
   return reason === "session-killed" ? session.end?.note : undefined;
 }
 
-/** A character may take two bytes. */
+/** Estimates the memory of a change, at two bytes per character. */
 function bytesOf({ claimId, label, owner, asked, note, noted }: Change): number {
   let characters = claimId.length + label.length + (owner?.length ?? 0) + (note?.length ?? 0);
   characters += noted?.length ?? 0;

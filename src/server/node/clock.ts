@@ -1,13 +1,15 @@
 /**
- * The leader's cluster clock, which gives entries their time stamps (SEMANTICS rule 2). It runs only while this node leads and a majority
- * answers, in capped steps, so a pause, a partition or a time without a leader never counts, and cluster time never runs faster than real
- * time. Wall clocks never enter.
+ * The leader's cluster clock, which timestamps log entries (SEMANTICS rule 2). It advances only while this
+ * node is the leader and a quorum responds, and only in capped steps. Pauses, partitions and leaderless
+ * periods therefore never count, and cluster time never runs faster than real time. Wall clocks are never
+ * used.
  */
 
 export interface ClusterClock {
   /**
-   * Cluster time now, whole milliseconds, at least `lastStampMs`. When `mayRun`, it first adds the time since the last call, but at most
-   * `stepMaxMs`. Time that was not added never counts.
+   * Returns the current cluster time in whole milliseconds, never less than `lastStampMs`. If `mayRun` is
+   * set, first advances the clock by the time since the last call, capped at `stepMaxMs`. Skipped time is
+   * never made up.
    */
   stamp(now: {
     readonly monotonicMs: number;
@@ -17,8 +19,9 @@ export interface ClusterClock {
 }
 
 /**
- * Creates the clock of one term. It continues from the stamp of the last entry. `monotonicMs` must be read after the core said that this
- * node leads. `stepMaxMs` is two ticks: more than that between two calls means that this process did not run.
+ * Creates the clock for one term, continuing from the last entry's timestamp. `monotonicMs` must be read
+ * after Raft reported that this node is the leader. `stepMaxMs` is two ticks: a longer gap between calls
+ * means that the process was stalled.
  */
 export function createClusterClock(from: {
   readonly stepMaxMs: number;
@@ -30,9 +33,9 @@ export function createClusterClock(from: {
   let base = from.monotonicMs;
   return {
     stamp({ monotonicMs, lastStampMs, mayRun }) {
-      const passed = Math.max(0, monotonicMs - base);
+      const elapsed = Math.max(0, monotonicMs - base);
       base = monotonicMs;
-      if (mayRun) value += Math.min(passed, stepMaxMs);
+      if (mayRun) value += Math.min(elapsed, stepMaxMs);
       value = Math.max(value, lastStampMs);
       return Math.floor(value);
     },

@@ -1,7 +1,7 @@
 /**
- * The interface of a running node for the rest of the process: propose a command, read, watch a claim, look at its state. The HTTP layer is
- * written against this file alone. Every callback runs synchronously inside the node's own turn. It must not throw, and the records that it
- * is given are valid only until it returns.
+ * The interface that a running node exposes to the rest of the process: propose a command, read, watch a
+ * claim, inspect the status. The HTTP layer depends only on this file. Every callback runs synchronously
+ * inside the node's turn. It must not throw, and the records passed to it are valid only until it returns.
  */
 import type { KeepAliveItem, Unstamped } from "../../core/locks/commands.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
@@ -10,48 +10,62 @@ import type { ChangeRefusal } from "../../core/raft/types.ts";
 import type { Joiner } from "../transport/contract.ts";
 import type { Changes } from "./change-feed.ts";
 
-/** The node adds the stamp. */
+/** A command without its timestamp, which the node adds. */
 export type Proposal = Unstamped;
 
-/** How a proposal ended. */
+/** The result of a proposal. */
 export type Reply<T> =
   /** The entry was applied at `revision` in this leader's own term, so the outcome is final. */
   | { readonly kind: "applied"; readonly outcome: T; readonly revision: number }
   | NotLeading
-  /** It may or may not have happened, or still happen: leadership was lost. Retry with the same ids. */
+  /** Leadership was lost, so the command may or may not take effect. Retry with the same IDs. */
   | { readonly kind: "indeterminate" }
-  /** It did not happen and never will: the node's queue or its log is full, or there is no memory for more texts or claims. */
+  /**
+   * The command did not and will not take effect: the queue or the log is full, or there is no memory for
+   * more notes or claims.
+   */
   | { readonly kind: "overloaded"; readonly reason: "queue" | "log-full" | "notes" | "claims" }
-  /** It did not happen: no member could receive or decode its entry. The checks of the request should have refused it. */
+  /**
+   * The command did not take effect, because no member could receive or decode its entry. Request validation
+   * should have rejected it.
+   */
   | { readonly kind: "unwritable" };
 
-/** Nothing was proposed or read here. `leader` is the name of the member that leads, if one is known. */
+/** This node is not the leader, so nothing was proposed or read. `leader` is the leader's name, if known. */
 export interface NotLeading {
   readonly kind: "not-leader";
   readonly leader: string | undefined;
 }
 
-/** A confirmed read: nothing that was acknowledged before it began is missing from `view`. */
+/**
+ * The result of a linearizable read. `view` includes everything that was acknowledged before the read began.
+ */
 export type ReadReply = { readonly kind: "confirmed"; readonly view: View } | NotLeading;
 
-/** The applied state, and the cluster time from which remaining times are computed. Only for reading. */
+/** A read-only view of the applied state, with the cluster time for computing remaining durations. */
 export interface View {
   readonly state: ReadableState;
-  /** Cluster time now: the leader's running clock; on other nodes the stamp of the last applied entry. */
+  /**
+   * The current cluster time: the running clock on the leader, and the last applied entry's timestamp on
+   * other nodes.
+   */
   readonly clusterTimeMs: number;
   readonly revision: number;
 }
 
-/** Called when the watched claim was granted or ended, or (`undefined`) when this node stopped leading. */
+/** Called when the watched claim is granted or ends, or with `undefined` when this node steps down. */
 export type ClaimListener = (claim: Claim | undefined, view: View) => void;
 
-/** Called when a claim of the watched session was granted or ended, or (`undefined`) when this node stopped leading. */
+/**
+ * Called when a claim of the watched session is granted or ends, or with `undefined` when this node steps
+ * down.
+ */
 export type SessionListener = (view: View | undefined) => void;
 
 export interface NodeStatus {
-  /** Present once this node is no member any more. It redirects its clients and ends soon. */
+  /** Set once this node has been removed from the cluster. It redirects its clients and exits soon. */
   readonly isRemoved?: boolean;
-  /** `name` of this node and of the leader it knows. */
+  /** The names of this node and of the leader, if one is known. */
   readonly name: string;
   readonly leader: string | undefined;
   readonly role: "leader" | "follower" | "candidate";
@@ -61,39 +75,47 @@ export interface NodeStatus {
   readonly appliedIndex: number;
   readonly lastIndex: number;
   /**
-   * How many committed entries are not applied here, as far as other members have named them. Entries that have only just been committed do
-   * not count, because under load there are always some.
+   * The number of entries that other members report as committed but that this node has not applied. Excludes
+   * very recent commits, because under load there are always some.
    */
   readonly missing: number;
-  /** The snapshot that this node fetches in place of entries. */
+  /** The snapshot that this node is fetching instead of entries, if any. */
   readonly fetching: FetchStatus | undefined;
   readonly logBytes: number;
-  /** True once the cluster's settings are in force: before, no command is accepted. */
+  /**
+   * True once the cluster is bootstrapped and its settings are in effect. No command is accepted before that.
+   */
   readonly isFounded: boolean;
-  /** True when this node leads, has committed in its term, and the cluster is founded. */
+  /** True if this node is the leader, has committed an entry in its term, and the cluster is bootstrapped. */
   readonly isServing: boolean;
-  /** Milliseconds since this node last heard from a leader or, leading, from a majority; undefined when never. */
+  /**
+   * Milliseconds since the last contact with the leader or, on the leader, with a quorum. Undefined before
+   * the first contact.
+   */
   readonly quietMs: number | undefined;
-  /** All members that the newest configuration of this node's log names. */
+  /** All members in the latest configuration in this node's log. */
   readonly members: readonly MemberStatus[];
   readonly configuration: {
-    /** Index of the entry that holds it. A change names this index, so that it is refused if another change came first. */
+    /**
+     * The index of the configuration entry. A membership change cites this index, so that it is rejected if
+     * another change came first.
+     */
     readonly index: number;
     readonly phase: ChangePhase;
     readonly isCommitted: boolean;
     readonly quorum: number;
   };
-  /** Nodes that wait to be added to the cluster and are connected to this one. */
+  /** The nodes that are connected to this one and waiting to join. */
   readonly joiners: readonly Joiner[];
 }
 
 export interface FetchStatus {
-  /** The last entry that it covers. */
+  /** The index of the last entry that the snapshot covers. */
   readonly index: number;
-  /** The name of the member that sends it. */
+  /** The name of the member that is sending the snapshot. */
   readonly from: string;
   readonly bytes: number;
-  /** Undefined until the first part has come. */
+  /** The total size in bytes. Undefined until the first part arrives. */
   readonly total: number | undefined;
 }
 
@@ -103,65 +125,86 @@ export interface MemberStatus {
   readonly member: string;
   /** A learner receives the log and has no vote yet. */
   readonly role: "leader" | "follower" | "learner";
-  /** True when a change under way removes this member. It keeps its vote until the change is done. */
+  /**
+   * True if a membership change in progress removes this member. It keeps its vote until the change
+   * completes.
+   */
   readonly isLeaving: boolean;
   readonly state: "up" | "down";
   /** Known to the leader only. */
   readonly matchIndex: number | undefined;
-  /** Bytes of the snapshot that it has fetched so far, in place of compacted entries. Known to the leader only. */
+  /**
+   * The snapshot bytes that the member has fetched so far, if it needs compacted entries. Known to the leader
+   * only.
+   */
   readonly fetchedBytes: number | undefined;
-  /** Appends that it has not answered, and the bytes of their commands. Known to the leader only. */
+  /** The number of unacknowledged appends and the size of their commands. Known to the leader only. */
   readonly inflightAppends: number | undefined;
   readonly inflightBytes: number | undefined;
-  /** From a heartbeat to its answer, smoothed. Known to the leader only, once there was one. */
+  /** The smoothed heartbeat round-trip time. Known to the leader only, after the first heartbeat response. */
   readonly roundTripMs: number | undefined;
   readonly lastContactMs: number | undefined;
-  /** The end of its certificate, while it is connected over TLS. */
+  /** The expiry of the member's certificate, while it is connected over TLS. */
   readonly certificateExpiresAt?: Date | undefined;
 }
 
 export interface HoldfastNode {
-  /** The newest term that this node knows. Every HTTP answer names it, so reading it must cost nothing. */
+  /** This node's current term. Every HTTP response includes it, so reading it must be cheap. */
   readonly term: number;
-  /** True when this node leads, the cluster is founded, and everything that was committed before this term is applied. */
+  /**
+   * True if this node is the leader, the cluster is bootstrapped, and all entries committed in earlier terms
+   * are applied.
+   */
   readonly isServing: boolean;
-  /** The answer for a request that only a leader can serve. Undefined while this node leads, as far as it knows. */
+  /**
+   * Returns the `not-leader` result for requests that need the leader, or undefined while this node considers
+   * itself the leader.
+   */
   notLeading(): NotLeading | undefined;
-  /** Calls `reply` exactly once. */
+  /** Proposes a command. Calls `reply` exactly once. */
   propose(proposal: Proposal, reply: (reply: Reply<Outcome>) => void): void;
-  /** Renews one session. Many renewals share one entry. They are refused only when the log has no room left. */
+  /**
+   * Renews one session. Renewals are batched into shared entries, and are rejected only if the log is
+   * completely full.
+   */
   keepAlive(item: KeepAliveItem, reply: (reply: Reply<KeepAliveOutcome>) => void): void;
-  /** A linearizable read. Calls `reply` exactly once. */
+  /** Performs a linearizable read. Calls `reply` exactly once. */
   read(reply: (reply: ReadReply) => void): void;
-  /** The applied state of this node, possibly old. */
+  /** Returns this node's applied state, which may be stale. */
   staleView(): View;
-  /** The newest changes of claims that this node has applied. */
+  /** The recent claim changes that this node has applied. */
   readonly changes: Changes;
   /**
-   * The applied state with the leader's running clock, to decide what to propose next. Undefined while this node does not lead and serve.
+   * Returns the applied state with the leader's running clock, for deciding what to propose next. Returns
+   * undefined unless this node is a serving leader.
    */
   leaderView(): View | undefined;
   /**
-   * Watches a claim, whose client counts as connected meanwhile. Returns a function that ends this and may be called twice. Register the
-   * listener in the callback that showed the claim waiting, so that no change is missed.
+   * Watches a claim, and treats its client as connected in the meantime. Returns an idempotent function that
+   * stops watching. To avoid missing a change, register the listener inside the callback that reported the
+   * claim as waiting.
    */
   watchClaim(claimId: string, listener: ClaimListener): () => void;
   /**
-   * Call it when a request that names this session and this claim begins. If the claim belongs to the session, its client does not count as
-   * gone until the returned function is called. Call that function once.
+   * Must be called when a request for this session and claim begins. If the claim belongs to the session, its
+   * client counts as connected until the returned function is called, which must happen exactly once.
    */
   attend(sessionId: string, claimId: string): () => void;
-  /** Watches all claims of a live session at once. The client counts as connected for each of them. */
+  /** Watches all claims of a live session. The client counts as connected for each of them. */
   watchSession(sessionId: string, listener: SessionListener): () => void;
-  /** Call it when an answer that names this claim is written: its client then knows the claim and may come back for it. */
+  /**
+   * Must be called when a response that reports this claim is written. From then on, the client knows of the
+   * claim and may reconnect for it.
+   */
   noteAnswered(claimId: string): void;
   /**
-   * Call it when a request for this claim was closed before its answer was written. If no other request is under way and the claim has
-   * `cancelOnDisconnect`, a waiting claim is cancelled, and a grant that no answer has named is given back.
+   * Must be called when a request for this claim is closed before its response is written. If the claim has
+   * `cancelOnDisconnect` and no other request is in flight, cancels a waiting claim or releases a grant that
+   * no response has reported.
    */
   abandon(claimId: string): void;
   status(): NodeStatus;
-  /** Begins to hand the leadership over. `to` is the name of a member; without it, the core chooses one. */
+  /** Starts a leadership transfer to the member named `to`. If `to` is undefined, Raft picks the target. */
   transferLeadership(
     to: string | undefined,
   ):
@@ -169,25 +212,34 @@ export interface HoldfastNode {
     | NotLeading
     | { readonly kind: "refused"; readonly reason: string };
   /**
-   * Begins a change of the members. `expected`: index of the configuration that the caller has seen; without it, the newest one counts.
-   * `isDryRun`: only computes the result, and changes nothing.
+   * Starts a membership change. `expected` is the configuration index that the caller last saw, and defaults
+   * to the latest. `isDryRun` computes the result without changing anything.
    */
   changeMembers(
-    ask: MembershipRequest,
-    more: { readonly expected?: number | undefined; readonly isDryRun?: boolean | undefined },
+    request: MembershipRequest,
+    options: { readonly expected?: number | undefined; readonly isDryRun?: boolean | undefined },
   ): MembersAnswer;
-  /** Makes a snapshot of what is applied here, unless there is one. Calls `reply` once, at once or later. */
+  /**
+   * Snapshots the applied state, unless a snapshot of it already exists. Calls `reply` once, possibly
+   * synchronously.
+   */
   snapshot(reply: (reply: SnapshotReply) => void): void;
-  /** A part of the file of a snapshot; undefined when it is not there any more, or this node stops. */
+  /**
+   * Reads part of a snapshot file. Replies with undefined if the snapshot no longer exists or this node is
+   * stopping.
+   */
   snapshotPart(
     index: number,
     offset: number,
     bytesMax: number,
-    reply: (piece: SnapshotPiece | undefined) => void,
+    reply: (chunk: SnapshotPiece | undefined) => void,
   ): void;
 }
 
-/** `index`: the last entry that it covers. `bytes`: of its file. */
+/**
+ * The result of a snapshot request. `index` is the last entry that the snapshot covers, and `bytes` is its
+ * file size.
+ */
 export type SnapshotReply =
   | { readonly kind: "made"; readonly index: number; readonly bytes: number }
   | { readonly kind: "failed"; readonly why: string };
@@ -201,12 +253,13 @@ export interface SnapshotPiece {
 export type ChangePhase = "at-rest" | "catching-up" | "joint";
 
 /**
- * A change that an operator asks for. `incarnation` selects the new node when two of its name wait. `peer` and `http` replace the addresses
- * that the node announces; both are given, or none.
+ * A membership change requested by an operator. `incarnation` selects the new node if two with the same name
+ * are waiting to join. `peer` and `http` override the addresses that the node announces, and must be given
+ * together.
  */
 export type MembershipRequest =
   | ({ readonly kind: "add"; readonly name: string } & JoinRequest)
-  /** The waiting node `by` takes the place of the member `name`. Without `by`, the new node has the same name. */
+  /** The joining node `by` replaces the member `name`. `by` defaults to the same name. */
   | ({ readonly kind: "replace"; readonly name: string; readonly by?: string | undefined } & JoinRequest)
   | { readonly kind: "remove"; readonly name: string };
 
@@ -216,30 +269,33 @@ export interface JoinRequest {
   readonly http?: string | undefined;
 }
 
-/** The number of members that may fail, and that must run, for a set of voters. */
+/** The quorum size and fault tolerance of a set of voters. */
 export interface QuorumFacts {
   readonly voters: readonly string[];
-  /** The number of voters that must run and reach each other. */
+  /** The number of voters that must be running and able to reach each other. */
   readonly quorum: number;
   /** The number of voters that may be down. */
   readonly mayFail: number;
 }
 
 /**
- * `unknown`: no member has that name; `names` are the members. `not-waiting`: the leader sees no node of that name that waits to join;
- * `names` are the nodes that wait. `ambiguous`: two nodes of that name wait; `names` are their ids. `name-taken`: a member, whose id is in
- * `names`, has that name, and the waiting node can only replace it.
+ * Why a membership change cannot be planned:
+ * - `unknown`: no member has that name. `names` lists the members.
+ * - `not-waiting`: the leader sees no joining node with that name. `names` lists the joining nodes.
+ * - `ambiguous`: two joining nodes have that name. `names` lists their IDs.
+ * - `name-taken`: a member already has that name, so the joining node can only replace it. `names` holds its
+ *   ID.
  */
 export type PlanRefusal = "unknown" | "not-waiting" | "ambiguous" | "name-taken";
 
 export type MembersAnswer =
   | {
       /**
-       * `started`: the change is in the log at `index`, and the leader completes it. `done`: the members are as asked, or will be after a
-       * change that is under way.
+       * `started`: the change is in the log at `index`, and the leader will complete it. `done`: the
+       * membership is already as requested, or will be once the change in progress completes.
        */
       readonly kind: "started" | "done" | "dry-run";
-      /** Index of the newest configuration. */
+      /** The index of the latest configuration. */
       readonly index: number;
       readonly before: QuorumFacts;
       readonly after: QuorumFacts;

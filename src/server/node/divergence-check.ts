@@ -1,9 +1,12 @@
 /**
- * Checks that all members get the same results from the same entries (SEMANTICS rule 7, I12). Each member hashes what its entries did, span
- * by span, and sends the result to the others. A member that stands alone against a majority has faulty memory or a faulty build: its
- * answers may be wrong, so it must end. This file only judges; the driver ends the process.
- * Only outcomes, grants, ends and totals are compared: everything that a client could notice. Comparing every record would take time in
- * proportion to the state; the hash of a snapshot does that whenever a snapshot is read.
+ * Checks that all members get the same results from the same entries (SEMANTICS rule 7, I12). Each member
+ * hashes the effects of every span of entries and sends the hash to its peers. A member that disagrees with a
+ * quorum has faulty memory or a faulty build, and must stop before it serves incorrect data. This file only
+ * detects divergence; the driver stops the process.
+ *
+ * The hash covers what a client could observe: outcomes, grants, ended claims and totals. Hashing every
+ * record would take time proportional to the state size; the snapshot hash does that whenever a snapshot is
+ * read.
  */
 import { createHasher, type Hasher } from "../../base/hash.ts";
 import type { Tally } from "../../core/codec/message.ts";
@@ -12,39 +15,48 @@ import type { ClaimChange, LockState } from "../../core/locks/records.ts";
 import { isQuorum } from "../../core/raft/configuration.ts";
 import type { Configuration, LogIndex, MemberId } from "../../core/raft/types.ts";
 
-/** The number of entries in a span. Each span ends at a multiple of this number, so all members compare the same entries. */
+/**
+ * The number of entries in a span. Spans end at multiples of this number, so all members compare the same
+ * entries.
+ */
 export const spanEntries = 256;
 
-/** The newest spans that are kept of each member. A member that is farther behind is compared once it has caught up. */
+/**
+ * The number of recent spans kept per member. A member that lags further behind is compared once it catches
+ * up.
+ */
 const spansKept = 8;
 
 export interface Disagreement {
   readonly kind: "disagreement";
   /** The last entry of the span. */
   readonly index: LogIndex;
-  /** Members that came to another result than this one. */
+  /** The members whose hash differs from this member's. */
   readonly members: readonly MemberId[];
-  /** A majority came to one result, and this member to another. */
+  /** True if a quorum agrees on a different hash, which means that this member has diverged. */
   readonly isAstray: boolean;
 }
 
 export class DivergenceCheck {
   readonly #self: MemberId;
-  /** The span that is being applied. Undefined when this member did not apply its first entry. */
+  /** The hash of the current span. Undefined if this member did not apply the span's first entry. */
   #span: Hasher | undefined;
-  /** The results that each member reported, this one included, the newest last. */
+  /** The hashes reported by each member, including this one, oldest first. */
   readonly #told = new Map<MemberId, Tally[]>();
 
   constructor(self: MemberId) {
     this.#self = self;
   }
 
-  /** A snapshot replaced the state: the current span has a gap. */
+  /** Discards the current span, because installing a snapshot left a gap in it. */
   noteInstalled(): void {
     this.#span = undefined;
   }
 
-  /** Call it right after each entry is applied. At the end of a span it returns the message for the other members. */
+  /**
+   * Must be called immediately after each entry is applied. At the end of a span, returns the tally to send
+   * to the other members.
+   */
   noteApplied(
     index: LogIndex,
     outcome: Outcome,
@@ -63,7 +75,7 @@ export class DivergenceCheck {
         .uint(claim.grant?.fence ?? 0);
     if (index % spanEntries !== 0) return undefined;
     this.#span = undefined;
-    const tally: Tally = { kind: "tally", index, hash: sumUp(span, state) };
+    const tally: Tally = { kind: "tally", index, hash: finishHash(span, state) };
     this.#note(this.#self, tally);
     return tally;
   }
@@ -73,12 +85,13 @@ export class DivergenceCheck {
   }
 
   #note(member: MemberId, tally: Tally): void {
-    const told = this.#told.get(member) ?? [];
-    this.#told.set(member, [...told.filter(({ index }) => index !== tally.index), tally].slice(-spansKept));
+    const reported = this.#told.get(member) ?? [];
+    this.#told.set(member, [...reported.filter(({ index }) => index !== tally.index), tally].slice(-spansKept));
   }
 
   /**
-   * Compares the reported results of the span that ends at `index`. Undefined while no member has reported another result than this one.
+   * Compares the reported hashes of the span that ends at `index`. Returns undefined unless some member's
+   * hash differs from this member's.
    */
   judge(index: LogIndex, configuration: Configuration): Disagreement | undefined {
     const own = this.#hashOf(this.#self, index);
@@ -96,13 +109,13 @@ export class DivergenceCheck {
     return this.#told.get(member)?.find(({ index }) => index === at)?.hash;
   }
 
-  /** Forgets reports of members that have left. */
+  /** Drops the reports of nodes that are no longer members. */
   keepOnly(isMember: (member: MemberId) => boolean): void {
     for (const member of this.#told.keys()) if (!isMember(member)) this.#told.delete(member);
   }
 }
 
-function sumUp(span: Hasher, state: Readonly<LockState>): number {
+function finishHash(span: Hasher, state: Readonly<LockState>): number {
   const { fence, now, sessions, tombstones, claims, remembered, resources, barriers } = state;
   span.uint(fence).uint(now).uint(state.heldCount).uint(state.waitingCount);
   for (const { size } of [sessions, tombstones, claims, remembered, resources, barriers]) span.uint(size);

@@ -1,14 +1,15 @@
 /**
- * The driver of one member. It connects the pure parts with clients, clock, network and disk.
+ * The driver of one member. It connects Raft and the lock machine, which are pure, to clients, clock, network
+ * and disk.
  *
- *   HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one synced step at a time
- *   clock ── tick ─────────────────▶ │ close batch → raft → carry out │ ──▶ transport messages
- *   network ── message, lost ──────▶ │ apply committed → answer       │ ──▶ replies   in one synchronous loop
- *   disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     what happened
+ *    HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one fsync at a time
+ *    clock ── tick ─────────────────▶ │ close batch → raft → execute   │ ──▶ transport messages
+ *    network ── message, lost ──────▶ │ apply committed → respond      │ ──▶ replies   synchronous
+ *    disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     events
  *
- * Everything is a callback of one event loop. Messages and ticks change the consensus core at once. The next `turn` hands it the
- * proposals and carries out what it asks for. The driver makes no decision about consensus or locks. The simulator runs this very
- * file.
+ * Everything runs as callbacks on one event loop. Messages and ticks update Raft immediately. The next `turn`
+ * passes it the batched proposals and executes its output. The driver makes no decisions about consensus or
+ * locks. The simulator runs this same code.
  */
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { memberName } from "../../base/identity.ts";
@@ -57,24 +58,24 @@ import type { LoadedSnapshot } from "./snapshot-reader.ts";
 import { Snapshots } from "./snapshots.ts";
 import { memberStatuses } from "./status.ts";
 
-function configurationOf(founders: readonly MemberId[]): ConfigurationAt {
-  return { index: 0, configuration: founders.length === 0 ? noMembers : createConfiguration(founders) };
+function configurationOf(initialMembers: readonly MemberId[]): ConfigurationAt {
+  return { index: 0, configuration: initialMembers.length === 0 ? noMembers : createConfiguration(initialMembers) };
 }
 
 export function createNode(options: NodeOptions): NodeDriver {
   return new Driver(options);
 }
 
-/** One turn applies at most this many entries, which takes a few milliseconds. */
-const entriesAppliedAtOnce = 500;
+/** The maximum number of entries applied per turn, which takes a few milliseconds. */
+const appliesPerTurnMax = 500;
 
 class Driver implements NodeDriver {
   readonly #options: NodeOptions;
   readonly #host: NodeHost;
   readonly #raft: Raft;
-  /** The state of an installed snapshot replaces it. */
+  /** Replaced when a snapshot is installed. */
   #state: LockState;
-  /** Present while this node leads. */
+  /** Set while this node is the leader. */
   #leaderTerm: LeaderTerm | undefined;
   readonly #attachments = new Attachments();
   readonly #snapshots: Snapshots;
@@ -84,16 +85,16 @@ class Driver implements NodeDriver {
 
   /** Committed entries that are not applied yet. */
   #toApply: Entry[] = [];
-  /** A snapshot that was fetched, checked and written, until the core has decided whether to install it. */
+  /** A snapshot that has been fetched, verified and stored. Set while Raft decides whether to install it. */
   #fetched: LoadedSnapshot | undefined;
   #isTurnDue = false;
   #isStopped = false;
   #isRemoved = false;
   #isWriting = false;
-  /** When this node last heard from the leader, or as a leader from a majority. */
+  /** The time of the last contact with the leader or, on the leader, with a quorum. */
   #leaderHeardMs: number | undefined;
   readonly #lag = new Lag();
-  /** The member to which this node sends clients after it was removed. */
+  /** The member to which this node redirects clients after its removal. */
   #successor: MemberId | undefined;
 
   constructor(options: NodeOptions) {
@@ -137,8 +138,9 @@ class Driver implements NodeDriver {
           boundaryAt: (index) => this.#raft.boundaryAt(index),
           entries: (from, to, bytesMax) => this.#raft.entries(from, to, bytesMax),
           taken: (last) => {
-            // Once the log is half full, a follower that fetches an older snapshot begins again with the newest: a slow follower
-            // must not fill the log.
+            // Once the log is half full, stop retaining entries for a follower that is fetching an older
+            // snapshot, so that a slow follower cannot fill the log. That follower restarts with the latest
+            // snapshot.
             const mayPin = this.#options.storage.logBytes < limits.logBytes / 2;
             this.#raft.snapshotTaken(last, mayPin);
             this.#turn();
@@ -152,7 +154,8 @@ class Driver implements NodeDriver {
     );
   }
 
-  // ---- inputs --------------------------------------------------------------------------------------------------
+  // ---- inputs
+  // --------------------------------------------------------------------------------------------------
 
   tick(): void {
     if (this.#isStopped) return;
@@ -192,11 +195,11 @@ class Driver implements NodeDriver {
     return this.#leaderTerm?.isServing ?? false;
   }
 
-  propose(proposal: Proposal, tell: (reply: Reply<Outcome>) => void): void {
-    const begunMs = this.#host.monotonicMs();
+  propose(proposal: Proposal, callback: (reply: Reply<Outcome>) => void): void {
+    const startMs = this.#host.monotonicMs();
     const reply = (result: Reply<Outcome>): void => {
-      this.#host.timings?.noteProposal(result.kind, this.#host.monotonicMs() - begunMs);
-      tell(result);
+      this.#host.timings?.noteProposal(result.kind, this.#host.monotonicMs() - startMs);
+      callback(result);
     };
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
@@ -209,11 +212,11 @@ class Driver implements NodeDriver {
     this.#leadership()?.keepAlive(item, reply);
   }
 
-  read(tell: (reply: ReadReply) => void): void {
-    const begunMs = this.#host.monotonicMs();
+  read(callback: (reply: ReadReply) => void): void {
+    const startMs = this.#host.monotonicMs();
     const reply = (result: ReadReply): void => {
-      this.#host.timings?.noteRead(result.kind, this.#host.monotonicMs() - begunMs);
-      tell(result);
+      this.#host.timings?.noteRead(result.kind, this.#host.monotonicMs() - startMs);
+      callback(result);
     };
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
@@ -271,7 +274,7 @@ class Driver implements NodeDriver {
   }
 
   changeMembers(
-    ask: MembershipRequest,
+    request: MembershipRequest,
     {
       expected,
       isDryRun = false,
@@ -282,23 +285,23 @@ class Driver implements NodeDriver {
     const at = this.members();
     const { index } = at;
     if (expected !== undefined && expected !== index) return { kind: "refused", reason: "stale", names: [] };
-    const planning = planMembers(ask, { at, joiners: this.#host.joiners?.() ?? [] });
+    const planning = planMembers(request, { at, joiners: this.#host.joiners?.() ?? [] });
     if (planning.kind === "refused") return planning;
     if (planning.kind === "done") {
       const { before } = planning;
       return { kind: "done", index, before: quorumFacts(before), after: quorumFacts(before) };
     }
     const { before, wished, addresses } = planning.plan;
-    const facts = { before: quorumFacts(before), after: quorumFacts(wished) };
+    const quorums = { before: quorumFacts(before), after: quorumFacts(wished) };
     if (isDryRun) {
       const reason = this.#raft.mayChangeMembers(wished, index, addresses);
       if (reason !== undefined) return { kind: "refused", reason, names: [] };
-      return { kind: "dry-run", index, ...facts };
+      return { kind: "dry-run", index, ...quorums };
     }
     const result = this.wish(wished, index, addresses);
     switch (result.kind) {
       case "accepted":
-        return { kind: "started", index: result.index, ...facts };
+        return { kind: "started", index: result.index, ...quorums };
       case "refused":
         return { ...result, names: [] };
       case "not-leader":
@@ -308,8 +311,8 @@ class Driver implements NodeDriver {
     }
   }
 
-  wish(wished: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
-    const result = this.#raft.changeMembers(wished, expected, addresses);
+  wish(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
+    const result = this.#raft.changeMembers(target, expected, addresses);
     this.#requestTurn();
     return result;
   }
@@ -319,16 +322,16 @@ class Driver implements NodeDriver {
     if (this.#isStopped) return reply({ kind: "failed", why: "this node is stopping" });
     // A joining member has no configuration yet, and a snapshot must contain one.
     if (revision === 0 || this.#raft.configurationAt(revision).configuration === noMembers)
-      return reply({ kind: "failed", why: "this node has nothing yet that a snapshot could be made of" });
+      return reply({ kind: "failed", why: "this node has no state to snapshot yet" });
     this.#snapshots.makeNow(
       () => this.#raft.boundaryAt(revision),
-      (made) => {
-        if (made.kind === "failed") return reply(made);
-        this.snapshotPart(made.index, 0, 1, (piece) =>
+      (result) => {
+        if (result.kind === "failed") return reply(result);
+        this.snapshotPart(result.index, 0, 1, (chunk) =>
           reply(
-            piece === undefined
-              ? { kind: "failed", why: "another snapshot has taken its place already" }
-              : { kind: "made", index: made.index, bytes: piece.total },
+            chunk === undefined
+              ? { kind: "failed", why: "the snapshot has already been replaced by a newer one" }
+              : { kind: "made", index: result.index, bytes: chunk.total },
           ),
         );
       },
@@ -339,14 +342,14 @@ class Driver implements NodeDriver {
     index: LogIndex,
     offset: number,
     bytesMax: number,
-    reply: (piece: SnapshotPiece | undefined) => void,
+    reply: (chunk: SnapshotPiece | undefined) => void,
   ): void {
     this.#snapshots.noteSent(index);
-    this.#options.snapshotFiles.read(index, offset, bytesMax, (error, piece) => {
+    this.#options.snapshotFiles.read(index, offset, bytesMax, (error, chunk) => {
       if (this.#isStopped) return reply(undefined);
       this.#host.guard(() => {
         if (error !== undefined) this.#storageFailed(error);
-        reply(piece);
+        reply(chunk);
       });
     });
   }
@@ -364,7 +367,8 @@ class Driver implements NodeDriver {
     this.#snapshots.stop();
   }
 
-  // ---- the turn ------------------------------------------------------------------------------------------------
+  // ---- the turn
+  // ------------------------------------------------------------------------------------------------
 
   #requestTurn(): void {
     if (this.#isTurnDue || this.#isStopped) return;
@@ -378,12 +382,13 @@ class Driver implements NodeDriver {
   #turn(): void {
     if (this.#isStopped) return;
     this.#noteRole();
-    // Entries that come while a write runs share the next one.
+    // Proposals that arrive during a write are batched into the next one.
     if (!this.#isWriting) this.#leaderTerm?.closeBatch();
     try {
       this.#carryOut(this.#raft.takeOutput());
     } catch (error) {
-      // A removed member reports its removal, and not the newer version of the machine that the others went on to.
+      // A removed member reports its removal, rather than the newer cluster version that the others have
+      // moved to.
       if (!(error instanceof NewerVersionError && this.#raft.isRemoved)) throw error;
     }
     this.#noteRole();
@@ -396,11 +401,11 @@ class Driver implements NodeDriver {
     this.#host.removed();
   }
 
-  /** A member that can be reached. */
+  /** Returns any connected member. */
   #anotherOne(): MemberId | undefined {
     const { configuration } = this.members();
-    const there = this.#host.peers().filter(({ connected }) => connected);
-    return there.find(({ member }) => member !== undefined && isNamed(configuration, member))?.member;
+    const connectedPeers = this.#host.peers().filter(({ connected }) => connected);
+    return connectedPeers.find(({ member }) => member !== undefined && isNamed(configuration, member))?.member;
   }
 
   #carryOut(output: RaftOutput): void {
@@ -419,22 +424,25 @@ class Driver implements NodeDriver {
     this.#leaderTerm?.noteReadsConfirmed(output.reads);
     this.#applySome();
     if (this.#isStopped) return;
-    // This comes after the install: before it, the state is older than the configurations that the core knows.
+    // Must follow the install. Before it, the state is older than the configurations that Raft knows.
     if (output.trace.some(({ kind }) => kind === "configuration")) this.#noteConfiguration();
     this.#leaderTerm?.answerReads();
   }
 
-  /** After a restart the whole log is committed at once. Each turn applies a share, so that ticks and messages get their turn. */
+  /**
+   * Applies a bounded batch of committed entries. After a restart the whole log commits in one step, and
+   * applying it all in one turn would starve ticks and messages.
+   */
   #applySome(): void {
-    for (const entry of this.#toApply.splice(0, entriesAppliedAtOnce)) {
+    for (const entry of this.#toApply.splice(0, appliesPerTurnMax)) {
       this.#applyEntry(entry);
       if (this.#isStopped) return;
     }
     if (this.#toApply.length > 0) this.#requestTurn();
     // A joining member has no configuration yet, and a snapshot must contain one.
     if (this.#raft.configurationAt(this.#state.revision).configuration === noMembers) return;
-    const isTight = this.#logFullness() !== "no";
-    this.#snapshots.maybeMake(() => this.#raft.boundaryAt(this.#state.revision), isTight);
+    const isLogFull = this.#logFullness() !== "no";
+    this.#snapshots.maybeMake(() => this.#raft.boundaryAt(this.#state.revision), isLogFull);
   }
 
   #handleFetched(loaded: LoadedSnapshot): void {
@@ -444,11 +452,14 @@ class Driver implements NodeDriver {
     this.#fetched = undefined;
   }
 
-  /** Replaces the state by that of a snapshot. Committed entries that were not applied yet are in it. */
+  /**
+   * Replaces the state with a fetched snapshot, which also covers the committed entries that were not yet
+   * applied.
+   */
   #install(last: LogBoundary): void {
-    assert(this.#leaderTerm === undefined, "a leader's log has all that is committed");
-    const { state } = present(this.#fetched, "the snapshot that is to be installed");
-    assert(state.revision === last.index && state.revision > this.#state.revision, "an install goes forward");
+    assert(this.#leaderTerm === undefined, "a leader never installs a snapshot");
+    const { state } = present(this.#fetched, "the snapshot to install");
+    assert(state.revision === last.index && state.revision > this.#state.revision, "an installed snapshot advances the state");
     this.#state = state;
     this.#toApply = [];
     this.#snapshots.noteInstalled(last);
@@ -491,9 +502,10 @@ class Driver implements NodeDriver {
     this.#turn();
   }
 
-  // ---- leading ---------------------------------------------------------------------------------------------------
+  // ---- leadership
+  // ----------------------------------------------------------------------------------------------
 
-  /** Any input can make the core begin or cease to lead. */
+  /** Starts or ends the leader term to match Raft's role, which any input can change. */
   #noteRole(): void {
     const { role, currentTerm } = this.#raft;
     const term = role === "leader" ? currentTerm : undefined;
@@ -501,12 +513,13 @@ class Driver implements NodeDriver {
     const ended = this.#leaderTerm;
     this.#leaderTerm = undefined;
     ended?.end(this.staleView());
-    // A client that hears of the end may propose again at once, which creates the new tenure before this line.
+    // A callback run by `end` may propose again immediately, which creates the new leader term before this
+    // line runs.
     if (term !== undefined) this.#leaderTerm ??= this.#createLeaderTerm(term);
   }
 
   #createLeaderTerm(term: number): LeaderTerm {
-    const parts: LeaderTermDeps = {
+    const deps: LeaderTermDeps = {
       options: this.#options,
       raft: this.#raft,
       state: () => this.#state,
@@ -517,10 +530,13 @@ class Driver implements NodeDriver {
       requestTurn: () => this.#requestTurn(),
       notLeadingNow: () => this.#notLeadingNow(),
     };
-    return new LeaderTerm(parts, term);
+    return new LeaderTerm(deps, term);
   }
 
-  /** The tenure of a member that leads, which may have begun since the last turn. Undefined after the stop: then no request is answered. */
+  /**
+   * Returns the current leader term, which may have begun since the last turn. Returns undefined after
+   * `stop`, when requests no longer get a response.
+   */
   #leadership(): LeaderTerm | undefined {
     this.#noteRole();
     return this.#isStopped ? undefined : this.#leaderTerm;
@@ -532,18 +548,19 @@ class Driver implements NodeDriver {
     return { kind: "not-leader", leader: leader === undefined ? undefined : memberName(leader) };
   }
 
-  /** The answer for requests that end with the leadership. */
+  /** Returns the `not-leader` result for requests that fail because the leader term ended. */
   #notLeadingNow(): NotLeading {
     return this.notLeading() ?? { kind: "not-leader", leader: undefined };
   }
 
   #logFullness(): LogFullness {
     const { logBytes } = this.#options.limits;
-    const held = this.#options.storage.logBytes;
-    return held < logBytes ? "no" : held < logBytes * 1.1 ? "full" : "exhausted";
+    const usedBytes = this.#options.storage.logBytes;
+    return usedBytes < logBytes ? "no" : usedBytes < logBytes * 1.1 ? "full" : "exhausted";
   }
 
-  // ---- applying and answering ----------------------------------------------------------------------------------------
+  // ---- applying and responding
+  // ---------------------------------------------------------------------------------
 
   #applyEntry(entry: Entry): void {
     const { index, term, time } = entry;
@@ -559,7 +576,8 @@ class Driver implements NodeDriver {
       this.#host.trace({ kind: "version", version: this.#state.version, index });
     const tally = this.#agreement.noteApplied(entry.index, outcome, changes, this.#state);
     if (tally !== undefined) this.#tell(tally);
-    // A majority disagrees with what this entry did here, so no client is told of it.
+    // The node stopped because a quorum disagrees with its result, so do not report that result to any
+    // client.
     if (this.#isStopped) return;
     this.#snapshots.noteApplied(entry);
     if (entry.kind === "configuration") this.#noteConfiguration();
@@ -569,7 +587,10 @@ class Driver implements NodeDriver {
     this.#leaderTerm?.noteApplied(entry, outcome, changes);
   }
 
-  /** Sends the tally to all members, not only to the leader: the leader's own state may be the wrong one. */
+  /**
+   * Sends the tally to all members, not only the leader, because the leader's own state may be the faulty
+   * one.
+   */
   #tell(tally: Tally): void {
     const { configuration } = this.members();
     this.#agreement.keepOnly((member) => isNamed(configuration, member));
@@ -601,7 +622,8 @@ class Driver implements NodeDriver {
     return this.isServing ? this.#leaderTerm?.view() : undefined;
   }
 
-  // ---- looking in ------------------------------------------------------------------------------------------------------
+  // ---- status
+  // --------------------------------------------------------------------------------------------------
 
   get term(): number {
     return this.#raft.currentTerm;

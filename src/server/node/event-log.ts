@@ -1,7 +1,7 @@
 /**
- * Chooses the lines that a node logs about its driver's events, with their level and facts. People get one line for each thing that they
- * must know, and none for events that repeat with every message, for an election that is tried again and again, or for each of a thousand
- * sessions that expire together. Writes nothing itself.
+ * Decides which driver events a node logs, at what level and with which fields. Logs one line for everything
+ * an operator needs to know, and suppresses noise: per-message events, repeated election attempts, and each
+ * of a thousand sessions that expire together. Does no I/O itself.
  */
 
 import { memberName } from "../../base/identity.ts";
@@ -14,18 +14,21 @@ import { RateLimit } from "./rate-limit.ts";
 export interface EventLogOptions {
   readonly say: Logger;
   readonly monotonicMs: () => number;
-  /** Milliseconds since this node last heard from a leader or, as a leader, from a majority. Undefined when never. */
+  /**
+   * Returns the milliseconds since the last contact with the leader or, on the leader, with a quorum.
+   * Undefined before the first contact.
+   */
   readonly quietMs: () => number | undefined;
 }
 
-/** The most ends of holds and sessions that are logged in one second. */
+/** The maximum number of ended holds and sessions logged per second. */
 export const endsToldMax = 20;
 
-/** The most names of locks in one line. */
+/** The maximum number of lock names per log line. */
 const namesMax = 5;
 
-/** Ends against the will of the holder or waiter. */
-const unasked: ReadonlySet<ClaimEndReason | undefined> = new Set([
+/** The reasons for which a claim ends without its holder or waiter requesting it. */
+const involuntaryReasons: ReadonlySet<ClaimEndReason | undefined> = new Set([
   "session-expired",
   "session-killed",
   "max-hold",
@@ -41,8 +44,8 @@ interface Loss {
 
 export class EventLog {
   readonly #options: EventLogOptions;
-  /** True while no leader is known here. */
-  #leaderless: { readonly sinceMs: number; isWhyTold: boolean } | undefined;
+  /** Set while this node knows of no leader. */
+  #leaderless: { readonly sinceMs: number; isReasonLogged: boolean } | undefined;
   readonly #ends = new RateLimit(endsToldMax, 1_000);
 
   constructor(options: EventLogOptions) {
@@ -50,7 +53,7 @@ export class EventLog {
   }
 
   note(event: NodeEvent): void {
-    const { kind, ...facts } = event;
+    const { kind, ...fields } = event;
     switch (event.kind) {
       case "vote":
       case "mismatch":
@@ -58,29 +61,32 @@ export class EventLog {
       case "campaign":
         return this.#noteCampaign(event.term, event.reason);
       case "role":
-        return this.#say("info", kind, { ...facts, ...this.#noteLeader(event.leader) });
+        return this.#say("info", kind, { ...fields, ...this.#noteLeader(event.leader) });
       case "leader-lost":
-        return this.#say("info", kind, { ...facts, leader: memberName(event.leader) });
-      // Work was lost and is done again. If these lines repeat, look for a slow disk or network, a limit that is too low, or a
-      // member whose state differs.
+        return this.#say("info", kind, { ...fields, leader: memberName(event.leader) });
+      // These events mean that work is being redone. If they recur, check for a slow disk or network, a limit
+      // that is too low, or a member whose state has diverged.
       case "snapshot-dropped":
       case "fetch-dropped":
       case "disagreement":
-        return this.#say("warn", kind, facts);
+        return this.#say("warn", kind, fields);
       default:
-        return this.#say("info", kind, facts);
+        return this.#say("info", kind, fields);
     }
   }
 
-  #say(level: LogLevel, event: string, facts: Readonly<Record<string, unknown>>): void {
-    this.#options.say(level, event, facts);
+  #say(level: LogLevel, event: string, fields: Readonly<Record<string, unknown>>): void {
+    this.#options.say(level, event, fields);
   }
 
-  /** Only the first campaign since the last leader says why. The line of the next leader says how long it took. */
+  /**
+   * Logs only the first campaign since the last known leader, with its reason. The next leader's log line
+   * reports how long the election took.
+   */
   #noteCampaign(term: number, reason: string): void {
-    const spell = this.#beginLeaderless();
-    if (spell.isWhyTold) return;
-    spell.isWhyTold = true;
+    const outage = this.#beginLeaderless();
+    if (outage.isReasonLogged) return;
+    outage.isReasonLogged = true;
     this.#say("info", "campaign", { term, reason, quietMs: this.#quietMs() });
   }
 
@@ -89,17 +95,17 @@ export class EventLog {
       this.#beginLeaderless();
       return { leader };
     }
-    const spell = this.#leaderless;
+    const outage = this.#leaderless;
     this.#leaderless = undefined;
-    if (spell === undefined) return { leader: memberName(leader) };
-    const withoutLeaderMs = Math.round(this.#options.monotonicMs() - spell.sinceMs);
+    if (outage === undefined) return { leader: memberName(leader) };
+    const withoutLeaderMs = Math.round(this.#options.monotonicMs() - outage.sinceMs);
     return { leader: memberName(leader), withoutLeaderMs };
   }
 
-  #beginLeaderless(): { readonly sinceMs: number; isWhyTold: boolean } {
+  #beginLeaderless(): { readonly sinceMs: number; isReasonLogged: boolean } {
     this.#leaderless ??= {
       sinceMs: this.#options.monotonicMs() - (this.#quietMs() ?? 0),
-      isWhyTold: false,
+      isReasonLogged: false,
     };
     return this.#leaderless;
   }
@@ -110,12 +116,12 @@ export class EventLog {
   }
 
   /**
-   * Logs what an entry ended against the will of a holder or waiter. Only the leader does: every member applies the same entry, and one
-   * line is enough.
+   * Logs the holds and waits that an entry ended involuntarily. Called only on the leader, because every
+   * member applies the same entry and one line is enough.
    */
   noteApplied(index: number, outcome: Outcome, changes: readonly ClaimChange[]): void {
     const losses = new Map<Session, Loss>();
-    // A killed session is logged also when it held nothing.
+    // Log a killed session even if it held nothing.
     if (outcome.kind === "session-killed" && outcome.session.end?.revision === index)
       losses.set(outcome.session, { held: 0, waiting: 0, names: [] });
     if (outcome.kind === "session-killed" && outcome.vouched !== undefined) {
@@ -123,7 +129,7 @@ export class EventLog {
       this.#say("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
     }
     for (const { claim, state } of changes) {
-      if (state !== "ended" || !unasked.has(claim.end?.reason)) continue;
+      if (state !== "ended" || !involuntaryReasons.has(claim.end?.reason)) continue;
       const reason = claim.end?.reason;
       if (reason === "max-hold" || reason === "lease-over" || reason === "revoked")
         this.#noteOverdue(reason, claim);
@@ -139,7 +145,7 @@ export class EventLog {
   #noteOverdue(event: "max-hold" | "lease-over" | "revoked", claim: Claim): void {
     const { id, session, asked, grant, end, revocation } = claim;
     const heldMs = end !== undefined && grant !== undefined ? end.at - grant.at : undefined;
-    const facts = {
+    const fields = {
       session: session.ref,
       label: session.label,
       claim: id,
@@ -147,12 +153,12 @@ export class EventLog {
       heldMs,
       why: revocation?.note,
     };
-    this.#tellEnd(event, facts);
+    this.#tellEnd(event, fields);
   }
 
-  #tellEnd(event: string, facts: Readonly<Record<string, unknown>>): void {
-    const sparing = this.#ends.take(this.#options.monotonicMs());
-    if (sparing !== undefined) this.#say("warn", event, { ...facts, ...sparing });
+  #tellEnd(event: string, fields: Readonly<Record<string, unknown>>): void {
+    const suppression = this.#ends.take(this.#options.monotonicMs());
+    if (suppression !== undefined) this.#say("warn", event, { ...fields, ...suppression });
   }
 }
 

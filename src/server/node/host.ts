@@ -1,6 +1,6 @@
 /**
- * The process around a node, as the node sees it: clocks, network, and a place to report to. The server implements it with real ones, the
- * simulator with its own.
+ * The environment of a node: clocks, network and event reporting. The server provides a real implementation
+ * and the simulator a simulated one.
  */
 import type { Prng } from "../../base/prng.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
@@ -29,112 +29,137 @@ import type { SnapshotEvent } from "./snapshots.ts";
 /** An event for logs, metrics and traces. */
 export type NodeEvent = TraceEvent | SnapshotEvent | Disagreement | VersionEvent;
 
-/** The lock machine applies the entries after `index` by this version of its rules. */
+/** The lock machine applies the entries after `index` with this cluster version. */
 interface VersionEvent {
   readonly kind: "version";
   readonly version: number;
   readonly index: LogIndex;
 }
 
-/** How long clients waited for this node, in milliseconds. A renewal waits for others on purpose and is not timed. */
+/**
+ * Records request latencies in milliseconds. Renewals are not timed, because they are deliberately delayed
+ * for batching.
+ */
 export interface Timings {
   noteProposal(result: Reply<unknown>["kind"], ms: number): void;
   noteRead(result: ReadReply["kind"], ms: number): void;
 }
 
 export interface NodeHost {
-  /** Milliseconds that never go back. Only differences count. */
+  /** Returns monotonic milliseconds. Only differences are meaningful. */
   monotonicMs(): number;
-  /** Unix milliseconds, for people. */
+  /** Returns Unix time in milliseconds, for display. */
   wallMs(): number;
-  /** Runs `turn` once, after the events that are at hand now. */
+  /** Schedules `turn` to run once, after the events that are currently pending. */
   defer(turn: () => void): void;
   send(to: MemberId, message: PeerMessage): void;
   probe(member: MemberId): void;
   peers(): readonly PeerStatus[];
-  /** Nodes that wait to be added. Without this method there are none. */
+  /** Returns the nodes that are waiting to join. If this method is absent, there are none. */
   joiners?(): readonly Joiner[];
   trace(event: NodeEvent): void;
   readonly timings?: Timings;
-  /** An entry was applied, with this outcome and these changes. The arguments are valid only until the call returns. */
+  /** Called after each entry is applied. The arguments are valid only until the call returns. */
   applied?(entry: Entry, outcome: Outcome, changes: readonly ClaimChange[], state: Readonly<LockState>): void;
-  /** A snapshot of another member replaced the applied state. `last` is the last entry that it covers. */
+  /**
+   * Called after a snapshot from another member replaced the applied state. `last` is the last entry that it
+   * covers.
+   */
   installed?(last: LogBoundary): void;
   /**
-   * Called at the start and whenever one of the two configurations changes. `committed` is the one that is applied here, undefined before
-   * there is any. `newest` is the last one in the log, committed or not; its quorum decides which entries are committed.
+   * Called at startup and whenever either configuration changes. `committed` is the applied configuration, or
+   * undefined if there is none yet. `newest` is the last one in the log, committed or not; its quorum decides
+   * which entries commit.
    */
   reconfigured?(committed: ConfigurationAt | undefined, newest: ConfigurationAt): void;
-  /** Runs `input`, which follows a finished write or read. A broken invariant in it must end the process. */
+  /**
+   * Runs `input`, the completion handler of a write or read. An invariant violation in it must terminate the
+   * process.
+   */
   guard(input: () => void): void;
   /**
-   * A committed configuration has removed this member: the process must end with exit code 72. Until then the node redirects all
-   * requests to a member.
+   * Called when a committed configuration removes this member. The process must exit with 72. Until then, the
+   * node redirects all requests to another member.
    */
   removed(): void;
   /**
-   * A majority came to another state by the same entries, as the last trace event says: the process must end with exit code 70. No other
-   * method is called afterwards.
+   * Called when this member's state differs from a quorum's after the same entries; the last trace event has
+   * the details. The process must exit with 70. No other method is called afterwards.
    */
   diverged(index: LogIndex): void;
-  /** The disk failed: the process must end with exit code 70. No other method is called afterwards. */
+  /** Called on a disk failure. The process must exit with 70. No other method is called afterwards. */
   storageFailed(error: Error): void;
 }
 
 export interface NodeOptions {
   readonly name: string;
   readonly raft: RaftConfig;
-  /** The voters before the log names any. Empty for a member that joins a running cluster. */
+  /**
+   * The voters to use until the log contains a configuration. Empty for a member that joins a running
+   * cluster.
+   */
   readonly founders: readonly MemberId[];
   readonly prng: Prng;
   readonly storage: RaftStorage;
-  /** The snapshots of the same directory as `storage`. `snapshot-loader.ts` makes `start` from both. */
+  /** The snapshots in the same data directory as `storage`. `snapshot-loader.ts` builds `start` from both. */
   readonly snapshotFiles: SnapshotFiles;
   readonly snapshotMaker: SnapshotMaker;
   readonly start: StartState;
   readonly host: NodeHost;
   readonly tickMs: number;
   readonly clusterId: string;
-  /** The first leader puts them into the log; later leaders find them there. */
+  /**
+   * The initial settings. The first leader writes them to the log, and later leaders use the logged values.
+   */
   readonly settings: Settings;
   readonly limits: NodeLimits;
-  /** The newest version of the lock machine that this node can apply. Default: the newest of this build. Tests of upgrades set it. */
+  /**
+   * The newest lock machine version that this node can apply. Defaults to the newest in this build; upgrade
+   * tests override it.
+   */
   readonly knownVersion?: number;
 }
 
 export interface NodeLimits {
-  /** Log size at which writes are refused. Releases, renewals and time entries may use another tenth. */
+  /** The log size at which writes are rejected. Releases, renewals and time entries may use another 10%. */
   readonly logBytes: number;
-  /** Bytes of entries after which a snapshot is made; at most a quarter of `logBytes`. */
+  /** The log growth in bytes that triggers a snapshot. Capped at a quarter of `logBytes`. */
   readonly snapshotEveryBytes: number;
-  /** Bytes of a snapshot in one message to a member that fetches it; at most `snapshotPartBytesMax`. */
+  /** The snapshot bytes per message to a fetching member. At most `snapshotPartBytesMax`. */
   readonly snapshotPartBytes: number;
-  /** Proposals that may wait for the next batch. */
+  /** The maximum number of proposals waiting for the next batch. */
   readonly queuedProposals: number;
   /**
-   * The greatest total length of the labels, owners and metadata in the state. Beyond it, no request is accepted that brings more of them.
-   * Every member has the whole state in its memory.
+   * The maximum total length of all labels, owners and metadata in the state. Requests that would exceed it
+   * are rejected, because every member keeps the whole state in memory.
    */
   readonly texts: number;
-  /** The bytes that live claims may take besides their texts (`claimBytes`). Beyond it, none is added. */
+  /**
+   * The memory budget for live claims, excluding their strings (see `claimBytes`). New claims are rejected
+   * once it is reached.
+   */
   readonly claimBytes: number;
 }
 
 export interface NodeDriver extends HoldfastNode {
-  /** One tick passed. After a stall, call it once and not for each tick that was missed. */
+  /** Advances the node by one tick. After a stall, call it only once, not once per missed tick. */
   tick(): void;
   /**
-   * A message from a member that passed the handshake, which refuses strangers and removed members. The configuration here may not name
-   * the sender yet: the entry that adds it can still be on its way (E16).
+   * Handles a message from a peer that passed the handshake, which rejects foreign nodes and removed members.
+   * The sender may not be in the local configuration yet, because the entry that adds it can still be in
+   * flight (E16).
    */
   message(from: MemberId, message: PeerMessage): void;
   leaderLost(member: MemberId): void;
-  /** Starts a change to these voters, at these addresses, if the newest configuration is that of entry `expected`. */
-  wish(wished: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult;
-  /** The newest configuration in the log, committed or not. */
+  /**
+   * Starts a membership change to these voters and addresses, provided that the latest configuration is at
+   * index `expected`.
+   */
+  wish(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult;
+  /** Returns the latest configuration in the log, committed or not. */
   members(): ConfigurationAt;
-  /** The id of the leader, as far as this node knows. */
+  /** The leader's ID, if this node knows of one. */
   readonly leader: MemberId | undefined;
-  /** No reply is given afterwards. The caller waits for a write that is under way. */
+  /** Stops the node, which sends no further replies. The caller must wait for any write in flight. */
   stop(): void;
 }

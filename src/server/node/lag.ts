@@ -1,6 +1,7 @@
 /**
- * Decides whether a node has caught up, for `/readyz`. Under load a healthy node always trails the commit index by a few entries, so lag
- * counts only if it is large, if it is old, or if it dates from before the node connected to its peers. Never affects consensus.
+ * Decides whether a node has caught up, for `/readyz`. Under load a healthy node always trails the commit
+ * index by a few entries, so lag counts only if it is large, old, or predates the node's connection to its
+ * peers. Never affects consensus.
  */
 import type { LogIndex } from "../../core/raft/types.ts";
 
@@ -22,12 +23,15 @@ export class Lag {
     this.#committed = Math.max(this.#committed, index);
   }
 
-  /** Allows no lag behind `index`. */
+  /** Marks the node as not ready until it has applied `index`. */
   require(index: LogIndex): void {
     this.#required = Math.max(this.#required, index);
   }
 
-  /** Time is counted in ticks, so a pause of the whole process does not make entries overdue. */
+  /**
+   * Advances time by `ms`. Time is counted in ticks, so a pause of the whole process does not make entries
+   * overdue.
+   */
   pass(ms: number, commitIndex: () => LogIndex): void {
     this.#elapsedMs += ms;
     if (this.#elapsedMs < periodMs) return;
@@ -37,8 +41,9 @@ export class Lag {
   }
 
   /**
-   * The number of committed entries that are not applied, or 0 if the node has caught up. `peers` carry the revision of their handshake:
-   * a heartbeat reports no commit index beyond the follower's own log, so only they tell a restarted node how far behind it is.
+   * Returns the number of committed but unapplied entries, or 0 if the node has caught up. `peers` provide
+   * the revisions from their handshakes. Heartbeats never report a commit index beyond the follower's own
+   * log, so these revisions are the only way for a restarted node to learn how far behind it is.
    */
   missing(
     applied: LogIndex,

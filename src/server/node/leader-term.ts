@@ -1,7 +1,7 @@
 /**
- * The part of a node that exists only while it leads: the cluster clock, the requests that wait for an answer, and the proposals that the
- * leader makes by itself. There is one object for each term that this node leads. It is dropped at the end of the term, and all requests that
- * still wait are answered.
+ * The state that exists only while a node is the leader: the cluster clock, pending requests, and the
+ * leader's own proposals. There is one instance per leader term. When the term ends, all pending requests get
+ * a response and the instance is discarded.
  */
 import { assert } from "../../base/assert.ts";
 import { commandBytesMax, decodeCommand, encodeStamped } from "../../core/codec/command.ts";
@@ -33,28 +33,37 @@ import { RoundTrips } from "./round-trips.ts";
 export interface LeaderTermDeps {
   readonly options: NodeOptions;
   readonly raft: Raft;
-  /** The applied state. */
+  /** Returns the applied state. */
   state(): LockState;
   readonly attachments: Attachments;
-  /** The newest version of the lock machine that this node can apply. */
+  /** The newest lock machine version that this node can apply. */
   readonly knownVersion: number;
   logFullness(): LogFullness;
-  /** Everything that is applied is in a snapshot. */
+  /** Returns true if the latest snapshot covers every applied entry. */
   isSnapshotCurrent(): boolean;
   requestTurn(): void;
-  /** For requests that end with the term. */
+  /** Returns the result for requests that fail because the term ended. */
   notLeadingNow(): NotLeading;
 }
 
-/** `full`: only renewals and requests that free something are accepted. `exhausted`: no request is accepted. */
+/**
+ * When the log is `full`, only renewals and requests that free something are accepted. When it is
+ * `exhausted`, all requests are rejected.
+ */
 export type LogFullness = "no" | "full" | "exhausted";
 
-/** The most commands that one turn appends, and about the most bytes of them. The rest is appended by the next turn. */
+/**
+ * The maximum number of commands appended per turn, and their approximate maximum size. The rest wait for the
+ * next turn.
+ */
 const batchMax = 2_000;
 const batchBytesMax = 4 * 1024 * 1024;
 
-/** Accepted while the log is full: they end claims and sessions, which is how it gets room again. */
-const relieving: ReadonlySet<Proposal["kind"]> = new Set([
+/**
+ * The commands that are accepted while the log is full, because ending claims and sessions is how the log
+ * regains capacity.
+ */
+const allowedWhenFull: ReadonlySet<Proposal["kind"]> = new Set([
   "release",
   "shrink",
   "cancel",
@@ -77,17 +86,20 @@ export class LeaderTerm {
   readonly #pending = new Pending();
   readonly #reads = new Reads();
   readonly #undelivered = new UndeliveredGrants();
-  /** The texts of proposals that are not applied yet. */
+  /** The total string length of the proposals that are not applied yet. */
   #textsUnderWay = 0;
   #isTimeProposed = false;
   #isFoundProposed = false;
   #isVersionProposed = false;
 
-  /** To be called after the core said that this member leads: cluster time runs from now on. */
-  constructor(parts: LeaderTermDeps, term: number) {
-    const { options, raft, attachments } = parts;
+  /**
+   * Must be called after Raft has reported that this member is the leader, because cluster time starts
+   * running here.
+   */
+  constructor(deps: LeaderTermDeps, term: number) {
+    const { options, raft, attachments } = deps;
     this.term = term;
-    this.#parts = parts;
+    this.#parts = deps;
     this.#options = options;
     this.#host = options.host;
     this.#raft = raft;
@@ -107,92 +119,98 @@ export class LeaderTerm {
     return isFounded(this.#state, this.#options.clusterId);
   }
 
-  /** An entry of this term is applied, and the cluster is founded. */
+  /** True once an entry of this term has been applied and the cluster is bootstrapped. */
   get isServing(): boolean {
     return this.#isFounded && this.#state.revision >= this.#raft.termStartIndex;
   }
 
-  /** Ends the term: every request that waits is told. */
+  /** Ends the term and responds to every pending request. */
   end(view: View): void {
     this.#undelivered.clear();
     this.#reads.dropAll(this.#parts.notLeadingNow());
     this.#queue.dropAll();
     this.#pending.dropAll();
     this.#attachments.endTerm(view);
-    for (const answer of this.#undelivered.takeAnswers()) answer();
+    for (const respond of this.#undelivered.takeAnswers()) respond();
   }
 
-  // ---- requests ------------------------------------------------------------------------------------------------
+  // ---- requests
+  // ------------------------------------------------------------------------------------------------
 
   propose(proposal: Proposal, reply: (reply: Reply<Outcome>) => void): void {
     const fullness = this.#parts.logFullness();
-    if (fullness === "exhausted" || (fullness === "full" && !relieving.has(proposal.kind))) {
+    if (fullness === "exhausted" || (fullness === "full" && !allowedWhenFull.has(proposal.kind))) {
       return reply({ kind: "overloaded", reason: "log-full" });
     }
     if (this.#queue.size >= this.#options.limits.queuedProposals) {
       return reply({ kind: "overloaded", reason: "queue" });
     }
-    const texts = commandTextLength(proposal);
-    if (texts > 0 && this.#state.textLength + this.#textsUnderWay + texts > this.#options.limits.texts)
+    const textLength = commandTextLength(proposal);
+    if (textLength > 0 && this.#state.textLength + this.#textsUnderWay + textLength > this.#options.limits.texts)
       return reply({ kind: "overloaded", reason: "notes" });
     if (addsClaims(proposal) && claimBytes(this.#state) >= this.#options.limits.claimBytes)
       return reply({ kind: "overloaded", reason: "claims" });
-    this.#textsUnderWay += texts;
-    this.#queue.add(proposal, (fate) => {
-      this.#textsUnderWay -= texts;
-      this.#answer(fate, reply);
+    this.#textsUnderWay += textLength;
+    this.#queue.add(proposal, (result) => {
+      this.#textsUnderWay -= textLength;
+      this.#answer(result, reply);
     });
     this.#parts.requestTurn();
   }
 
-  /** Leaves with the next tick, or with any entry that leaves earlier. */
+  /** Queues a renewal. It is proposed on the next tick, or earlier together with any other entry. */
   keepAlive(item: KeepAliveItem, reply: (reply: Reply<KeepAliveOutcome>) => void): void {
     if (this.#parts.logFullness() === "exhausted") return reply({ kind: "overloaded", reason: "log-full" });
-    this.#queue.addKeepAlive(item, (fate) => reply(fate.kind === "applied" ? fate : this.#unanswered(fate)));
+    this.#queue.addKeepAlive(item, (result) => reply(result.kind === "applied" ? result : this.#unanswered(result)));
     const session = this.#state.sessions.get(item.sessionId);
-    // The renewal may acknowledge the end of a hold, for which other claims wait. A client whose session has ended
-    // should also learn it soon.
+    // Do not delay this renewal: it may acknowledge the end of a hold that other claims are waiting for, and
+    // a client should learn quickly that its session has ended.
     if (session === undefined || session.unseenEnds.length > 0) this.#queue.hurryKeepAlives();
   }
 
   read(reply: (reply: ReadReply) => void): void {
     const isRegistered = this.#raft.readIndex(this.#reads.register(reply));
-    assert(isRegistered, "a leader takes reads");
+    assert(isRegistered, "a leader accepts reads");
     this.#parts.requestTurn();
   }
 
-  /** A request for this claim was closed before its answer was written. */
+  /** Handles a request for this claim that was closed before its response was written. */
   abandon(claimId: string): void {
     const claim = this.#state.claims.get(claimId);
     if (claim !== undefined) this.#proposeCancel(this.#attachments.abandon(claim));
   }
 
   #unanswered(
-    fate: Exclude<ProposalResult, { kind: "applied" }>,
+    result: Exclude<ProposalResult, { kind: "applied" }>,
   ): Exclude<Reply<never>, { kind: "applied" }> {
-    if (fate.kind === "unknown") return { kind: "indeterminate" };
-    return fate.kind === "unwritable" ? fate : this.#parts.notLeadingNow();
+    if (result.kind === "unknown") return { kind: "indeterminate" };
+    return result.kind === "unwritable" ? result : this.#parts.notLeadingNow();
   }
 
-  /** An answer about a grant that is being given back waits until the cancel is applied. */
-  #answer(fate: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
-    if (fate.kind !== "applied") return reply(this.#unanswered(fate));
-    const { outcome, revision } = fate;
-    if (!("claim" in outcome) || !this.#undelivered.has(outcome.claim.id)) return reply(fate);
+  /**
+   * Responds to a proposal. A response about a grant that is being cancelled is deferred until the cancel is
+   * applied.
+   */
+  #answer(result: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
+    if (result.kind !== "applied") return reply(this.#unanswered(result));
+    const { outcome, revision } = result;
+    if (!("claim" in outcome) || !this.#undelivered.has(outcome.claim.id)) return reply(result);
     const { kind } = outcome;
-    const isItself = kind === "claim" || kind === "shrunk";
+    const isOwnClaim = kind === "claim" || kind === "shrunk";
     this.#undelivered.holdBack(() => {
-      // The record of the outcome is not updated any more once its hold was packed.
+      // Look up the claim again, because the outcome's record is no longer updated once its hold has been
+      // packed.
       const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
-      // A request that made the claim is told of its end. Any other one must ask again, as after a lost leadership.
-      if (claim.state === "ended" && isItself)
+      // A request that returned this claim itself is notified that it ended. Any other request must retry, as
+      // after a leader change.
+      if (claim.state === "ended" && isOwnClaim)
         reply({ kind: "applied", outcome: { kind: "claim-ended", claim }, revision });
       else reply({ kind: "indeterminate" });
     });
   }
 
   #releaseHeldBack(): void {
-    for (const answer of this.#undelivered.takeAnswers()) answer();
+    for (const respond of this.#undelivered.takeAnswers()) respond();
     this.answerReads();
     for (const claimId of this.#undelivered.takeAbandoned()) this.abandon(claimId);
   }
@@ -209,19 +227,20 @@ export class LeaderTerm {
     if (this.#undelivered.isEmpty) this.#reads.answerReady(this.#state.revision, this.view);
   }
 
-  /** Passed on as a function, so that a view is made only when a listener needs it. */
+  /** Passed around as a function, so that a view is created only if a listener needs one. */
   readonly view = (): View => {
     return { state: this.#state, clusterTimeMs: this.#stamp(), revision: this.#state.revision };
   };
 
-  // ---- time, and what the leader proposes by itself --------------------------------------------------------------
+  // ---- time and the leader's own proposals
+  // ---------------------------------------------------------------------
 
-  /** Reads the clock, as rule 2 wants: at every tick and in the step that appends. */
+  /** Reads the cluster clock. Rule 2 requires this on every tick and in the step that appends. */
   #stamp(): number {
     return this.#clock.stamp({
       monotonicMs: this.#host.monotonicMs(),
       lastStampMs: this.#raft.lastTime(),
-      // Time that cannot be logged must not pass. Otherwise a full log would end sessions.
+      // Stop the clock while time cannot be logged. Otherwise a full log would expire sessions.
       mayRun: this.#raft.isQuorumFresh() && this.#parts.logFullness() !== "exhausted",
     });
   }
@@ -242,8 +261,9 @@ export class LeaderTerm {
   }
 
   /**
-   * Raises the version of the lock machine to the newest one that every member can apply. Members name their version in the handshake. A
-   * member that is away may come back with any build, so an upgrade ends when the last node has the new release.
+   * Raises the cluster version to the newest one that every member can apply. Members report their version in
+   * the handshake. An offline member may return with any build, so an upgrade completes only once the last
+   * node runs the new release.
    */
   #maybeRaiseVersion(): void {
     const { version } = this.#state;
@@ -260,14 +280,20 @@ export class LeaderTerm {
     });
   }
 
-  /** The log is full and every entry is in a snapshot already. An empty time entry allows another snapshot, which makes room in the log. */
+  /**
+   * Proposes an empty time entry if the log is full although every entry is already in a snapshot. The new
+   * entry allows another snapshot, which frees log space.
+   */
   #maybeRelieve(): void {
     if (this.#isTimeProposed || this.#parts.logFullness() === "no" || !this.#parts.isSnapshotCurrent())
       return;
     this.#proposeTime();
   }
 
-  /** Logs the time when a deadline is due, and so often that little cluster time is lost when the leader changes (rule 5). */
+  /**
+   * Proposes a time entry when a deadline is due, and often enough that little cluster time is lost in a
+   * leader change (rule 5).
+   */
   #maybeAdvanceTime(now: number): void {
     if (this.#isTimeProposed || this.#parts.logFullness() === "exhausted") return;
     const deadline = nextDeadline(this.#state);
@@ -283,11 +309,14 @@ export class LeaderTerm {
     });
   }
 
-  /** The first leader gives the cluster its settings, unless a backup did, and its first fence, once (rule 8). */
+  /**
+   * Bootstraps the cluster, once: the first leader proposes the settings (unless a backup provided them) and
+   * the first fencing token (rule 8).
+   */
   #maybeFound(): void {
     const { clusterId, settings } = this.#options;
-    const isOpen = this.#state.revision >= this.#raft.termStartIndex;
-    if (this.#isFounded || this.#isFoundProposed || !isOpen) return;
+    const hasTermStarted = this.#state.revision >= this.#raft.termStartIndex;
+    if (this.#isFounded || this.#isFoundProposed || !hasTermStarted) return;
     this.#isFoundProposed = true;
     const firstFence = Math.floor(this.#host.wallMs() / 1000) * 2 ** 20;
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
@@ -296,21 +325,22 @@ export class LeaderTerm {
   #proposeCancel(request: CancelRequest | undefined): void {
     if (request === undefined) return;
     const { claimId, fence } = request;
-    const isAnswerWaiting = this.#reads.isAnyReady(this.#state.revision);
-    if (fence !== undefined && !this.#undelivered.add(claimId, isAnswerWaiting)) return;
+    const isResponseWaiting = this.#reads.isAnyReady(this.#state.revision);
+    if (fence !== undefined && !this.#undelivered.add(claimId, isResponseWaiting)) return;
     this.#queue.add({ kind: "cancel", claimId, fence }, () => {
-      // A cancel without a fence gives no grant back, so no answer waits for it.
+      // A cancel without a fencing token releases no grant, so no response is waiting for it.
       if (fence !== undefined) this.#undelivered.remove(claimId);
       if (this.#undelivered.isEmpty) this.#releaseHeldBack();
     });
     this.#parts.requestTurn();
   }
 
-  // ---- appending -------------------------------------------------------------------------------------------------
+  // ---- appending
+  // -------------------------------------------------------------------------------------------------
 
   /**
-   * Appends everything that came while the last write ran, under one stamp that is taken now. With an earlier stamp, leases would be
-   * shorter than their clients expect.
+   * Appends the proposals that arrived during the last write, all with one timestamp taken now. An earlier
+   * timestamp would make leases shorter than their clients expect.
    */
   closeBatch(): void {
     this.#maybeFound();
@@ -323,7 +353,7 @@ export class LeaderTerm {
       if (size >= batchBytesMax) break;
       tried++;
       const bytes = encodeStamped(proposal, wallMs);
-      const command = bytes.length <= commandBytesMax ? readable(bytes) : undefined;
+      const command = bytes.length <= commandBytesMax ? tryDecode(bytes) : undefined;
       if (command === undefined) {
         waiter({ kind: "unwritable" });
         continue;
@@ -331,34 +361,41 @@ export class LeaderTerm {
       batch.push({ bytes, command, waiter });
       size += bytes.length;
     }
-    // The write of this batch is followed by the next turn, which takes these proposals.
+    // Requeue the rest. The next turn, which follows this batch's write, picks them up.
     this.#queue.putBack(taken.slice(tried));
     if (batch.length === 0) return;
     const entries = batch.map(({ bytes }) => bytes);
     const result = this.#raft.propose(entries, this.#stamp());
-    assert(result.kind === "accepted", "what there is room for is taken", { kind: result.kind });
+    assert(result.kind === "accepted", "Raft accepts a batch that fits its capacity", { kind: result.kind });
     const { index, term } = result;
     for (const [i, { command, waiter }] of batch.entries())
       this.#pending.add({ index: index + i, term, command, waiter });
   }
 
-  /** Empty during a hand-over and while too many entries wait for a majority. Proposals that do not fit keep their place. */
+  /**
+   * Takes the next batch from the queue. It is empty during a leadership transfer and while too many entries
+   * are uncommitted. Proposals that do not fit keep their position in the queue.
+   */
   #takeBatch(): readonly QueuedProposal[] {
-    const room = this.#raft.proposalCapacity();
-    if (room === 0) return [];
+    const capacity = this.#raft.proposalCapacity();
+    if (capacity === 0) return [];
     if (!this.#isFounded) return this.#queue.takeOnly("found");
     if (this.#parts.logFullness() === "exhausted") return this.#queue.takeOnly("advance-time");
-    return this.#queue.takeBatch(Math.min(room, batchMax));
+    return this.#queue.takeBatch(Math.min(capacity, batchMax));
   }
 
-  // ---- applying --------------------------------------------------------------------------------------------------
+  // ---- applying
+  // --------------------------------------------------------------------------------------------------
 
-  /** The command of an entry that this leader proposed. */
+  /** Returns the command of an entry that this leader proposed. */
   commandOf(index: LogIndex, term: number): Command | undefined {
     return this.#pending.commandOf(index, term);
   }
 
-  /** Call it when an entry was applied. Answers its request, and informs the listeners of its changes. */
+  /**
+   * Must be called after each entry is applied. Responds to the entry's request and notifies the listeners of
+   * its changes.
+   */
   noteApplied(
     { index, term }: { readonly index: LogIndex; readonly term: number },
     outcome: Outcome,
@@ -367,7 +404,8 @@ export class LeaderTerm {
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
     for (const change of changes) this.#proposeCancel(this.#attachments.handleChange(change, this.view));
-    // The sweep of one entry is limited. If it left due deadlines over, another time entry is proposed at once.
+    // One entry sweeps a limited number of deadlines. If due ones remain, propose another time entry
+    // immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);
     if (this.#queue.size > 0) this.#parts.requestTurn();
   }
@@ -380,14 +418,15 @@ export class LeaderTerm {
 }
 
 function addsClaims(proposal: Proposal): boolean {
-  if (proposal.kind === "change-keys") return proposal.keys.some(({ fate }) => fate === "new");
+  if (proposal.kind === "change-keys") return proposal.keys.some((key) => key.fate === "new");
   return proposal.kind === "acquire";
 }
 
 /**
- * Decodes a command before it is proposed. Undefined when that fails: once committed, such an entry would end every member at every start.
+ * Decodes a command before it is proposed, and returns undefined if that fails. Once committed, an
+ * undecodable entry would crash every member on every start.
  */
-function readable(bytes: Uint8Array): Command | undefined {
+function tryDecode(bytes: Uint8Array): Command | undefined {
   try {
     return decodeCommand(bytes);
   } catch (error) {

@@ -1,7 +1,8 @@
 /**
- * Turns the request of an operator (add n4, replace n3, remove n2) into a set of members: it finds the incarnation that is meant, says what
- * the majority was and will be, or why the request is refused. Only this file works with names: the core knows only ids. The core also
- * decides whether a change may begin now (`raft/conf-change.ts`).
+ * Translates an operator's request (add n4, replace n3, remove n2) into a target set of members. Resolves
+ * names to incarnations and reports the quorum before and after, or the reason for rejecting the request.
+ * Only this file deals with names; the Raft core knows only IDs. The core also decides whether a change may
+ * start now (`raft/conf-change.ts`).
  */
 import { memberId, memberName } from "../../base/identity.ts";
 import { compareText } from "../../base/order.ts";
@@ -25,25 +26,25 @@ interface MembersPlan {
 
 export type MembersPlanning =
   | { readonly kind: "plan"; readonly plan: MembersPlan }
-  /** The members are as asked already, or a change to them is under way. */
+  /** The membership is already as requested, or a change to it is in progress. */
   | { readonly kind: "done"; readonly before: readonly MemberId[] }
   | { readonly kind: "refused"; readonly reason: PlanRefusal; readonly names: readonly string[] };
 
-interface Known {
-  /** The newest configuration, committed or not. */
+interface MembershipContext {
+  /** The latest configuration, committed or not. */
   readonly at: ConfigurationAt;
   readonly joiners: readonly Joiner[];
 }
 
-export function planMembers(ask: MembershipRequest, { at, joiners }: Known): MembersPlanning {
+export function planMembers(request: MembershipRequest, { at, joiners }: MembershipContext): MembersPlanning {
   const { configuration } = at;
   // If a change is in progress, plan from its target.
   const before = configuration.wished.length > 0 ? configuration.wished : configuration.voters;
-  const named = before.find((id) => memberName(id) === ask.name);
+  const named = before.find((id) => memberName(id) === request.name);
   const addresses = configuration.addresses ?? {};
-  const planned = (wished: readonly MemberId[], more: Addresses = {}): MembersPlanning => ({
+  const planned = (target: readonly MemberId[], added: Addresses = {}): MembersPlanning => ({
     kind: "plan",
-    plan: { before, wished, addresses: { ...addresses, ...more } },
+    plan: { before, wished: target, addresses: { ...addresses, ...added } },
   });
   const unknown = (): MembersPlanning => ({
     kind: "refused",
@@ -51,54 +52,56 @@ export function planMembers(ask: MembershipRequest, { at, joiners }: Known): Mem
     names: before.map(memberName),
   });
 
-  const isGoing = replicasOf(configuration).some((id) => memberName(id) === ask.name);
-  if (ask.kind === "remove" && named === undefined && isGoing) return { kind: "done", before };
-  if (ask.kind === "remove")
+  const isLeaving = replicasOf(configuration).some((id) => memberName(id) === request.name);
+  if (request.kind === "remove" && named === undefined && isLeaving) return { kind: "done", before };
+  if (request.kind === "remove")
     return named === undefined ? unknown() : planned(without(named, { before, configuration }));
-  const coming = ask.kind === "replace" ? (ask.by ?? ask.name) : ask.name;
-  // A learner or a new voter may still stand in the list of waiting nodes: not every node has heard of it yet.
-  const waiting = joiners.filter(({ member }) => memberName(member) === coming && !before.includes(member));
-  const meant =
-    ask.incarnation === undefined
+  const joinerName = request.kind === "replace" ? (request.by ?? request.name) : request.name;
+  // A learner or new voter may still be listed as waiting to join, because not every node knows yet that it
+  // was added.
+  const waiting = joiners.filter(({ member }) => memberName(member) === joinerName && !before.includes(member));
+  const candidates =
+    request.incarnation === undefined
       ? waiting
-      : waiting.filter(({ member }) => member === memberId(coming, ask.incarnation ?? ""));
-  const [joiner] = meant;
-  // A repeated request while its change is under way: the new node is in the target already, and the old one has not left yet.
+      : waiting.filter(({ member }) => member === memberId(joinerName, request.incarnation ?? ""));
+  const [joiner] = candidates;
+  // Detects a retry while the replacement is in progress: the new node is already in the target, and the old
+  // one has not left yet.
   const isBeingReplaced =
-    before.some((id) => memberName(id) === coming) &&
-    replicasOf(configuration).some((id) => memberName(id) === ask.name && !before.includes(id));
-  if (ask.kind === "replace" && joiner === undefined && isBeingReplaced) return { kind: "done", before };
-  if (ask.kind === "replace" && named === undefined) return unknown();
-  if (meant.length > 1)
-    return { kind: "refused", reason: "ambiguous", names: meant.map(({ member }) => member) };
+    before.some((id) => memberName(id) === joinerName) &&
+    replicasOf(configuration).some((id) => memberName(id) === request.name && !before.includes(id));
+  if (request.kind === "replace" && joiner === undefined && isBeingReplaced) return { kind: "done", before };
+  if (request.kind === "replace" && named === undefined) return unknown();
+  if (candidates.length > 1)
+    return { kind: "refused", reason: "ambiguous", names: candidates.map(({ member }) => member) };
   if (joiner === undefined) {
-    if (ask.kind === "add" && named !== undefined) return moved(ask, named, { before, addresses });
+    if (request.kind === "add" && named !== undefined) return planAddressChange(request, named, { before, addresses });
     return { kind: "refused", reason: "not-waiting", names: joiners.map(({ member }) => memberName(member)) };
   }
   const { member } = joiner;
-  const place: MemberAddresses = { peer: ask.peer ?? joiner.peer, http: ask.http ?? joiner.http };
-  const goes = ask.kind === "replace" ? named : undefined;
-  const taken = before.find((id) => memberName(id) === coming && id !== goes);
+  const joinerAddresses: MemberAddresses = { peer: request.peer ?? joiner.peer, http: request.http ?? joiner.http };
+  const replaced = request.kind === "replace" ? named : undefined;
+  const taken = before.find((id) => memberName(id) === joinerName && id !== replaced);
   if (taken !== undefined) return { kind: "refused", reason: "name-taken", names: [taken] };
-  return planned([...before.filter((id) => id !== goes), member], { [member]: place });
+  return planned([...before.filter((id) => id !== replaced), member], { [member]: joinerAddresses });
 }
 
 /**
- * The members without `named`. Removing a node that has no vote yet cancels its addition, and also the removal of the voter that it was to
- * replace: that voter may be one of the few that still work.
+ * Returns the members without `named`. Removing a learner cancels its addition, and also the removal of the
+ * voter that it was meant to replace, because that voter may be one of the few that still work.
  */
 function without(
   named: MemberId,
   { before, configuration }: Pick<MembersPlan, "before"> & Pick<ConfigurationAt, "configuration">,
 ): readonly MemberId[] {
-  const left = before.filter((id) => id !== named);
-  if (!learnersOf(configuration).includes(named)) return left;
-  const names = new Set(left.map(memberName));
-  return [...left, ...configuration.voters.filter((id) => !names.has(memberName(id)))];
+  const remaining = before.filter((id) => id !== named);
+  if (!learnersOf(configuration).includes(named)) return remaining;
+  const names = new Set(remaining.map(memberName));
+  return [...remaining, ...configuration.voters.filter((id) => !names.has(memberName(id)))];
 }
 
-/** A request for a node that is a member already. Only its addresses may be new. */
-function moved(
+/** Plans an `add` for a node that is already a member, which can only change its addresses. */
+function planAddressChange(
   { peer, http }: JoinRequest,
   member: MemberId,
   { before, addresses }: Pick<MembersPlan, "before" | "addresses">,
@@ -113,16 +116,17 @@ function moved(
 }
 
 /**
- * The member that `who` means, which is an id or a name. While one member replaces another of the same name, the name means the leader if
- * it is one of the two, because clients are sent to leaders. Otherwise it means the new one.
+ * Resolves a member ID or name. While one member replaces another with the same name, the name resolves to
+ * the leader if that is one of the two, because clients are redirected to the leader. Otherwise it resolves
+ * to the new member.
  */
 export function memberMeant(
   configuration: Configuration,
-  who: string,
+  idOrName: string,
   leader: MemberId | undefined,
 ): MemberId | undefined {
-  const named = replicasOf(configuration).filter((id) => memberName(id) === memberName(who));
-  return named.find((id) => id === who) ?? named.find((id) => id === leader) ?? named.at(-1);
+  const named = replicasOf(configuration).filter((id) => memberName(id) === memberName(idOrName));
+  return named.find((id) => id === idOrName) ?? named.find((id) => id === leader) ?? named.at(-1);
 }
 
 export function quorumFacts(voters: readonly MemberId[]): QuorumFacts {

@@ -1,7 +1,7 @@
 /**
- * The proposals of a leader. They wait in a queue until they are appended, and then until their entries are applied. Many keepalives share
- * one entry. A request is answered when its entry is *applied* at its (index, term), never before. When the leadership ends first, the
- * outcome is unknown, and the answer says so (L6).
+ * Tracks a leader's proposals: first queued until they are appended, then pending until their entries are
+ * applied. Keepalives are batched into shared entries. A request completes only when its entry is *applied*
+ * at its (index, term). If leadership is lost first, the response reports the outcome as unknown (L6).
  */
 import { assert } from "../../base/assert.ts";
 import { LinkedList } from "../../base/linked-list.ts";
@@ -9,53 +9,55 @@ import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Proposal } from "./contract.ts";
 
-/** The fate of a proposal. */
+/** The result of a proposal. */
 export type ProposalResult =
   | { readonly kind: "applied"; readonly outcome: Outcome; readonly revision: number }
-  /** It was appended, and then the leadership ended. It may survive or not. */
+  /** Appended, but leadership was lost afterwards. The entry may or may not commit. */
   | { readonly kind: "unknown" }
-  /** It was never appended: it did not happen and never will. */
+  /** Never appended, so it did not and will not take effect. */
   | { readonly kind: "never" }
-  /** It was never appended, because no member could receive or decode it. The check of the request let it through. */
+  /**
+   * Never appended, because no member could receive or decode it. Request validation failed to catch this.
+   */
   | { readonly kind: "unwritable" };
 
-/** Called exactly once. */
-export type Waiter = (fate: ProposalResult) => void;
+/** Receives the result of a proposal. Called exactly once. */
+export type Waiter = (result: ProposalResult) => void;
 
 export interface QueuedProposal {
   readonly proposal: Proposal;
   readonly waiter: Waiter;
 }
 
-/** The outcome of one session's renewal. */
+/** The result of one session's renewal. */
 export type RenewalFate =
   | { readonly kind: "applied"; readonly outcome: KeepAliveOutcome; readonly revision: number }
   | Exclude<ProposalResult, { kind: "applied" }>;
 
 interface QueuedKeepAlive {
   readonly item: KeepAliveItem;
-  readonly waiter: (fate: RenewalFate) => void;
+  readonly waiter: (result: RenewalFate) => void;
 }
 
-/** The most sessions that one entry renews. */
+/** The maximum number of sessions renewed by one entry. */
 const keepAliveItemsMax = 1_000;
 
 /**
- * Ticks between two entries that only renew sessions. An entry costs about the same for one session as for a thousand. The delay is short:
- * a 24th of the smallest ttl.
+ * The minimum number of ticks between two entries that only renew sessions. An entry costs about the same for
+ * one session as for a thousand. The delay is short: 1/24 of the minimum TTL.
  */
 const keepAliveEveryTicks = 5;
 
 export class ProposalQueue {
   #proposals: QueuedProposal[] = [];
   #keepAlives: QueuedKeepAlive[] = [];
-  /** Ticks since the oldest keepalive came. */
+  /** Ticks since the oldest queued keepalive arrived. */
   #ticksWaited = 0;
   #ticksSinceRenewal = keepAliveEveryTicks;
-  /** One of the keepalives must not wait for others. */
+  /** True if a queued keepalive must not be delayed for batching. */
   #isUrgent = false;
 
-  /** The number of proposals. */
+  /** The number of queued proposals, excluding keepalives. */
   get size(): number {
     return this.#proposals.length;
   }
@@ -69,10 +71,10 @@ export class ProposalQueue {
   }
 
   /**
-   * The keepalive leaves with the next tick, or earlier with any other entry (SEMANTICS rule 3). Where many sessions renew, it waits a few
-   * ticks longer, so that they share entries.
+   * Queues a keepalive. It is proposed on the next tick, or earlier together with any other entry (SEMANTICS
+   * rule 3). If many sessions are renewing, it waits a few more ticks so that they can share entries.
    */
-  addKeepAlive(item: KeepAliveItem, waiter: (fate: RenewalFate) => void): void {
+  addKeepAlive(item: KeepAliveItem, waiter: (result: RenewalFate) => void): void {
     if (this.#keepAlives.length === 0) {
       this.#ticksWaited = 0;
       this.#isUrgent = false;
@@ -80,7 +82,7 @@ export class ProposalQueue {
     this.#keepAlives.push({ item, waiter });
   }
 
-  /** The waiting keepalives leave at the next tick. */
+  /** Makes the queued keepalives due on the next tick. */
   hurryKeepAlives(): void {
     this.#isUrgent = true;
   }
@@ -94,30 +96,33 @@ export class ProposalQueue {
     return this.#ticksWaited > 0 && (this.#isUrgent || this.#ticksSinceRenewal >= keepAliveEveryTicks);
   }
 
-  /** Takes at most `max` proposals. Renewals come first, so that no other entry ends a session whose renewal is already here (rule 5). */
+  /**
+   * Takes at most `max` proposals. Renewals go first, so that no other entry expires a session whose renewal
+   * has already arrived (rule 5).
+   */
   takeBatch(max: number): readonly QueuedProposal[] {
     const isRenewing = this.#proposals.length > 0 || this.#isKeepAliveDue();
     const renewals: QueuedProposal[] = [];
     while (isRenewing && this.#keepAlives.length > 0 && renewals.length < max) {
-      renewals.push(renewal(this.#keepAlives.splice(0, keepAliveItemsMax)));
+      renewals.push(batchRenewals(this.#keepAlives.splice(0, keepAliveItemsMax)));
       this.#ticksSinceRenewal = 0;
     }
     return [...renewals, ...this.#proposals.splice(0, max - renewals.length)];
   }
 
-  /** Takes the proposals of this kind and leaves the others. */
+  /** Takes only the proposals of this kind, leaving the rest queued. */
   takeOnly(kind: "found" | "advance-time"): readonly QueuedProposal[] {
     const taken = this.#proposals.filter(({ proposal }) => proposal.kind === kind);
     this.#proposals = this.#proposals.filter(({ proposal }) => proposal.kind !== kind);
     return taken;
   }
 
-  /** Puts proposals that were not appended back to the front. */
+  /** Returns proposals that were not appended to the front of the queue. */
   putBack(batch: readonly QueuedProposal[]): void {
     if (batch.length > 0) this.#proposals = [...batch, ...this.#proposals];
   }
 
-  /** The leadership has ended. Nothing in the queue was ever appended. */
+  /** Fails all queued proposals when the leader term ends. None of them was appended. */
   dropAll(): void {
     const proposals = this.#proposals;
     const keepAlives = this.#keepAlives;
@@ -128,26 +133,26 @@ export class ProposalQueue {
   }
 }
 
-/** Puts many renewals into one entry, and passes each its own outcome. */
-function renewal(batch: readonly QueuedKeepAlive[]): QueuedProposal {
+/** Combines many renewals into one proposal, and dispatches each outcome to its own waiter. */
+function batchRenewals(batch: readonly QueuedKeepAlive[]): QueuedProposal {
   return {
     proposal: { kind: "keep-alive", items: batch.map(({ item }) => item) },
-    waiter: (fate) => {
+    waiter: (result) => {
       for (const [i, { waiter }] of batch.entries()) {
-        waiter(fate.kind === "applied" ? { ...fate, outcome: outcomeAt(fate.outcome, i) } : fate);
+        waiter(result.kind === "applied" ? { ...result, outcome: outcomeAt(result.outcome, i) } : result);
       }
     },
   };
 }
 
 function outcomeAt(outcome: Outcome, i: number): KeepAliveOutcome {
-  assert(outcome.kind === "keep-alive", "a renewal has its own outcome", { kind: outcome.kind });
+  assert(outcome.kind === "keep-alive", "a keep-alive command has a keep-alive outcome", { kind: outcome.kind });
   const item = outcome.items[i];
   assert(item !== undefined, "every keepalive has an outcome");
   return item;
 }
 
-interface Awaited {
+interface PendingProposal {
   readonly index: number;
   readonly term: number;
   /** The decoded command of the entry. */
@@ -156,38 +161,47 @@ interface Awaited {
 }
 
 export class Pending {
-  /** In the order of the log, which is the order in which entries are applied. */
-  #awaited = new LinkedList<Awaited>();
+  /** Kept in log order, which is also the order in which entries are applied. */
+  #awaited = new LinkedList<PendingProposal>();
 
   get size(): number {
     return this.#awaited.size;
   }
 
-  add(awaited: Awaited): void {
+  add(awaited: PendingProposal): void {
     const { index } = awaited;
     const before = this.#awaited.newest?.index ?? 0;
-    assert(index > before, "who proposes later waits for a later entry", { before, index });
+    assert(index > before, "pending proposals have increasing indexes", { before, index });
     this.#awaited.add(awaited);
   }
 
-  /** The command of the entry that is applied next, if this node proposed it. An index and a term together identify an entry. */
+  /**
+   * Returns the command of the next entry to apply, if this node proposed it. An index and a term together
+   * identify an entry.
+   */
   commandOf(index: number, term: number): Command | undefined {
     const first = this.#awaited.oldest;
     return first?.index === index && first.term === term ? first.command : undefined;
   }
 
-  /** The entry at `index` was applied. A request whose own entry was replaced there learns that its outcome is unknown. */
+  /**
+   * Completes the proposals up to the applied entry at `index`. A proposal whose entry was overwritten gets
+   * an unknown result.
+   */
   settle(index: number, term: number, outcome: Outcome): void {
     for (;;) {
       const first = this.#awaited.oldest;
       if (first === undefined || first.index > index) return;
       this.#awaited.removeOldest();
-      const isIts = first.index === index && first.term === term;
-      first.waiter(isIts ? { kind: "applied", outcome, revision: index } : { kind: "unknown" });
+      const isOwnEntry = first.index === index && first.term === term;
+      first.waiter(isOwnEntry ? { kind: "applied", outcome, revision: index } : { kind: "unknown" });
     }
   }
 
-  /** The leadership has ended. The next leader decides whether these entries survive. */
+  /**
+   * Completes all pending proposals as unknown when the leader term ends. The next leader decides whether
+   * their entries commit.
+   */
   dropAll(): void {
     const awaited = this.#awaited;
     this.#awaited = new LinkedList();

@@ -1,5 +1,6 @@
 /**
- * Limits how many lines are logged in a while, so that a lasting fault does not fill the log. The next line says how many were left out.
+ * Limits the number of log lines per time window, so that a persistent failure does not flood the log. The
+ * next line that is logged reports how many were suppressed.
  */
 export class RateLimit {
   readonly #max: number;
@@ -13,7 +14,10 @@ export class RateLimit {
     this.#windowMs = windowMs;
   }
 
-  /** Undefined when this line is left out. Else facts for it: how many lines were left out since the last one. */
+  /**
+   * Returns undefined if this line must be suppressed. Otherwise returns extra log fields: `leftOut` counts
+   * the lines suppressed since the last one.
+   */
   take(nowMs: number): { readonly leftOut?: number } | undefined {
     if (nowMs - this.#sinceMs >= this.#windowMs) {
       this.#sinceMs = nowMs;

@@ -1,6 +1,6 @@
 /**
- * Reports members that cannot be reached, and a missing leader. Each is logged when it has lasted longer than a restart or an election
- * takes, and again when it is over. `say` writes the lines.
+ * Logs unreachable members and the absence of a leader, once the outage has lasted longer than a restart or
+ * an election would. Also logs when such a member is reachable again.
  */
 import type { Logger } from "../../base/logger.ts";
 
@@ -14,17 +14,17 @@ export interface Presence {
   readonly leader: string | undefined;
 }
 
-/** Longer than a restart or an election takes. */
+/** How long an outage must last to be reported. Longer than a restart or an election takes. */
 export const patienceMs = 5_000;
 
 interface Outage {
   readonly sinceMs: number;
-  isTold: boolean;
+  isReported: boolean;
 }
 
 export class ReachabilityLog {
   readonly #options: ReachabilityLogOptions;
-  /** The names of members that are away. */
+  /** The outages of unreachable members, by name. */
   readonly #away = new Map<string, Outage>();
   #leaderless: Outage | undefined;
 
@@ -32,37 +32,37 @@ export class ReachabilityLog {
     this.#options = options;
   }
 
-  /** Call it about once a second. */
+  /** Call about once per second. */
   check({ members, leader }: Presence): void {
     const nowMs = this.#options.monotonicMs();
     const down = members.filter(({ state }) => state === "down").map(({ name }) => name);
     for (const name of down) {
-      const spell = this.#away.get(name) ?? { sinceMs: nowMs, isTold: false };
-      this.#away.set(name, spell);
-      this.#tell(spell, nowMs, "member-unreachable", { member: name });
+      const outage = this.#away.get(name) ?? { sinceMs: nowMs, isReported: false };
+      this.#away.set(name, outage);
+      this.#tell(outage, nowMs, "member-unreachable", { member: name });
     }
-    for (const [name, { sinceMs, isTold }] of this.#away) {
+    for (const [name, { sinceMs, isReported }] of this.#away) {
       if (down.includes(name)) continue;
       this.#away.delete(name);
-      // A removed member does not come back.
-      if (isTold && members.some((member) => member.name === name))
+      // Do not report a removed member as reachable.
+      if (isReported && members.some((member) => member.name === name))
         this.#options.say("info", "member-reachable", { member: name, afterMs: Math.round(nowMs - sinceMs) });
     }
     if (leader !== undefined) this.#leaderless = undefined;
     else {
-      this.#leaderless ??= { sinceMs: nowMs, isTold: false };
-      const facts = {
+      this.#leaderless ??= { sinceMs: nowMs, isReported: false };
+      const fields = {
         unreachable: down,
-        text: "this node grants nothing; a majority that runs elsewhere goes on",
+        text: "this node cannot grant locks; if a quorum is running elsewhere, it continues to serve",
       };
-      this.#tell(this.#leaderless, nowMs, "no-leader", facts);
+      this.#tell(this.#leaderless, nowMs, "no-leader", fields);
     }
   }
 
-  #tell(spell: Outage, nowMs: number, event: string, facts: Readonly<Record<string, unknown>>): void {
-    const forMs = nowMs - spell.sinceMs;
-    if (spell.isTold || forMs < patienceMs) return;
-    spell.isTold = true;
-    this.#options.say("warn", event, { ...facts, forMs: Math.round(forMs) });
+  #tell(outage: Outage, nowMs: number, event: string, fields: Readonly<Record<string, unknown>>): void {
+    const forMs = nowMs - outage.sinceMs;
+    if (outage.isReported || forMs < patienceMs) return;
+    outage.isReported = true;
+    this.#options.say("warn", event, { ...fields, forMs: Math.round(forMs) });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Linearizable reads under way. The core confirms a read with an index, and it is answered when the lock machine has reached that index
- * (Raft §6.4).
+ * Tracks pending linearizable reads. Raft confirms each read with a read index, and the read completes once
+ * the lock machine has applied that index (Raft §6.4).
  */
 import { SlotMap } from "../../base/slot-map.ts";
 import type { ReadReady } from "../../core/raft/types.ts";
@@ -8,11 +8,11 @@ import type { NotLeading, ReadReply, View } from "./contract.ts";
 
 export class Reads {
   readonly #replies = new SlotMap<number, (reply: ReadReply) => void>();
-  /** Confirmed reads in their order, which wait for the lock machine. */
+  /** Confirmed reads that are waiting for the lock machine, in order. */
   #ready: ReadReady[] = [];
   #nextId = 1;
 
-  /** Returns the id for the core. */
+  /** Registers a read and returns the ID to pass to Raft. */
   register(reply: (reply: ReadReply) => void): number {
     const readId = this.#nextId++;
     this.#replies.set(readId, reply);
@@ -23,7 +23,7 @@ export class Reads {
     for (const read of ready) this.#ready.push(read);
   }
 
-  /** True when a read could be answered after `revision` is applied. */
+  /** Returns true if some read can complete once `revision` is applied. */
   isAnyReady(revision: number): boolean {
     return (this.#ready[0]?.index ?? Infinity) <= revision;
   }
@@ -35,14 +35,14 @@ export class Reads {
     }
   }
 
-  drop(readId: number, why: NotLeading): void {
-    this.#take(readId)?.(why);
+  drop(readId: number, notLeading: NotLeading): void {
+    this.#take(readId)?.(notLeading);
   }
 
-  /** The leadership has ended: no read can be confirmed here. */
-  dropAll(why: NotLeading): void {
+  /** Fails all reads when the leader term ends, because this node can no longer confirm them. */
+  dropAll(notLeading: NotLeading): void {
     this.#ready = [];
-    for (const readId of this.#replies.keys()) this.drop(readId, why);
+    for (const readId of this.#replies.keys()) this.drop(readId, notLeading);
   }
 
   #take(readId: number): ((reply: ReadReply) => void) | undefined {

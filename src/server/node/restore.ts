@@ -1,6 +1,6 @@
 /**
- * Writes the first snapshot of a founder that is restored from a backup: the backup's state, changed as a new cluster needs it. The log
- * begins after it. Every founder writes the same bytes.
+ * Writes the first snapshot of an initial member that is restored from a backup. It holds the backup's state,
+ * adjusted for a new cluster, and the log starts after it. Every initial member writes identical bytes.
  */
 import { type Roster, rosterMembers } from "../../base/identity.ts";
 import { prepareRestore } from "../../core/locks/snapshot/restored.ts";
@@ -10,7 +10,10 @@ import type { SnapshotFiles } from "../storage/contract.ts";
 import { writeSnapshot } from "./snapshot-maker.ts";
 import type { LoadedSnapshot } from "./snapshot-reader.ts";
 
-/** Resolves with the beginning of the log. Consumes `backup`. Rejects with the system's error. */
+/**
+ * Writes the snapshot and resolves with the log's starting boundary. Mutates `backup`, which must not be
+ * reused. Rejects on an I/O error.
+ */
 export function writeRestored(
   files: SnapshotFiles,
   backup: LoadedSnapshot,
@@ -21,9 +24,9 @@ export function writeRestored(
   const last = { ...backup.last, index: state.revision, time: state.now };
   const configuration = { index: 0, configuration: createConfiguration(rosterMembers(founders)) };
   return new Promise((resolve, reject) => {
-    writeSnapshot(files, { clusterId, last, configuration }, state, (made) => {
-      if (made.kind === "made") resolve(last);
-      else reject(made.error);
+    writeSnapshot(files, { clusterId, last, configuration }, state, (result) => {
+      if (result.kind === "made") resolve(last);
+      else reject(result.error);
     });
   });
 }

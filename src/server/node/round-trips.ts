@@ -1,44 +1,45 @@
 /**
- * How long members take to answer a heartbeat, for people who look for a slow network or a slow member. Nothing is decided by it. There is
- * one object for each term. One heartbeat at a time is measured, and the results are smoothed as in TCP (RFC 6298 §2).
+ * Measures heartbeat round-trip times, to help operators find a slow network or member. Purely diagnostic.
+ * There is one instance per leader term. One heartbeat per member is timed at a time, and the samples are
+ * smoothed as in TCP (RFC 6298 §2).
  */
 import type { Echo, MemberId } from "../../core/raft/types.ts";
 
 interface Trip {
-  /** The heartbeat that is measured, and when it left. */
-  asked: { readonly echo: Echo; readonly atMs: number } | undefined;
+  /** The heartbeat being timed, and when it was sent. */
+  sent: { readonly echo: Echo; readonly atMs: number } | undefined;
   smoothedMs: number | undefined;
 }
 
 export class RoundTrips {
   readonly #trips = new Map<MemberId, Trip>();
 
-  /** A heartbeat leaves. */
+  /** Records that a heartbeat was sent. */
   noteSent(to: MemberId, echo: Echo, nowMs: number): void {
-    const trip = this.#trips.get(to) ?? { asked: undefined, smoothedMs: undefined };
+    const trip = this.#trips.get(to) ?? { sent: undefined, smoothedMs: undefined };
     this.#trips.set(to, trip);
-    trip.asked ??= { echo, atMs: nowMs };
+    trip.sent ??= { echo, atMs: nowMs };
   }
 
-  /** A member answered the heartbeat of this echo. */
+  /** Records a member's reply to the heartbeat identified by `echo`. */
   noteAnswered(from: MemberId, echo: Echo, nowMs: number): void {
     const trip = this.#trips.get(from);
-    if (trip?.asked === undefined) return;
-    const { echo: asked, atMs } = trip.asked;
-    if (echo.sentTick < asked.sentTick || echo.round < asked.round) return;
-    trip.asked = undefined;
-    // This answers a later heartbeat: the measured one was lost, or its answer was.
-    if (echo.sentTick > asked.sentTick || echo.round > asked.round) return;
+    if (trip?.sent === undefined) return;
+    const { echo: sent, atMs } = trip.sent;
+    if (echo.sentTick < sent.sentTick || echo.round < sent.round) return;
+    trip.sent = undefined;
+    // This reply is for a later heartbeat, so the timed heartbeat or its reply was lost.
+    if (echo.sentTick > sent.sentTick || echo.round > sent.round) return;
     const ms = nowMs - atMs;
     trip.smoothedMs = trip.smoothedMs === undefined ? ms : trip.smoothedMs + (ms - trip.smoothedMs) / 8;
   }
 
-  /** Milliseconds; undefined before the first answer. */
+  /** Returns the smoothed round-trip time in milliseconds, or undefined before the first reply. */
   of(member: MemberId): number | undefined {
     return this.#trips.get(member)?.smoothedMs;
   }
 
-  /** Forgets the times of members that have left. */
+  /** Drops the measurements of nodes that are no longer members. */
   keepOnly(isKept: (member: MemberId) => boolean): void {
     for (const member of this.#trips.keys()) if (!isKept(member)) this.#trips.delete(member);
   }

@@ -1,8 +1,8 @@
 /**
- * Finds the state that a member starts from. That is the newest snapshot which the log names and which can be read, or the one before if
- * the log follows it without a gap, or the empty state before the first entry.
- * Removes snapshots that the log does not name: a crash came after the file was written and before the log named it, so nothing depends on
- * them. Refuses data of a later release before it changes anything.
+ * Loads the state that a member starts from: the latest snapshot that the log references or, if that is
+ * unreadable, an older one that the log follows without a gap, or the empty state. Deletes snapshots that the
+ * log does not reference: they are left by a crash between writing the file and recording it, so nothing
+ * depends on them. Rejects data from a newer release before changing anything.
  */
 import { versionRaisedBy } from "../../core/codec/command.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
@@ -20,29 +20,35 @@ import {
   type SnapshotScope,
 } from "./snapshot-reader.ts";
 
-/** How many entries before the newest snapshot a start reads. A member that needs older ones is sent the snapshot. */
+/**
+ * The number of entries before the latest snapshot that are loaded at startup. A follower that needs older
+ * entries gets the snapshot instead.
+ */
 export const entriesBefore = 10_000;
 
-/** What the lock machine and the Raft core start from. */
+/** The initial state of the lock machine and the Raft core. */
 export interface StartState {
   readonly state: LockState;
-  /** The snapshot of this state, and its configuration. Undefined for the empty state. */
+  /**
+   * The snapshot that this state was loaded from, and its configuration. Both are undefined for the empty
+   * state.
+   */
   readonly snapshot: LogBoundary | undefined;
   readonly configuration: ConfigurationAt | undefined;
-  /** Snapshots that could not be used, in words for the operator. */
+  /** Operator-facing messages about the snapshots that could not be used. */
   readonly damaged: readonly string[];
-  /** Options of the table of claims, for this state and for every state that is installed later. */
+  /** The claim table options, for this state and for any state installed later. */
   readonly table?: TableOptions | undefined;
 }
 
 export type StartLoad =
   | { readonly kind: "loaded"; readonly start: StartState }
   /**
-   * The log does not reach back to any readable snapshot. This member's data is damaged, unless `isMoreHeld`: then the directory has more
-   * of the log than was read.
+   * The loaded log does not reach back to any readable snapshot. The member's data is damaged, unless
+   * `isMoreHeld` is set, which means that the directory holds more of the log than was loaded.
    */
   | { readonly kind: "damaged"; readonly why: string; readonly isMoreHeld: boolean }
-  /** The data needs a version of the lock machine that this build does not know. */
+  /** The data requires a lock machine version that this build does not support. */
   | { readonly kind: "outgrown"; readonly error: NewerVersionError }
   | { readonly kind: "failed"; readonly error: Error };
 
@@ -54,8 +60,8 @@ export function loadStart(
 ): void {
   const { boundary, logStart = boundary.index, snapshot } = stored;
   const damaged: string[] = [];
-  const later = damageOr(() => checkEntries(stored.entries, scope.knownVersion ?? newestVersion));
-  if (later instanceof NewerVersionError) return done({ kind: "outgrown", error: later });
+  const versionError = damageOr(() => checkEntries(stored.entries, scope.knownVersion ?? newestVersion));
+  if (versionError instanceof NewerVersionError) return done({ kind: "outgrown", error: versionError });
 
   const finish = (loaded: LoadedSnapshot | undefined): void => {
     const { last, configuration } = loaded ?? {};
@@ -76,9 +82,9 @@ export function loadStart(
     const read = files.read.bind(files, index);
     readWhole(reader, read, (result) => {
       if (result.kind === "failed" || result.kind === "outgrown") return done(result);
-      const fault = result.kind === "damaged" ? result.why : misfit(result.loaded.last, stored);
-      if (result.kind === "loaded" && fault === undefined) return finish(result.loaded);
-      damaged.push(`the snapshot at ${index} is of no use: ${fault}`);
+      const problem = result.kind === "damaged" ? result.why : logMismatchOf(result.loaded.last, stored);
+      if (result.kind === "loaded" && problem === undefined) return finish(result.loaded);
+      damaged.push(`the snapshot at ${index} is unusable: ${problem}`);
       tryNext(older);
     });
   };
@@ -92,15 +98,15 @@ export function loadStart(
 }
 
 /**
- * Throws OutgrownError when the log of this member raises the machine to a version that is not known. That entry may not be committed yet,
- * but all members had a later build when it was written.
+ * Throws NewerVersionError if this member's log raises the cluster version to one that this build does not
+ * support. The entry may not be committed yet, but every member ran a newer build when it was written.
  */
 function checkEntries(entries: readonly Entry[], known: number): void {
   for (const { kind, data } of entries)
     if (kind === "command") checkVersion(versionRaisedBy(data) ?? 1, known);
 }
 
-/** Why this snapshot does not belong to the log. Undefined when it does. */
-function misfit(last: LogBoundary, stored: StoredState): string | undefined {
-  return isSamePlace(heldAt(stored, last.index), last) ? undefined : "it is not of this log";
+/** Returns the reason why the snapshot does not match the log, or undefined if it does. */
+function logMismatchOf(last: LogBoundary, stored: StoredState): string | undefined {
+  return isSamePlace(heldAt(stored, last.index), last) ? undefined : "it does not match the log";
 }

@@ -1,8 +1,8 @@
 /**
- * Makes a snapshot without holding up the node, with a second lock machine. The second machine starts from the previous snapshot,
- * applies the committed entries up to the chosen one, and writes its state. So the snapshot is exactly the state of one moment,
- * whatever the node does meanwhile (S7). It runs in a process of its own (`snapshot-process.ts`), or step by step in the caller's
- * thread in tests and in the simulator.
+ * Creates a snapshot without blocking the node, using a second lock machine. That machine loads the previous
+ * snapshot, applies the committed entries up to the target index, and writes out its state. The snapshot is
+ * therefore consistent as of one index, whatever the node does in the meantime (S7). It runs in a child
+ * process (`snapshot-process.ts`), or inline in the caller's thread in tests and in the simulator.
  */
 import { decodeCommand } from "../../core/codec/command.ts";
 import { SnapshotEncoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
@@ -15,39 +15,41 @@ import type { Entry, LogIndex } from "../../core/raft/types.ts";
 import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
 import { readWhole, SnapshotReader } from "./snapshot-reader.ts";
 
-/** An order for a snapshot of the state after `header.last`. */
+/** A job to snapshot the state as of `header.last`. */
 export interface SnapshotOrder {
-  /** The snapshot to start from; 0: the empty state before the first entry. */
+  /** The index of the snapshot to start from, or 0 for the empty state. */
   readonly base: LogIndex;
   readonly header: SnapshotHeader;
-  /** The log grew faster than an earlier snapshot was made. This one must not run at low priority. */
+  /**
+   * True if an earlier snapshot could not keep up with log growth, so this one must not run at low priority.
+   */
   readonly isLate?: boolean;
 }
 
-/** Reads some of the entries from `from` on, at least one. Undefined when the order was cancelled. */
+/** Supplies one or more entries starting at `from`, or undefined if the job was cancelled. */
 export type EntrySource = (from: LogIndex, take: (entries: readonly Entry[] | undefined) => void) => void;
 
 export type MadeSnapshot =
   | { readonly kind: "made"; readonly bytes: number; readonly stateHash: string }
   | { readonly kind: "called-off" }
-  /** The disk is not at fault: there was no memory for a second state, for example. Another attempt may succeed. */
+  /** A failure unrelated to the disk, such as insufficient memory for a second state. A retry may succeed. */
   | { readonly kind: "interrupted"; readonly why: string }
   | { readonly kind: "failed"; readonly error: Error };
 
 export interface SnapshotMaker {
-  /** One order at a time. `done` runs later, once. */
-  make(order: SnapshotOrder, entries: EntrySource, done: (made: MadeSnapshot) => void): void;
-  /** Cancels the order under way. Its `done` is not called any more. */
+  /** Starts a job. Only one may run at a time. `done` is called once, asynchronously. */
+  make(job: SnapshotOrder, entries: EntrySource, done: (result: MadeSnapshot) => void): void;
+  /** Cancels the running job without calling its `done`. */
   close(): Promise<void>;
 }
 
-/** Works in the caller's thread, in steps as long as a read or a write. */
+/** Creates a maker that runs in the caller's thread and yields at every read and write. */
 export function createInlineMaker(files: SnapshotFiles): SnapshotMaker {
   let isClosed = false;
   return {
-    make: (order, entries, done) =>
-      makeSnapshot(files, order, entries, (made) => {
-        if (!isClosed) done(made);
+    make: (job, entries, done) =>
+      makeSnapshot(files, job, entries, (result) => {
+        if (!isClosed) done(result);
       }),
     close: async () => {
       isClosed = true;
@@ -55,18 +57,18 @@ export function createInlineMaker(files: SnapshotFiles): SnapshotMaker {
   };
 }
 
-/** Carries out one order. It counts as a disk failure when the snapshot to start from cannot be read. */
+/** Runs one snapshot job. An unreadable base snapshot counts as a disk failure. */
 export function makeSnapshot(
   files: SnapshotFiles,
   { base, header }: SnapshotOrder,
   entries: EntrySource,
-  done: (made: MadeSnapshot) => void,
+  done: (result: MadeSnapshot) => void,
 ): void {
   const catchUp = (state: LockState): void => {
     if (state.revision === header.last.index) return write(state);
-    entries(state.revision + 1, (some) => {
-      if (some === undefined) return done({ kind: "called-off" });
-      for (const entry of some) if (entry.index <= header.last.index) applyTo(state, entry);
+    entries(state.revision + 1, (batch) => {
+      if (batch === undefined) return done({ kind: "called-off" });
+      for (const entry of batch) if (entry.index <= header.last.index) applyTo(state, entry);
       catchUp(state);
     });
   };
@@ -76,26 +78,26 @@ export function makeSnapshot(
   const fail = (error: Error): void => done({ kind: "failed", error });
 
   if (base === 0) return catchUp(createLockState());
-  // The node has applied more than that, so it knows this version of the machine.
+  // The node has already applied entries beyond the base snapshot, so it supports that version.
   const scope = { clusterId: header.clusterId, knownVersion: Infinity };
   const reader = new SnapshotReader(scope, base);
   readWhole(reader, files.read.bind(files, base), (result) => {
     if (result.kind === "loaded") return catchUp(result.loaded.state);
     if (result.kind === "failed" || result.kind === "outgrown") return fail(result.error);
-    // After an install the file may be gone, and the order is not needed any more.
-    entries(base + 1, (some) => {
-      if (some === undefined) return done({ kind: "called-off" });
-      fail(new Error(`the snapshot at ${base} cannot be read any more: ${result.why}`));
+    // An install may have deleted the base snapshot, in which case the job has been cancelled.
+    entries(base + 1, (batch) => {
+      if (batch === undefined) return done({ kind: "called-off" });
+      fail(new Error(`the snapshot at ${base} is no longer readable: ${result.why}`));
     });
   });
 }
 
-/** Writes this state to a durable file for `header.last`. */
+/** Writes the state to a durable snapshot file for `header.last`. */
 export function writeSnapshot(
   files: SnapshotFiles,
   header: SnapshotHeader,
   state: LockState,
-  done: (made: Extract<MadeSnapshot, { readonly kind: "made" | "failed" }>) => void,
+  done: (result: Extract<MadeSnapshot, { readonly kind: "made" | "failed" }>) => void,
 ): void {
   files.create(header.last.index, "own", (error, file) => {
     if (error !== undefined || file === undefined)
@@ -104,8 +106,8 @@ export function writeSnapshot(
     writeChunks(file, chunksOf(header, state, hash), (failure) => {
       if (failure !== undefined) return done({ kind: "failed", error: failure });
       const { bytes } = file;
-      file.finish((unfinished) => {
-        if (unfinished !== undefined) return done({ kind: "failed", error: unfinished });
+      file.finish((finishError) => {
+        if (finishError !== undefined) return done({ kind: "failed", error: finishError });
         done({ kind: "made", bytes, stateHash: hash });
       });
     });
@@ -117,7 +119,7 @@ function applyTo(state: LockState, { index, time, kind, data }: Entry): void {
   apply(state, { index, time, command, isConfiguration: kind === "configuration" }, Infinity);
 }
 
-/** The bytes of this state, chunk by chunk. */
+/** Encodes the state as a sequence of chunks. */
 export function* chunksOf(
   header: SnapshotHeader,
   state: LockState,

@@ -1,6 +1,6 @@
 /**
- * Reads the bytes of a snapshot, in pieces of any size, and rebuilds its state. It checks every sum, count and invariant, and that the
- * state has the same hash as the one that was written. All other bytes lead to a `SnapshotDamage`.
+ * Rebuilds a state from the bytes of a snapshot, fed in chunks of any size. Verifies every checksum, count
+ * and invariant, and that the rebuilt state has the recorded hash. Any mismatch throws `SnapshotDamage`.
  */
 import { DecodeError, NewerFormatError } from "../../core/codec/entry.ts";
 import {
@@ -17,33 +17,36 @@ import { ImageError, ImageReader } from "../../core/locks/snapshot/image-reader.
 import type { ConfigurationAt, LogBoundary, LogIndex } from "../../core/raft/types.ts";
 import type { ReadDone } from "../storage/contract.ts";
 
-/** The bytes are damaged, or belong to another snapshot. */
+/** Thrown if the bytes are corrupt or belong to a different snapshot. */
 export class SnapshotDamage extends Error {
   override readonly name = "SnapshotDamage";
 }
 
-/** The cluster whose snapshots are accepted. */
+/** Identifies the cluster whose snapshots are accepted, with options for reading them. */
 export interface SnapshotScope {
   readonly clusterId: string;
-  /** The newest version of the lock machine that is known. Default: that of this build. */
+  /** The newest supported lock machine version. Defaults to the newest in this build. */
   readonly knownVersion?: number | undefined;
-  /** A faster hash than `base/hash.ts`, where there is one. */
+  /** A faster implementation of the checksum in `base/hash.ts`, if available. */
   readonly checksum?: RunningChecksum | undefined;
-  /** Options of the table of claims. */
+  /** The claim table options. */
   readonly table?: TableOptions | undefined;
 }
 
-/** A state, and the last entry that it covers. */
+/** A loaded state and the last entry that it covers. */
 export interface LoadedSnapshot {
   readonly clusterId: string;
   readonly last: LogBoundary;
-  /** The configuration after that entry. */
+  /** The configuration as of `last`. */
   readonly configuration: ConfigurationAt;
   readonly state: LockState;
 }
 
-/** Bytes of a file that are read at once. Each read waits for the disk's threads, and each piece is checked in one turn. */
-const pieceBytes = 1024 * 1024;
+/**
+ * The number of bytes per read. Each read is a round trip to the I/O thread pool, and each chunk is verified
+ * in one turn.
+ */
+const chunkBytes = 1024 * 1024;
 
 export class SnapshotReader {
   readonly #image: ImageReader;
@@ -51,7 +54,7 @@ export class SnapshotReader {
   #header: SnapshotHeader | undefined;
   #version = 1;
 
-  /** Without `scope` and `index` a snapshot of any cluster and entry is accepted: a backup. */
+  /** Without `scope` and `index`, accepts a snapshot of any cluster and index, as needed for a backup. */
   constructor(scope?: SnapshotScope, index?: LogIndex) {
     this.#image = new ImageReader(scope?.table);
     const sink: SnapshotSink = {
@@ -67,24 +70,27 @@ export class SnapshotReader {
     this.#decoder = new SnapshotDecoder(sink, scope?.checksum);
   }
 
-  /** Throws SnapshotDamage, or OutgrownError for a snapshot that only a later build can read. */
-  add(piece: Uint8Array): void {
-    named(() => this.#decoder.add(piece));
+  /**
+   * Feeds the next chunk. Throws SnapshotDamage, or NewerVersionError if the snapshot requires a newer build.
+   */
+  add(chunk: Uint8Array): void {
+    translateErrors(() => this.#decoder.add(chunk));
   }
 
-  /** Throws SnapshotDamage when something is missing. */
+  /** Returns the loaded snapshot. Throws SnapshotDamage if it is incomplete or fails verification. */
   end(): LoadedSnapshot {
-    return named(() => {
+    return translateErrors(() => {
       const trailer = this.#decoder.end();
       const state = this.#image.end();
       state.version = this.#version;
       const header = this.#header;
       if (header === undefined || state.revision !== header.last.index || state.now !== header.last.time)
-        throw new SnapshotDamage("its state is not of the entry that it names");
-      // The checksums show that the bytes are intact, the hash that they give the state they were made of.
+        throw new SnapshotDamage("its state does not match the entry in its header");
+      // The checksums prove that the bytes are intact. The hash proves that they decode to the original
+      // state.
       const hash = trailer.isHashedByName ? stateHashByName(state) : stateHash(state);
       if (hash !== trailer.stateHash)
-        throw new SnapshotDamage("its state is not the one that it was made of");
+        throw new SnapshotDamage("its state does not match the recorded hash");
       const { clusterId, last, configuration } = header;
       return { clusterId, last, configuration, state };
     });
@@ -92,11 +98,11 @@ export class SnapshotReader {
 }
 
 function checkHeader({ clusterId, last }: SnapshotHeader, scope: SnapshotScope, index: LogIndex | undefined) {
-  if (clusterId !== scope.clusterId) throw new SnapshotDamage(`it is of the cluster ${clusterId}`);
-  if (last.index !== index) throw new SnapshotDamage(`it is of entry ${last.index} instead of ${index}`);
+  if (clusterId !== scope.clusterId) throw new SnapshotDamage(`it belongs to cluster ${clusterId}`);
+  if (last.index !== index) throw new SnapshotDamage(`it ends at entry ${last.index} instead of ${index}`);
 }
 
-function named<T>(read: () => T): T {
+function translateErrors<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
@@ -109,17 +115,20 @@ function named<T>(read: () => T): T {
 
 export type WholeRead =
   | { readonly kind: "loaded"; readonly loaded: LoadedSnapshot; readonly bytes: number }
-  /** The file is missing, or damaged. */
+  /** The file is missing or corrupt. */
   | { readonly kind: "damaged"; readonly why: string }
-  /** Only a later build can read it. */
+  /** The file requires a newer build. */
   | { readonly kind: "outgrown"; readonly error: NewerVersionError }
   | { readonly kind: "failed"; readonly error: Error };
 
-/** Reads at most `bytesMax` bytes of a file from `offset` on, into `memory` if that is large enough. */
-type ReadPiece = (offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array) => void;
+/**
+ * Reads at most `bytesMax` bytes of a file starting at `offset`, into `memory` if that buffer is large
+ * enough.
+ */
+type ReadChunk = (offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array) => void;
 
-/** Reads a whole file, piece by piece. */
-export function readWhole(reader: SnapshotReader, read: ReadPiece, done: (result: WholeRead) => void): void {
+/** Reads and verifies a complete snapshot file. */
+export function readWhole(reader: SnapshotReader, read: ReadChunk, done: (result: WholeRead) => void): void {
   readPieces(reader, read, (result) => {
     if (result.kind !== "read") return done(result);
     const loaded = damageOr(() => reader.end());
@@ -132,45 +141,45 @@ export type PiecesRead =
   | { readonly kind: "read"; readonly bytes: number }
   | Exclude<WholeRead, { readonly kind: "loaded" }>;
 
-/** Reads a file that may hold only the beginning of a snapshot. `bytes` of it were there. */
+/** Feeds a possibly partial snapshot file to `reader`, and reports the number of bytes read. */
 export function readPieces(
   reader: SnapshotReader,
-  read: ReadPiece,
+  read: ReadChunk,
   done: (result: PiecesRead) => void,
 ): void {
-  /** The fault of a piece. It is reported when no read is under way. */
-  let fault: PiecesRead | undefined;
+  /** The failure of an earlier chunk. It is reported only once no read is in flight. */
+  let failure: PiecesRead | undefined;
   /**
-   * The memory of the piece that was checked last, which a later read reuses. So two pieces of memory are enough for a file of any size.
-   * Getting new memory takes longer than filling it.
+   * The buffer of the last verified chunk, which a later read reuses. Two buffers thus suffice for a file of
+   * any size. Allocating a buffer takes longer than filling it.
    */
   let memory: Uint8Array | undefined;
   const next = (offset: number): void => {
-    const take: ReadDone = (error, piece) => {
-      if (fault !== undefined) return done(fault);
+    const onRead: ReadDone = (error, chunk) => {
+      if (failure !== undefined) return done(failure);
       if (error !== undefined) return done({ kind: "failed", error });
-      if (piece === undefined) return done({ kind: "damaged", why: "its file has gone" });
-      const { bytes, total } = piece;
+      if (chunk === undefined) return done({ kind: "damaged", why: "its file is missing" });
+      const { bytes, total } = chunk;
       const after = offset + bytes.length;
       if (after > total || (bytes.length === 0 && offset < total))
-        return done({ kind: "damaged", why: "its file changed its size" });
-      // The disk reads the next piece while this one is checked.
+        return done({ kind: "damaged", why: "its file changed size while it was being read" });
+      // Read the next chunk while this one is being verified.
       if (after < total) next(after);
-      fault = faultOf(damageOr(() => reader.add(bytes)));
+      failure = failureOf(damageOr(() => reader.add(bytes)));
       memory = bytes;
-      if (after === total) done(fault ?? { kind: "read", bytes: total });
+      if (after === total) done(failure ?? { kind: "read", bytes: total });
     };
-    read(offset, pieceBytes, take, memory);
+    read(offset, chunkBytes, onRead, memory);
   };
   next(0);
 }
 
-function faultOf(result: void | SnapshotDamage | NewerVersionError): PiecesRead | undefined {
+function failureOf(result: void | SnapshotDamage | NewerVersionError): PiecesRead | undefined {
   if (result instanceof NewerVersionError) return { kind: "outgrown", error: result };
   return result instanceof SnapshotDamage ? { kind: "damaged", why: result.message } : undefined;
 }
 
-/** The result of `read`, or the reason why the bytes cannot be used here. */
+/** Returns the result of `read`, or the SnapshotDamage or NewerVersionError that it throws. */
 export function damageOr<T>(read: () => T): T | SnapshotDamage | NewerVersionError {
   try {
     return read();

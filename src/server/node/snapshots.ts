@@ -1,10 +1,11 @@
 /**
- * The snapshots of one member: it makes its own, sends their bytes to followers, and fetches one that a leader offers (Raft §5). The core
- * decides which entries are dropped and which snapshot is installed, and the driver carries that out. At most one file is being made and
- * one being fetched. The next part is requested when the last one is written.
+ * Manages one member's snapshots: creates its own, serves them to followers, and fetches one that the leader
+ * offers (Raft §5). The Raft core decides which entries to compact and which snapshot to install, and the
+ * driver executes that. At most one snapshot is being created and one fetched at a time. The next part is
+ * requested only after the previous one is written.
  *
- *   applied ─▶ enough of the log since the last one ─▶ made, durable ─▶ taken ─▶ the core drops entries
- *   offered ─▶ fetched part by part, read as it comes ─▶ whole, durable ─▶ fetched ─▶ the core installs it, or needs it no more
+ *    applied ─▶ log growth reaches the threshold ─▶ created, durable ─▶ taken ─▶ the core compacts the log
+ *    offered ─▶ parts fetched and verified ─▶ durable ─▶ fetched ─▶ the core installs or ignores it
  */
 import { assert } from "../../base/assert.ts";
 import { createHasher } from "../../base/hash.ts";
@@ -30,7 +31,7 @@ export type SnapshotEvent =
   | { readonly kind: "snapshot-begun"; readonly index: LogIndex; readonly entries: number }
   | { readonly kind: "snapshot-made"; readonly index: LogIndex; readonly bytes: number; readonly ms: number }
   | { readonly kind: "snapshot-dropped"; readonly index: LogIndex; readonly why: string }
-  /** `have`: bytes that an earlier transfer left. */
+  /** `have` is the number of bytes kept from an earlier transfer. */
   | {
       readonly kind: "fetch-begun";
       readonly index: LogIndex;
@@ -45,34 +46,37 @@ export interface SnapshotsOptions {
   readonly files: SnapshotFiles;
   readonly maker: SnapshotMaker;
   readonly self: MemberId;
-  /** Bytes of applied entries after which a snapshot is made. */
+  /** The bytes of applied entries that trigger a snapshot. */
   readonly everyBytes: number;
-  /** Bytes of a file in one answer. */
+  /** The maximum number of snapshot bytes per reply. */
   readonly partBytes: number;
-  /** After this many ticks without an answer, a request is repeated. */
+  /** A request for a part is retried after this many ticks without a reply. */
   readonly patienceTicks: number;
   readonly host: SnapshotsHost;
 }
 
-/** The driver, as this part sees it. */
+/** The parts of the driver that `Snapshots` depends on. */
 interface SnapshotsHost {
   monotonicMs(): number;
   send(to: MemberId, message: SnapshotRequest | SnapshotPart): void;
   trace(event: SnapshotEvent): void;
-  /** Entries from `from` to `to`, about `bytesMax` bytes of them and at least one. Undefined when the log does not have them any more. */
+  /**
+   * Returns entries from `from` to `to`: at least one, and about `bytesMax` bytes at most. Returns undefined
+   * if they have been compacted.
+   */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined;
-  /** The configuration at this index. */
+  /** Returns the configuration as of this index. */
   configurationAt(index: LogIndex): ConfigurationAt;
-  /** The boundary at an index that the log still has. */
+  /** Returns the boundary at an index that is still in the log. */
   boundaryAt(index: LogIndex): LogBoundary;
   taken(last: LogBoundary): void;
   fetched(loaded: LoadedSnapshot): void;
-  /** Runs a completion; a broken invariant in it must end the process. */
+  /** Runs a completion handler. An invariant violation in it must terminate the process. */
   guard(input: () => void): void;
   storageFailed(error: Error): void;
 }
 
-/** The outcome of a snapshot that was asked for. */
+/** The result of an on-demand snapshot. */
 export type OnDemand =
   | { readonly kind: "made"; readonly index: LogIndex }
   | { readonly kind: "failed"; readonly why: string };
@@ -81,50 +85,57 @@ interface Fetch {
   readonly last: LogBoundary;
   readonly reader: SnapshotReader;
   readonly beganMs: number;
-  /** The member that offered it last. */
+  /** The member that most recently offered the snapshot. */
   from: MemberId;
-  /** Undefined until the file is open and an earlier part of it has been read. */
+  /** Undefined until the file is open and any data from an earlier transfer has been read. */
   file: UnfinishedFile | undefined;
-  /** Ticks since the missing part was asked for. Undefined while the file is being worked on: the transfer cannot be left then. */
-  askedTicks: number | undefined;
+  /**
+   * Ticks since the next part was requested. Undefined during file I/O, when the transfer cannot be aborted.
+   */
+  requestTicks: number | undefined;
   /** Ticks since the last offer. */
   offeredTicks: number;
-  /** Size of the whole file. Undefined until a part has come. */
+  /** The total file size. Undefined until the first part arrives. */
   total: number | undefined;
 }
 
-/** Bytes of entries that the maker gets at once. */
+/** The bytes of entries passed to the maker per batch. */
 const feedBytes = 256 * 1024;
-/** A snapshot was too slow when at least this many times `everyBytes` of entries were applied while it was made. */
-const lateFrom = 2;
-/** Snapshots made at full priority after a slow one, before the next is made at low priority again. */
-const lateInARow = 16;
-/** A snapshot for a full log that failed is tried again after this time. */
-const forcedAgainMs = 10_000;
-/** A backup is given up when none of its parts was asked for during this time. */
-const sendingMs = 30_000;
-/** Offers come with every heartbeat. The transfer is left when none has come for this many times `patienceTicks`. */
-const offerPatience = 8;
+/**
+ * A snapshot counts as too slow if at least this many times `everyBytes` of entries were applied during its
+ * creation.
+ */
+const slowFactor = 2;
+/** The number of snapshots created at full priority after a slow one, before returning to low priority. */
+const fullPriorityCount = 16;
+/** The delay before retrying a failed snapshot that was forced by a full log. */
+const forcedRetryMs = 10_000;
+/** A backup counts as abandoned if it requests no part for this long. */
+const backupIdleMs = 30_000;
+/**
+ * Offers arrive with every heartbeat. The transfer is aborted after this many times `retryTicks` without one.
+ */
+const offerTimeoutFactor = 8;
 
 export class Snapshots {
   readonly #o: SnapshotsOptions;
-  /** The newest snapshot of this member. */
+  /** This member's latest snapshot. */
   #newest: LogBoundary | undefined;
-  /** Bytes of entries applied after it. */
+  /** The bytes of entries applied since the latest snapshot. */
   #bytesBehind = 0;
-  /** A snapshot is made when `#bytesBehind` reaches this. */
+  /** A snapshot is created when `#bytesBehind` reaches this value. */
   #threshold: number;
-  /** The snapshot that is being made. */
-  #making: { readonly last: LogBoundary; isCalledOff: boolean } | undefined;
+  /** The snapshot being created. */
+  #making: { readonly last: LogBoundary; isCancelled: boolean } | undefined;
   #fetch: Fetch | undefined;
   #forcedNotBeforeMs = 0;
-  /** Snapshots that are still to be made at full priority. */
+  /** The number of upcoming snapshots to create at full priority. */
   #lateLeft = 0;
-  /** When a backup last asked for a part of each snapshot. */
+  /** For each snapshot, the time at which a backup last requested a part. */
   readonly #sentAtMs = new Map<LogIndex, number>();
   #isStopped = false;
-  /** Callers that wait for a snapshot of at least that entry. */
-  #asked: { readonly index: LogIndex; readonly done: (made: OnDemand) => void }[] = [];
+  /** Callers waiting for a snapshot that covers at least `index`. */
+  #asked: { readonly index: LogIndex; readonly done: (result: OnDemand) => void }[] = [];
 
   constructor(options: SnapshotsOptions, newest: LogBoundary | undefined) {
     this.#o = options;
@@ -133,8 +144,8 @@ export class Snapshots {
   }
 
   /**
-   * `everyBytes` and up to a quarter more. The addition differs for each member and snapshot, so that members do not all write one at the
-   * same time.
+   * Returns `everyBytes` plus up to 25% jitter. The jitter varies by member and snapshot, so that members do
+   * not all snapshot at the same time.
    */
   #nextThreshold(): number {
     const { self, everyBytes } = this.#o;
@@ -147,27 +158,32 @@ export class Snapshots {
 
   stop(): void {
     this.#isStopped = true;
-    this.#answerAsked({ kind: "failed", why: "this node stops" });
+    this.#answerAsked({ kind: "failed", why: "this node is stopping" });
   }
 
-  // ---- making --------------------------------------------------------------------------------------------------------
+  // ---- creating
+  // ------------------------------------------------------------------------------------------------
 
   noteApplied(entry: Entry): void {
     this.#bytesBehind += entryBytes(entry);
   }
 
   /**
-   * `last`: the boundary of the last applied entry. `isTight`: the log has reached its limit. Then any new entry is enough for a snapshot:
-   * the entries that fill the log may lie between the two snapshots that are kept, and only a third one frees them.
+   * Starts a snapshot if one is due. `last` returns the boundary of the last applied entry. If `isLogFull` is
+   * set, any new entry triggers a snapshot: the entries that fill the log may lie between the two retained
+   * snapshots, and only a third one frees them.
    */
-  maybeMake(last: () => LogBoundary, isTight: boolean): void {
+  maybeMake(last: () => LogBoundary, isLogFull: boolean): void {
     if (this.#making !== undefined || this.#bytesBehind === 0) return;
-    const isForced = isTight && this.#o.host.monotonicMs() >= this.#forcedNotBeforeMs;
+    const isForced = isLogFull && this.#o.host.monotonicMs() >= this.#forcedNotBeforeMs;
     if (isForced || this.#bytesBehind >= this.#threshold) this.#make(last());
   }
 
-  /** Makes a snapshot of all that is applied, unless there is one. Calls back once, at once or later. */
-  makeNow(last: () => LogBoundary, done: (made: OnDemand) => void): void {
+  /**
+   * Snapshots the applied state, unless a snapshot of it already exists. Calls `done` once, possibly
+   * synchronously.
+   */
+  makeNow(last: () => LogBoundary, done: (result: OnDemand) => void): void {
     const boundary = last();
     if (boundary.index <= (this.#newest?.index ?? 0))
       return done({ kind: "made", index: this.#newest?.index ?? 0 });
@@ -175,22 +191,25 @@ export class Snapshots {
     if (this.#making === undefined) this.#make(boundary);
   }
 
-  /** A later request may need newer entries than this snapshot covers. Then the next one is started. */
+  /**
+   * Completes the requests that the finished snapshot covers, and starts another snapshot if a request needs
+   * newer entries.
+   */
   #handleEnded(failure: string | undefined): void {
     if (failure !== undefined) return this.#answerAsked({ kind: "failed", why: failure });
     const index = this.#newest?.index ?? 0;
     const waiting = this.#asked;
-    this.#asked = waiting.filter((one) => one.index > index);
-    for (const one of waiting) if (one.index <= index) one.done({ kind: "made", index });
+    this.#asked = waiting.filter((request) => request.index > index);
+    for (const request of waiting) if (request.index <= index) request.done({ kind: "made", index });
     const [next] = this.#asked;
     if (next !== undefined && this.#making === undefined) this.#make(this.#o.host.boundaryAt(next.index));
   }
 
-  #answerAsked(made: OnDemand): void {
-    for (const { done } of this.#asked.splice(0)) done(made);
+  #answerAsked(result: OnDemand): void {
+    for (const { done } of this.#asked.splice(0)) done(result);
   }
 
-  /** The newest snapshot covers everything that is applied. */
+  /** True if the latest snapshot covers every applied entry. */
   get isCurrent(): boolean {
     return this.#bytesBehind === 0 && this.#making === undefined;
   }
@@ -199,61 +218,67 @@ export class Snapshots {
     const { scope, maker, host, everyBytes } = this.#o;
     const base = this.#newest?.index ?? 0;
     if (last.index <= base) return;
-    const making = { last, isCalledOff: false };
+    const making = { last, isCancelled: false };
     this.#making = making;
     const bytesBefore = this.#bytesBehind;
     const beganMs = host.monotonicMs();
     host.trace({ kind: "snapshot-begun", index: last.index, entries: last.index - base });
     const entries: EntrySource = (from, take) =>
-      take(making.isCalledOff || this.#isStopped ? undefined : host.entries(from, last.index, feedBytes));
+      take(making.isCancelled || this.#isStopped ? undefined : host.entries(from, last.index, feedBytes));
     const { clusterId } = scope;
     const header = { clusterId, last, configuration: host.configurationAt(last.index) };
     const isLate = this.#lateLeft > 0;
     if (isLate) this.#lateLeft--;
-    maker.make({ base, header, isLate }, entries, (made) =>
+    maker.make({ base, header, isLate }, entries, (result) =>
       this.#run(() => {
         this.#making = undefined;
-        if (made.kind === "failed") return host.storageFailed(made.error);
-        // After a failure, the next attempt waits for as many new bytes again. If no attempt succeeds, writes are
-        // refused once the log is full.
-        this.#threshold = this.#nextThreshold() + (made.kind === "made" ? 0 : this.#bytesBehind);
-        if (made.kind !== "made") this.#forcedNotBeforeMs = host.monotonicMs() + forcedAgainMs;
-        if (made.kind !== "made" || making.isCalledOff) {
-          host.trace({ kind: "snapshot-dropped", index: last.index, why: whyOf(made) });
-          return this.#handleEnded(whyOf(made));
+        if (result.kind === "failed") return host.storageFailed(result.error);
+        // After a failure, wait until the log has grown by the threshold again. If every attempt fails,
+        // writes are rejected once the log is full.
+        this.#threshold = this.#nextThreshold() + (result.kind === "made" ? 0 : this.#bytesBehind);
+        if (result.kind !== "made") this.#forcedNotBeforeMs = host.monotonicMs() + forcedRetryMs;
+        if (result.kind !== "made" || making.isCancelled) {
+          host.trace({ kind: "snapshot-dropped", index: last.index, why: dropReasonOf(result) });
+          return this.#handleEnded(dropReasonOf(result));
         }
         this.#newest = last;
         this.#bytesBehind -= bytesBefore;
-        if (this.#bytesBehind >= lateFrom * everyBytes) this.#lateLeft = lateInARow;
+        if (this.#bytesBehind >= slowFactor * everyBytes) this.#lateLeft = fullPriorityCount;
         const ms = Math.round(host.monotonicMs() - beganMs);
-        host.trace({ kind: "snapshot-made", index: last.index, bytes: made.bytes, ms });
+        host.trace({ kind: "snapshot-made", index: last.index, bytes: result.bytes, ms });
         host.taken(last);
         this.#handleEnded(undefined);
       }),
     );
   }
 
-  /** Runs a completion of the files or of the maker. After the stop it does nothing. */
+  /** Runs a completion handler of the files or the maker, unless this instance has been stopped. */
   #run(completion: () => void): void {
     if (!this.#isStopped) this.#o.host.guard(completion);
   }
 
-  /** An installed snapshot replaced the state. A snapshot that is being made belongs to a log that is gone. */
+  /**
+   * Records that an installed snapshot replaced the state. Cancels any snapshot being created, because its
+   * log no longer exists.
+   */
   noteInstalled(last: LogBoundary): void {
-    if (this.#making !== undefined) this.#making.isCalledOff = true;
+    if (this.#making !== undefined) this.#making.isCancelled = true;
     this.#newest = last;
     this.#bytesBehind = 0;
     this.#threshold = this.#nextThreshold();
   }
 
-  /** A backup asked for a part of this snapshot. */
+  /** Records that a backup requested a part of this snapshot. */
   noteSent(index: LogIndex): void {
     this.#sentAtMs.set(index, this.#o.host.monotonicMs());
   }
 
-  /** A durable step dropped the entries up to here. Older snapshots are removed, except those that a backup is reading. */
+  /**
+   * Deletes the snapshots older than `boundary` after a durable write has compacted the log. Keeps those that
+   * a backup is reading.
+   */
   noteBoundary(boundary: LogIndex): void {
-    const sinceMs = this.#o.host.monotonicMs() - sendingMs;
+    const sinceMs = this.#o.host.monotonicMs() - backupIdleMs;
     for (const [index, atMs] of this.#sentAtMs) if (atMs < sinceMs) this.#sentAtMs.delete(index);
     const from = Math.min(boundary, ...this.#sentAtMs.keys());
     this.#o.files.keepOnly(from, Number.MAX_SAFE_INTEGER, (error) => {
@@ -261,20 +286,22 @@ export class Snapshots {
     });
   }
 
-  // ---- passing on ----------------------------------------------------------------------------------------------------
+  // ---- serving
+  // -------------------------------------------------------------------------------------------------
 
   handleRequest(from: MemberId, { index, offset }: SnapshotRequest): void {
     const { files, host, partBytes } = this.#o;
-    files.read(index, offset, partBytes, (error, piece) =>
+    files.read(index, offset, partBytes, (error, chunk) =>
       this.#run(() => {
         if (error !== undefined) return host.storageFailed(error);
-        const { bytes, total } = piece ?? { bytes: new Uint8Array(0), total: 0 };
+        const { bytes, total } = chunk ?? { bytes: new Uint8Array(0), total: 0 };
         host.send(from, { kind: "snapshot-part", index, offset, total, bytes });
       }),
     );
   }
 
-  // ---- fetching ------------------------------------------------------------------------------------------------------
+  // ---- fetching
+  // ------------------------------------------------------------------------------------------------------
 
   get fetching(): FetchStatus | undefined {
     if (this.#fetch === undefined) return undefined;
@@ -286,14 +313,14 @@ export class Snapshots {
     const fetch = this.#fetch;
     if (fetch === undefined) return;
     fetch.offeredTicks++;
-    if (fetch.askedTicks === undefined) return;
-    const { patienceTicks } = this.#o;
-    if (fetch.offeredTicks > offerPatience * patienceTicks)
-      return this.#dropFetch("keep", "nobody offers it any more");
-    if (++fetch.askedTicks >= patienceTicks) this.#ask(fetch);
+    if (fetch.requestTicks === undefined) return;
+    const { patienceTicks: retryTicks } = this.#o;
+    if (fetch.offeredTicks > offerTimeoutFactor * retryTicks)
+      return this.#dropFetch("keep", "it is no longer offered");
+    if (++fetch.requestTicks >= retryTicks) this.#ask(fetch);
   }
 
-  /** The core wants this snapshot. It says so again with every heartbeat. */
+  /** Starts or continues fetching the snapshot that the Raft core needs. Called again on every heartbeat. */
   offer(from: MemberId, last: LogBoundary): void {
     const fetch = this.#fetch;
     if (fetch !== undefined) {
@@ -302,9 +329,10 @@ export class Snapshots {
         fetch.offeredTicks = 0;
         return;
       }
-      // A transfer that cannot be left now ends soon, or is left at the next offer.
-      if (fetch.askedTicks === undefined) return;
-      this.#dropFetch("remove", "another one is offered");
+      // The transfer cannot be aborted during file I/O. It either completes soon or is aborted at the next
+      // offer.
+      if (fetch.requestTicks === undefined) return;
+      this.#dropFetch("remove", "a different snapshot was offered");
     }
     this.#begin(from, last);
   }
@@ -313,7 +341,7 @@ export class Snapshots {
     const { files, scope, host } = this.#o;
     const reader = new SnapshotReader(scope, last.index);
     const beganMs = host.monotonicMs();
-    const waiting = { file: undefined, askedTicks: undefined, offeredTicks: 0, total: undefined };
+    const waiting = { file: undefined, requestTicks: undefined, offeredTicks: 0, total: undefined };
     const fetch: Fetch = { last, reader, beganMs, from, ...waiting };
     this.#fetch = fetch;
     files.create(last.index, "fetched", (error, file) =>
@@ -326,7 +354,7 @@ export class Snapshots {
     );
   }
 
-  /** Reads the part of the file that an earlier transfer left, as if it came now. */
+  /** Feeds the bytes kept from an earlier transfer to the reader, as if they had just arrived. */
   #readHeld(fetch: Fetch, file: UnfinishedFile): void {
     if (file.bytes === 0) return this.#opened(fetch, file);
     readPieces(fetch.reader, file.read.bind(file), (result) =>
@@ -335,7 +363,7 @@ export class Snapshots {
         if (result.kind === "outgrown") throw result.error;
         if (result.kind === "read") return this.#opened(fetch, file);
         fetch.file = file;
-        this.#dropFetch("remove", `what an earlier transfer left is damaged: ${result.why}`);
+        this.#dropFetch("remove", `the data from an earlier transfer is corrupt: ${result.why}`);
       }),
     );
   }
@@ -348,40 +376,43 @@ export class Snapshots {
   #ask(fetch: Fetch): void {
     const { file, from, last } = fetch;
     if (file === undefined) return;
-    fetch.askedTicks = 0;
+    fetch.requestTicks = 0;
     this.#o.host.send(from, { kind: "snapshot-request", index: last.index, offset: file.bytes });
   }
 
   handlePart(part: SnapshotPart): void {
     const fetch = this.#fetch;
     const file = fetch?.file;
-    if (fetch === undefined || file === undefined || fetch.askedTicks === undefined) return;
-    // A duplicate, or an answer to an older request.
+    if (fetch === undefined || file === undefined || fetch.requestTicks === undefined) return;
+    // Ignore duplicates and replies to older requests.
     if (part.index !== fetch.last.index || part.offset !== file.bytes) return;
-    // The sender has given this snapshot up. The next offer names another one.
-    if (part.total === 0) return this.#dropFetch("keep", "it is not there any more");
+    // The sender has deleted this snapshot. Its next offer will be for a different one.
+    if (part.total === 0) return this.#dropFetch("keep", "the sender no longer has it");
     fetch.total = part.total;
     if (part.bytes.length === 0) return this.#complete(fetch, file);
-    const fault = damageOr(() => fetch.reader.add(part.bytes));
-    if (fault instanceof NewerVersionError) throw fault;
-    if (fault instanceof SnapshotDamage) return this.#dropDamaged(fault);
-    fetch.askedTicks = undefined;
+    const failure = damageOr(() => fetch.reader.add(part.bytes));
+    if (failure instanceof NewerVersionError) throw failure;
+    if (failure instanceof SnapshotDamage) return this.#dropDamaged(failure);
+    fetch.requestTicks = undefined;
     file.append(part.bytes, (error) =>
       this.#run(() => {
         if (error !== undefined) return this.#o.host.storageFailed(error);
-        assert(this.#fetch === fetch, "a transfer is not left while its file is worked on");
+        assert(this.#fetch === fetch, "a transfer is not aborted during file I/O");
         if (file.bytes >= part.total) return this.#complete(fetch, file);
         this.#ask(fetch);
       }),
     );
   }
 
-  /** All bytes have come. The core may rely on the snapshot only when it is complete, correct and durable. */
+  /**
+   * Finishes the transfer after the last part. The Raft core may rely on the snapshot only once it is
+   * complete, verified and durable.
+   */
   #complete(fetch: Fetch, file: UnfinishedFile): void {
     const { host } = this.#o;
     const loaded = damageOr(() => fetch.reader.end());
     if (loaded instanceof Error) return this.#dropDamaged(loaded);
-    fetch.askedTicks = undefined;
+    fetch.requestTicks = undefined;
     const { bytes } = file;
     file.finish((error) =>
       this.#run(() => {
@@ -395,10 +426,10 @@ export class Snapshots {
   }
 
   #dropDamaged({ message }: Error): void {
-    this.#dropFetch("remove", `what came is damaged: ${message}`);
+    this.#dropFetch("remove", `the received data is corrupt: ${message}`);
   }
 
-  /** Call it only while no operation on the file is under way. */
+  /** Aborts the transfer. Must not be called while file I/O is in flight. */
   #dropFetch(how: "keep" | "remove", why: string): void {
     const fetch = this.#fetch;
     if (fetch?.file === undefined) return;
@@ -410,7 +441,7 @@ export class Snapshots {
   }
 }
 
-function whyOf(made: Exclude<MadeSnapshot, { kind: "failed" }>): string {
-  if (made.kind === "interrupted") return made.why;
-  return "another one was installed meanwhile";
+function dropReasonOf(result: Exclude<MadeSnapshot, { kind: "failed" }>): string {
+  if (result.kind === "interrupted") return result.why;
+  return "another snapshot was installed in the meantime";
 }

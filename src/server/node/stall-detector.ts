@@ -1,6 +1,7 @@
 /**
- * Logs why heartbeats and answers are late: a garbage collection, other work of this process, a machine that did not run the process, or a
- * slow disk. A late leader can lose its followers, and then the cause must be known.
+ * Logs why heartbeats and responses are delayed: garbage collection, CPU work in this process, a host that
+ * did not schedule the process, or a slow disk. A stalled leader can lose its followers, and the operator
+ * then needs to know the cause.
  */
 import type { Logger } from "../../base/logger.ts";
 import { RateLimit } from "./rate-limit.ts";
@@ -8,19 +9,19 @@ import { RateLimit } from "./rate-limit.ts";
 export interface StallDetectorOptions {
   readonly say: Logger;
   readonly tickMs: number;
-  /** A durable step that takes longer is logged. */
+  /** Durable writes that take longer than this are logged. */
   readonly slowWriteMs: number;
   readonly monotonicMs: () => number;
-  /** Processor time of this process so far. */
+  /** Returns the total CPU time of this process. */
   readonly cpuMs: () => number;
-  /** Time of garbage collections so far. A collection that has just ended may be missing for a moment. */
+  /** Returns the total garbage collection time. May briefly lag behind a collection that has just ended. */
   readonly gcMs: () => number;
 }
 
-/** A tick that is later than this many ticks is logged. */
+/** A tick is logged if it is delayed by more than this many tick intervals. */
 const lateTicks = 5;
 
-interface Seen {
+interface UsageSample {
   readonly atMs: number;
   readonly cpuMs: number;
   readonly gcMs: number;
@@ -30,21 +31,26 @@ export class StallDetector {
   readonly #options: StallDetectorOptions;
   readonly #ticks = new RateLimit(5, 10_000);
   readonly #writes = new RateLimit(5, 10_000);
-  #last: Seen;
-  /** The last late tick. It is logged at the next tick, when the time of its garbage collections is known. */
-  #late: { readonly ms: number; readonly cpuMs: number; readonly before: Seen } | undefined;
+  #last: UsageSample;
+  /**
+   * The most recent late tick. It is logged on the following tick, once its garbage collection time is known.
+   */
+  #late: { readonly ms: number; readonly cpuMs: number; readonly before: UsageSample } | undefined;
 
   constructor(options: StallDetectorOptions) {
     this.#options = options;
     this.#last = this.#look();
   }
 
-  #look(): Seen {
+  #look(): UsageSample {
     const { monotonicMs, cpuMs, gcMs } = this.#options;
     return { atMs: monotonicMs(), cpuMs: cpuMs(), gcMs: gcMs() };
   }
 
-  /** Call it at every tick. Returns by how many milliseconds the tick was late, and whether that is worth a word. */
+  /**
+   * Must be called on every tick. Returns the tick's delay in milliseconds, and whether it exceeds the
+   * logging threshold.
+   */
   noteTick(): { readonly lateMs: number; readonly isLate: boolean } {
     const { tickMs } = this.#options;
     const before = this.#last;
@@ -58,30 +64,30 @@ export class StallDetector {
     return { lateMs, isLate: true };
   }
 
-  #tellLate(now: Seen): void {
+  #tellLate(now: UsageSample): void {
     const late = this.#late;
     this.#late = undefined;
-    const sparing = late && this.#ticks.take(now.atMs);
-    if (late === undefined || sparing === undefined) return;
+    const suppression = late && this.#ticks.take(now.atMs);
+    if (late === undefined || suppression === undefined) return;
     const { ms, cpuMs, before } = late;
     const gcMs = now.gcMs - before.gcMs;
     const cause = gcMs >= ms / 2 ? "gc" : cpuMs >= ms / 2 ? "cpu" : "not-run";
-    const facts = { ms: Math.round(ms), cause, gcMs: Math.round(gcMs), cpuMs: Math.round(cpuMs) };
-    this.#options.say("warn", "late", { ...facts, ...sparing, text: causes[cause] });
+    const fields = { ms: Math.round(ms), cause, gcMs: Math.round(gcMs), cpuMs: Math.round(cpuMs) };
+    this.#options.say("warn", "late", { ...fields, ...suppression, text: causes[cause] });
   }
 
-  /** Call it after each durable step. Logs a slow one. */
+  /** Must be called after each durable write. Logs the write if it was slow. */
   noteWrite(entries: number, ms: number): void {
-    const { slowWriteMs, monotonicMs, say } = this.#options;
-    const sparing = ms > slowWriteMs ? this.#writes.take(monotonicMs()) : undefined;
-    if (sparing === undefined) return;
-    const facts = { ms: Math.round(ms), cause: "fsync", entries, ...sparing };
-    say("warn", "slow-disk", { ...facts, text: "votes, answers and commits wait for the disk" });
+    const { slowWriteMs, monotonicMs, say: log } = this.#options;
+    const suppression = ms > slowWriteMs ? this.#writes.take(monotonicMs()) : undefined;
+    if (suppression === undefined) return;
+    const fields = { ms: Math.round(ms), cause: "fsync", entries, ...suppression };
+    log("warn", "slow-disk", { ...fields, text: "votes, responses and commits are delayed by slow disk writes" });
   }
 }
 
 const causes = {
-  gc: "heartbeats and answers waited for a garbage collection",
-  cpu: "heartbeats and answers waited for work of this process",
-  "not-run": "the machine did not run this process: it was paused, or others had the processor or the memory",
+  gc: "heartbeats and responses were delayed by garbage collection",
+  cpu: "heartbeats and responses were delayed by CPU work in this process",
+  "not-run": "this process was not scheduled: it was paused, or the host was short of CPU or memory",
 } as const;

@@ -1,4 +1,4 @@
-/** Builds the status of a node and its members from the core and the transport, when it is asked for. */
+/** Builds the status of a node's members on demand, from the Raft core and the transport. */
 import { memberName } from "../../base/identity.ts";
 import { isVoter, replicasOf } from "../../core/raft/configuration.ts";
 import type { FollowerStatus, RaftStatus } from "../../core/raft/status.ts";
@@ -8,22 +8,22 @@ import type { MemberStatus } from "./contract.ts";
 import { patienceMs } from "./reachability-log.ts";
 import type { RoundTrips } from "./round-trips.ts";
 
-export function memberStatuses(known: {
+export function memberStatuses(sources: {
   readonly self: MemberId;
   readonly raft: RaftStatus;
   readonly followers: readonly FollowerStatus[];
   readonly peers: readonly PeerStatus[];
-  /** Absent unless this node leads. */
+  /** Undefined unless this node is the leader. */
   readonly roundTrips: RoundTrips | undefined;
   readonly tickMs: number;
 }): readonly MemberStatus[] {
-  const peers = new Map(known.peers.map((peer) => [peer.member, peer]));
-  const followers = new Map(known.followers.map((follower) => [follower.member, follower]));
-  const { leader, durableIndex, configuration } = known.raft;
-  const { configuration: named } = configuration;
-  return replicasOf(named).map((member) => {
+  const peers = new Map(sources.peers.map((peer) => [peer.member, peer]));
+  const followers = new Map(sources.followers.map((follower) => [follower.member, follower]));
+  const { leader, durableIndex, configuration } = sources.raft;
+  const { configuration: current } = configuration;
+  return replicasOf(current).map((member) => {
     const name = memberName(member);
-    const isSelf = member === known.self;
+    const isSelf = member === sources.self;
     const follower = followers.get(member);
     const silentTicks = follower?.silentTicks;
     const peer = peers.get(member);
@@ -31,28 +31,31 @@ export function memberStatuses(known: {
       ? 0
       : silentTicks === undefined
         ? peer?.lastContactMs
-        : silentTicks * known.tickMs;
-    // A process that hangs keeps its connections open, so a connection alone does not count.
-    const isThere = peer?.connected === true && (lastContactMs ?? 0) < patienceMs;
+        : silentTicks * sources.tickMs;
+    // A hung process keeps its connections open, so being connected is not enough.
+    const isReachable = peer?.connected === true && (lastContactMs ?? 0) < patienceMs;
     return {
       name,
       member,
-      role: member === leader ? "leader" : isVoter(named, member) ? "follower" : "learner",
-      isLeaving: isLeaving(named, member),
-      state: isSelf || isThere ? "up" : "down",
+      role: member === leader ? "leader" : isVoter(current, member) ? "follower" : "learner",
+      isLeaving: isLeaving(current, member),
+      state: isSelf || isReachable ? "up" : "down",
       matchIndex: isSelf ? durableIndex : follower?.matchIndex,
       fetchedBytes: follower?.fetchedBytes,
       inflightAppends: follower?.inflightAppends,
       inflightBytes: follower?.inflightBytes,
-      // The last value of an unreachable member is out of date, so it is not shown.
-      roundTripMs: peer?.connected === true ? known.roundTrips?.of(member) : undefined,
+      // Omit the round-trip time of a disconnected member, because it is stale.
+      roundTripMs: peer?.connected === true ? sources.roundTrips?.of(member) : undefined,
       lastContactMs,
       certificateExpiresAt: peer?.certificateExpiresAt,
     };
   });
 }
 
-/** True for a voter of the old half only, and for a voter that the target of a change leaves out. */
+/**
+ * Returns true for a voter that is only in the outgoing configuration, or is not in the target configuration
+ * of a change.
+ */
 function isLeaving({ voters, outgoing, wished }: Configuration, member: MemberId): boolean {
   if (outgoing.length > 0) return !voters.includes(member);
   return wished.length > 0 && !wished.includes(member);
