@@ -1,6 +1,6 @@
 /**
- * Files of backups. A backup has the same bytes as a snapshot of the node that gave it. It is checked while it is received, and gets its
- * name only when it is complete and holds a valid state.
+ * Reads and writes backup files. A backup is byte-identical to a snapshot of the node that served it. It is
+ * verified while being received, and gets its final name only once it is complete and holds a valid state.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { createReadStream, rmSync } from "node:fs";
@@ -18,8 +18,8 @@ export interface Backup {
 }
 
 /**
- * `damaged`: the backup is not complete, or not the expected one. `newer`: a later release wrote it. `file`: the file cannot be read or
- * written.
+ * `damaged`: the backup is incomplete, corrupt or not the expected one. `newer`: it was written by a newer
+ * release. `file`: the file cannot be read or written.
  */
 export class BackupError extends Error {
   override readonly name = "BackupError";
@@ -31,29 +31,35 @@ export class BackupError extends Error {
   }
 }
 
-/** Rejects with BackupError, also when the SHA-256 is not `expected`. */
+/**
+ * Reads and verifies a backup. Rejects with BackupError if it is invalid or its SHA-256 differs from
+ * `expected`.
+ */
 export async function readBackup(path: string, expected?: string): Promise<Backup> {
   const parts = createReadStream(path, { highWaterMark: 256 * 1024 });
   const backup = await read(parts).catch((error: Error) => {
-    if (error instanceof NewerVersionError) throw ofLaterRelease(path, error);
+    if (error instanceof NewerVersionError) throw newerReleaseError(path, error);
     throw error instanceof SnapshotDamage
-      ? new BackupError("damaged", `${path} is no whole backup: ${error.message}`, error)
+      ? new BackupError("damaged", `${path} is not a complete, valid backup: ${error.message}`, error)
       : new BackupError("file", `${path} cannot be read: ${error.message}`, error);
   });
   if (expected === undefined || backup.sha256 === expected) return backup;
   throw new BackupError(
     "damaged",
-    `${path} is another backup than the one that this directory was made with`,
+    `${path} is not the backup that this data directory was initialized with`,
   );
 }
 
-/** Resolves when the backup is durable under its name. Rejects with BackupError, or with the error of `parts`, and then leaves no file. */
+/**
+ * Writes a backup to `path` and resolves once it is durable. Rejects with BackupError or with the error from
+ * `parts`, and leaves no file behind in that case.
+ */
 export async function receiveBackup(parts: Parts, path: string): Promise<Backup> {
-  // Each writer has a temporary file of its own: two writers to one name must not share one.
+  // Use a unique temporary file, so that concurrent writers to the same path do not share one.
   const temporary = `${path}.${randomBytes(6).toString("hex")}.part`;
-  const forget = removedAtTheEnd(() => rmSync(temporary, { force: true }));
+  const cancelCleanup = removedAtTheEnd(() => rmSync(temporary, { force: true }));
   const file = await open(temporary, "wx", 0o600).catch((error: Error) => {
-    forget();
+    cancelCleanup();
     throw new BackupError("file", `cannot write ${temporary}: ${error.message}`, error);
   });
   try {
@@ -66,18 +72,18 @@ export async function receiveBackup(parts: Parts, path: string): Promise<Backup>
     await syncFolder(dirname(path));
     return backup;
   } catch (error) {
-    if (error instanceof NewerVersionError) throw ofLaterRelease("the backup that came", error);
+    if (error instanceof NewerVersionError) throw newerReleaseError("the downloaded backup", error);
     if (!(error instanceof SnapshotDamage)) throw error;
-    throw new BackupError("damaged", `what came is not whole: ${error.message}`, error);
+    throw new BackupError("damaged", `the downloaded backup is incomplete or corrupt: ${error.message}`, error);
   } finally {
     await file.close().catch(() => undefined);
     await rm(temporary, { force: true });
-    forget();
+    cancelCleanup();
   }
 }
 
-function ofLaterRelease(what: string, error: NewerVersionError): BackupError {
-  return new BackupError("newer", `${what} needs another version of Holdfast: ${error.message}`, error);
+function newerReleaseError(subject: string, error: NewerVersionError): BackupError {
+  return new BackupError("newer", `${subject} requires a newer version of Holdfast: ${error.message}`, error);
 }
 
 async function read(parts: Parts, copy?: FileHandle): Promise<Backup> {
@@ -105,8 +111,8 @@ async function syncFolder(path: string): Promise<void> {
 }
 
 /**
- * Calls `remove` whenever the process ends, except by SIGKILL. It is for files that must not outlive the process, because they contain
- * session ids. The returned function cancels it.
+ * Calls `remove` however the process exits, except on SIGKILL. Used for files that contain session IDs and
+ * must not outlive the process. Returns a function that cancels the cleanup.
  */
 export function removedAtTheEnd(remove: () => void): () => void {
   const end = (_: NodeJS.Signals, number: number): never => process.exit(128 + number);

@@ -1,71 +1,76 @@
 /**
- * Starts one program again and again, for a process that has become large. If a large process forks, it stops while the system copies its
- * page tables, and then at the first write to each page: with a million locks, for a tenth of a second in all. So a shell starts the
- * program. The shell begins while the process is small, and takes a megabyte. Where there is no shell, the process forks by itself.
+ * Starts a helper program repeatedly on behalf of a process with a large heap. Forking a large process stalls
+ * it while the kernel copies its page tables, and again on the first write to each page: about 100 ms in
+ * total with a million locks. To avoid that, a shell that uses about 1 MB is spawned while the process is
+ * still small, and the shell starts the program. If there is no shell, the process forks directly.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { constants } from "node:os";
 
-/** One run of the program. */
+/** The callbacks for one run of the program. */
 export interface Run {
   hear(message: unknown): void;
-  /** Called once, after `run` has returned, unless `stop` was called before. */
+  /** Called once, after `run` has returned, unless `stop` is called first. */
   ended(end: RunEnd): void;
 }
 
 export interface RunEnd {
-  /** With exit code 0. */
+  /** True if the exit code was 0. */
   readonly isClean: boolean;
-  /** The exit code, the signal, or why there was no process. */
+  /** The exit code, the signal name, or the reason why the process could not be started. */
   readonly why: string;
-  /** The end of what the program wrote to stderr. */
+  /** The tail of the program's stderr. */
   readonly lastWords: string;
 }
 
 /**
- * Called for each process from which the program inherits its priority, before the program runs. `isAlone`: the process has a session of
- * its own.
+ * Called for each process whose priority the program inherits, before the program runs. `hasOwnSession` is
+ * true if that process is a session leader.
  */
-export type Began = (pid: number | undefined, isAlone: boolean) => void;
+export type Began = (pid: number | undefined, hasOwnSession: boolean) => void;
 
 const shell = "/bin/sh";
 /**
- * For each line that it reads, the shell runs the program in its arguments, and then writes the exit code. The program inherits the channel
- * to this process. Signals that a terminal or a service sends to all its processes are ignored: shell and program end with this process.
- * The messages of the shell about killed programs are dropped.
+ * For each line on stdin, the shell runs the program given in its arguments and then prints the exit code.
+ * The program inherits the IPC channel to this process. Signals that a terminal or service manager sends to
+ * all its processes are ignored, because the shell and the program exit with this process anyway. The shell's
+ * own messages about killed programs are discarded.
  */
 const script =
   'trap "" HUP INT TERM; exec 4>&2 2>/dev/null; while read -r _; do (exec "$@" 2>&4 4>&- </dev/null >/dev/null); echo "$?"; done';
 
-/** Options of Node. One thread collects the garbage. Five threads, the default, would take both cores of a small machine from the node. */
+/**
+ * Node.js options. Use a single GC thread, because the default of five would take both cores of a small host
+ * away from the node.
+ */
 const options = ["--single-threaded-gc"];
 
-/** Characters from the end of stderr that are reported when the program fails. */
-const lastWordsMax = 2_000;
+/** The number of trailing stderr characters to report when the program fails. */
+const stderrTailMax = 2_000;
 
 export class ProcessStarter {
   readonly #program: string;
   readonly #began: Began;
   readonly #hasShell: boolean;
-  /** The shell. Without a shell: the program itself, while it runs. */
+  /** The shell or, if there is no shell, the running program itself. */
   #child: ChildProcess | undefined;
   #run: Run | undefined;
   #lastWords = "";
 
   /** `program` is the path of a module. */
-  constructor(program: string, began: Began, hasShell = existsSync(shell)) {
+  constructor(program: string, onSpawn: Began, hasShell = existsSync(shell)) {
     this.#program = program;
-    this.#began = began;
+    this.#began = onSpawn;
     this.#hasShell = hasShell;
     try {
       if (hasShell) this.#child = this.#begin();
     } catch {
-      // The first run tries again, and tells why.
+      // The first `run` retries and reports the error.
     }
   }
 
-  /** Only one run at a time. Throws when no process can be started. */
+  /** Starts a run. Only one may be active at a time. Throws if no process can be started. */
   run(run: Run): void {
     this.#child ??= this.#begin();
     this.#run = run;
@@ -77,15 +82,18 @@ export class ProcessStarter {
     if (this.#child?.connected === true) this.#child.send(message);
   }
 
-  /** Kills what runs, without a call of `ended`. Another run may follow. Resolves when the process has ended. */
+  /**
+   * Kills the current run without calling `ended`, and resolves once the process has exited. Another run may
+   * follow.
+   */
   async stop(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
     this.#run = undefined;
     if (child?.pid === undefined) return;
-    const gone = new Promise((resolve) => child.once("close", resolve));
+    const closed = new Promise((resolve) => child.once("close", resolve));
     kill(child);
-    await gone;
+    await closed;
   }
 
   #begin(): ChildProcess {
@@ -102,51 +110,55 @@ export class ProcessStarter {
           serialization: "advanced",
           stdio: ["ignore", "ignore", "pipe", "ipc"],
         });
-    endWithUs(child);
+    killOnExit(child);
     this.#began(child.pid, this.#hasShell);
     child.on("message", (message) => {
       if (this.#child === child) this.#run?.hear(message);
     });
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      this.#lastWords = (this.#lastWords + text).slice(-lastWordsMax);
+      this.#lastWords = (this.#lastWords + text).slice(-stderrTailMax);
     });
     child.stdout?.setEncoding("utf8").on("data", (status: string) => {
-      // This must come after all messages of the program, which were sent before the shell wrote the exit code.
+      // Defer until the program's IPC messages, which were sent before the shell printed the exit code, have
+      // been delivered.
       setImmediate(() => {
         if (this.#child === child) this.#end(Number(status));
       });
     });
-    // A write to a shell that was killed fails. The other listeners report its end.
+    // Writing to a killed shell fails. The other listeners report its exit.
     child.stdin?.on("error", () => undefined);
-    const over = (how: number | string): void => {
+    const handleExit = (how: number | string): void => {
       if (this.#child !== child) return;
       this.#child = undefined;
       this.#end(how);
     };
-    // A process that never began has no `close` event. Any other error is a message that did not reach the process, which
-    // has ended or is about to.
+    // A process that failed to spawn emits no `close` event. Any other error is a failed send to a process
+    // that has exited or is about to.
     child.on("error", (error) => {
-      if (child.pid === undefined) over(error.message);
+      if (child.pid === undefined) handleExit(error.message);
     });
-    // This event comes after `exit`, when all output of the process has arrived.
-    child.on("close", (code, signal) => over(signal ?? code ?? 0));
+    // `close` fires after `exit`, once all of the process's output has arrived.
+    child.on("close", (code, signal) => handleExit(signal ?? code ?? 0));
     return child;
   }
 
-  /** `how`: an exit code as a shell has it, the name of a signal, or why there was no process. */
+  /**
+   * Completes the run. `how` is a shell-style exit code, a signal name, or the reason why the process could
+   * not be started.
+   */
   #end(how: number | string): void {
     const run = this.#run;
     this.#run = undefined;
     const signal = Object.entries(constants.signals).find(([, number]) => number + 128 === how)?.[0];
-    const lastWords =
-      how === 0 || existsSync(this.#program) ? this.#lastWords.trim() : goneText(this.#program);
-    run?.ended({ isClean: how === 0, why: signal ?? String(how), lastWords });
+    const stderrTail =
+      how === 0 || existsSync(this.#program) ? this.#lastWords.trim() : missingProgramMessage(this.#program);
+    run?.ended({ isClean: how === 0, why: signal ?? String(how), lastWords: stderrTail });
   }
 }
 
-/** An upgrade removes or replaces the files of a node that runs. */
-function goneText(program: string): string {
-  return `${program} has gone since this node was started: restart the node with the release that is installed`;
+/** Explains a missing program. An upgrade can remove or replace the files of a running node. */
+function missingProgramMessage(program: string): string {
+  return `${program} was removed after this node started: restart the node to use the installed release`;
 }
 
 /** Kills a shell together with the program that it runs. */
@@ -155,16 +167,17 @@ function kill(child: ChildProcess): void {
     if (child.stdin === null) child.kill("SIGKILL");
     else process.kill(-(child.pid as number), "SIGKILL");
   } catch {
-    // It has ended.
+    // The process has already exited.
   }
 }
 
 const children = new Set<ChildProcess>();
 
 /**
- * Kills the child when this process exits without `stop`. If this process is killed, the program and the shell notice that by themselves.
+ * Kills the child if this process exits without calling `stop`. If this process is killed, the program and
+ * the shell detect that themselves.
  */
-function endWithUs(child: ChildProcess): void {
+function killOnExit(child: ChildProcess): void {
   if (child.pid === undefined) return;
   if (children.size === 0) process.on("exit", killAll);
   children.add(child);

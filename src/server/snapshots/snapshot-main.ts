@@ -1,6 +1,7 @@
 /**
- * The process that makes one snapshot (see `snapshot-process.ts`). It writes only to the folder of snapshots. A fault in it ends this
- * process, and not the node. It ends with the node, however the node ends.
+ * The entry point of the child process that creates one snapshot (see `snapshot-process.ts`). It writes only
+ * to the snapshot directory. A crash here does not affect the node, and the process always exits when the
+ * node does.
  */
 import { writeFileSync } from "node:fs";
 import { decodeEntry } from "../../core/codec/entry.ts";
@@ -10,49 +11,51 @@ import { snapshotFilesIn } from "../storage/snapshot-files.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
 process.on("disconnect", () => process.exit());
-// A terminal or a service sends these signals to all its processes, but only the node decides when this one ends.
+// A terminal or service manager sends these signals to all its processes, but only the node decides when this
+// one exits.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined);
 
 try {
-  // When memory is short, the system should end this process before the node and most others, because a snapshot can be made again.
+  // Make the OOM killer prefer this process over the node and most others, because a snapshot can be retried.
   writeFileSync("/proc/self/oom_score_adj", "500");
 } catch {
   // Only Linux has this file.
 }
 
-function say(message: FromMaker, then = (): void => undefined): void {
+function send(message: FromMaker, then = (): void => undefined): void {
   process.send?.(message, then);
 }
 
 /**
- * Requests entries ahead, up to `last`. Under load the node answers rarely. So the next entries are requested as soon as some have come,
- * and are on their way while those are applied.
+ * Returns an entry source that prefetches up to `last`. A busy node is slow to reply, so the next batch is
+ * requested as soon as one arrives, and is in flight while that one is applied.
  */
-function askAhead(last: LogIndex): EntrySource {
+function prefetchEntries(last: LogIndex): EntrySource {
   let take: Parameters<EntrySource>[1] | undefined;
-  let asked: LogIndex = 0;
-  const ask = (from: LogIndex): void => {
-    asked = from;
-    say({ kind: "more", from });
+  let requested: LogIndex = 0;
+  const request = (from: LogIndex): void => {
+    requested = from;
+    send({ kind: "more", from });
   };
   process.on("message", ({ entries }: ToMaker) => {
-    const some = entries?.map(decodeEntry);
-    const next = (some?.at(-1)?.index ?? last) + 1;
-    if (next <= last) ask(next);
+    const batch = entries?.map(decodeEntry);
+    const next = (batch?.at(-1)?.index ?? last) + 1;
+    if (next <= last) request(next);
     const taking = take;
     take = undefined;
-    // Nobody waits for entries any more if the snapshot has failed.
-    taking?.(some);
+    // No callback is waiting if the snapshot has already failed.
+    taking?.(batch);
   });
   return (from, taking) => {
     take = taking;
-    if (asked !== from) ask(from);
+    if (requested !== from) request(from);
   };
 }
 
-process.once("message", ({ path, order }: SnapshotTask) => {
-  const ended = (made: MadeSnapshot): void => say({ kind: "ended", made }, () => process.exit());
-  makeSnapshot(snapshotFilesIn(path), order, askAhead(order.header.last.index), ended);
+process.once("message", ({ path, order: job }: SnapshotTask) => {
+  const ended = (made: MadeSnapshot): void => send({ kind: "ended", made }, () => process.exit());
+  makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });
-// Only a node that still runs answers this. If the node was killed while this process began, no snapshot is made.
-say({ kind: "begun" });
+// Only a running node replies to this message, so no snapshot is created if the node was killed while this
+// process was starting.
+send({ kind: "begun" });

@@ -1,7 +1,8 @@
 /**
- * Makes snapshots in a process of its own, so that the second lock machine takes neither time nor memory from the node. A thread would
- * share the address space of the node: while it fills a gigabyte there and collects garbage, all other threads wait now and then. The
- * process requests entries when it needs them. It ends after each snapshot, or with the node. Its program is `snapshot-main.ts`.
+ * Creates snapshots in a child process, so that the second lock machine takes neither time nor memory from
+ * the node. A worker thread would share the node's address space, and allocating and collecting a gigabyte
+ * there would intermittently stall all other threads. The child requests entries as it needs them, and exits
+ * after each snapshot or when the node does. Its entry point is `snapshot-main.ts`.
  */
 
 import { writeFileSync } from "node:fs";
@@ -13,20 +14,23 @@ import type { LogIndex } from "../../core/raft/types.ts";
 import type { MadeSnapshot, SnapshotMaker, SnapshotOrder } from "../node/snapshot-maker.ts";
 import { ProcessStarter, type RunEnd } from "./process-starter.ts";
 
-/** What the process is to do. */
+/** The task sent to the child process. */
 export interface SnapshotTask {
-  /** The path of the folder of snapshots, which must exist. */
+  /** The path of the snapshot directory, which must exist. */
   readonly path: string;
   readonly order: SnapshotOrder;
 }
 
-/** The messages of the process: it has begun and waits for its task, it needs the entries from an index on, or it has ended its work. */
+/**
+ * The messages from the child: it has started and awaits its task, it needs the entries starting at an index,
+ * or it has finished.
+ */
 export type FromMaker =
   | { readonly kind: "begun" }
   | { readonly kind: "more"; readonly from: LogIndex }
   | { readonly kind: "ended"; readonly made: MadeSnapshot };
 
-/** The answer to `more`: entries, each as on disk. Undefined when the order was cancelled. */
+/** The reply to `more`: entries in their on-disk encoding, or undefined if the job was cancelled. */
 export interface ToMaker {
   readonly entries: readonly Uint8Array[] | undefined;
 }
@@ -36,8 +40,8 @@ const main = fileURLToPath(new URL("./snapshot-main.js", import.meta.url));
 type Starter = Pick<ProcessStarter, "run" | "tell" | "stop">;
 
 /**
- * `background` starts processes with a low priority, and `normal` with that of the node. There are two, because a process may not raise its
- * priority again.
+ * `background` starts processes at low priority, and `normal` at the node's priority. Two starters are needed
+ * because a process cannot raise its priority again.
  */
 interface Starters {
   readonly background: Starter;
@@ -46,43 +50,47 @@ interface Starters {
 
 function createStarters(): Starters {
   return {
-    background: new ProcessStarter(main, (pid, isAlone) =>
-      lowerPriority(pid, os, isAlone ? writeFileSync : undefined),
+    background: new ProcessStarter(main, (pid, hasOwnSession) =>
+      lowerPriority(pid, os, hasOwnSession ? writeFileSync : undefined),
     ),
     normal: new ProcessStarter(main, () => undefined),
   };
 }
 
-/** Call it while the node is small, because the shells that start the processes begin here. */
+/**
+ * Call this while the node's heap is still small, because it spawns the shells that start the child
+ * processes.
+ */
 export function createProcessMaker(
   path: string,
   { background, normal }: Starters = createStarters(),
 ): SnapshotMaker {
   let isClosed = false;
   return {
-    make(order, entries, done) {
-      const starter = order.isLate === true ? normal : background;
-      let made: MadeSnapshot | undefined;
-      const hear = (message: FromMaker): void => {
-        if (message.kind === "begun") starter.tell({ path, order } satisfies SnapshotTask);
-        else if (message.kind === "ended") made = message.made;
+    make(job, entries, done) {
+      const starter = job.isLate === true ? normal : background;
+      let result: MadeSnapshot | undefined;
+      const onMessage = (message: FromMaker): void => {
+        if (message.kind === "begun") starter.tell({ path, order: job } satisfies SnapshotTask);
+        else if (message.kind === "ended") result = message.made;
         else
-          entries(message.from, (some) =>
-            starter.tell({ entries: some?.map(encodeEntry) } satisfies ToMaker),
+          entries(message.from, (batch) =>
+            starter.tell({ entries: batch?.map(encodeEntry) } satisfies ToMaker),
           );
       };
-      const ended = ({ isClean, why, lastWords }: RunEnd): void => {
-        // Messages to this process may still be on their way. The next process must not get them.
-        if (!isClean || made === undefined) void starter.stop();
-        // This does not harm the node. If no snapshot succeeds, the log refuses writes when it gets too long.
-        const text = lastWords === "" ? `its process ended early (${why})` : lastWords;
-        done(made ?? { kind: "interrupted", why: text });
+      const ended = ({ isClean, why, lastWords: stderrTail }: RunEnd): void => {
+        // Messages to the child may still be in flight, and must not reach the next child.
+        if (!isClean || result === undefined) void starter.stop();
+        // A failed snapshot does not harm the node. If none succeeds, writes are rejected once the log is
+        // full.
+        const message = stderrTail === "" ? `the snapshot process exited unexpectedly (${why})` : stderrTail;
+        done(result ?? { kind: "interrupted", why: message });
       };
       try {
-        starter.run({ hear: (message) => hear(message as FromMaker), ended });
+        starter.run({ hear: (message) => onMessage(message as FromMaker), ended });
       } catch (error) {
-        // No memory, for example. That is no reason for a node to end.
-        const why = `no process can be started: ${errorText(error)}`;
+        // For example, out of memory. This must not stop the node.
+        const why = `cannot start the snapshot process: ${errorText(error)}`;
         setImmediate(() => isClosed || done({ kind: "interrupted", why }));
       }
     },
@@ -94,9 +102,9 @@ export function createProcessMaker(
 }
 
 /**
- * Lowers the priority of a process, because a snapshot can wait and the node cannot. If that fails, the snapshot is made at the usual priority.
- * Linux may compare priorities only inside a session, and sessions with one another. So for a process with a session of its own, the
- * priority of the session is lowered too.
+ * Lowers the priority of a process, because a snapshot can wait and the node cannot. If that fails, the
+ * snapshot runs at normal priority. With autogroup scheduling, Linux compares process priorities only within
+ * a session, so the priority of the session is lowered too if the process has its own.
  */
 export function lowerPriority(
   pid: number | undefined,
@@ -109,6 +117,6 @@ export function lowerPriority(
       setPriority(pid, PRIORITY_BELOW_NORMAL);
     if (pid !== undefined) setSession?.(`/proc/${pid}/autogroup`, String(PRIORITY_BELOW_NORMAL));
   } catch {
-    // This is not allowed here, not known here, or the process has ended.
+    // Not permitted, not supported, or the process has already exited.
   }
 }
