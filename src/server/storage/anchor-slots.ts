@@ -1,12 +1,19 @@
 /**
- * The format of the anchor: its bytes, which slot counts, and the order of writes. `anchor.ts` keeps it in a file.
+ * The anchor's format: its byte layout, slot selection and write order. `anchor.ts` stores it in a file.
  *
- * The anchor has two slots of one sector, 4096 bytes apart. Writes alternate between them, and the newest valid slot counts. So a torn
- * write loses only the newest state.
+ * The anchor has two one-sector slots, 4096 bytes apart. Writes alternate between them and the newest valid
+ * slot wins, so a torn write loses only the latest state.
  *
- *   offset 0  u32  "HFan"         8  f64  sequence (parity = slot)    24  f64  step     40  strings …, each u16 length
- *          4  u16  format, 1     16  f64  term                        32  0             508 u32  CRC-32 of the 508 before
- *          6  u16  0                                                  strings: clusterId, memberId, vote ("" = none)
+ *    offset  type  field
+ *    0       u32   "HFan"
+ *    4       u16   format, 1
+ *    6       u16   0
+ *    8       f64   sequence (parity = slot)
+ *    16      f64   term
+ *    24      f64   step
+ *    32            0
+ *    40            clusterId, memberId, vote ("" = none), each prefixed with a u16 length
+ *    508     u32   CRC-32 of the preceding 508 bytes
  */
 import { assert, assertInteger } from "../../base/assert.ts";
 import { crc32 } from "../../base/hash.ts";
@@ -14,7 +21,7 @@ import { DecodeError, NewerFormatError, safeInteger } from "../../core/codec/ent
 import type { MemberId, Term } from "../../core/raft/types.ts";
 import { DamageError } from "./failure.ts";
 
-/** Invariant: cluster and member never change; step grows, term never falls. */
+/** Invariant: the cluster and member never change, the step increases, and the term never decreases. */
 export interface AnchorState {
   readonly clusterId: string;
   readonly memberId: MemberId;
@@ -24,22 +31,24 @@ export interface AnchorState {
 }
 
 /**
- * 1. `write` replaces the state; its callback runs once that is durable, or with an error.
- * 2. One write at a time; a second call before the callback throws.
- * 3. After an error every later write fails with it.
+ * The contract of an open anchor:
+ *
+ * 1. `write` replaces the state. Its callback runs once the state is durable, or with an error.
+ * 2. Only one write may be in flight. A second call before the callback throws.
+ * 3. After an error, every later write fails with the same error.
  */
 export interface AnchorFile {
-  /** The newest state known to be durable. */
+  /** The latest state known to be durable. */
   readonly state: AnchorState;
   write(state: AnchorState, done: (error: Error | undefined) => void): void;
-  /** Must not be called while a write is under way. May be called twice. */
+  /** Must not be called while a write is in flight. Idempotent. */
   close(): void;
 }
 
-/** Where the slots are written. A write that called `done` without an error is on the disk. */
+/** The device that stores the slots. A write is durable once it has called `done` without an error. */
 export interface SlotDevice {
   write(bytes: Uint8Array, position: number, done: (error: Error | undefined) => void): void;
-  /** Runs `run` after the events that are at hand now. */
+  /** Schedules `run` after the events that are currently pending. */
   defer(run: () => void): void;
   close(): void;
 }
@@ -51,7 +60,7 @@ const slotSpacing = 4096;
 const headerBytes = 40;
 const crcOffset = slotBytes - 4;
 
-/** A file with `state` in both slots. */
+/** Returns the contents of an anchor file with `state` in both slots. */
 export function encodeAnchor(state: AnchorState): Uint8Array {
   const bytes = new Uint8Array(slotSpacing + slotBytes);
   bytes.set(encodeSlot(state, 0), 0);
@@ -59,7 +68,10 @@ export function encodeAnchor(state: AnchorState): Uint8Array {
   return bytes;
 }
 
-/** `bytes`: all that the device holds. Throws DamageError when no slot is valid, or NewerFormatError. */
+/**
+ * Opens the anchor, given the device's entire contents. Throws DamageError if neither slot is valid, or
+ * NewerFormatError.
+ */
 export function openAnchor(bytes: Uint8Array, device: SlotDevice): AnchorFile {
   const newest = readSlots(bytes)
     .filter((slot) => slot !== undefined)
@@ -68,7 +80,7 @@ export function openAnchor(bytes: Uint8Array, device: SlotDevice): AnchorFile {
   return new SlotAnchor(device, newest);
 }
 
-/** Reads both slots, in their order. An invalid one is undefined. Throws NewerFormatError. */
+/** Decodes both slots in order, with undefined for an invalid slot. Throws NewerFormatError. */
 export function readSlots(bytes: Uint8Array): readonly (Slot | undefined)[] {
   return [readSlot(bytes, 0), readSlot(bytes, 1)];
 }
@@ -97,7 +109,7 @@ class SlotAnchor implements AnchorFile {
   write(state: AnchorState, done: (error: Error | undefined) => void): void {
     assert(!this.#writing, "one anchor write at a time");
     assert(!this.#closed, "the anchor is open");
-    assert(state.step >= this.state.step && state.term >= this.state.term, "the anchor never goes back", {
+    assert(state.step >= this.state.step && state.term >= this.state.term, "the anchor's step and term never decrease", {
       from: this.state,
       to: state,
     });
@@ -119,7 +131,7 @@ class SlotAnchor implements AnchorFile {
 
   close(): void {
     if (this.#closed) return;
-    assert(!this.#writing, "no anchor write is under way at close");
+    assert(!this.#writing, "no anchor write is in flight at close");
     this.#closed = true;
     this.#device.close();
   }
@@ -149,20 +161,23 @@ function encodeSlot(state: AnchorState, sequence: number): Uint8Array {
 
 const encoder = new TextEncoder();
 
-/** Undefined when the slot is torn, damaged or missing, or has a sequence that belongs to the other place. */
-function readSlot(file: Uint8Array, place: 0 | 1): Slot | undefined {
-  const start = place * slotSpacing;
+/**
+ * Returns undefined if the slot is torn, corrupt or missing, or if its sequence number belongs to the other
+ * slot.
+ */
+function readSlot(file: Uint8Array, slotIndex: 0 | 1): Slot | undefined {
+  const start = slotIndex * slotSpacing;
   const bytes = new Uint8Array(file.subarray(start, start + slotBytes));
   if (bytes.length !== slotBytes) return undefined;
   const view = new DataView(bytes.buffer);
   if (view.getUint32(crcOffset, true) !== crc32(bytes, 0, crcOffset)) return undefined;
   if (view.getUint32(0, true) !== magic) return undefined;
   if (view.getUint16(4, true) !== anchorFormat) {
-    throw new NewerFormatError(`the anchor has format ${view.getUint16(4, true)}, known is ${anchorFormat}`);
+    throw new NewerFormatError(`the anchor has format ${view.getUint16(4, true)}, but this release supports format ${anchorFormat}`);
   }
   try {
     const slot = decodeSlot(bytes, view);
-    return slot.sequence % 2 === place ? slot : undefined;
+    return slot.sequence % 2 === slotIndex ? slot : undefined;
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;
@@ -171,18 +186,18 @@ function readSlot(file: Uint8Array, place: 0 | 1): Slot | undefined {
 
 function decodeSlot(bytes: Uint8Array, view: DataView): Slot {
   let offset = headerBytes;
-  const text = (): string => {
+  const readString = (): string => {
     const length = view.getUint16(offset, true);
     const start = offset + 2;
-    if (start + length > crcOffset) throw new DecodeError("a name leaves the slot");
+    if (start + length > crcOffset) throw new DecodeError("a name extends past the end of the slot");
     offset = start + length;
     return new TextDecoder().decode(bytes.subarray(start, offset));
   };
   const sequence = safeInteger(view.getFloat64(8, true), "sequence", 0);
   const term = safeInteger(view.getFloat64(16, true), "term", 0);
   const step = safeInteger(view.getFloat64(24, true), "step", 1);
-  const clusterId = text();
-  const memberId = text();
-  const vote = text();
+  const clusterId = readString();
+  const memberId = readString();
+  const vote = readString();
   return { sequence, state: { clusterId, memberId, term, vote: vote === "" ? undefined : vote, step } };
 }

@@ -1,8 +1,9 @@
 /**
- * The anchor: a small file beside the database with the number of the last durable step, the term and the vote. It shows when the database
- * has silently lost something. It holds no entry and is read only at the start. Measurements show the need: after one flipped bit in a
- * length field, LevelDB opens without a third of its synced batches. `anchor-slots.ts` defines the bytes. The file is opened with O_DSYNC,
- * so a write that returned is on disk.
+ * The anchor: a small file next to the database that records the last durable step number, the term and the
+ * vote. It detects silent data loss in the database. It holds no entries and is read only at startup. The
+ * need is measured: after one flipped bit in a length field, LevelDB opened with a third of its synced
+ * batches missing. `anchor-slots.ts` defines the format. The file is opened with O_DSYNC, so a completed
+ * write is durable.
  */
 import { closeSync, constants, fsyncSync, openSync, readFileSync, write } from "node:fs";
 import {
@@ -15,18 +16,25 @@ import {
 import { replaceFile } from "./files.ts";
 
 export const anchorFileName = "anchor";
-/** Names longer than this in UTF-8 do not fit a slot; the configuration must refuse them. */
+/**
+ * The maximum UTF-8 length of a name that fits in a slot. Configuration validation must reject longer names.
+ */
 export const nameBytesMax = 128;
 
-/** Creates the file durably, with `state` in both slots. Replaces an existing file. Throws the system's error. */
+/**
+ * Durably creates the file with `state` in both slots, replacing any existing file. Throws on an I/O error.
+ */
 export function createAnchorFile(path: string, state: AnchorState): AnchorFile {
   replaceFile(path, encodeAnchor(state));
   return openAnchorFile(path);
 }
 
-/** Throws DamageError when no slot is valid, NewerFormatError, or the system's error (ENOENT when there is none). */
+/**
+ * Opens the anchor file. Throws DamageError if neither slot is valid, NewerFormatError, or an I/O error
+ * (ENOENT if the file is missing).
+ */
 export function openAnchorFile(path: string): AnchorFile {
-  const file = openSync(path, constants.O_RDWR | synchronous);
+  const file = openSync(path, constants.O_RDWR | dsyncFlag);
   try {
     return openAnchor(readFileSync(path), deviceOf(file));
   } catch (error) {
@@ -35,14 +43,14 @@ export function openAnchorFile(path: string): AnchorFile {
   }
 }
 
-/** Where the system has no O_DSYNC (Windows), every write is followed by an fsync. */
-const synchronous: number = constants.O_DSYNC ?? 0;
+/** On systems without O_DSYNC (Windows), every write is followed by an fsync instead. */
+const dsyncFlag: number = constants.O_DSYNC ?? 0;
 
 function deviceOf(file: number): SlotDevice {
   return {
     write: (bytes, position, done) => {
       write(file, bytes, 0, bytes.length, position, (error, written) => {
-        done(error ?? faultOf(written, bytes.length) ?? synced(file));
+        done(error ?? shortWriteError(written, bytes.length) ?? maybeFsync(file));
       });
     },
     defer: queueMicrotask,
@@ -50,12 +58,12 @@ function deviceOf(file: number): SlotDevice {
   };
 }
 
-function faultOf(written: number, asked: number): Error | undefined {
-  return written === asked ? undefined : new Error(`the anchor took ${written} of ${asked} bytes`);
+function shortWriteError(written: number, expected: number): Error | undefined {
+  return written === expected ? undefined : new Error(`short write to the anchor: ${written} of ${expected} bytes`);
 }
 
-function synced(file: number): Error | undefined {
-  if (synchronous !== 0) return undefined;
+function maybeFsync(file: number): Error | undefined {
+  if (dsyncFlag !== 0) return undefined;
   try {
     fsyncSync(file);
     return undefined;

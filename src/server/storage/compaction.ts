@@ -1,30 +1,32 @@
 /**
- * Gives the disk space of deleted entries back. LevelDB does so too late: it compacts a level only when the level has outgrown its limit.
- * In a log, where new keys are always higher, it often just moves whole files to the next level. So deleted entries would take space until
- * there are gigabytes of them. The work runs in LevelDB's own thread, while steps go on. A crash in the middle leaves the old files or the
- * new ones, with the same content.
+ * Reclaims the disk space of deleted entries. LevelDB does this too late on its own: it compacts a level only
+ * when the level exceeds its size limit, and with the ever-increasing keys of a log it often just moves whole
+ * files down a level. Deleted entries would pile up to gigabytes. Compaction runs on LevelDB's own thread
+ * while writes continue. A crash leaves either the old or the new files, with the same contents.
  *
- * Compactions are rare and large, because each one also writes out what LevelDB has in memory and compacts its two upper levels.
+ * Compactions are infrequent and large, because each one also flushes LevelDB's memtable and compacts its top
+ * two levels.
  */
 import type { LogIndex } from "../../core/raft/types.ts";
 import { entryKey } from "./records.ts";
 
-/** The functions of a database for the keys from `start` to `end`. */
+/** The database operations on the key range from `start` to `end`. */
 export interface CompactedRanges {
-  /** Approximate bytes on the disk, including those of deleted keys. */
+  /** Returns the approximate size on disk, including deleted keys. */
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
 }
 
-/** Less than this is not worth a compaction yet. */
-const worthBytes = 8 * 1024 * 1024;
-/** The largest piece of one compaction. A node that stops waits for the piece under way. */
-const pieceBytes = 64 * 1024 * 1024;
+/** The minimum amount of reclaimable space that is worth a compaction. */
+const reclaimBytesMin = 8 * 1024 * 1024;
+/** The maximum size of one compaction chunk. A stopping node waits for the chunk in progress. */
+const chunkBytesMax = 64 * 1024 * 1024;
 
 /**
- * A key that never exists. The step of this number deletes it nevertheless. Otherwise a compaction would not end while steps come
- * fast: LevelDB repeats it for every table that was written meanwhile and has higher keys than the tables that it compacted. Each step
- * deletes a lower key than the step before, so no later table has a higher one.
+ * Returns a key that never exists, but that the step with this number deletes anyway. Otherwise a compaction
+ * would never finish under a high write rate: LevelDB repeats it for every table written in the meantime that
+ * has higher keys than the compacted tables. Each step deletes a lower key than the previous step, so no
+ * later table has a higher key.
  */
 export function compactionBound(step: number): Uint8Array {
   return entryKey(Number.MAX_SAFE_INTEGER - step);
@@ -32,18 +34,24 @@ export function compactionBound(step: number): Uint8Array {
 
 export class Compactor {
   readonly #rooms: CompactedRanges;
-  /** Space before this index was given back. It begins at 0 in each process, because an earlier process may not have finished. */
+  /**
+   * The space before this index has been reclaimed. Starts at 0 in each process, because the previous process
+   * may not have finished.
+   */
   #done: LogIndex = 0;
-  /** All entries up to this index are deleted. */
+  /** All entries up to this index have been deleted. */
   #free: LogIndex = 0;
   #work: Promise<void> | undefined;
   #isEnding = false;
 
-  constructor(rooms: CompactedRanges) {
-    this.#rooms = rooms;
+  constructor(db: CompactedRanges) {
+    this.#rooms = db;
   }
 
-  /** Every entry up to `index` was deleted. `failed` is called with an error of the database, once. */
+  /**
+   * Starts reclaiming space after all entries up to `index` were deleted. Calls `failed` once on a database
+   * error.
+   */
   free(index: LogIndex, failed: (error: Error) => void): void {
     this.#free = index;
     if (this.#work !== undefined || this.#isEnding) return;
@@ -55,14 +63,14 @@ export class Compactor {
     );
   }
 
-  /** Resolves when no compaction is under way any more. The next process does the rest. */
+  /** Stops compacting and resolves when no compaction is running. The next process reclaims the rest. */
   async end(): Promise<void> {
     this.#isEnding = true;
     await this.#work;
   }
 
   async #giveBack(): Promise<void> {
-    while (!this.#isEnding && (await this.#size(this.#free)) >= worthBytes) {
+    while (!this.#isEnding && (await this.#size(this.#free)) >= reclaimBytesMin) {
       const to = await this.#pieceEnd();
       if (this.#isEnding) return;
       await this.#rooms.compactRange(entryKey(this.#done), entryKey(to));
@@ -72,7 +80,7 @@ export class Compactor {
 
   async #pieceEnd(): Promise<LogIndex> {
     let to = this.#free;
-    while (to > this.#done + 1 && (await this.#size(to)) > pieceBytes)
+    while (to > this.#done + 1 && (await this.#size(to)) > chunkBytesMax)
       to = this.#done + Math.ceil((to - this.#done) / 2);
     return to;
   }

@@ -1,59 +1,67 @@
 /**
- * The promises of a disk to the consensus core and its host: first those for the log, and below those for the files of snapshots. Both the
- * LevelDB implementation (`level-storage.ts`) and the simulated disk (test/tools/sim) keep them and pass the same contract suite
- * (`test/server/storage/contract.ts`).
+ * The guarantees that storage gives to the Raft core and its host: first for the log, and further down for
+ * snapshot files. Both the LevelDB implementation (`level-storage.ts`) and the simulated disk
+ * (test/tools/sim) must pass the same contract suite (`test/server/storage/contract.ts`).
  *
- * 1. `write` carries out one durable step: truncation, entries, where the log begins, hard state, all or nothing. Its callback runs only
- * after everything in it has reached the disk (fdatasync or stronger).
- * 2. At most one `write` is under way; a second call before the callback is a bug and throws.
- * 3. After any error the storage is dead: the callback gets the error and every later `write` fails. It never retries and never repairs.
- * The host ends the process (exit code 70).
- * 4. A step that a callback reported is found by every later open, or the open fails and says what was lost. A step whose callback has not
- * run is found whole or not at all.
- * 5. Entries found at open follow the boundary, contiguous and with an unbroken chain, and agree with the hard state.
- * 6. Entries that a step drops are neither found nor counted any more once it is reported; later steps free their disk space.
+ * 1. `write` performs one durable step atomically: truncation, entries, log start and hard state. Its
+ *    callback runs only after the whole step has reached the disk (fdatasync or stronger).
+ * 2. At most one `write` is in flight. A second call before the callback is a bug and throws.
+ * 3. Any error is fatal: the callback receives it, and every later `write` fails. Storage never retries or
+ *    repairs. The host exits with 70.
+ * 4. An acknowledged step is visible to every later open, or the open fails and reports what was lost. An
+ *    unacknowledged step is either fully visible or not at all.
+ * 5. The entries loaded at open follow the boundary, are contiguous, have an unbroken hash chain, and agree
+ *    with the hard state.
+ * 6. Once a step is acknowledged, the entries that it dropped are neither loaded nor counted. Later steps
+ *    reclaim their disk space.
  */
 import type { Entry, HardState, LogBoundary, LogIndex, SnapshotStep } from "../../core/raft/types.ts";
 
-/** One durable step; at least one of the four is present. */
+/** One atomic, durable write. At least one of the four fields is present. */
 export interface DurableStep {
   readonly hardState: HardState | undefined;
   readonly truncateFrom: LogIndex | undefined;
   readonly entries: readonly Entry[];
-  /** The new beginning of the log. An installed snapshot comes without a truncation: the whole old log is given up. */
+  /**
+   * The new start of the log. Installing a snapshot needs no truncation, because the entire old log is
+   * discarded.
+   */
   readonly snapshot: SnapshotStep | undefined;
 }
 
-/** The content of the storage when it was opened. A new log is empty, and its boundary has the index 0. */
+/** The contents of the storage when it was opened. A new log is empty, with a boundary at index 0. */
 export interface StoredState {
   readonly hardState: HardState;
-  /** The place before the first of `entries`. */
+  /** The log position just before the first of `entries`. */
   readonly boundary: LogBoundary;
   /**
-   * The stored log begins after this index. Present when not all of it was read: the older entries are needed if the
-   * newest snapshot is damaged.
+   * The stored log starts after this index. Present only if the log was partially loaded. The older entries
+   * are needed if the latest snapshot is corrupt.
    */
   readonly logStart?: LogIndex;
-  /** The newest snapshot that a step recorded. Undefined before the first one. */
+  /** The latest snapshot recorded by a step, or undefined if there is none yet. */
   readonly snapshot: LogBoundary | undefined;
   readonly entries: readonly Entry[];
-  /** The number of durable steps that this data directory ever took. Peers remember the highest one that they heard of. */
+  /**
+   * The total number of durable steps written to this data directory. Peers remember the highest value that
+   * they have seen.
+   */
   readonly step: number;
 }
 
 export interface RaftStorage {
-  /** The content when this storage was opened. */
+  /** The contents of this storage when it was opened. */
   readonly restored: StoredState;
-  /** The number of the last step that is durable. */
+  /** The number of the last durable step. */
   readonly step: number;
-  /** Bytes of entries held, as the `logBytes` limit counts them (keys, headers and data). */
+  /** The size of the retained entries (keys, headers and data), as counted against the `logBytes` limit. */
   readonly logBytes: number;
   write(step: DurableStep, done: (error: Error | undefined) => void): void;
-  /** Waits for the write under way, then releases the files. May be called twice. */
+  /** Waits for the write in flight, then releases the files. Idempotent. */
   close(): Promise<void>;
 }
 
-/** The same storage, with another way to write. */
+/** Returns a wrapper around `storage` that uses a different `write` function. */
 export function withWrites(storage: RaftStorage, write: RaftStorage["write"]): RaftStorage {
   return {
     restored: storage.restored,
@@ -69,33 +77,41 @@ export function withWrites(storage: RaftStorage, write: RaftStorage["write"]): R
 }
 
 /**
- * The files of a member's snapshots, named by the last entry that each covers. Damage inside a file is found by its reader
- * (`codec/snapshot.ts`), and not here.
+ * A member's snapshot files, each named after the last entry that it covers. Corruption within a file is
+ * detected by its reader (`codec/snapshot.ts`), not here.
  *
- * 1. A file gets its name once all of it is on disk, and the name is synced too: the file is whole, or not there (S9).
- * 2. Every `done` runs later, never inside of the call. After an error nothing more may be done with these files. Changes of the folder
- * happen in the order of the calls.
- * 3. The bytes of an unfinished transfer are kept for the next transfer of the same snapshot, also over a restart. They are not verified.
+ * 1. A file gets its final name only once it is fully on disk, and the rename is synced too. The file is
+ *    therefore either complete or absent (S9).
+ * 2. Every `done` is called asynchronously. After an error, the instance must not be used again. Directory
+ *    changes happen in call order.
+ * 3. The bytes of an unfinished transfer are kept for the next transfer of the same snapshot, even across a
+ *    restart. They are not verified.
  */
 export interface SnapshotFiles {
-  /** Indexes of the complete files, ascending. */
+  /** Lists the indexes of the complete files in ascending order. */
   list(done: (error: Error | undefined, indexes: readonly LogIndex[]) => void): void;
-  /** Removes the complete files before `from` and after `to`. This is not synced, so they may be back after a crash. */
+  /**
+   * Deletes the complete files before `from` and after `to`. The deletions are not synced, so the files may
+   * reappear after a crash.
+   */
   keepOnly(from: LogIndex, to: LogIndex, done: FileDone): void;
-  /** Reads up to `bytesMax` bytes from `offset` on; undefined when there is no complete file of this index. The result may use `memory`. */
+  /**
+   * Reads up to `bytesMax` bytes starting at `offset`. Yields undefined if there is no complete file for this
+   * index. The result may reuse `memory`.
+   */
   read(index: LogIndex, offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array): void;
-  /** Begins a file, and drops the content of any other unfinished file of the same origin. */
+  /** Starts a file, and discards any other unfinished file of the same origin. */
   create(
     index: LogIndex,
     origin: "own" | "fetched",
     done: (error: Error | undefined, file: UnfinishedFile | undefined) => void,
   ): void;
-  /** Waits for changes under way, and closes unfinished files. May be called twice. */
+  /** Waits for pending changes and closes unfinished files. Idempotent. */
   close(): Promise<void>;
 }
 
 export type FileDone = (error: Error | undefined) => void;
-export type ReadDone = (error: Error | undefined, found: FilePiece | undefined) => void;
+export type ReadDone = (error: Error | undefined, chunk: FilePiece | undefined) => void;
 
 export interface FilePiece {
   readonly bytes: Uint8Array;
@@ -103,14 +119,19 @@ export interface FilePiece {
   readonly total: number;
 }
 
-/** A file that is not complete yet. One operation may run at a time, and the last one is `finish` or `abandon`. */
+/**
+ * A file that is still being written. Only one operation may be in flight, and the last one must be `finish`
+ * or `abandon`.
+ */
 export interface UnfinishedFile {
-  /** The number of bytes in the file. It is above 0 from the beginning when an earlier transfer is continued. */
+  /** The current file size. Starts above 0 when an earlier transfer is resumed. */
   readonly bytes: number;
   read(offset: number, bytesMax: number, done: ReadDone): void;
   append(bytes: Uint8Array, done: FileDone): void;
-  /** Makes the file durable under its final name. Replaces an older file of that name. */
+  /** Makes the file durable under its final name, replacing any existing file. */
   finish(done: FileDone): void;
-  /** Gives the file up, and keeps or removes its bytes. Waits for the operation under way. */
+  /**
+   * Closes the file without finishing it, and keeps or deletes its bytes. Waits for the operation in flight.
+   */
   abandon(how: "keep" | "remove", done: FileDone): void;
 }

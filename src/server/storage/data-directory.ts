@@ -1,12 +1,14 @@
 /**
- * The data directory of one node: made by `init`, opened by `server`, bound to a cluster by founding. An open compares identity, anchor and
- * store, and any contradiction ends the start. It never creates a directory silently, never repairs one, and never opens one that another
- * process holds.
+ * A node's data directory: created by `init`, opened by `server`, and bound to a cluster on bootstrap or
+ * join. Opening it cross-checks the identity, the anchor and the store, and any inconsistency aborts startup.
+ * It is never created implicitly, never repaired, and never opened while another process holds it.
  *
- *   identity.json  name and incarnation (identity.ts)    anchor    the last promises of this node (anchor.ts)
- *   store/         entries and hard state, on `level`    REFUSED   why a start found it damaged; refuses every later one
- *   snapshots/     states that stand for entries (snapshot-files.ts)
- *   backup         the first state of a new node that is restored, until it belongs to a cluster
+ *    identity.json   name and incarnation (identity.ts)
+ *    anchor          the last acknowledged step, term and vote (anchor.ts)
+ *    store/          entries and hard state, in LevelDB
+ *    snapshots/      snapshots that replace compacted entries (snapshot-files.ts)
+ *    backup          the initial state of a restored node, until it is bound to a cluster
+ *    REFUSED         the damage that a startup detected; blocks every later startup
  */
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
@@ -52,18 +54,22 @@ import {
   type StoreDatabase,
 } from "./store-check.ts";
 
-/** A directory that `init` made and that belongs to no cluster yet. It is locked, and holds nothing that was acknowledged. */
+/**
+ * A directory that `init` created and that does not belong to a cluster yet. It is locked and holds no
+ * acknowledged data.
+ */
 export interface NewDirectory {
   readonly kind: "new";
   readonly path: string;
   readonly identity: Identity;
   /**
-   * Binds the directory to a cluster for ever. It writes the store, the anchor and the identity durably, in this order. After a crash in
-   * between, the directory still belongs to no cluster. Call it once, and do not use this object afterwards. Rejects with
-   * DataDirectoryError. `start`: the log begins after a snapshot that exists already.
+   * Permanently binds the directory to a cluster by durably writing the store, the anchor and the identity,
+   * in that order. A crash partway through leaves the directory unbound. Call it once, and do not use this
+   * object afterwards. If `start` is given, the log starts after that existing snapshot. Rejects with
+   * DataDirectoryError.
    */
-  bind(founding: Founding, start?: LogBoundary): Promise<FoundedDirectory>;
-  /** The file of the backup that `identity.seed` names. */
+  bind(binding: ClusterBinding, start?: LogBoundary): Promise<FoundedDirectory>;
+  /** The path of the backup whose hash is `identity.seed`. */
   readonly backupPath: string;
   readonly snapshotsPath: string;
   /** Releases the lock. Call it only if `bind` was not called. */
@@ -76,16 +82,21 @@ export interface FoundedDirectory {
   readonly path: string;
   readonly identity: Identity;
   readonly storage: RaftStorage;
-  /** The folder of snapshots. */
+  /** The path of the snapshot directory. */
   readonly snapshotsPath: string;
-  /** Records durably that the cluster has removed this member, so that no later start takes part. Throws the system's error. */
+  /**
+   * Durably records that this member was removed, so that a restart cannot rejoin the cluster. Throws on an
+   * I/O error.
+   */
   markRemoved(): void;
 }
 
-interface Founding {
+interface ClusterBinding {
   readonly clusterId: string;
   readonly founders: Roster;
-  /** 0 for a founder. For a joining member, the index of the committed configuration that names it. */
+  /**
+   * 0 for an initial member. For a joining member, the index of the committed configuration that includes it.
+   */
   readonly since: number;
 }
 
@@ -95,14 +106,16 @@ const backupFileName = "backup";
 export const refusalFileName = "REFUSED";
 
 /**
- * `init` accepts a directory that has only these: the folder of an empty ext4 volume, and a file that an `init` leaves when it is killed.
+ * The entries that `init` ignores when it checks that a directory is empty: the one on a fresh ext4 volume,
+ * and the temporary file left by a killed `init`.
  */
 const ignoredNames: ReadonlySet<string> = new Set(["lost+found", `${identityFileName}.tmp`]);
 
 /**
- * Creates the directory and its parents durably, with a new incarnation, and returns the identity. `joins`: the node founds no cluster,
- * but waits until one adds it. `isUnattended`: see `Identity`. `backup`: the node founds a cluster that begins with this file, which is
- * copied. Throws DataDirectoryError: `not-empty`, `unusable`.
+ * Durably creates the directory and its parents with a new incarnation, and returns the identity. With
+ * `joins`, the node waits to be added to a cluster instead of bootstrapping one. With `backup`, that file is
+ * copied and becomes the new cluster's initial state. For `isUnattended`, see `Identity`. Throws
+ * DataDirectoryError with code `not-empty` or `unusable`.
  */
 export function initDataDirectory(options: {
   readonly path: string;
@@ -113,8 +126,8 @@ export function initDataDirectory(options: {
   readonly backup?: { readonly path: string; readonly sha256: string };
 }): Identity {
   const { clusterName, name, joins = false, isUnattended = false, backup } = options;
-  assert(!joins || backup === undefined, "who joins is sent what there is");
-  assert(Buffer.byteLength(name) <= nameBytesMax, "the configuration bounds names", { name, nameBytesMax });
+  assert(!joins || backup === undefined, "a joining node is not restored from a backup");
+  assert(Buffer.byteLength(name) <= nameBytesMax, "the configuration limits the length of names", { name, nameBytesMax });
   const path = resolve(options.path);
   const identity: Identity = {
     format: joins || backup !== undefined ? 2 : 1,
@@ -132,7 +145,7 @@ export function initDataDirectory(options: {
     makeFolder(path);
     const found = readdirSync(path).filter((name) => !ignoredNames.has(name));
     if (found.length > 0) {
-      const what = `${path} is not empty: it holds ${found.slice(0, 3).join(", ")}${found.length > 3 ? ", …" : ""}`;
+      const what = `${path} is not empty: it contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? ", …" : ""}`;
       throw new DataDirectoryError({ code: "not-empty", path, what });
     }
     restrict(path, 0o700);
@@ -147,9 +160,10 @@ export function initDataDirectory(options: {
 }
 
 /**
- * Opens, locks and verifies the directory of the expected node, and reads its log into memory. With `entriesBefore` it reads only so many
- * entries before the newest snapshot: older ones are needed only if that snapshot is damaged. Rejects with DataDirectoryError. The codes
- * `damaged` and `lost` are also recorded in the directory.
+ * Opens, locks and verifies the expected node's directory, and loads its log into memory. With
+ * `entriesBefore`, loads only that many entries before the latest snapshot; older ones are needed only if
+ * that snapshot is corrupt. Rejects with DataDirectoryError. The codes `damaged` and `lost` are also recorded
+ * in the directory.
  */
 export async function openDataDirectory(options: {
   readonly path: string;
@@ -161,7 +175,7 @@ export async function openDataDirectory(options: {
     checkRefusal(path);
     const identity = identify(path, options.expect);
     if (identity.state === "removed") {
-      const what = `${path} belongs to ${identityMember(identity)}, which is no member of its cluster any more`;
+      const what = `${path} belongs to ${identityMember(identity)}, which has been removed from its cluster`;
       throw failure("removed", path, what);
     }
     return isMember(identity)
@@ -172,29 +186,29 @@ export async function openDataDirectory(options: {
   }
 }
 
-/** Throws unless the directory holds the identity of the expected node. */
+/** Returns the directory's identity. Throws unless it belongs to the expected node. */
 function identify(path: string, expect: { readonly clusterName: string; readonly name: string }): Identity {
   const identity = readIdentity(path);
   if (identity === undefined) {
     const names = readdirSync(path);
     if (names.includes(storeDirectoryName) || names.includes(anchorFileName)) {
-      throw new DamageError(`${identityFileName} has gone`);
+      throw new DamageError(`${identityFileName} is missing`);
     }
     throw failure("missing", path, `${path} is not a data directory: it has no ${identityFileName}`);
   }
   if (identity.clusterName !== expect.clusterName) {
-    const what = `${path} belongs to the cluster ${identity.clusterName}, not to ${expect.clusterName}`;
+    const what = `${path} belongs to cluster ${identity.clusterName}, not ${expect.clusterName}`;
     throw failure("wrong-cluster", path, what);
   }
   if (identity.name !== expect.name) {
-    throw failure("wrong-node", path, `${path} belongs to the node ${identity.name}, not to ${expect.name}`);
+    throw failure("wrong-node", path, `${path} belongs to node ${identity.name}, not ${expect.name}`);
   }
   return identity;
 }
 
 /**
- * Throws the refusal that an earlier start recorded, or the system's error. LevelDB removes the signs of damage when it opens a database,
- * so without the record the next start would succeed. Never writes.
+ * Throws if an earlier startup recorded damage, or on an I/O error. LevelDB erases the evidence of corruption
+ * when it opens a database, so without this record the next startup would succeed. Never writes.
  */
 export function checkRefusal(path: string): void {
   if (!statSync(path).isDirectory()) throw failure("unusable", path, `${path} is not a directory`);
@@ -206,14 +220,14 @@ export function checkRefusal(path: string): void {
     throw error;
   }
   const code = text.startsWith("lost") ? "lost" : "damaged";
-  throw failure(code, path, `${path} was refused before (${join(path, refusalFileName)}): ${text.trim()}`);
+  throw failure(code, path, `${path} was rejected by an earlier startup (${join(path, refusalFileName)}): ${text.trim()}`);
 }
 
 async function openNew(path: string, identity: Identity): Promise<NewDirectory> {
-  const db = await openUnpromised(join(path, storeDirectoryName));
+  const db = await openUnboundStore(join(path, storeDirectoryName));
   if (readIdentity(path)?.state !== identity.state) {
     await db.close();
-    throw failure("in-use", path, `${path} was bound to a cluster by another process just now`);
+    throw failure("in-use", path, `${path} was just bound to a cluster by another process`);
   }
   return {
     kind: "new",
@@ -221,9 +235,9 @@ async function openNew(path: string, identity: Identity): Promise<NewDirectory> 
     identity,
     backupPath: join(path, backupFileName),
     snapshotsPath: join(path, snapshotsDirectoryName),
-    bind: async (founding, start) => {
+    bind: async (binding, start) => {
       try {
-        return await bind(path, identity, db, { ...founding, start });
+        return await bind(path, identity, db, { ...binding, start });
       } catch (error) {
         await db.close();
         throw asDirectoryError(path, error);
@@ -233,9 +247,12 @@ async function openNew(path: string, identity: Identity): Promise<NewDirectory> 
   };
 }
 
-/** The lock is part of the store, so the store is opened early. Nothing in it was acknowledged yet, so a damaged one is replaced. */
-async function openUnpromised(path: string): Promise<StoreDatabase> {
-  // LevelDB would create a folder that everybody can read.
+/**
+ * Opens the store of an unbound directory, because the store provides the directory lock. It holds no
+ * acknowledged data yet, so a corrupt one is replaced.
+ */
+async function openUnboundStore(path: string): Promise<StoreDatabase> {
+  // Create the directory here, because LevelDB would make it world-readable.
   makeFolder(path);
   try {
     return await openDatabase(path, true);
@@ -251,16 +268,16 @@ async function bind(
   path: string,
   before: Identity,
   db: StoreDatabase,
-  founding: Founding & { readonly start: LogBoundary | undefined },
+  binding: ClusterBinding & { readonly start: LogBoundary | undefined },
 ): Promise<FoundedDirectory> {
-  const { clusterId, founders, since, start } = founding;
+  const { clusterId, founders, since, start } = binding;
   assert(
     (start !== undefined) === (before.seed !== undefined),
-    "a log begins behind a backup, or with nothing",
+    "the log starts after a snapshot exactly when there is a backup",
   );
-  const isFounder = founders[before.name] === before.incarnation;
-  assert(isFounder === (since === 0), "a founder, and nobody else, is in the roster", { founders, since });
-  assert(isFounder === (before.state === "new"), "who joins founds nothing", { state: before.state });
+  const isInitialMember = founders[before.name] === before.incarnation;
+  assert(isInitialMember === (since === 0), "exactly the initial members are in the roster", { founders, since });
+  assert(isInitialMember === (before.state === "new"), "a joining node does not bootstrap a cluster", { state: before.state });
   const member = identityMember(before);
   const { index, term, chain } = start ?? { index: 0, term: 0, chain: chainStart };
   const hardState = { currentTerm: term, votedFor: undefined };
@@ -281,13 +298,13 @@ async function bind(
     vote: undefined,
     step: 1,
   });
-  const bound = isFounder
+  const bound = isInitialMember
     ? ({ format: 1, state: "founded" } as const)
     : ({ format: 2, state: "joined" } as const);
   const { seed: _, isUnattended: __, ...kept } = before;
   const identity: Identity = { ...kept, ...bound, clusterId, founders, since };
   writeIdentity(path, identity);
-  // The backup is not needed any more. If a crash leaves it here, it does no harm.
+  // The backup is no longer needed. It is harmless if a crash leaves it behind.
   rmSync(join(path, backupFileName), { force: true });
   const storage = createLevelStorage({
     db,
@@ -319,40 +336,41 @@ async function openFounded(
   const storePath = join(path, storeDirectoryName);
   let db: StoreDatabase | undefined;
   let anchor: AnchorFile | undefined;
-  let checkDiary = (): void => undefined;
+  let checkInfoLog = (): void => undefined;
   try {
     const torn = await checkLogs(storePath);
-    // Earlier releases left the store open to everybody if the data directory existed before `init`.
+    // Earlier releases left the store world-readable if the data directory existed before `init`.
     restrict(storePath, 0o770);
-    const diary = infoLogAt(storePath);
+    const infoLog = infoLogAt(storePath);
     db = await openDatabase(storePath, false);
-    checkDiary = () => {
-      const complaints = readComplaints(storePath, torn, diary);
+    checkInfoLog = () => {
+      const complaints = readComplaints(storePath, torn, infoLog);
       if (complaints.length > 0)
-        throw new DamageError(`LevelDB left something out: ${complaints.join("; ")}`);
+        throw new DamageError(`LevelDB dropped data during recovery: ${complaints.join("; ")}`);
     };
-    // LevelDB does not sync its renames and removals. Without this, a power cut could undo them after a newer log has begun.
+    // LevelDB does not sync its renames and deletions. Without this, a power loss could undo them after a
+    // newer log has started.
     syncDirectory(storePath);
     anchor = await rereadOnDamage(async () => openAnchorFile(join(path, anchorFileName)));
     const store = db;
     const content = await rereadOnDamage(() => readStore(store, entriesBefore));
     const head = checkWhole(identity, anchor, content);
-    checkDiary();
-    await renewed(anchor, head);
+    checkInfoLog();
+    await rewriteAnchor(anchor, head);
     const { clusterId, memberId: member } = anchor.state;
     const storage = createLevelStorage({ db, anchor, clusterId, memberId: member, head, content });
     return founded(path, identity, storage);
   } catch (error) {
     anchor?.close();
     await db?.close();
-    const fault = isEnvironmentError(error) ? worse(error, checkDiary) : error;
-    const refusal = asDirectoryError(path, lossWhenMissing(fault, db !== undefined));
-    if (refusal.code === "damaged" || refusal.code === "lost") rememberRefusal(path, refusal);
-    throw refusal;
+    const rootCause = isEnvironmentError(error) ? preferDamage(error, checkInfoLog) : error;
+    const rejection = asDirectoryError(path, lossWhenMissing(rootCause, db !== undefined));
+    if (rejection.code === "damaged" || rejection.code === "lost") recordRejection(path, rejection);
+    throw rejection;
   }
 }
 
-function renewed(anchor: AnchorFile, head: StoreHead): Promise<void> {
+function rewriteAnchor(anchor: AnchorFile, head: StoreHead): Promise<void> {
   return new Promise((fulfil, reject) => {
     renewAnchor(anchor, head, (error) => {
       if (error === undefined) fulfil();
@@ -361,46 +379,49 @@ function renewed(anchor: AnchorFile, head: StoreHead): Promise<void> {
   });
 }
 
-/** Checks the files of a store that is not locked yet. If another process has it open, the reported error is the lock, and not damage. */
+/**
+ * Checks the log files of a store that is not locked yet. If another process has the store open, reports the
+ * lock conflict instead of damage.
+ */
 async function checkLogs(storePath: string): Promise<TornFiles> {
   return rereadOnDamage(async () => {
     try {
       return checkLevelLogs(storePath);
     } catch (error) {
-      const isSeen = existsSync(storePath) && !isEnvironmentError(error);
-      throw (isSeen ? await lockError(storePath) : undefined) ?? error;
+      const isVisible = existsSync(storePath) && !isEnvironmentError(error);
+      throw (isVisible ? await lockError(storePath) : undefined) ?? error;
     }
   });
 }
 
 /**
- * Returns damage, if there is any, in place of an error of the system. Such an error may pass, but LevelDB reports only once what it has
- * left out.
+ * Returns the damage in LevelDB's info log, if any, instead of a system error. The system error may be
+ * transient, but LevelDB reports dropped data only once.
  */
-function worse(error: unknown, checkDiary: () => void): unknown {
+function preferDamage(error: unknown, checkInfoLog: () => void): unknown {
   try {
-    checkDiary();
+    checkInfoLog();
     return error;
   } catch (found) {
     return found instanceof DamageError ? found : error;
   }
 }
 
-/** In a founded directory, a missing store or anchor is a loss of data. */
+/** Converts a missing store or anchor into a LossError, because in a bound directory it means data loss. */
 function lossWhenMissing(error: unknown, hasStore: boolean): unknown {
   const absent = (error as NodeJS.ErrnoException).code === "ENOENT";
-  if (absent && hasStore) return new LossError("the anchor has gone");
+  if (absent && hasStore) return new LossError("the anchor is missing");
   const { cause } = error as Error;
-  if (absent || /does not exist/.test(String(cause))) return new LossError("the store has gone");
+  if (absent || /does not exist/.test(String(cause))) return new LossError("the store is missing");
   return error;
 }
 
-/** Records the refusal if that is possible. This start is refused in any case. */
-function rememberRefusal(path: string, refusal: DataDirectoryError): void {
+/** Records the rejection on a best-effort basis. The current startup fails either way. */
+function recordRejection(path: string, rejection: DataDirectoryError): void {
   try {
-    const what = refusal.message.split("\n")[0];
-    replaceFile(join(path, refusalFileName), Buffer.from(`${refusal.code}: ${what}\n`));
+    const what = rejection.message.split("\n")[0];
+    replaceFile(join(path, refusalFileName), Buffer.from(`${rejection.code}: ${what}\n`));
   } catch {
-    // The disk that cannot be written is most likely also the reason for the refusal, so this error is ignored.
+    // Ignore the error: an unwritable disk is most likely also the cause of the rejection.
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Checks that the three parts of a founded directory (identity, anchor, store) agree. The anchor may lack the last steps before a crash.
- * The store must never lack a step that the anchor has.
+ * Checks that the identity, the anchor and the store of a bound directory agree. After a crash, the anchor
+ * may lag behind the store, but the store must never lag behind the anchor.
  */
 import { assert } from "../../base/assert.ts";
 import { type Identity, memberId } from "../../base/identity.ts";
@@ -9,14 +9,17 @@ import { DamageError, LossError } from "./failure.ts";
 import { isFounding, type StoreHead } from "./records.ts";
 import type { StoreContent } from "./store-reader.ts";
 
-/** Returns the head record from which the node continues. Throws DamageError, LossError, DecodeError or NewerFormatError. */
+/**
+ * Returns the head record from which the node resumes. Throws DamageError, LossError, DecodeError or
+ * NewerFormatError.
+ */
 export function checkWhole(identity: Identity, anchor: AnchorFile, content: StoreContent): StoreHead {
   const { clusterId, founders } = identity;
-  assert(clusterId !== undefined && founders !== undefined, "a founded identity names its cluster");
+  assert(clusterId !== undefined && founders !== undefined, "a bound identity has a cluster ID and a roster");
   const self = memberId(identity.name, identity.incarnation);
   const { state } = anchor;
   if (state.clusterId !== clusterId || state.memberId !== self) {
-    throw new DamageError(`the anchor is of ${state.memberId} in cluster ${state.clusterId}`);
+    throw new DamageError(`the anchor belongs to ${state.memberId} in cluster ${state.clusterId}`);
   }
   const { head, founding } = content;
   if (head === undefined || founding === undefined) throw new LossError("the store is empty");
@@ -25,24 +28,24 @@ export function checkWhole(identity: Identity, anchor: AnchorFile, content: Stor
   }
   const { currentTerm, votedFor } = head.hardState;
   if (head.step < state.step) {
-    throw new LossError(`the store stands at step ${head.step}; step ${state.step} was acknowledged`);
+    throw new LossError(`the store is at step ${head.step}, but step ${state.step} was acknowledged`);
   }
   const forgotVote = state.term === currentTerm && state.vote !== undefined && state.vote !== votedFor;
   if (state.term > currentTerm || forgotVote) {
     throw new LossError(
-      `the store stands in term ${currentTerm} with the vote ${String(votedFor)}; ` +
-        `term ${state.term} with the vote ${String(state.vote)} was acknowledged`,
+      `the store is at term ${currentTerm} with vote ${String(votedFor)}, but ` +
+        `term ${state.term} with vote ${String(state.vote)} was acknowledged`,
     );
   }
   if (head.step === state.step && (currentTerm !== state.term || votedFor !== state.vote)) {
-    throw new DamageError(`store and anchor disagree about term and vote in step ${head.step}`);
+    throw new DamageError(`the store and the anchor disagree about the term or the vote at step ${head.step}`);
   }
   return head;
 }
 
 /**
- * Writes the anchor even if it is up to date. This replaces a torn slot, and shows that the file can be written
- * before anything relies on it.
+ * Rewrites the anchor even if it is up to date. This replaces a torn slot, and proves that the file is
+ * writable before anything relies on it.
  */
 export function renewAnchor(
   anchor: AnchorFile,

@@ -1,14 +1,17 @@
 /**
- * The durable steps of one member. One step is one synced batch of deletions, entries and a new head record, then the anchor. Keeps the
- * promises of `contract.ts`. The store and the anchor are given: LevelDB and a file (`level-storage.ts`), or the simulated disk.
- * `data-directory.ts` and `store-reader.ts` open and verify them. Nothing is retried, repaired or written after an error: after a failed
- * write, LevelDB acknowledges later ones and then loses some (measured: 253 of 599 lost).
+ * Performs one member's durable steps, implementing `contract.ts`. A step is one synced batch of deletions,
+ * entries and a new head record, followed by an anchor update. The store and the anchor are injected: LevelDB
+ * and a file (`level-storage.ts`), or the simulated disk. `data-directory.ts` and `store-reader.ts` open and
+ * verify them. After an error nothing is retried, repaired or written, because after a failed write LevelDB
+ * acknowledges later writes and then loses some (measured: 253 of 599).
  *
- * The step that records a snapshot drops the entries before it with one record. Each later step deletes some of them: a batch of a million
- * deletions would delay everything that waits for the next step.
+ * The step that records a snapshot drops the preceding entries logically, with a single record. Each later
+ * step deletes some of them, because a batch of a million deletions would delay everything that waits for the
+ * next step.
  *
- * The store is written before the anchor. A step that changed term or vote is reported only when the anchor has it too. After any other
- * step the anchor follows within `anchorDelayMs`. This bounds how much a later fault could remove unnoticed.
+ * The store is written before the anchor. A step that changes the term or vote is acknowledged only once the
+ * anchor has it too. After any other step, the anchor follows within `anchorDelayMs`. This bounds how much a
+ * later disk fault could erase undetected.
  */
 
 import { assert, assertInteger } from "../../base/assert.ts";
@@ -38,42 +41,45 @@ import {
 } from "./records.ts";
 import type { IndexRange, StoreContent } from "./store-reader.ts";
 
-/** How far the anchor may lag behind the store while term and vote stay, in milliseconds. */
+/** The maximum time by which the anchor lags behind the store while the term and vote are unchanged. */
 const anchorDelayMs = 20;
 
-/** Each step deletes at least this many dropped entries. A step that adds many entries deletes twice as many as it adds. */
-const deletedAtLeast = 256;
+/** Each step deletes this many dropped entries, or twice as many as it adds if that is more. */
+const deletionsPerStepMin = 256;
 
-/** While dropped entries remain to be deleted, `free` is called only after this many deletions. */
-const freedAtLeast = 10_000;
+/** While dropped entries are still being deleted, `free` is called only once per this many deletions. */
+const deletionsPerFreeMin = 10_000;
 
 export interface StepBatch {
   del(key: Uint8Array): void;
   put(key: Uint8Array, value: Uint8Array): void;
 }
 
-/** The store of the steps. */
+/** The key-value store that steps are written to. */
 export interface StepStore {
-  /** Writes one batch, all or nothing. `fill` adds its content. `done` runs when it is on the disk, or with the error. */
+  /**
+   * Writes one batch atomically. `fill` adds its contents. `done` runs once the batch is durable, or with an
+   * error.
+   */
   commit(fill: (batch: StepBatch) => void, done: Done): void;
-  /** Throws if the store reports damage. */
+  /** Reads one value. Throws if the store reports corruption. */
   get(key: Uint8Array): Uint8Array | undefined;
   /**
-   * All entries up to `index` are deleted, so the store may give back their disk space while steps go on. `failed` ends the
-   * storage, like a failed commit.
+   * Reports that all entries up to `index` are deleted, so the store may reclaim their disk space in the
+   * background. Calling `failed` is fatal, like a failed commit.
    */
   free(index: LogIndex, failed: (error: Error) => void): void;
   close(): Promise<void>;
 }
 
 export interface StepTimers {
-  /** Returns a function that cancels it. Does not keep a process alive. */
+  /** Starts a timer that does not keep the process alive. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void;
-  /** Runs `run` after the events that are at hand now. */
+  /** Schedules `run` after the events that are currently pending. */
   defer(run: () => void): void;
 }
 
-/** Store and anchor, both open and both at `head`; the storage closes them. */
+/** The store and the anchor must both be open and at `head`. The storage takes ownership and closes them. */
 export interface StepParts {
   readonly store: StepStore;
   readonly anchor: AnchorFile;
@@ -96,25 +102,25 @@ class StepStorage implements RaftStorage {
   /** The head record of the last durable step. */
   #head: StoreHead;
   #start: LogStart | undefined;
-  /** The last entry of the log, or the boundary. */
+  /** The last entry of the log, or the boundary if the log is empty. */
   #end: LogBoundary;
-  /** The size of each entry after the boundary, with its key. */
+  /** The size of each entry after the boundary, including its key. */
   #sizes: number[];
   /** The sum of `#sizes`. */
   #bytes: number;
-  /** Entries that a durable step has dropped and that are not deleted yet. */
+  /** Entries that a durable step has dropped but that are not deleted yet. */
   #stale: readonly IndexRange[];
   /** The last index that was passed to `store.free`. */
   #free: LogIndex = 0;
-  /** Older entries that were not read at the start. They are kept until the next snapshot. */
+  /** Older entries that were not loaded at startup. They are kept until the next snapshot. */
   #unread: IndexRange | undefined;
   #failure: Error | undefined;
   #writing = false;
   #whenIdle: (() => void) | undefined;
   #anchorWriting = false;
-  /** Called when the anchor holds `#head` or has failed. */
+  /** Called once the anchor has caught up with `#head`, or has failed. */
   #anchorWaiter: Done | undefined;
-  /** Cancels the anchor write that is delayed. */
+  /** Cancels the delayed anchor write. */
   #anchorTimer: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
@@ -122,8 +128,8 @@ class StepStorage implements RaftStorage {
     const { head, content } = parts;
     const { start, boundary, entries, unread, stale } = content;
     const { hardState, step } = head;
-    const more = unread === undefined ? undefined : { logStart: unread.from - 1 };
-    this.restored = { hardState, boundary, ...more, snapshot: start?.last, entries, step };
+    const partial = unread === undefined ? undefined : { logStart: unread.from - 1 };
+    this.restored = { hardState, boundary, ...partial, snapshot: start?.last, entries, step };
     this.#parts = parts;
     this.#head = head;
     this.#start = start && { boundary, last: start.last };
@@ -149,10 +155,10 @@ class StepStorage implements RaftStorage {
   write(step: DurableStep, done: Done): void {
     assert(!this.#writing, "one durable step at a time");
     checkStep(step, this.#head);
-    const refusal =
+    const failure =
       this.#failure ?? (this.#closing === undefined ? undefined : new Error("storage is closed"));
-    if (refusal !== undefined) {
-      this.#parts.timers.defer(() => done(refusal));
+    if (failure !== undefined) {
+      this.#parts.timers.defer(() => done(failure));
       return;
     }
     const cut = this.#tryCut(step);
@@ -164,10 +170,10 @@ class StepStorage implements RaftStorage {
     const end = extend(cut, step.entries);
     const head = nextHead(this.#head, step.hardState, end);
     if (step.snapshot !== undefined) checkSnapshot(step.snapshot, this.#boundary, end);
-    const [gone, stale] = divide(this.#stale, Math.max(deletedAtLeast, 2 * step.entries.length));
+    const [toDelete, stale] = splitRanges(this.#stale, Math.max(deletionsPerStepMin, 2 * step.entries.length));
     this.#writing = true;
     this.#parts.store.commit(
-      (batch) => this.#fill(batch, step, gone, head),
+      (batch) => this.#fill(batch, step, toDelete, head),
       (error) => {
         if (error !== undefined) return this.#finish(this.#fail(error), done);
         this.#stale = stale;
@@ -179,18 +185,19 @@ class StepStorage implements RaftStorage {
   }
 
   /** Deletions come first, because the step may write new entries at the deleted indexes. */
-  #fill(batch: StepBatch, step: DurableStep, gone: readonly IndexRange[], head: StoreHead): void {
+  #fill(batch: StepBatch, step: DurableStep, toDelete: readonly IndexRange[], head: StoreHead): void {
     const { truncateFrom, entries, snapshot } = step;
-    for (const range of gone) deleteRange(batch, range);
+    for (const range of toDelete) deleteRange(batch, range);
     if (snapshot !== undefined) batch.put(startKey, encodeStart(snapshot));
-    // After an install, only entries of this step may follow the new boundary. The entries before it are dropped by the boundary itself.
+    // After an install, only this step's entries may follow the new boundary. Earlier entries are dropped by
+    // the boundary itself.
     const from = snapshot?.isInstalled === true ? snapshot.boundary.index + 1 : truncateFrom;
     if (from !== undefined) deleteRange(batch, { from, to: this.#end.index });
     for (const entry of entries) batch.put(entryKey(entry.index), encodeEntry(entry));
     batch.put(headKey, encodeHead(head));
   }
 
-  /** Updates the log in memory after the store has committed the step. */
+  /** Updates the in-memory bookkeeping after the store has committed the step. */
   #follow({ truncateFrom, entries, snapshot }: DurableStep, end: LogBoundary): void {
     const before = this.#boundary.index;
     const heldTo = this.#end.index;
@@ -209,17 +216,20 @@ class StepStorage implements RaftStorage {
     this.#start = { boundary, last };
   }
 
-  /** Entries are deleted from the lowest on. After a late snapshot this takes many steps, and disk space is given back meanwhile. */
+  /**
+   * Lets the store reclaim the space of deleted entries. They are deleted lowest first, which can take many
+   * steps after a delayed snapshot, so space is reclaimed incrementally.
+   */
   #freeRoom(): void {
     const kept = [...this.#stale, ...(this.#unread === undefined ? [] : [this.#unread])];
     const index = Math.min(this.#boundary.index, ...kept.map(({ from }) => from - 1));
-    const least = this.#stale.length > 0 ? freedAtLeast : 1;
+    const least = this.#stale.length > 0 ? deletionsPerFreeMin : 1;
     if (index - this.#free < least) return;
     this.#free = index;
     this.#parts.store.free(index, (error) => this.#fail(error));
   }
 
-  /** Keeps the sizes of the first `count` entries. */
+  /** Discards the sizes of all but the first `count` entries. */
   #forget(count: number): void {
     this.#bytes -= sum(this.#sizes.splice(count));
   }
@@ -247,14 +257,17 @@ class StepStorage implements RaftStorage {
     done(error);
   }
 
-  /** The first error is kept: everything after it is its consequence. */
+  /** Records a fatal error. Only the first one is kept, because later errors are its consequences. */
   #fail(error: unknown): Error {
     const text = errorText(error);
     this.#failure ??= new Error(`storage failed: ${text}`, { cause: error });
     return this.#failure;
   }
 
-  /** The place that the step's entries follow. This reads stored entries instead of an index in memory, because it is rarely needed. */
+  /**
+   * Returns the log position that the step's entries follow. Reads stored entries rather than keeping an
+   * in-memory index, because that is rarely needed.
+   */
   #tryCut({ truncateFrom, snapshot }: DurableStep): LogBoundary | Error {
     const from = this.#boundary.index + 1;
     const to = this.#end.index;
@@ -262,10 +275,10 @@ class StepStorage implements RaftStorage {
       const isInside = truncateFrom >= from && truncateFrom <= to;
       assert(isInside, "truncation begins inside the log", { truncateFrom, from, to });
       const covered = this.#start?.last.index ?? 0;
-      assert(truncateFrom > covered, "what a snapshot stands for is committed", { truncateFrom, covered });
+      assert(truncateFrom > covered, "truncation never removes entries that a snapshot covers", { truncateFrom, covered });
     }
     if (snapshot?.isInstalled === true) {
-      assert(truncateFrom === undefined, "what is installed takes the place of all that was held");
+      assert(truncateFrom === undefined, "a snapshot install replaces the whole log, so it has no truncation");
       return snapshot.boundary;
     }
     if (snapshot !== undefined) {
@@ -273,7 +286,7 @@ class StepStorage implements RaftStorage {
       // A step must not drop entries that it has yet to write.
       const kept = (truncateFrom ?? to + 1) - 1;
       const isHeld = boundary.index >= from - 1 && boundary.index <= kept;
-      assert(isHeld, "a log is cut where it is durable (invariant 11)", { boundary, from, kept });
+      assert(isHeld, "only durable entries are compacted (invariant 11)", { boundary, from, kept });
       const held = this.#tryBoundaryAt(boundary.index);
       if (held instanceof Error) return held;
       assert(isSamePlace(held, boundary), "the boundary is an entry of this log", { held, boundary });
@@ -292,13 +305,16 @@ class StepStorage implements RaftStorage {
 
   #readEntry(index: LogIndex): Entry {
     const bytes = this.#parts.store.get(entryKey(index));
-    if (bytes === undefined) throw new DamageError(`entry ${index} has gone`);
+    if (bytes === undefined) throw new DamageError(`entry ${index} is missing`);
     return decodeEntry(bytes);
   }
 
-  /** Calls `done` once the anchor holds the head, at once or after the anchor write that is under way. */
+  /**
+   * Calls `done` once the anchor has caught up with the head, possibly synchronously. Waits for any anchor
+   * write in flight.
+   */
   #whenAnchored(done: Done): void {
-    assert(this.#anchorWaiter === undefined, "one waits for the anchor at a time");
+    assert(this.#anchorWaiter === undefined, "at most one caller waits for the anchor");
     this.#anchorWaiter = done;
     if (!this.#anchorWriting) this.#pushAnchor();
   }
@@ -328,8 +344,8 @@ class StepStorage implements RaftStorage {
   }
 
   /**
-   * An anchor write has ended. If steps came meanwhile, another write follows: at once if a step waits for it, otherwise after a short
-   * while.
+   * Handles a completed anchor write. If steps were committed in the meantime, writes the anchor again:
+   * immediately if a step is waiting for it, otherwise after a short delay.
    */
   #anchored(error: Error | undefined): void {
     const behind = error === undefined && this.#parts.anchor.state.step < this.#head.step;
@@ -342,7 +358,10 @@ class StepStorage implements RaftStorage {
     }
   }
 
-  /** The anchor is updated even after a failed store write, because it only names steps that were reported. */
+  /**
+   * Closes the storage. The anchor is updated even after a failed store write, because it records only steps
+   * that the store committed.
+   */
   async #shutDown(): Promise<void> {
     await new Promise<void>((resolve) => {
       if (this.#writing) this.#whenIdle = resolve;
@@ -360,19 +379,19 @@ function deleteRange(batch: StepBatch, { from, to }: IndexRange): void {
   for (let index = from; index <= to; index++) batch.del(entryKey(index));
 }
 
-/** The first `count` indexes of the ranges, and the rest. */
-function divide(
+/** Splits the ranges into their first `count` indexes and the rest. */
+function splitRanges(
   ranges: readonly IndexRange[],
   count: number,
 ): readonly [readonly IndexRange[], readonly IndexRange[]] {
   const first: IndexRange[] = [];
   const rest: IndexRange[] = [];
-  let left = count;
+  let remaining = count;
   for (const { from, to } of ranges) {
-    const end = Math.min(to, from + left - 1);
+    const end = Math.min(to, from + remaining - 1);
     if (end >= from) first.push({ from, to: end });
     if (end < to) rest.push({ from: end + 1, to });
-    left -= end - from + 1;
+    remaining -= end - from + 1;
   }
   return [first, rest];
 }
@@ -391,40 +410,43 @@ function checkSnapshot(
   before: LogBoundary,
   end: LogBoundary,
 ): void {
-  assert(!isInstalled || boundary.index > before.index, "an install goes forward", { before, boundary });
-  assert(boundary.index <= last.index, "the log goes on behind its newest snapshot, or before", {
+  assert(!isInstalled || boundary.index > before.index, "an installed snapshot advances the log boundary", { before, boundary });
+  assert(boundary.index <= last.index, "the log starts at or before its latest snapshot", {
     boundary,
     last,
   });
-  assert(last.index <= end.index, "a snapshot is of entries that are durable with it", { last, end });
+  assert(last.index <= end.index, "a snapshot covers only entries that are durable after the step", { last, end });
 }
 
 function checkStep(step: DurableStep, head: StoreHead): void {
   const { hardState, truncateFrom, entries, snapshot } = step;
   assert(
     hardState !== undefined || truncateFrom !== undefined || entries.length > 0 || snapshot !== undefined,
-    "a durable step holds something",
+    "a durable step is not empty",
   );
   if (hardState === undefined) return;
   assertInteger(hardState.currentTerm, "currentTerm");
   const before = head.hardState;
   const { currentTerm, votedFor } = hardState;
-  assert(currentTerm >= before.currentTerm, "the term never falls (invariant 1)", { before, hardState });
+  assert(currentTerm >= before.currentTerm, "the term never decreases (invariant 1)", { before, hardState });
   assert(
     currentTerm > before.currentTerm || before.votedFor === undefined || before.votedFor === votedFor,
-    "one vote in a term (invariant 2)",
+    "at most one vote per term (invariant 2)",
     { before, hardState },
   );
 }
 
-/** Invariants 4 and 12 before they reach the disk: a log that breaks them could never be opened again. */
+/**
+ * Returns the end of the log after appending `entries`. Checks invariants 4 and 12 before the write, because
+ * a log that violates them could never be opened again.
+ */
 function extend(cut: LogBoundary, entries: readonly Entry[]): LogBoundary {
   let end = cut;
   for (const entry of entries) {
     const { index, term, time } = entry;
     const isNext = index === end.index + 1 && term >= end.term && time >= end.time;
-    assert(isNext, "an entry follows the one before it", { end, index, term, time });
-    assert(entry.chain === chainOf(end.chain, entry), "the chain goes on", { end, index });
+    assert(isNext, "each entry follows its predecessor", { end, index, term, time });
+    assert(entry.chain === chainOf(end.chain, entry), "the hash chain is unbroken", { end, index });
     end = entry;
   }
   return end;
@@ -432,7 +454,7 @@ function extend(cut: LogBoundary, entries: readonly Entry[]): LogBoundary {
 
 function nextHead(head: StoreHead, hardState: HardState | undefined, end: LogBoundary): StoreHead {
   const next = hardState ?? head.hardState;
-  assert(end.term <= next.currentTerm, "no entry is of a term beyond the current one", {
+  assert(end.term <= next.currentTerm, "no entry has a term above the current term", {
     lastTerm: end.term,
     currentTerm: next.currentTerm,
   });

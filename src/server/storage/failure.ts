@@ -1,34 +1,37 @@
 /**
- * Why a data directory cannot be created, used or trusted, in words for the person who must act on it.
- * The composition root prints `message` and exits with `exitCode`; nothing here is ever retried or repaired.
+ * Operator-facing errors for a data directory that cannot be created, used or trusted. The composition root
+ * prints `message` and exits with `exitCode`. None of these errors is retried or repaired.
  */
 import { constants } from "node:os";
 import { InvariantError, unreachable } from "../../base/assert.ts";
 import { DecodeError, NewerFormatError } from "../../core/codec/entry.ts";
 
 export type DataDirectoryCode =
-  /** There is no data directory here: `init` never ran. */
+  /** No data directory exists at this path, because `init` never ran. */
   | "missing"
-  /** `init` found something in the directory. */
+  /** `init` found existing files in the directory. */
   | "not-empty"
-  /** Another process has it open. */
+  /** Another process has the directory open. */
   | "in-use"
-  /** It belongs to a node of another name. */
+  /** The directory belongs to a node with a different name. */
   | "wrong-node"
-  /** Its cluster has removed it. */
+  /** The node was removed from its cluster. */
   | "removed"
-  /** It belongs to a cluster of another name. */
+  /** The directory belongs to a cluster with a different name. */
   | "wrong-cluster"
-  /** A later version of Holdfast wrote it. */
+  /** The directory was written by a newer version of Holdfast. */
   | "newer-format"
-  /** The system could not do what was asked: not a directory, not readable, not writable, a full disk, a read error. */
+  /** An operating system error: not a directory, permission denied, disk full or a read error. */
   | "unusable"
-  /** The records contradict each other. */
+  /** The records are corrupt or contradict each other. */
   | "damaged"
-  /** The records are sound, but older than what this node has acknowledged. */
+  /** The records are intact, but older than what this node has acknowledged. */
   | "lost";
 
-/** 73: cannot be created or used. 78: must not be used with this configuration. 72: removed from its cluster. 70: must not be trusted. */
+/**
+ * A data directory error. Exit codes: 73 if the directory cannot be created or used, 78 if it does not match
+ * this configuration, 72 if the node was removed from its cluster, and 70 if the data cannot be trusted.
+ */
 export class DataDirectoryError extends Error {
   override readonly name = "DataDirectoryError";
   readonly code: DataDirectoryCode;
@@ -39,40 +42,46 @@ export class DataDirectoryError extends Error {
     failure: { readonly code: DataDirectoryCode; readonly path: string; readonly what: string },
     cause?: unknown,
   ) {
-    super(`${failure.what}\n${remedy(failure.code)}`, cause === undefined ? undefined : { cause });
+    super(`${failure.what}\n${remedyFor(failure.code)}`, cause === undefined ? undefined : { cause });
     this.code = failure.code;
     this.exitCode = exitCodeOf(failure.code);
     this.path = failure.path;
   }
 }
 
-/** Stored bytes are not what was written, or records contradict each other. `data-directory.ts` turns it into `damaged`. */
+/**
+ * Thrown if stored bytes are corrupt or records contradict each other. `data-directory.ts` reports it as
+ * `damaged`.
+ */
 export class DamageError extends Error {
   override readonly name = "DamageError";
 }
 
-/** The store or the anchor lacks something that was acknowledged. `data-directory.ts` turns it into `lost`. */
+/**
+ * Thrown if the store or the anchor is missing acknowledged data. `data-directory.ts` reports it as `lost`.
+ */
 export class LossError extends Error {
   override readonly name = "LossError";
 }
 
 /**
- * True when the database could not be opened because it is open elsewhere, in this process or another. A file system without locks, or one
- * that cannot lock at the moment, gives the same code with another message.
+ * Returns true if the database failed to open because it is already open, in this process or another. Checks
+ * the message too, because a file system on which locking is unsupported or unavailable gives the same error
+ * code.
  */
 export function isLocked(error: unknown): boolean {
   const cause = (error as Error | undefined)?.cause as { code?: unknown; message?: unknown } | undefined;
-  return cause?.code === "LEVEL_LOCKED" && heldTexts.test(String(cause.message));
+  return cause?.code === "LEVEL_LOCKED" && lockHeldPattern.test(String(cause.message));
 }
 
 /**
- * The messages for a lock that is taken: that of LevelDB for the same process, the two of `fcntl`, and that of Windows, where this call
- * fails for no other reason.
+ * The messages for a lock that is already held: LevelDB's for the same process, the two from `fcntl`, and the
+ * one on Windows, where the call fails for no other reason.
  */
-const heldTexts =
+const lockHeldPattern =
   /already held by process|Resource temporarily unavailable|Permission denied|^IO error: LockFile /;
 
-/** Turns any error of a start into the refusal that it means. An InvariantError is a bug and is thrown again. */
+/** Converts any startup error to a DataDirectoryError. Rethrows an InvariantError, because that is a bug. */
 export function asDirectoryError(path: string, error: unknown): DataDirectoryError {
   if (error instanceof DataDirectoryError) return error;
   if (error instanceof InvariantError) throw error;
@@ -82,16 +91,16 @@ export function asDirectoryError(path: string, error: unknown): DataDirectoryErr
     return failure(
       "newer-format",
       path,
-      `${path} needs another version of Holdfast: ${error.message}`,
+      `${path} requires a newer version of Holdfast: ${error.message}`,
       error,
     );
   }
   if (error instanceof DamageError || error instanceof DecodeError) {
     return failure("damaged", path, `${path} is damaged: ${error.message}`, error);
   }
-  if (isLocked(error)) return failure("in-use", path, `${path} is open in another process`, error);
+  if (isLocked(error)) return failure("in-use", path, `${path} is in use by another process`, error);
   if ((error as NodeJS.ErrnoException | undefined)?.code === "ENOENT") {
-    return failure("missing", path, `there is no data directory ${path}`, error);
+    return failure("missing", path, `data directory ${path} does not exist`, error);
   }
   if (isEnvironmentError(error))
     return failure("unusable", path, `cannot use ${path}: ${storageErrorText(error)}`, error);
@@ -99,8 +108,8 @@ export function asDirectoryError(path: string, error: unknown): DataDirectoryErr
 }
 
 /**
- * Reads again when the first read found damage. A refusal for damage is permanent, and a bit may have flipped only in memory or
- * on its way from the disk.
+ * Retries a read once if it finds corruption. Rejecting a directory as damaged is permanent, and a bit may
+ * have flipped only in memory or in transit from the disk.
  */
 export async function rereadOnDamage<T>(read: () => Promise<T>): Promise<T> {
   try {
@@ -111,7 +120,7 @@ export async function rereadOnDamage<T>(read: () => Promise<T>): Promise<T> {
   }
 }
 
-/** A refusal about `path`; `what` says what happened. */
+/** Creates a DataDirectoryError for `path`. `what` describes what happened. */
 export function failure(
   code: DataDirectoryCode,
   path: string,
@@ -121,33 +130,43 @@ export function failure(
   return new DataDirectoryError({ code, path, what }, cause);
 }
 
-/** The message with that of its cause: `level` wraps LevelDB's message in "Database failed to open". */
+/**
+ * Formats an error together with its cause, because `level` wraps LevelDB's message in "Database failed to
+ * open".
+ */
 export function storageErrorText(error: unknown): string {
   const cause = (error as Error | undefined)?.cause;
-  const text = error instanceof Error ? named(error) : String(error);
+  const text = error instanceof Error ? messageWithErrno(error) : String(error);
   return cause instanceof Error ? `${text} (${cause.message})` : text;
 }
 
-/** Node has no text for some errors of the system, for example ESTALE, EDQUOT and ENOLCK. This puts in their names. */
-function named({ message, errno }: NodeJS.ErrnoException): string {
+/**
+ * Returns the error's message with the errno name filled in. Node has no message for some system errors, such
+ * as ESTALE, EDQUOT and ENOLCK.
+ */
+function messageWithErrno({ message, errno }: NodeJS.ErrnoException): string {
   const name = Object.entries(constants.errno).find(([, number]) => number === -(errno ?? 0))?.[0];
   return name === undefined ? message : message.replace(/^Unknown system error -\d+/, name);
 }
 
 /**
- * True for an error of the system. It says something about the machine and nothing about the stored bytes, which may be intact. Every error
- * with a system number counts, except for a missing file, which is a fact about the directory.
+ * Returns true for an operating system error, which indicates a problem with the host while the stored bytes
+ * may be intact. Any error with an errno counts except ENOENT, because a missing file is a problem with the
+ * directory itself.
  */
 export function isEnvironmentError(error: unknown): boolean {
   const { code, errno, cause } = (error ?? {}) as NodeJS.ErrnoException;
   if (typeof errno === "number") return code !== "ENOENT";
   if (code === "LEVEL_LOCKED") return true;
-  if (code === "LEVEL_IO_ERROR") return !absentTexts.test(String(error));
+  if (code === "LEVEL_IO_ERROR") return !missingFilePattern.test(String(error));
   return cause !== undefined && isEnvironmentError(cause);
 }
 
-/** LevelDB passes on only the system's message. An empty table gives "Invalid argument", because it cannot be mapped into memory. */
-const absentTexts = /No such file or directory|Invalid argument/;
+/**
+ * Matches a missing or empty file, because LevelDB reports only the system's message. An empty table gives
+ * "Invalid argument", since it cannot be memory-mapped.
+ */
+const missingFilePattern = /No such file or directory|Invalid argument/;
 
 function exitCodeOf(code: DataDirectoryCode): 70 | 72 | 73 | 78 {
   switch (code) {
@@ -170,42 +189,42 @@ function exitCodeOf(code: DataDirectoryCode): 70 | 72 | 73 | 78 {
   }
 }
 
-function remedy(code: DataDirectoryCode): string {
+function remedyFor(code: DataDirectoryCode): string {
   switch (code) {
     case "missing":
       return (
-        "Create it once with `holdfast init`, or name the right one with --data. If this node ran before, " +
-        "do not: look for its directory (an unmounted disk?), because an empty one makes it another member. " +
-        "`doctor`, `log dump` and `recover` take it without --data."
+        "For a new node, create it with `holdfast init`; otherwise pass the correct path with --data. If this node has run before, " +
+        "do not run `init`: an empty directory makes it a different member. Find the original one (is a disk unmounted?). " +
+        "`doctor`, `log dump` and `recover` take the path as an argument, without --data."
       );
     case "not-empty":
-      return "`holdfast init` only fills an empty directory: name another one, or start this one with `holdfast server`.";
+      return "`holdfast init` requires an empty directory. Choose another one, or start this one with `holdfast server`.";
     case "in-use":
-      return "Stop the process that runs on it, or give this node a directory of its own.";
+      return "Stop the process that is using it, or give this node its own directory.";
     case "wrong-node":
     case "wrong-cluster":
-      return "Name this node's own directory with --data, or its own name with --id and its cluster file with --config.";
+      return "Pass this node's own directory with --data, or the --id and --config that match this directory.";
     case "removed":
       return (
-        "It keeps its data and never votes again. To bring this machine back, make it a new member: " +
-        "`holdfast init --join` with a new data directory (and a new name, if another node has its name now), start that, then " +
-        "`holdfast cluster add` on a member."
+        "The data is kept, but this node will never vote again. To bring this host back, add it as a new member: " +
+        "run `holdfast init --join` with a new data directory (and a new name, if another node now has this one), start the node, then run " +
+        "`holdfast cluster add` on an existing member."
       );
     case "newer-format":
-      return "The data is intact and unchanged. Start the node with the version that wrote it, or with a later one.";
+      return "The data is intact and unchanged. Start the node with the version that wrote it, or a newer one.";
     case "unusable":
       return (
-        "Correct the path, its owner and permissions, make room on the disk, or see to what the system complains of; then start it " +
-        "again. Nothing is held against the data: if the cause has passed by itself, as with storage over a network, just start it again."
+        "Fix the path, its owner or its permissions, free up disk space, or resolve the system error above, then restart the " +
+        "node. The data has not been marked as damaged: if the error was transient, as can happen with network storage, just restart."
       );
     case "damaged":
     case "lost":
       return (
-        "This node does not start, because it could go back on votes and entries that it has acknowledged. " +
-        "The other nodes serve on while a majority of them runs. Look at the disk. If an older copy was put in place " +
-        "of this directory, put the complete newest copy back; otherwise keep it as it is. Never just delete it: " +
-        "an empty node is another member. To replace this member by an empty one: `holdfast init --join` with a new data " +
-        "directory, start that, then `holdfast cluster replace` on a member. Without a majority: `holdfast recover`."
+        "This node will not start, because it may have lost votes or entries that it acknowledged. " +
+        "The other nodes keep serving as long as they have a quorum. Check the disk. If this directory was replaced " +
+        "with an older copy, restore the complete latest copy; otherwise leave it as it is. Never just delete it: " +
+        "an empty node is a different member. To replace this member, run `holdfast init --join` with a new data " +
+        "directory, start the node, then run `holdfast cluster replace` on an existing member. If quorum is lost, use `holdfast recover`."
       );
     default:
       return unreachable(code);

@@ -1,6 +1,6 @@
 /**
- * Writes small files so that after a crash either the old or the new one is there, complete. Synchronous: used at start and when founding,
- * never while the node serves.
+ * Writes small files atomically, so that a crash leaves either the complete old file or the complete new one.
+ * The functions are synchronous: they are used at startup and bootstrap, never while the node is serving.
  */
 import {
   chmodSync,
@@ -18,8 +18,8 @@ import {
 import { dirname, resolve } from "node:path";
 
 /**
- * Creates a folder and its missing parents, open only to their owner. It syncs the parent of each new folder, which makes them durable.
- * Throws the system's error.
+ * Creates a directory and its missing parents, accessible only to their owner. Syncs the parent of each new
+ * directory to make it durable. Throws on an I/O error.
  */
 export function makeFolder(path: string): void {
   const first = mkdirSync(path, { recursive: true, mode: 0o700 });
@@ -27,7 +27,10 @@ export function makeFolder(path: string): void {
   else syncIfAllowed(dirname(path));
 }
 
-/** A user who owns a folder may not be allowed to open its parent. */
+/**
+ * Syncs a directory and ignores EACCES, because a user who owns a directory may not be allowed to open its
+ * parent.
+ */
 function syncIfAllowed(path: string): void {
   try {
     syncDirectory(path);
@@ -36,7 +39,7 @@ function syncIfAllowed(path: string): void {
   }
 }
 
-/** The folders from `path` up to `first`, in this order. */
+/** Returns the directories from `path` up to its ancestor `first`, in that order. */
 export function foldersFrom(first: string, path: string): readonly string[] {
   const folders = [resolve(path)];
   for (let last = resolve(path); last !== resolve(first) && last !== dirname(last); ) {
@@ -47,20 +50,23 @@ export function foldersFrom(first: string, path: string): readonly string[] {
 }
 
 /**
- * Removes the permissions that `mode` does not allow, if the system lets this process do so. A file system without modes, or a folder of
- * another user, must not keep a node from its data.
+ * Removes the permissions that `mode` does not allow, on a best-effort basis. A file system without modes, or
+ * a directory owned by another user, must not lock a node out of its data.
  */
 export function restrict(path: string, mode: number): void {
-  const found = statSync(path).mode & 0o7777;
-  if ((found & 0o777 & ~mode) === 0) return;
+  const current = statSync(path).mode & 0o7777;
+  if ((current & 0o777 & ~mode) === 0) return;
   try {
-    chmodSync(path, found & (mode | 0o7000));
+    chmodSync(path, current & (mode | 0o7000));
   } catch {
-    // The permissions stay as they are.
+    // Leave the permissions unchanged.
   }
 }
 
-/** Replaces the file in one step: temporary file, fsync, rename, fsync of the directory. Throws the system's error. */
+/**
+ * Replaces the file atomically: write a temporary file, fsync, rename, fsync the directory. Throws on an I/O
+ * error.
+ */
 export function replaceFile(path: string, bytes: Uint8Array): void {
   const temporary = `${path}.tmp`;
   writeWhole(temporary, bytes);
@@ -69,12 +75,12 @@ export function replaceFile(path: string, bytes: Uint8Array): void {
 }
 
 /**
- * Copies a file, readable only for its owner. Its bytes are on disk when this returns, but the caller must sync the directory.
- * Throws the system's error.
+ * Copies a file and makes the copy readable only by its owner. The contents are durable on return, but the
+ * caller must sync the directory. Throws on an I/O error.
  */
 export function copyDurably(from: string, to: string): void {
   copyFileSync(from, to, constants.COPYFILE_EXCL);
-  // Opened for reading, because the copy has the mode of the original, which may forbid writing.
+  // Open read-only, because the copy inherits the original's mode, which may forbid writing.
   const file = openSync(to, "r");
   try {
     fchmodSync(file, 0o600);

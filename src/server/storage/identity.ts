@@ -1,10 +1,12 @@
 /**
- * The identity file: it names the node and the cluster of a data directory. It is separate from the database, so that no fault of the
- * database can turn a member into another one. People can read it but must not edit it, because it has a CRC. `data-directory.ts`
- * compares it with the rest.
+ * The identity file, which records the node and the cluster that a data directory belongs to. It is kept
+ * outside the database, so that database corruption cannot turn one member into another. It is
+ * human-readable, but a CRC protects it from edits. `data-directory.ts` checks it against the anchor and the
+ * store.
  *
- * JSON whose last property is `crc`: eight hex digits, the CRC-32 of all text before the comma in front of it. That
- * rule holds for every later format too, so a format is believed only when the CRC is right.
+ * The format is JSON whose last property is `crc`: eight hex digits, the CRC-32 of all text before the
+ * preceding comma. Every future format must keep this rule, so the format number is trusted only if the CRC
+ * matches.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,14 +28,14 @@ const states: ReadonlySet<unknown> = new Set<IdentityState>([
   "removed",
 ]);
 
-/** The oldest format that can represent the identity. */
+/** Returns the oldest format that can represent the identity. */
 function formatOf({ state, seed }: Pick<Identity, "state" | "seed">): 1 | 2 {
   return (state === "new" && seed === undefined) || state === "founded" ? 1 : 2;
 }
 
 /**
- * The identity in `directory`, or undefined when there is no such file.
- * Throws DamageError, NewerFormatError, or the system's error.
+ * Reads the identity in `directory`, or returns undefined if the file does not exist. Throws DamageError,
+ * NewerFormatError or an I/O error.
  */
 export function readIdentity(directory: string): Identity | undefined {
   let bytes: Uint8Array;
@@ -46,7 +48,7 @@ export function readIdentity(directory: string): Identity | undefined {
   return decodeIdentity(bytes);
 }
 
-/** Durable when it returns; a crash leaves the old identity or the new one. Throws the system's error. */
+/** Writes the identity atomically and durably. Throws on an I/O error. */
 export function writeIdentity(directory: string, identity: Identity): void {
   replaceFile(join(directory, identityFileName), encodeIdentity(identity));
 }
@@ -55,11 +57,11 @@ export function encodeIdentity(identity: Identity): Uint8Array {
   const { state, clusterId, founders, since, seed, isUnattended } = identity;
   const isBound = state !== "new" && state !== "joining";
   assert(
-    [clusterId, founders, since].every((fact) => (fact !== undefined) === isBound),
-    "cluster id, founders and since are present exactly when it is bound to a cluster",
+    [clusterId, founders, since].every((field) => (field !== undefined) === isBound),
+    "clusterId, founders and since are present exactly when the identity is bound to a cluster",
     { state },
   );
-  assert(seed === undefined || state === "new", "only who is new begins with a backup", { state });
+  assert(seed === undefined || state === "new", "only a new identity has a backup seed", { state });
   const body = JSON.stringify(
     {
       format: formatOf(identity),
@@ -71,7 +73,7 @@ export function encodeIdentity(identity: Identity): Uint8Array {
       founders: founders === undefined ? undefined : sortedRoster(founders),
       since: formatOf(identity) === 1 ? undefined : since,
       seed,
-      // Earlier releases ignore it.
+      // Earlier releases ignore this field.
       isUnattended: isUnattended === true && state === "new" ? true : undefined,
     },
     undefined,
@@ -80,33 +82,36 @@ export function encodeIdentity(identity: Identity): Uint8Array {
   return new TextEncoder().encode(`${body},\n  "crc": "${crcHex(new TextEncoder().encode(body))}"\n}\n`);
 }
 
-/** Throws DamageError or NewerFormatError. */
+/** Parses and verifies an identity file. Throws DamageError or NewerFormatError. */
 export function decodeIdentity(bytes: Uint8Array): Identity {
   const text = new TextDecoder().decode(bytes);
   const match = /^([^]*),\n {2}"crc": "([0-9a-f]{8})"\n\}\n$/.exec(text);
   if (match === null) throw new DamageError("the identity file does not end in a CRC");
   const body = new TextEncoder().encode(match[1]);
-  if (crcHex(body) !== match[2]) throw new DamageError("the identity file has a wrong CRC");
+  if (crcHex(body) !== match[2]) throw new DamageError("the identity file has a CRC mismatch");
   const value = JSON.parse(text) as Record<string, unknown>;
   if (value.format !== 1 && value.format !== identityFormat) {
     throw new NewerFormatError(
-      `the identity file has format ${String(value.format)}, known are 1 to ${identityFormat}`,
+      `the identity file has format ${String(value.format)}, but this release supports formats 1 to ${identityFormat}`,
     );
   }
   return checkIdentity(value, value.format);
 }
 
-/** The CRC has proved the bytes. This check finds a file that another program wrote. */
+/**
+ * Validates the fields. The CRC has already ruled out corruption, so this catches files written by other
+ * tools.
+ */
 function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2): Identity {
   const { clusterName, name, incarnation, state, clusterId, founders, seed } = value;
-  if (typeof clusterName !== "string" || clusterName === "") throw new DamageError("clusterName is no text");
-  if (typeof name !== "string" || name === "") throw new DamageError("name is no text");
+  if (typeof clusterName !== "string" || clusterName === "") throw new DamageError("clusterName is not a non-empty string");
+  if (typeof name !== "string" || name === "") throw new DamageError("name is not a non-empty string");
   if (!isIncarnation(incarnation)) throw new DamageError("incarnation is not 32 hex digits");
   if (!isState(state)) throw new DamageError(`identity state ${String(state)} is unknown`);
   if (seed !== undefined && !isSeed(seed)) throw new DamageError("seed is not 64 hex digits");
   if (formatOf({ state, seed }) !== format || (seed !== undefined && state !== "new"))
     throw new DamageError(
-      `format ${format} does not say ${state}${seed === undefined ? "" : " with a seed"}`,
+      `format ${format} does not match state ${state}${seed === undefined ? "" : " with a seed"}`,
     );
   const common = {
     format,
@@ -119,13 +124,13 @@ function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2):
   } as const;
   if (state === "new" || state === "joining")
     return { ...common, clusterId: undefined, founders: undefined, since: undefined };
-  if (typeof clusterId !== "string" || clusterId === "") throw new DamageError("clusterId is no text");
-  if (!isRoster(founders)) throw new DamageError("founders are not names with incarnations");
+  if (typeof clusterId !== "string" || clusterId === "") throw new DamageError("clusterId is not a non-empty string");
+  if (!isRoster(founders)) throw new DamageError("founders is not a map of names to incarnations");
   const { since = 0 } = value;
-  if (!isIndex(since)) throw new DamageError("since is no index");
-  const isFounder = Object.hasOwn(founders, name) && founders[name] === incarnation;
-  if (isFounder !== (since === 0)) {
-    const what = isFounder ? "a founder that joined later" : "the node is not among its own founders";
+  if (!isIndex(since)) throw new DamageError("since is not a log index");
+  const isInitialMember = Object.hasOwn(founders, name) && founders[name] === incarnation;
+  if (isInitialMember !== (since === 0)) {
+    const what = isInitialMember ? "the node is listed in founders, but since is not 0" : "since is 0, but the node is not listed in founders";
     throw new DamageError(what);
   }
   return { ...common, clusterId, founders, since };
@@ -151,7 +156,7 @@ function isRoster(value: unknown): value is Roster {
   return typeof value === "object" && value !== null && Object.values(value).every(isIncarnation);
 }
 
-/** The same bytes on every node for the same roster. */
+/** Sorts a roster by name, so that every node serializes it to the same bytes. */
 export function sortedRoster(roster: Roster): Roster {
   return Object.fromEntries(Object.entries(roster).sort(([a], [b]) => compareText(a, b)));
 }

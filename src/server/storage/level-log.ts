@@ -1,23 +1,26 @@
 /**
- * Reads LevelDB's own append-only files (`*.log`, `MANIFEST-*`) before LevelDB does. LevelDB skips what it cannot read and then deletes the
- * file: after a flipped length near the end it opens without the rest, and reports nothing. This code never writes. It tells a torn end
- * from damage by one fact: every batch is synced before the next one begins. So if a batch begins after an unreadable place, the content of
- * that place had been acknowledged.
+ * Checks LevelDB's append-only files (`*.log`, `MANIFEST-*`) before LevelDB opens them. LevelDB skips what it
+ * cannot read and then deletes the file: after a flipped length near the end, it opens without the remaining
+ * records and reports nothing. This code never writes. It distinguishes a torn tail from corruption by
+ * relying on every batch being synced before the next one starts: if a batch starts after an unreadable
+ * region, that region had been acknowledged.
  *
- * Format: blocks of 32 KiB; records of u32 masked CRC-32C (of type and payload), u16 length, u8 type (1 whole,
- * 2 first, 3 middle, 4 last), payload; no record crosses a block, fewer than 7 bytes at its end are left empty.
+ * Format: 32 KiB blocks of records. A record is a u32 masked CRC-32C (of type and payload), a u16 length, a
+ * u8 type (1 full, 2 first, 3 middle, 4 last) and the payload. Records never cross a block boundary, and a
+ * remainder of fewer than 7 bytes is left empty.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DamageError, LossError } from "./failure.ts";
 import { logNumberOf } from "./level-manifest.ts";
 
-/** Names of the files whose end is torn: what an ordinary crash in the middle of a write leaves. */
+/** The names of the files with a torn tail, which is the normal result of a crash during a write. */
 export type TornFiles = readonly string[];
 
 /**
- * Throws DamageError when an acknowledged batch is unreadable, LossError when there is no write-ahead log at all (LevelDB always has one,
- * but opens without it and reports nothing), or the system's error. Old logs that LevelDB does not read any more are not checked.
+ * Checks the manifest and the write-ahead logs, skipping obsolete logs that LevelDB no longer reads. Throws
+ * DamageError if an acknowledged batch is unreadable, LossError if there is no write-ahead log (LevelDB
+ * always has one, but silently opens without it), or an I/O error.
  */
 export function checkLevelLogs(path: string): TornFiles {
   const names = readdirSync(path);
@@ -25,11 +28,11 @@ export function checkLevelLogs(path: string): TornFiles {
   const manifest = hasCurrent ? readFileSync(join(path, "CURRENT"), "latin1").trimEnd() : "";
   const torn: string[] = [];
   const scan = (name: string, batch?: BatchReader): LevelLogScan => {
-    const found = scanLevelLog(readFileSync(join(path, name)), batch);
-    if (found.kind === "damaged")
-      throw new DamageError(`${name} is unreadable at byte ${found.at}, but goes on later`);
-    if (found.kind === "torn") torn.push(name);
-    return found;
+    const result = scanLevelLog(readFileSync(join(path, name)), batch);
+    if (result.kind === "damaged")
+      throw new DamageError(`${name} is unreadable at byte ${result.at}, but has valid records after it`);
+    if (result.kind === "torn") torn.push(name);
+    return result;
   };
   let firstLog = 0;
   if (names.includes(manifest)) {
@@ -41,26 +44,26 @@ export function checkLevelLogs(path: string): TornFiles {
   const logs = names
     .filter((name) => /^\d+\.log$/.test(name) && numberOf(name) >= firstLog)
     .sort((a, b) => numberOf(a) - numberOf(b));
-  if (hasCurrent && logs.length === 0) throw new LossError("the store's write-ahead log has gone");
-  let before: string | undefined;
+  if (hasCurrent && logs.length === 0) throw new LossError("the store's write-ahead log is missing");
+  let tornLog: string | undefined;
   for (const name of logs) {
     const { kind, batches } = scan(name);
-    if (batches > 0 && before !== undefined)
-      throw new DamageError(`${before} ends in an unreadable batch, but ${name} goes on`);
-    if (kind === "torn") before ??= name;
+    if (batches > 0 && tornLog !== undefined)
+      throw new DamageError(`${tornLog} ends in an unreadable batch, but ${name} contains later batches`);
+    if (kind === "torn") tornLog ??= name;
   }
   return torn;
 }
 
-/** Gets the content of a complete batch. `payload` is valid until the call returns. */
+/** Receives the payload of a complete batch. `payload` is valid only until the call returns. */
 export type BatchReader = (payload: Uint8Array) => void;
 
-/** `batches`: the number of batches before the unreadable place. */
+/** The result of scanning one log file. `batches` counts the batches before the first unreadable byte. */
 export type LevelLogScan =
   | { readonly kind: "whole"; readonly batches: number }
-  /** Unreadable from `at` on, and no batch begins after it. */
+  /** Unreadable from `at` onward, and no batch starts after it. */
   | { readonly kind: "torn"; readonly batches: number; readonly at: number }
-  /** Unreadable at `at`, and a batch begins after it. */
+  /** Unreadable at `at`, but a batch starts after it. */
   | { readonly kind: "damaged"; readonly batches: number; readonly at: number };
 
 export function scanLevelLog(bytes: Uint8Array, batch?: BatchReader): LevelLogScan {
@@ -77,8 +80,8 @@ export function scanLevelLog(bytes: Uint8Array, batch?: BatchReader): LevelLogSc
     const record = readRecord(view, at);
     if (record === undefined || record.begins === (start !== undefined)) {
       const from = start ?? at;
-      const goesOn = record?.begins === true || batchBeginsAfter(view, at);
-      return { kind: goesOn ? "damaged" : "torn", batches, at: from };
+      const hasLaterBatch = record?.begins === true || batchBeginsAfter(view, at);
+      return { kind: hasLaterBatch ? "damaged" : "torn", batches, at: from };
     }
     if (record.begins) start = at;
     if (batch !== undefined) parts.push(bytes.subarray(at + headerBytes, record.next));
@@ -106,7 +109,7 @@ function blockEnd(at: number): number {
   return at - (at % blockBytes) + blockBytes;
 }
 
-/** The record at `at`, or undefined when there is no valid one. */
+/** Returns the record at offset `at`, or undefined if it is invalid. */
 function readRecord(view: DataView, at: number): LogRecord | undefined {
   const end = Math.min(blockEnd(at), view.byteLength);
   if (at + headerBytes > end) return undefined;
@@ -118,8 +121,8 @@ function readRecord(view: DataView, at: number): LogRecord | undefined {
 }
 
 /**
- * Looks at every byte of the current block, because the length that leads to the next record may be the damaged one.
- * Then it looks block by block.
+ * Returns true if a valid batch starts after offset `at`. Probes every byte of the current block, because the
+ * corrupt field may be the length that leads to the next record. Later blocks are walked record by record.
  */
 function batchBeginsAfter(view: DataView, at: number): boolean {
   for (let probe = at + 1; probe < Math.min(blockEnd(at), view.byteLength); probe++) {
@@ -146,7 +149,7 @@ function buildTable(): Uint32Array {
   return table;
 }
 
-/** CRC-32C of `view[start, end)`, rotated and shifted as LevelDB stores it. */
+/** Returns the CRC-32C of `view[start, end)`, masked as LevelDB stores it. */
 function maskedCrc(view: DataView, start: number, end: number): number {
   let crc = 0xffffffff;
   for (let i = start; i < end; i++) {

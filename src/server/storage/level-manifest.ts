@@ -1,9 +1,11 @@
 /**
- * Reads from LevelDB's manifest which of its write-ahead logs count. An older log holds only data that is also in the tables, and LevelDB
- * never reads it. It may reappear after a power cut, because its removal is not synced.
+ * Reads LevelDB's manifest to find which write-ahead logs are live. An older log holds only data that is also
+ * in the tables, and LevelDB never reads it. Such a log may reappear after a power loss, because its deletion
+ * is not synced.
  *
- * A manifest is a log (`level-log.ts`) of edits. An edit is a row of fields, each with a number in front. Fields that are not needed are
- * skipped by their shape: `n` a varint, `s` a varint and so many bytes.
+ * A manifest is a log (`level-log.ts`) of edits, and an edit is a sequence of tagged fields. Unneeded fields
+ * are skipped according to their shape: `n` is a varint, and `s` is a varint length followed by that many
+ * bytes.
  */
 const logNumberField = 2;
 const fields: Readonly<Record<number, string>> = {
@@ -17,7 +19,7 @@ const fields: Readonly<Record<number, string>> = {
   9: "n",
 };
 
-/** The log number that the edit sets; undefined when it sets none, or is of a form that is not known. */
+/** Returns the log number that the edit sets, or undefined if it sets none or cannot be parsed. */
 export function logNumberOf(edit: Uint8Array): number | undefined {
   let at = 0;
   let logNumber: number | undefined;

@@ -1,6 +1,4 @@
-/**
- * Connects the durable steps (`durable-steps.ts`) with `level` and an anchor file.
- */
+/** Runs the durable steps (`durable-steps.ts`) on LevelDB and an anchor file. */
 
 import { Compactor, compactionBound } from "./compaction.ts";
 import type { RaftStorage } from "./contract.ts";
@@ -15,13 +13,13 @@ export function createLevelStorage({ db, ...parts }: LevelStorageParts): RaftSto
   return createStepStorage({ ...parts, store: levelStore(db, parts.head.step), timers: realTimers });
 }
 
-/** `steps`: how many were committed before. */
+/** `steps` is the number of steps committed so far. */
 function levelStore(db: StoreDatabase, steps: number): StepStore {
-  const room = new Compactor(db);
+  const compactor = new Compactor(db);
   let step = steps;
   return {
     commit(fill, done) {
-      // A chained batch: an array batch costs 3 to 5 times as much in the binding.
+      // Use a chained batch, because an array batch costs 3 to 5 times as much in the native binding.
       const batch = db.batch();
       fill(batch);
       batch.del(compactionBound(++step));
@@ -31,9 +29,9 @@ function levelStore(db: StoreDatabase, steps: number): StepStore {
       );
     },
     get: (key) => db.getSync(key),
-    free: (index, failed) => room.free(index, failed),
+    free: (index, failed) => compactor.free(index, failed),
     close: async () => {
-      await room.end();
+      await compactor.end();
       await db.close();
     },
   };

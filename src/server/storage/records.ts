@@ -1,11 +1,11 @@
 /**
- * Keys and records inside the database, apart from entries (`codec/entry.ts`). Pure; little-endian; every record ends
- * in the CRC-32 of what stands before it, because LevelDB returns flipped bytes without an error.
+ * Encodes the database's keys and records, except for entries (`codec/entry.ts`). Records are little-endian,
+ * and each ends in a CRC-32 of its preceding bytes, because LevelDB returns corrupt bytes without an error.
  *
- *   key 0x00 0x01              the hard-state record, written anew in every durable step
- *   key 0x00 0x02              the founding record: whose store this is, configuration 0
- *   key 0x00 0x03              where the log begins, and the newest snapshot; not there before the first one
- *   key 0x01 index (u64, BE)   an entry; big-endian, so that order on disk is order in the log
+ *    key 0x00 0x01              the hard-state record, rewritten in every durable step
+ *    key 0x00 0x02              the bootstrap record: the store's owner and the initial configuration
+ *    key 0x00 0x03              the log start and the latest snapshot; absent until the first snapshot
+ *    key 0x01 index (u64, BE)   an entry; big-endian, so that key order is log order
  */
 import { crc32 } from "../../base/hash.ts";
 import type { Roster } from "../../base/identity.ts";
@@ -14,7 +14,10 @@ import type { HardState, LogBoundary, LogIndex, MemberId, Term } from "../../cor
 
 import { sortedRoster } from "./identity.ts";
 
-/** Written by every durable step: Raft's hard state, and the end of the log, so that a lost tail is found. */
+/**
+ * The record that every durable step writes: Raft's hard state, plus the end of the log so that a lost tail
+ * can be detected.
+ */
 export interface StoreHead {
   readonly hardState: HardState;
   readonly lastIndex: LogIndex;
@@ -23,14 +26,17 @@ export interface StoreHead {
   readonly step: number;
 }
 
-/** Names the owner of this store. Written once, in step 1. */
+/** Identifies the owner of this store. Written once, in step 1. */
 export interface FoundingRecord {
   readonly clusterId: string;
   readonly memberId: MemberId;
   readonly founders: Roster;
 }
 
-/** The log begins after `boundary`. The newest snapshot covers all entries up to `last`, which is not before `boundary`. */
+/**
+ * The log starts after `boundary`. The latest snapshot covers all entries up to `last`, which is at or after
+ * `boundary`.
+ */
 export interface LogStart {
   readonly boundary: LogBoundary;
   readonly last: LogBoundary;
@@ -61,14 +67,14 @@ export type StoreKey =
   | { readonly kind: "start" }
   | { readonly kind: "entry"; readonly index: LogIndex };
 
-/** Throws DecodeError for a key that this version never writes. */
+/** Decodes a key. Throws DecodeError for a key that this version never writes. */
 export function decodeKey(key: Uint8Array): StoreKey {
   const view = new DataView(key.buffer, key.byteOffset, key.byteLength);
   if (key.length === 2 && key[0] === 0 && key[1] === 1) return { kind: "head" };
   if (key.length === 2 && key[0] === 0 && key[1] === 2) return { kind: "founding" };
   if (key.length === 2 && key[0] === 0 && key[1] === 3) return { kind: "start" };
   if (key.length !== entryKeyBytes || key[0] !== 1)
-    throw new DecodeError(`key of ${key.length} bytes is unknown`);
+    throw new DecodeError(`unknown key of ${key.length} bytes`);
   const index = view.getUint32(1) * 0x100000000 + view.getUint32(5);
   return { kind: "entry", index: safeInteger(index, "key", 1) };
 }
@@ -90,12 +96,12 @@ export function encodeHead(head: StoreHead): Uint8Array {
   return seal(bytes);
 }
 
-/** Throws DecodeError or NewerFormatError. */
+/** Decodes the head record. Throws DecodeError or NewerFormatError. */
 export function decodeHead(bytes: Uint8Array): StoreHead {
   const view = openRecord(bytes, headBytes, "hard state");
   const voteBytes = view.getUint32(4, true);
   if (voteBytes !== bytes.length - headBytes - crcBytes)
-    throw new DecodeError("hard state length does not fit");
+    throw new DecodeError("hard state has an invalid length");
   const vote = new TextDecoder().decode(bytes.subarray(headBytes, headBytes + voteBytes));
   return {
     step: safeInteger(view.getFloat64(8, true), "step", 1),
@@ -123,10 +129,10 @@ export function encodeStart({ boundary, last }: LogStart): Uint8Array {
   return seal(bytes);
 }
 
-/** Throws DecodeError or NewerFormatError. */
+/** Decodes the log start record. Throws DecodeError or NewerFormatError. */
 export function decodeStart(bytes: Uint8Array): LogStart {
-  const view = openRecord(bytes, startBytes, "beginning of the log");
-  if (bytes.length !== startBytes + crcBytes) throw new DecodeError("beginning of the log is too long");
+  const view = openRecord(bytes, startBytes, "log start record");
+  if (bytes.length !== startBytes + crcBytes) throw new DecodeError("log start record is too long");
   const read = (at: number): LogBoundary => ({
     index: safeInteger(view.getFloat64(at, true), "index", 0),
     term: safeInteger(view.getFloat64(at + 8, true), "term", 0),
@@ -135,26 +141,29 @@ export function decodeStart(bytes: Uint8Array): LogStart {
   });
   const start = { boundary: read(8), last: read(40) };
   if (start.last.index < start.boundary.index)
-    throw new DecodeError("the log begins behind its newest snapshot");
+    throw new DecodeError("the log starts after its latest snapshot");
   return start;
 }
 
 export function encodeFounding(record: FoundingRecord): Uint8Array {
-  const text = encoder.encode(foundingText(record));
-  const bytes = new Uint8Array(1 + text.length + crcBytes);
+  const json = encoder.encode(formatBootstrapRecord(record));
+  const bytes = new Uint8Array(1 + json.length + crcBytes);
   bytes[0] = recordFormat;
-  bytes.set(text, 1);
+  bytes.set(json, 1);
   return seal(bytes);
 }
 
-/** True when `bytes` are exactly this record. Throws DecodeError or NewerFormatError when they are no record at all. */
+/**
+ * Returns true if `bytes` encode exactly this record. Throws DecodeError or NewerFormatError if they are not
+ * a valid record.
+ */
 export function isFounding(bytes: Uint8Array, record: FoundingRecord): boolean {
-  openRecord(bytes, 1, "founding record");
-  return new TextDecoder().decode(bytes.subarray(1, bytes.length - crcBytes)) === foundingText(record);
+  openRecord(bytes, 1, "bootstrap record");
+  return new TextDecoder().decode(bytes.subarray(1, bytes.length - crcBytes)) === formatBootstrapRecord(record);
 }
 
-/** Canonical: the same text for the same facts. */
-function foundingText(record: FoundingRecord): string {
+/** Returns canonical JSON: equal records always produce the same string. */
+function formatBootstrapRecord(record: FoundingRecord): string {
   const { clusterId, memberId } = record;
   return JSON.stringify({ clusterId, memberId, founders: sortedRoster(record.founders) });
 }
@@ -165,13 +174,13 @@ function seal(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-function openRecord(bytes: Uint8Array, minimum: number, what: string): DataView {
+function openRecord(bytes: Uint8Array, minimum: number, recordName: string): DataView {
   if (bytes.length < minimum + crcBytes)
-    throw new DecodeError(`${what} of ${bytes.length} bytes is too short`);
+    throw new DecodeError(`${recordName} of ${bytes.length} bytes is too short`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(bytes.length - crcBytes, true) !== crc32(bytes, 0, bytes.length - crcBytes)) {
-    throw new DecodeError(`${what} has a wrong CRC`);
+    throw new DecodeError(`${recordName} has a CRC mismatch`);
   }
-  if (bytes[0] !== recordFormat) throw new NewerFormatError(`${what} has format ${bytes[0]}, known is 1`);
+  if (bytes[0] !== recordFormat) throw new NewerFormatError(`${recordName} has format ${bytes[0]}, but this release supports format 1`);
   return view;
 }

@@ -1,35 +1,38 @@
 /**
- * A directory that was made to found a cluster, when its cluster existed already. Containers make such a directory where a volume was lost
- * or is new, because they cannot know better. It has promised nothing, so it can join that cluster in place of founding one.
+ * Handles a directory that was initialized to bootstrap a cluster that already exists. Containers create such
+ * a directory when a volume is lost or new, because they cannot tell that case from a first start. The
+ * directory has acknowledged nothing, so it can safely join the cluster instead.
  *
- * A single refusal proves no cluster: whoever makes a cluster anew may meet the last node of the old one while that stops, which takes
- * ten seconds at most. So the directory is late when it was refused again 20 seconds after the first time.
+ * A single rejection does not prove that a cluster exists: a node of a recreated cluster may meet the last
+ * node of the old one during its shutdown, which takes at most 10 seconds. A directory therefore counts as
+ * late only if it is rejected again at least 20 seconds after the first time.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readIdentity, writeIdentity } from "./identity.ts";
 
-/** Holds the times of the first refusal and the last one, in milliseconds since 1970. */
+/** The file that holds the times of the first and the latest rejection, in Unix milliseconds. */
 export const lateFileName = "CLUSTER-EXISTS";
 const lateAfterMs = 20_000;
 
-/** Records that a member of a cluster refused the directory because it is new. */
+/** Records that a member of an existing cluster rejected this directory because it is new. */
 export function recordLate(path: string, nowMs: number): void {
-  const { first = nowMs } = refusals(path);
+  const { first = nowMs } = readRejectionTimes(path);
   try {
     writeFileSync(join(path, lateFileName), `${first} ${nowMs}\n`);
   } catch {
-    // The process ends with the refusal itself, and the next start is refused again.
+    // Ignore the error: the process exits with the rejection anyway, and the next start is rejected again.
   }
 }
 
 /**
- * Makes a late directory one that joins, with a new incarnation, and returns true. A directory that begins with a backup does not
- * change, because somebody made it on purpose. Throws DamageError, NewerFormatError, or the system's error.
+ * Converts a late directory into a joining one with a new incarnation, and returns true if it did. Never
+ * converts a directory that was seeded from a backup, because an operator created that one deliberately.
+ * Throws DamageError, NewerFormatError or an I/O error.
  */
 export function joinIfLate(path: string): boolean {
-  const { first, last } = refusals(path);
+  const { first, last } = readRejectionTimes(path);
   if (first === undefined || last === undefined || last - first < lateAfterMs) return false;
   const before = readIdentity(path);
   if (before?.state !== "new" || before.seed !== undefined) return false;
@@ -43,7 +46,7 @@ export function joinIfLate(path: string): boolean {
   return true;
 }
 
-function refusals(path: string): { readonly first?: number; readonly last?: number } {
+function readRejectionTimes(path: string): { readonly first?: number; readonly last?: number } {
   try {
     const [, first, last] = /^(\d+) (\d+)$/m.exec(readFileSync(join(path, lateFileName), "utf8")) ?? [];
     return first === undefined ? {} : { first: Number(first), last: Number(last) };

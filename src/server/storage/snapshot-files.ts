@@ -1,11 +1,12 @@
 /**
- * The files of a member's snapshots in a folder of its data directory; keeps the promises of `contract.ts`.
+ * Stores a member's snapshot files in a subdirectory of its data directory, implementing `contract.ts`.
  *
- *   <index>.snap   whole and durable          own-<process>.tmp   being made: removed at the next start
- *   <index>.part   the bytes of a transfer so far
+ *    <index>.snap        complete and durable
+ *    <index>.part        the bytes of a transfer so far
+ *    own-<process>.tmp   being created; deleted when the next snapshot starts
  *
- * A file gets its name by a rename, after its bytes are on disk; then the folder is synced. Bytes are synced as they come, so that no sync
- * of the log waits for a whole file.
+ * A file is renamed to its final name once its bytes are on disk, and then the directory is synced. Bytes are
+ * synced incrementally, so that a log sync never has to wait for a whole snapshot file.
  */
 import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,23 +15,26 @@ import type { LogIndex } from "../../core/raft/types.ts";
 import type { FileDone, FilePiece, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
 import { makeFolder } from "./files.ts";
 
-/** A file is synced each time that this many bytes were added. */
+/** A file is synced after every this many appended bytes. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
-/** `path` is the folder, which is created if it is missing. Throws the system's error. */
+/** Opens the snapshot directory at `path`, creating it if needed. Throws on an I/O error. */
 export function openSnapshotFiles(path: string): SnapshotFiles {
   makeFolder(path);
   return new FolderFiles(path);
 }
 
-/** Like `openSnapshotFiles`, but does not create the folder: a process that ends after its node must not bring a removed folder back. */
+/**
+ * Like `openSnapshotFiles`, but does not create the directory, because a child process that outlives its node
+ * must not recreate a deleted directory.
+ */
 export function snapshotFilesIn(path: string): SnapshotFiles {
   return new FolderFiles(path);
 }
 
 class FolderFiles implements SnapshotFiles {
   readonly #path: string;
-  /** Changes of the folder happen one after the other. */
+  /** The promise chain that serializes directory changes. */
   #changes: Promise<unknown> = Promise.resolve();
   readonly #unfinished = new Set<Unfinished>();
 
@@ -53,7 +57,7 @@ class FolderFiles implements SnapshotFiles {
       for (const index of await this.#indexes())
         if (index < from || index > to) await rm(this.#whole(index), { force: true });
     };
-    settle(this.#inTurn(change), done);
+    settle(this.#serialize(change), done);
   }
 
   read(index: LogIndex, offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array): void {
@@ -70,7 +74,7 @@ class FolderFiles implements SnapshotFiles {
       throw error;
     }
     try {
-      // Both run at once, because a reader of a whole file waits for every piece.
+      // Run both concurrently, because reading a whole file pays this latency for every chunk.
       const [{ size }, bytes] = await Promise.all([file.stat(), fill(memory, file, offset)]);
       return { bytes, total: size };
     } finally {
@@ -83,7 +87,8 @@ class FolderFiles implements SnapshotFiles {
     origin: "own" | "fetched",
     done: (error: Error | undefined, file: UnfinishedFile | undefined) => void,
   ): void {
-    // The name contains the process id: an earlier process may still run, and must not write to this file or rename it.
+    // Include the process ID in the name, because an earlier process may still be running and must not write
+    // to or rename this file.
     const name = origin === "own" ? `own-${process.pid}.tmp` : `${index}.part`;
     const change = async (): Promise<UnfinishedFile> => {
       for (const other of await readdir(this.#path))
@@ -96,17 +101,17 @@ class FolderFiles implements SnapshotFiles {
         path,
         to: this.#whole(index),
         folder: this.#path,
-        inTurn: (change) => this.#inTurn(change),
+        serialize: (change) => this.#serialize(change),
         ended: () => this.#unfinished.delete(file),
       });
       this.#unfinished.add(file);
       return file;
     };
-    settle(this.#inTurn(change), done);
+    settle(this.#serialize(change), done);
   }
 
   async close(): Promise<void> {
-    await this.#inTurn(async () => undefined);
+    await this.#serialize(async () => undefined);
     await Promise.all([...this.#unfinished].map((file) => file.end()));
   }
 
@@ -114,37 +119,37 @@ class FolderFiles implements SnapshotFiles {
     return join(this.#path, `${index}.snap`);
   }
 
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #serialize<T>(change: () => Promise<T>): Promise<T> {
     const result = this.#changes.then(change);
     this.#changes = result.catch(() => undefined);
     return result;
   }
 }
 
-/** The paths of an unfinished file, and the functions of its folder that it needs. */
-interface Place {
+/** The paths of an unfinished file, and the directory operations that it needs. */
+interface FileContext {
   readonly path: string;
-  /** Its path once it is complete, and the path of the folder. */
+  /** The file's final path, and the path of its directory. */
   readonly to: string;
   readonly folder: string;
-  /** Changes of the folder happen one after the other, also those of different callers. */
-  inTurn(change: () => Promise<void>): Promise<void>;
+  /** Runs `change` after all earlier directory changes, including those of other callers. */
+  serialize(change: () => Promise<void>): Promise<void>;
   ended(): void;
 }
 
 class Unfinished implements UnfinishedFile {
   readonly #handle: FileHandle;
-  readonly #place: Place;
+  readonly #place: FileContext;
   #bytes: number;
   #unsynced = 0;
   #isEnded = false;
-  /** The operation under way. */
+  /** The operation in flight. */
   #work: Promise<unknown> = Promise.resolve();
 
-  constructor(handle: FileHandle, bytes: number, place: Place) {
+  constructor(handle: FileHandle, bytes: number, context: FileContext) {
     this.#handle = handle;
     this.#bytes = bytes;
-    this.#place = place;
+    this.#place = context;
   }
 
   get bytes(): number {
@@ -162,7 +167,7 @@ class Unfinished implements UnfinishedFile {
   }
 
   append(bytes: Uint8Array, done: FileDone): void {
-    assert(!this.#isEnded, "an ended file takes nothing more");
+    assert(!this.#isEnded, "nothing is appended to a closed file");
     settle(this.#noted(this.#append(bytes)), done);
   }
 
@@ -180,7 +185,7 @@ class Unfinished implements UnfinishedFile {
   }
 
   finish(done: FileDone): void {
-    settle(this.#noted(this.#place.inTurn(() => this.#finish())), done);
+    settle(this.#noted(this.#place.serialize(() => this.#finish())), done);
   }
 
   async #finish(): Promise<void> {
@@ -202,7 +207,7 @@ class Unfinished implements UnfinishedFile {
       await this.end();
       if (how === "remove") await rm(this.#place.path, { force: true });
     };
-    settle(this.#place.inTurn(abandon), done);
+    settle(this.#place.serialize(abandon), done);
   }
 
   #noted<T>(work: Promise<T>): Promise<T> {
@@ -210,7 +215,7 @@ class Unfinished implements UnfinishedFile {
     return work;
   }
 
-  /** Closes the file. A second call does nothing. */
+  /** Closes the file. Idempotent. */
   async end(): Promise<void> {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -219,7 +224,7 @@ class Unfinished implements UnfinishedFile {
   }
 }
 
-/** Reads into `bytes` from `offset` of the file on. Returns the part that was filled. */
+/** Reads into `bytes`, starting at `offset` in the file. Returns the part that was filled. */
 async function fill(bytes: Uint8Array, file: FileHandle, offset: number): Promise<Uint8Array> {
   let filled = 0;
   while (filled < bytes.length) {
@@ -230,7 +235,10 @@ async function fill(bytes: Uint8Array, file: FileHandle, offset: number): Promis
   return bytes.subarray(0, filled);
 }
 
-/** Calls `done` outside of the promise: an error that it throws must end the process, and not become a rejection. */
+/**
+ * Calls `done` outside the promise chain, so that an error it throws crashes the process instead of becoming
+ * a rejection.
+ */
 function settle<T>(work: Promise<T>, done: (error: Error | undefined, value: T | undefined) => void): void {
   work.then(
     (value) => setImmediate(() => done(undefined, value)),

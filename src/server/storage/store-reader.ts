@@ -1,6 +1,6 @@
 /**
- * Verifies the records of a store, one by one in the order of their keys, from LevelDB or from the simulated disk. It trusts nothing that
- * our own CRCs, the chain and the head record do not confirm. Never skips, never repairs.
+ * Verifies the records of a store in key order, from LevelDB or from the simulated disk. Trusts only what
+ * Holdfast's own CRCs, the hash chain and the head record confirm. Never skips or repairs a record.
  */
 import { decodeEntry } from "../../core/codec/entry.ts";
 import { Slab } from "../../core/codec/slab.ts";
@@ -9,31 +9,39 @@ import type { Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
 import { DamageError } from "./failure.ts";
 import { decodeHead, decodeKey, decodeStart, type LogStart, type StoreHead } from "./records.ts";
 
-/** The verified content of a store. `head`, `founding` and `start` are undefined when their records are missing. */
+/**
+ * The verified contents of a store. `head`, `founding` and `start` are undefined if their records are
+ * missing.
+ */
 export interface StoreContent {
   readonly head: StoreHead | undefined;
   readonly founding: Uint8Array | undefined;
   readonly start: LogStart | undefined;
-  /** The place before the first entry: the beginning of the log, or an entry before the newest snapshot. */
+  /**
+   * The position just before the first loaded entry: the log start, or an entry before the latest snapshot.
+   */
   readonly boundary: LogBoundary;
   readonly entries: readonly Entry[];
-  /** Entries that were not read: from the beginning of the log up to `boundary`, which is the last of them. */
+  /** The entries that were not loaded: from the log start up to and including `boundary`. */
   readonly unread: IndexRange | undefined;
-  /** Entries that were dropped and are not deleted yet. Their content is not checked. */
+  /** Entries that were dropped but not deleted yet. Their contents are not verified. */
   readonly stale: readonly IndexRange[];
 }
 
-/** A range that includes both ends. */
+/** An inclusive range of log indexes. */
 export interface IndexRange {
   readonly from: LogIndex;
   readonly to: LogIndex;
 }
 
-/** Takes the records of a store in the order of their keys. `add` and `end` throw DamageError, DecodeError or NewerFormatError. */
+/**
+ * Consumes the records of a store in key order. `add` and `end` throw DamageError, DecodeError or
+ * NewerFormatError.
+ */
 export interface StoreReader {
   /**
-   * Call it when the records before the log were added. Only the keys are read of entries up to `givenUp`. Entries between `givenUp` and
-   * `from` are not read at all.
+   * Returns which entries to read. Call it after adding the metadata records. For entries up to `droppedTo`,
+   * only the keys are read. Entries between `droppedTo` and `from` are skipped.
    */
   places(): { readonly givenUp: LogIndex; readonly from: LogIndex };
   add(key: Uint8Array, value: Uint8Array): void;
@@ -41,44 +49,44 @@ export interface StoreReader {
 }
 
 /**
- * `entriesBefore`: how many entries before the newest snapshot are read. Older ones are needed only if that snapshot is damaged, and a
- * start is faster without them. By default all are read.
+ * Creates a reader that loads `entriesBefore` entries before the latest snapshot, or all entries by default.
+ * Older ones are needed only if that snapshot is corrupt, and skipping them speeds up startup.
  */
 export function createStoreReader(entriesBefore = Infinity): StoreReader {
   let head: StoreHead | undefined;
   let founding: Uint8Array | undefined;
   let start: LogStart | undefined;
-  /** The place before the first entry. Undefined until it was read. */
+  /** The position just before the first loaded entry. Undefined until that entry has been read. */
   let boundary: LogBoundary | undefined = emptyBoundary;
   let from = 0;
   const entries: Entry[] = [];
   const slab = new Slab();
   const stale: IndexRange[] = [];
 
-  const begin = (found: LogStart): void => {
-    start = found;
-    from = Math.max(found.boundary.index, found.last.index - entriesBefore);
-    boundary = from === found.boundary.index ? found.boundary : undefined;
+  const begin = (logStart: LogStart): void => {
+    start = logStart;
+    from = Math.max(logStart.boundary.index, logStart.last.index - entriesBefore);
+    boundary = from === logStart.boundary.index ? logStart.boundary : undefined;
   };
 
   const addEntry = (index: LogIndex, value: Uint8Array): void => {
     if (index <= (start?.boundary.index ?? 0)) return addTo(stale, index);
     if (index < from) return;
     const entry = decodeEntry(slab.copyOf(value));
-    if (entry.index !== index) throw new DamageError(`entry ${entry.index} stands at ${index}`);
+    if (entry.index !== index) throw new DamageError(`entry ${entry.index} is stored at index ${index}`);
     if (index === from) {
       const { term, time, chain } = entry;
       boundary = { index, term, time, chain };
       return;
     }
-    const misfit = misfitOf(entries.at(-1) ?? found(boundary), entry);
-    if (misfit !== undefined) throw new DamageError(misfit);
+    const problem = misfitOf(entries.at(-1) ?? requireBoundary(boundary), entry);
+    if (problem !== undefined) throw new DamageError(problem);
     entries.push(entry);
   };
 
-  const found = (place: LogBoundary | undefined): LogBoundary => {
-    if (place === undefined) throw new DamageError(`entry ${from} is missing`);
-    return place;
+  const requireBoundary = (position: LogBoundary | undefined): LogBoundary => {
+    if (position === undefined) throw new DamageError(`entry ${from} is missing`);
+    return position;
   };
 
   return {
@@ -91,7 +99,7 @@ export function createStoreReader(entriesBefore = Infinity): StoreReader {
       else addEntry(decoded.index, value);
     },
     end() {
-      const held = { boundary: found(boundary), entries };
+      const held = { boundary: requireBoundary(boundary), entries };
       checkEnd(entries.at(-1) ?? (start === undefined ? undefined : held.boundary), head);
       if (start !== undefined) checkStart(start, held);
       const first = (start?.boundary.index ?? 0) + 1;
@@ -107,43 +115,45 @@ function addTo(ranges: IndexRange[], index: LogIndex): void {
   else ranges.push({ from: index, to: index });
 }
 
-/** The newest snapshot must cover entries of this log. */
+/** Throws unless the latest snapshot ends at an entry of this log. */
 function checkStart({ last }: LogStart, log: Pick<StoreContent, "boundary" | "entries">): void {
   const held = heldAt(log, last.index);
   if (held === undefined) throw new DamageError(`the log ends before the snapshot at ${last.index}`);
-  if (!isSamePlace(held, last)) throw new DamageError(`the snapshot at ${last.index} is not of this log`);
+  if (!isSamePlace(held, last)) throw new DamageError(`the snapshot at ${last.index} does not match the log`);
 }
 
 /**
- * Why an entry does not follow the one before it, or the boundary. Undefined when it does. Only the index is known of an entry that cannot
- * be read.
+ * Returns the reason why `entry` does not follow the previous entry or boundary, or undefined if it does. If
+ * the previous entry is unreadable, only its index is checked.
  */
 export function misfitOf(
   { index, term = 0, time = 0, chain }: Pick<LogBoundary, "index"> & Partial<LogBoundary>,
   entry: Entry,
 ): string | undefined {
   if (entry.index !== index + 1) return `entries ${index + 1} to ${entry.index - 1} are missing`;
-  if (entry.term < term || entry.time < time) return `entry ${entry.index} is older than the one before it`;
+  if (entry.term < term || entry.time < time) return `entry ${entry.index} has a lower term or time than its predecessor`;
   const isNext = chain === undefined || entry.chain === chainOf(chain, entry);
-  return isNext ? undefined : `the chain breaks at entry ${entry.index}`;
+  return isNext ? undefined : `the hash chain breaks at entry ${entry.index}`;
 }
 
-/** The log must end where the head record of the same batch says. */
+/**
+ * Throws unless the log ends at the entry recorded in the head record, which was written in the same batch.
+ */
 function checkEnd(last: LogBoundary | undefined, head: StoreHead | undefined): void {
   if (head === undefined) {
-    if (last !== undefined) throw new DamageError("there are entries and no hard state");
+    if (last !== undefined) throw new DamageError("the store has entries but no hard state");
     return;
   }
   const { index, term, chain } = last ?? emptyBoundary;
   if (index !== head.lastIndex) {
-    throw new DamageError(`the log ends at ${index}, the hard state says ${head.lastIndex}`);
+    throw new DamageError(`the log ends at index ${index}, but the hard state expects ${head.lastIndex}`);
   }
   if (term !== head.lastTerm || chain !== head.lastChain) {
-    throw new DamageError(`entry ${index} is not the one that the hard state names`);
+    throw new DamageError(`entry ${index} does not match the last entry recorded in the hard state`);
   }
   if (head.lastTerm > head.hardState.currentTerm) {
     throw new DamageError(
-      `the log is in term ${head.lastTerm}, the hard state in ${head.hardState.currentTerm}`,
+      `the log's last term is ${head.lastTerm}, but the hard state's term is ${head.hardState.currentTerm}`,
     );
   }
 }
