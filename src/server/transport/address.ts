@@ -1,15 +1,15 @@
 /**
- * The address at which a member is dialled, as a pair and as text: `host:port`, with an IPv6 host in brackets. This code resolves no names
- * and opens no connections.
+ * The address at which a member is dialed, and its string form `host:port` (with an IPv6 host in brackets).
+ * Never resolves names or opens connections.
  */
 
 export interface Address {
   readonly host: string;
-  /** 1 … 65535. */
+  /** 1 to 65535. */
   readonly port: number;
 }
 
-/** Undefined when the text is no such address. */
+/** Parses `host:port`. Returns undefined if the string is not a valid address. */
 export function parseAddress(text: string): Address | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);

@@ -1,7 +1,8 @@
 /**
- * Decides whether another node is let in. The checks of a HELLO (`checks.ts`) need facts from earlier connections. If the same member is
- * connected under another boot id, that process is also asked whether it still runs. A process that was replaced must not block its
- * successor, and a copy of a directory must not push out a process that answers.
+ * Decides whether to admit a peer, supplying the HELLO checks (`checks.ts`) with what is known from earlier
+ * connections. If the same member is already connected with a different boot ID, that process is first probed
+ * for liveness. A dead process must not block its successor, and a copied data directory must not evict a
+ * process that still responds.
  */
 import { checkHello, type HelloContext, type HelloVerdict, promisedStep } from "./checks.ts";
 import type { Connection } from "./connection.ts";
@@ -10,9 +11,9 @@ import { MemberMemory } from "./memory.ts";
 
 export interface Candidate {
   readonly hello: Hello;
-  /** This node, as it is when the question is decided. */
+  /** Returns this node's state at the time of the decision. */
   readonly self: () => Pick<HelloContext, "identity" | "digest" | "known" | "version">;
-  /** The connections under the candidate's name that are established when the question is decided. */
+  /** Returns the connections that are established under the candidate's name at the time of the decision. */
   readonly connections: () => readonly Connection[];
 }
 
@@ -24,22 +25,25 @@ export class Admission {
     this.#aliveWithinMs = aliveWithinMs;
   }
 
-  /** Calls back once, at once or later, and never with `probe`. `silent`: connections that did not answer when they were asked. */
+  /**
+   * Decides on a candidate. Calls back once, possibly synchronously, and never with `probe`. `silent` holds
+   * the connections that have already failed a liveness probe.
+   */
   judge(
     candidate: Candidate,
-    answer: (verdict: HelloVerdict) => void,
+    done: (verdict: HelloVerdict) => void,
     silent: ReadonlySet<Connection> = new Set(),
   ): void {
     const rivals = rivalsOf(candidate).filter((connection) => !silent.has(connection));
     const verdict = this.#check(candidate, rivals.length === 0 ? "none" : "unknown");
     if (verdict.kind !== "probe") {
       if (verdict.kind !== "refuse") for (const connection of silent) connection.destroy();
-      answer(verdict);
+      done(verdict);
       return;
     }
-    askAll(rivals, this.#aliveWithinMs, (alive) => {
-      if (alive) answer(this.#check(candidate, "alive"));
-      else this.judge(candidate, answer, new Set([...silent, ...rivals]));
+    probeAll(rivals, this.#aliveWithinMs, (alive) => {
+      if (alive) done(this.#check(candidate, "alive"));
+      else this.judge(candidate, done, new Set([...silent, ...rivals]));
     });
   }
 
@@ -49,15 +53,15 @@ export class Admission {
   }
 
   /**
-   * Remembers a HELLO that was accepted, and the newest step that its sender has reported. True when this shows that an earlier process of
-   * the same incarnation has ended.
+   * Records an accepted HELLO and the latest step that its sender reported. Returns true if this proves that
+   * an earlier process of the same incarnation has exited.
    */
   remember(hello: Hello, step = hello.step): boolean {
     return this.#memory.meet(helloMember(hello), hello.bootId, promisedStep({ ...hello, step }));
   }
 }
 
-/** Connections of the same incarnation under another boot id. */
+/** Returns the connections from the same incarnation with a different boot ID. */
 function rivalsOf({ hello, connections }: Candidate): Connection[] {
   const member = helloMember(hello);
   return connections().filter(
@@ -65,18 +69,21 @@ function rivalsOf({ hello, connections }: Candidate): Connection[] {
   );
 }
 
-/** Calls back once: true with the first sign of life, false when all kept silent or closed. */
-function askAll(
+/**
+ * Probes all connections and calls back once: with true at the first reply, or with false when all have timed
+ * out or closed.
+ */
+function probeAll(
   connections: readonly Connection[],
   timeoutMs: number,
-  answer: (alive: boolean) => void,
+  done: (alive: boolean) => void,
 ): void {
-  let left = connections.length;
+  let remaining = connections.length;
   for (const connection of connections) {
     connection.askAlive(timeoutMs, (alive) => {
-      if (left === 0) return;
-      left = alive ? 0 : left - 1;
-      if (alive || left === 0) answer(alive);
+      if (remaining === 0) return;
+      remaining = alive ? 0 : remaining - 1;
+      if (alive || remaining === 0) done(alive);
     });
   }
 }

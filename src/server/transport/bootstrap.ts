@@ -1,6 +1,7 @@
 /**
- * A node that belongs to no cluster yet. A `new` one founds a cluster with all others of its cluster file, a `joining` one waits until a
- * cluster names it. The transport drops this part when the node has entered its cluster.
+ * Drives a node that does not belong to a cluster yet. A `new` node bootstraps a cluster with all other nodes
+ * in its cluster file, and a `joining` node waits until a cluster adds it. The transport discards this object
+ * once the node has entered its cluster.
  */
 
 import { type Identity, memberName } from "../../base/identity.ts";
@@ -9,42 +10,46 @@ import type { TransportMembers, TransportRefusal } from "./contract.ts";
 import { decideFounding, decideJoining, type Foundation } from "./founding.ts";
 import type { Hello } from "./hello.ts";
 
-/** The transport, as this part sees it. */
+/** The parts of the transport that `Bootstrap` depends on. */
 export interface BootstrapHost {
-  /** The HELLOs of all connections. */
+  /** Returns the HELLOs of all established connections. */
   hellos(): readonly Hello[];
-  /** A HELLO named this member, and the address at which it can be reached. */
-  heard(name: string, place: string): void;
+  /** Records a member's address that was learned from a HELLO. */
+  heard(name: string, address: string): void;
   notice(level: LogLevel, key: string, text: string): void;
-  refuse(refusal: TransportRefusal): void;
+  refuse(rejection: TransportRefusal): void;
 }
 
 export class Bootstrap {
-  /** Resolves with the cluster that this node must record on its disk. Stays pending after a refusal or a close. */
+  /**
+   * Resolves with the cluster that this node must record on disk. Stays pending after a rejection or a close.
+   */
   readonly foundation: Promise<Foundation>;
-  /** The members to begin with. They come from the member that named this node, or from the host. */
+  /**
+   * The members to start with, as reported by the member that announced this node's addition, or by the host.
+   */
   members: TransportMembers | undefined;
   readonly #identity: Identity;
   readonly #digest: string;
-  /** Names in the cluster file, this node's included. */
+  /** The member names in the cluster file, including this node's. */
   readonly #founders: readonly string[];
   readonly #host: BootstrapHost;
   readonly #leaseMs: number;
-  /** The cluster that this node could found, and since when. */
+  /** The cluster that this node is ready to bootstrap, and the time at which it became ready. */
   #possible: { readonly clusterId: string; readonly sinceMs: number } | undefined;
   #resolve: ((foundation: Foundation) => void) | undefined;
 
-  /** `leaseMs`: how long clients of an earlier cluster may believe in its locks. */
+  /** `leaseMs` is how long clients of a previous cluster may still consider their locks valid. */
   constructor(
     identity: Identity,
     digest: string,
-    founders: readonly string[],
+    initialMembers: readonly string[],
     host: BootstrapHost,
     leaseMs: number,
   ) {
     this.#identity = identity;
     this.#digest = digest;
-    this.#founders = founders;
+    this.#founders = initialMembers;
     this.#host = host;
     this.#leaseMs = leaseMs;
     this.foundation = new Promise((resolve) => {
@@ -52,7 +57,7 @@ export class Bootstrap {
     });
   }
 
-  /** Call it when a connection is made, and at every tick. */
+  /** Call on every new connection and on every tick. */
   advance(): void {
     if (this.#resolve === undefined) return;
     if (this.#identity.state === "joining") this.#maybeJoin();
@@ -77,27 +82,28 @@ export class Bootstrap {
     this.#possible = undefined;
     const { missing, ambiguous } = decision;
     if (missing.length > 0) {
-      const text = `waiting for ${missing.join(", ")}: all founding members are needed once, at the first start`;
+      const text = `waiting for ${missing.join(", ")}: all initial members must be running for the cluster's first start`;
       this.#host.notice("info", "waiting", text);
     }
     for (const name of ambiguous)
-      this.#host.notice("warn", `ambiguous ${name}`, `two new nodes answer as ${name}: stop one of them`);
+      this.#host.notice("warn", `ambiguous ${name}`, `two new nodes identify as ${name}: stop one of them`);
   }
 
   /**
-   * True while clients may hold locks of a cluster whose disks are all gone. Its processes have ended, because those of this one have their
-   * places, so nobody renews a lease any more.
+   * Returns true while clients may still hold locks from a previous cluster that lost all its disks. That
+   * cluster's processes have exited, because this cluster's processes now use their addresses, so no lease
+   * can be renewed.
    */
   #mayFollowAnother({ clusterId }: Foundation): boolean {
     if (this.#identity.isUnattended !== true) return false;
     const nowMs = performance.now();
     if (this.#possible?.clusterId !== clusterId) this.#possible = { clusterId, sinceMs: nowMs };
-    const leftMs = this.#possible.sinceMs + this.#leaseMs - nowMs;
-    if (leftMs <= 0) return false;
+    const remainingMs = this.#possible.sinceMs + this.#leaseMs - nowMs;
+    if (remainingMs <= 0) return false;
     const seconds = Math.ceil(this.#leaseMs / 1000);
     const text =
-      `waiting for ${seconds} s, once: all data directories are new, and if a cluster was here before, ` +
-      "its clients may believe in their locks for so long";
+      `waiting ${seconds} s before the first start: all data directories are new, and if a cluster ran here before, ` +
+      "its clients may consider their locks valid for that long";
     this.#host.notice("info", "lease", text);
     return true;
   }
@@ -105,18 +111,18 @@ export class Bootstrap {
   #maybeJoin(): void {
     const { name } = this.#identity;
     const hellos = this.#host.hellos();
-    // The leader hears of a node that wants to join only from the node itself. So all members are dialled, also those that the cluster
-    // file does not name.
+    // The leader learns of a joining node only from that node itself, so dial every member, including those
+    // that are not in the cluster file.
     for (const { id, peer } of hellos.flatMap(({ known }) => known?.members ?? []))
       if (peer !== undefined && memberName(id) !== name) this.#host.heard(memberName(id), peer);
     const decision = decideJoining(this.#identity, hellos);
     if (decision.kind === "waiting") {
       const { members } = decision;
-      const others = this.#founders.filter((founder) => founder !== name);
+      const others = this.#founders.filter((member) => member !== name);
       const text =
         members.length === 0
-          ? `waiting for a member of the cluster that ${name} shall join: none of ${others.join(", ")} answers as one`
-          : `waiting to be added: say, at a member, holdfast cluster add ${name} (or replace); heard by ${members.join(", ")}`;
+          ? `${name} is waiting to join a cluster: none of ${others.join(", ")} is reachable as a member`
+          : `waiting to be added: run holdfast cluster add ${name} (or replace) on an existing member; connected to ${members.join(", ")}`;
       return this.#host.notice("info", `waiting ${members.join()}`, text);
     }
     const { index, members } = decision.known;

@@ -1,8 +1,8 @@
 /**
- * The ordered checks of a HELLO decide whether this node talks with the sender. They use no sockets and remember nothing: the caller passes
- * in what it remembers. They refuse a node whose directory belongs to another cluster, is new although this cluster knows an older one, or
- * lacks steps that it had announced. Each of these nodes could vote twice in one term.
- * docs/decisions/0005-membership.md; Raft §3.8 (what must survive a restart).
+ * The ordered checks that decide whether to accept the sender of a HELLO. They are pure: the caller passes in
+ * any remembered state. They reject a node whose data directory belongs to another cluster, is new although
+ * the cluster knows an earlier one, or is missing steps that it had announced. Any such node could vote twice
+ * in one term. docs/decisions/0005-membership.md; Raft §3.8 (what must survive a restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
 import type { RefusalCode, TransportRefusal } from "./contract.ts";
@@ -32,83 +32,88 @@ import {
 
 export interface HelloContext {
   readonly identity: Identity;
-  /** The newest configuration that is known here to be committed; undefined before any is. */
+  /** The latest configuration that this node knows to be committed, if any. */
   readonly known: KnownMembers | undefined;
   readonly digest: string;
-  /** The version of the lock machine that applies entries here. */
+  /** The lock machine version that this node is applying entries with. */
   readonly version: number;
-  /** Whether the sender's incarnation has connections here under another boot id, and whether one answered. */
+  /**
+   * Whether the sender's incarnation is already connected with a different boot ID, and whether that process
+   * replied to a probe.
+   */
   readonly otherBoot: "none" | "unknown" | "alive";
-  /** The highest step that the sender's incarnation announced under other boot ids; 0 when none. */
+  /** The highest step that the sender's incarnation announced with other boot IDs, or 0 if there is none. */
   readonly stepFloor: number;
 }
 
 export type HelloVerdict =
   | { readonly kind: "accept" }
   /**
-   * The nodes are connected, but exchange no Raft messages yet. From this connection, the sender learns the cluster id: it is a founder
-   * that crashed before it knew the id, or a joining node.
+   * Connect, but exchange no Raft messages yet. The sender is a joining node, or an initial member that
+   * crashed before it recorded the cluster ID, and it learns that ID from this connection.
    */
   | { readonly kind: "adopt" }
-  /** Ask the connections under the other boot id for a sign of life, then check again. */
+  /** Probe the connections with the other boot ID for liveness, then check again. */
   | { readonly kind: "probe" }
   | { readonly kind: "refuse"; readonly refusal: TransportRefusal };
 
-/** The checks in the order of the design: the first that fails names the reason. */
+/** Runs the checks in their specified order. The first one that fails determines the rejection reason. */
 export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
   const { identity } = context;
   if (hello.protocolMin > protocolMax || hello.protocolMax < protocolMin) {
-    return refuse("protocol", protocolText(identity.name, hello));
+    return reject("protocol", protocolText(identity.name, hello));
   }
-  if (hello.clusterName !== identity.clusterName) return refuse("wrong-name", nameText(identity, hello));
-  if (memberName(hello.target) !== identity.name) return refuse("wrong-target", targetText(identity, hello));
+  if (hello.clusterName !== identity.clusterName) return reject("wrong-name", nameText(identity, hello));
+  if (memberName(hello.target) !== identity.name) return reject("wrong-target", targetText(identity, hello));
   if (identity.clusterId !== undefined && hello.clusterId !== undefined) {
     if (identity.clusterId !== hello.clusterId) {
-      return refuse("wrong-cluster", clusterText(identity, hello));
+      return reject("wrong-cluster", clusterText(identity, hello));
     }
   }
   if (identity.state === "new" && hello.state === "new" && hello.digest !== context.digest) {
-    return refuse("wrong-founders", foundersText(identity, hello));
+    return reject("wrong-founders", foundersText(identity, hello));
   }
-  if (isMember(hello) && isMember(identity) && wasLetGo(hello, context.known)) {
+  if (isMember(hello) && isMember(identity) && wasRemoved(hello, context.known)) {
     const members = context.known?.members.map(({ id }) => id) ?? [];
-    return refuse("removed", removedText(helloMember(hello), members));
+    return reject("removed", removedText(helloMember(hello), members));
   }
-  // This check comes after the one for removed members. A removed node may dial members that were replaced since, and their successors must
-  // tell it that it was removed.
+  // This check must follow the one for removed members. A removed node may dial members that have since been
+  // replaced, and their successors must still notify it of its removal.
   if (hello.target !== identity.name && hello.target !== identityMember(identity))
-    return refuse("other-incarnation", incarnationText(identity, hello));
+    return reject("other-incarnation", incarnationText(identity, hello));
   if (hello.state === "new" && isMember(identity)) {
     const known = knownIncarnation(identity.founders, hello.name);
-    if (known === undefined) return refuse("not-a-member", notAMemberText(hello.name, identity.founders));
-    if (known !== hello.incarnation) return refuse("reinitialised", reinitialisedText(hello.name, known));
+    if (known === undefined) return reject("not-a-member", notAMemberText(hello.name, identity.founders));
+    if (known !== hello.incarnation) return reject("reinitialised", reinitialisedText(hello.name, known));
   }
   if (hello.name === identity.name && hello.incarnation === identity.incarnation) {
-    return refuse("duplicate-member", duplicateText(hello));
+    return reject("duplicate-member", duplicateText(hello));
   }
-  if (hello.knownVersion < context.version) return refuse("outgrown", outgrownText(hello, context.version));
+  if (hello.knownVersion < context.version) return reject("outgrown", outgrownText(hello, context.version));
   if (context.otherBoot === "unknown") return { kind: "probe" };
-  if (context.otherBoot === "alive") return refuse("duplicate-member", duplicateText(hello));
-  // A `new` directory has promised nothing, so its step counts as 0. But it must not take the place of a founded one.
+  if (context.otherBoot === "alive") return reject("duplicate-member", duplicateText(hello));
+  // A `new` directory has acknowledged nothing, so its step counts as 0. It must still not replace a
+  // directory that was bound to the cluster.
   const step = promisedStep(hello);
-  if (step < context.stepFloor) return refuse("rolled-back", rolledBackText(hello, step, context.stepFloor));
+  if (step < context.stepFloor) return reject("rolled-back", rolledBackText(hello, step, context.stepFloor));
   return isMember(identity) && !isMember(hello) ? { kind: "adopt" } : { kind: "accept" };
 }
 
-/** The directory of a node that belongs to no cluster has promised nothing. */
+/** Returns the step that the sender has acknowledged, which is 0 for a node that belongs to no cluster. */
 export function promisedStep(hello: Hello): number {
   return isMember(hello) ? hello.step : 0;
 }
 
 /**
- * True when a committed configuration does not name this incarnation, although it is newer than the one that first named it. An incarnation
- * is never named again (only a `joining` node can be named), so the removal is final, however old the knowledge here is.
+ * Returns true if a committed configuration, newer than the one that added this incarnation, no longer
+ * includes it. An incarnation is never added again (only a `joining` node can be added), so the removal is
+ * final even if this node's knowledge is stale.
  */
-function wasLetGo(hello: Hello, known: KnownMembers | undefined): boolean {
+function wasRemoved(hello: Hello, known: KnownMembers | undefined): boolean {
   if (known === undefined || hello.since === undefined || known.index <= hello.since) return false;
   return !known.members.some(({ id }) => id === helloMember(hello));
 }
 
-function refuse(code: RefusalCode, text: string): HelloVerdict {
+function reject(code: RefusalCode, text: string): HelloVerdict {
   return { kind: "refuse", refusal: makeRefusal(code, text) };
 }

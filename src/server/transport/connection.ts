@@ -1,8 +1,8 @@
 /**
- * One connection from its first byte: HELLO both ways, then Raft messages, pings and the goodbye. The dialling side speaks first. The
- * accepting side answers with its own HELLO or with the reason for a refusal. Only the dialling side sends Raft messages, so two members
- * have two connections, one for each direction. No message is delivered before both sides accepted. The owner decides whom to accept
- * (`judge`).
+ * The protocol of one peer connection: a HELLO in each direction, then Raft messages, pings and a goodbye.
+ * The dialing side sends its HELLO first, and the accepting side replies with its own HELLO or a rejection.
+ * Only the dialing side sends Raft messages, so two members have two connections, one per direction. No
+ * message is delivered until both sides have accepted. The owner decides which peers to accept (`admit`).
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -17,63 +17,68 @@ import { type FrameKind, Link, type LinkLimits } from "./link.ts";
 import { certificateText, decodeRefusal, encodeRefusal, makeRefusal, protocolText } from "./refusal.ts";
 
 export interface ConnectionOwner {
-  /** This node's own HELLO. */
+  /** Returns this node's HELLO. */
   hello(target: string): Hello;
-  /** The last durable step of this node's store. */
+  /** Returns the last durable step of this node's store. */
   step(): number;
-  /** The step of the other side, which comes with each ping. The step in its HELLO may be weeks old. */
+  /** Reports the peer's current step, which every ping carries. The step in its HELLO may be weeks old. */
   stepped(connection: Connection, step: number): void;
-  /** Answers exactly once, at once or later. The verdict is not `probe`. */
-  judge(hello: Hello, answer: (verdict: HelloVerdict) => void): void;
-  /** Both HELLOs are exchanged, as far as this side knows. */
+  /**
+   * Decides whether to accept a peer. Calls back exactly once, possibly synchronously, and never with
+   * `probe`.
+   */
+  judge(hello: Hello, done: (verdict: HelloVerdict) => void): void;
+  /** Called when this side has completed the HELLO exchange. */
   opened(connection: Connection): void;
-  /** Once. `fault` says what was wrong with the bytes, undefined when the connection just ended. */
-  closed(connection: Connection, fault: string | undefined): void;
-  /** The other side refuses this node; the connection ends. */
-  refusedBy(connection: Connection, refusal: TransportRefusal): void;
-  /** This side refuses the other one; the connection ends. */
-  refusing(connection: Connection, refusal: TransportRefusal): void;
+  /** Called once. `error` describes a protocol error, and is undefined if the connection simply closed. */
+  closed(connection: Connection, error: string | undefined): void;
+  /** Called when the peer rejects this node. The connection then closes. */
+  refusedBy(connection: Connection, rejection: TransportRefusal): void;
+  /** Called when this node rejects the peer. The connection then closes. */
+  refusing(connection: Connection, rejection: TransportRefusal): void;
   message(connection: Connection, message: PeerMessage): void;
-  /** Requests from clients of the other side, or answers for clients of this one. */
+  /** Delivers proxied traffic: requests from the peer's clients, or responses for this node's clients. */
   clients(connection: Connection, text: string): void;
   goodbye(connection: Connection): void;
 }
 
 export interface ConnectionOptions {
   readonly direction: "out" | "in";
-  /** The id or name of the member that was dialled. Undefined for an inbound connection. */
+  /** The ID or name of the dialed member. Undefined for an inbound connection. */
   readonly target: string | undefined;
   readonly handshakeTimeoutMs: number;
-  /** True for TLS: nothing is sent before `prove` is called. */
+  /** True for TLS, in which case nothing is sent until `prove` is called. */
   readonly isSecure: boolean;
   readonly limits: LinkLimits;
 }
 
-/** A ping is a number and the sender's step; its answer is the number. */
+/** A ping carries a nonce and the sender's step. The pong echoes the nonce. */
 const nonceBytes = 4;
 const pingBytes = 12;
 
-/** With more bytes waiting, a heartbeat would come too late. */
-const ofClientsBytesMax = 4 * 1024 * 1024;
+/**
+ * The queue size above which proxied client traffic is dropped, because it would delay heartbeats too much.
+ */
+const proxiedBytesMax = 4 * 1024 * 1024;
 
 export class Connection {
   readonly direction: "out" | "in";
   readonly target: string | undefined;
-  /** Address of the other side, for notices. */
+  /** The peer's address, for log messages. */
   readonly remote: string;
   readonly isSecure: boolean;
-  /** The identity that the certificate of the other side proves. Undefined without TLS. */
+  /** The identity proven by the peer's certificate. Undefined without TLS. */
   #proven: Extract<Proof, { kind: "member" }> | undefined;
   readonly #owner: ConnectionOwner;
   readonly #link: Link;
   readonly #handshakeTimer: NodeJS.Timeout;
-  /** Pings of `askAlive` that wait for their answers. */
+  /** The liveness probes that are waiting for a pong, by nonce. */
   readonly #asked = new Map<number, () => void>();
   readonly #onClosed: (() => void)[] = [];
   #lastNonce = 0;
   #silentTicks = 0;
   #hello: Hello | undefined;
-  /** The handshake is done. */
+  /** True once the handshake has completed. */
   #isOpen = false;
   #isClosed = false;
   #openedAtMs = 0;
@@ -87,92 +92,97 @@ export class Connection {
     this.#owner = owner;
     this.#link = new Link(socket, options.limits, {
       frame: (kind, body) => this.#handleFrame(kind, body),
-      closed: (fault) => this.#handleClosed(fault),
+      closed: (error) => this.#handleClosed(error),
     });
     this.#handshakeTimer = setTimeout(() => this.destroy(), options.handshakeTimeoutMs);
     if (!options.isSecure) this.#begin();
   }
 
-  /** The dialling side speaks first. */
+  /** Sends the first HELLO if this is the dialing side. */
   #begin(): void {
     if (this.target !== undefined) this.#link.send("hello", encodeHello(this.#owner.hello(this.target)));
   }
 
-  /** The handshake of TLS is done, and shows which member the other side is, or that it is none. */
-  prove(proof: Proof): void {
+  /** Handles the result of the TLS handshake, which either identifies the peer as a member or rejects it. */
+  prove(verification: Proof): void {
     if (this.#isClosed) return;
-    if (proof.kind === "refused") {
-      if (this.direction === "in") this.refuse(makeRefusal("certificate", certificateText(proof.why)));
-      else this.#link.destroy(proof.why);
+    if (verification.kind === "refused") {
+      if (this.direction === "in") this.refuse(makeRefusal("certificate", certificateText(verification.why)));
+      else this.#link.destroy(verification.why);
       return;
     }
-    if (this.target !== undefined && memberName(this.target) !== proof.name)
-      return this.#link.destroy(`it shows the certificate of ${proof.name}`);
-    this.#proven = proof;
+    if (this.target !== undefined && memberName(this.target) !== verification.name)
+      return this.#link.destroy(`it presented the certificate of ${verification.name}`);
+    this.#proven = verification;
     this.#begin();
   }
 
-  /** The end of the other side's certificate. */
+  /** The expiry of the peer's certificate. */
   get certificateExpiresAt(): Date | undefined {
     return this.#proven?.expiresAt;
   }
 
-  /** The HELLO of the other side. Undefined before it came. */
+  /** The peer's HELLO, or undefined if it has not arrived yet. */
   get hello(): Hello | undefined {
     return this.#hello;
   }
 
-  /** `name@incarnation` of the other side, as its HELLO says. Undefined before the HELLO. */
+  /** The peer's `name@incarnation` from its HELLO, or undefined if that has not arrived yet. */
   get member(): string | undefined {
     return this.#hello === undefined ? undefined : helloMember(this.#hello);
   }
 
-  /** When the handshake was done, by performance.now(). */
+  /** The time at which the handshake completed, from `performance.now()`. */
   get openedAtMs(): number {
     return this.#openedAtMs;
   }
 
-  /** When the last frame came, by the same clock. */
+  /** The time at which the last frame arrived, from `performance.now()`. */
   get lastFrameAtMs(): number {
     return this.#lastFrameAtMs;
   }
 
   /**
-   * Counts a tick without any frame, and returns the number of such ticks in a row. Ticks are counted instead of time, so that a pause of
-   * this process closes no connection.
+   * Counts one tick, and returns the number of consecutive ticks without a frame. Counts ticks rather than
+   * time, so that a pause of this process does not close connections.
    */
   countSilence(): number {
     this.#silentTicks += 1;
     return this.#silentTicks;
   }
 
-  /** False when the message was dropped. */
+  /** Sends a Raft message. Returns false if it was dropped. */
   send(message: PeerMessage): boolean {
     return this.#isOpen && this.#link.send("raft", encodeMessage(message));
   }
 
-  /** False when the text was dropped. Texts of clients leave room in the queue for messages of consensus. */
+  /**
+   * Sends proxied client traffic, leaving queue capacity for Raft messages. Returns false if it was dropped.
+   */
   sendOfClients(text: string): boolean {
-    const hasRoom = this.#isOpen && this.#link.waitingBytes < ofClientsBytesMax;
-    return hasRoom && this.#link.send("clients", Buffer.from(text));
+    const hasCapacity = this.#isOpen && this.#link.waitingBytes < proxiedBytesMax;
+    return hasCapacity && this.#link.send("clients", Buffer.from(text));
   }
 
-  /** Returns the number that its answer will have. */
+  /** Sends a ping and returns the nonce that its pong will echo. */
   ping(): number {
     this.#lastNonce = (this.#lastNonce + 1) >>> 0;
     this.#link.send("ping", encodePing(this.#lastNonce, this.#owner.step()));
     return this.#lastNonce;
   }
 
-  /** Calls back once: true when an answer to a ping sent now came within `timeoutMs`, false when not or when closed. */
-  askAlive(timeoutMs: number, answer: (alive: boolean) => void): void {
-    let answered = false;
+  /**
+   * Pings the peer and calls back once: with true if the pong arrives within `timeoutMs`, or with false on a
+   * timeout or close.
+   */
+  askAlive(timeoutMs: number, done: (alive: boolean) => void): void {
+    let isSettled = false;
     const settle = (alive: boolean): void => {
-      if (answered) return;
-      answered = true;
+      if (isSettled) return;
+      isSettled = true;
       clearTimeout(timer);
       this.#asked.delete(nonce);
-      answer(alive);
+      done(alive);
     };
     const timer = setTimeout(() => settle(false), timeoutMs);
     const nonce = this.ping();
@@ -197,11 +207,12 @@ export class Connection {
       case "hello":
         return this.#handleHello(body);
       case "refused": {
-        // Only the answer to this node's own dial counts. A caller must not be able to refuse this node.
-        if (this.direction === "in" || this.#isOpen) return this.#link.destroy("unexpected refusal");
-        const refusal = this.#decode(() => decodeRefusal(body));
-        if (refusal === undefined) return;
-        this.#owner.refusedBy(this, refusal);
+        // Accept a rejection only as the reply to this node's own dial. An inbound peer must not be able to
+        // reject this node.
+        if (this.direction === "in" || this.#isOpen) return this.#link.destroy("unexpected rejection frame");
+        const rejection = this.#decode(() => decodeRefusal(body));
+        if (rejection === undefined) return;
+        this.#owner.refusedBy(this, rejection);
         return this.destroy();
       }
       case "ping":
@@ -221,7 +232,7 @@ export class Connection {
         return;
       }
       case "clients":
-        if (!this.#isOpen || this.direction === "out") return this.#link.destroy("unexpected clients");
+        if (!this.#isOpen || this.direction === "out") return this.#link.destroy("unexpected client traffic");
         return this.#owner.clients(this, Buffer.from(body.buffer, body.byteOffset, body.length).toString());
     }
   }
@@ -239,15 +250,15 @@ export class Connection {
     if (hello === undefined) return;
     const own = this.#owner.hello(this.target ?? "?");
     if (!("name" in hello)) return this.refuse(makeRefusal("protocol", protocolText(own.name, hello)));
-    // This node has dialled itself, which is no fault. The kernel can connect a socket to itself when nobody listens, and a node that
-    // replaces a member may have the address of that member.
+    // This node dialed itself, which is not an error. The kernel can connect a socket to itself if nothing is
+    // listening, and a node that replaces a member may have that member's address.
     if (hello.bootId === own.bootId) return this.destroy();
     if (this.target !== undefined && hello.name !== memberName(this.target)) {
-      return this.#link.destroy(`${hello.name} answers for ${this.target}`);
+      return this.#link.destroy(`expected ${this.target}, but reached ${hello.name}`);
     }
     if (this.#proven !== undefined && this.#proven.name !== hello.name) {
-      const why = `${hello.name} shows the certificate of ${this.#proven.name}`;
-      return this.refuse(makeRefusal("certificate", certificateText(why)));
+      const reason = `${hello.name} presented the certificate of ${this.#proven.name}`;
+      return this.refuse(makeRefusal("certificate", certificateText(reason)));
     }
     this.#hello = hello;
     this.#owner.judge(hello, (verdict) => this.#answer(hello, verdict));
@@ -264,13 +275,13 @@ export class Connection {
     this.#owner.opened(this);
   }
 
-  /** Says why, and ends the connection. */
-  refuse(refusal: TransportRefusal): void {
-    this.#owner.refusing(this, refusal);
-    void this.#link.finish("refused", encodeRefusal(refusal));
+  /** Sends the rejection to the peer and closes the connection. */
+  refuse(rejection: TransportRefusal): void {
+    this.#owner.refusing(this, rejection);
+    void this.#link.finish("refused", encodeRefusal(rejection));
   }
 
-  /** Undefined when the bytes were no such value; the connection is closed then. */
+  /** Returns the decoded value, or closes the connection and returns undefined if the bytes are malformed. */
   #decode<T>(decode: () => T): T | undefined {
     try {
       return decode();
@@ -281,12 +292,12 @@ export class Connection {
     }
   }
 
-  #handleClosed(fault: string | undefined): void {
+  #handleClosed(error: string | undefined): void {
     this.#isClosed = true;
     this.#isOpen = false;
     clearTimeout(this.#handshakeTimer);
     for (const settle of this.#onClosed.splice(0)) settle();
-    this.#owner.closed(this, fault);
+    this.#owner.closed(this, error);
   }
 }
 
@@ -298,7 +309,7 @@ export function encodePing(nonce: number, step: number): Uint8Array {
   return body;
 }
 
-/** The address of the other side, as text. */
+/** Formats a socket's remote address as `host:port`. */
 export function remoteOf({
   remoteAddress = "?",
   remotePort,

@@ -1,44 +1,55 @@
 /**
- * The network between members, as promises to the driver. The TCP implementation keeps them for real sockets; the simulated network
- * (test/tools/sim) replaces it.
+ * The guarantees that the peer network gives to the driver. The TCP transport implements them on real
+ * sockets, and the simulated network (test/tools/sim) replaces it in tests.
  *
- * 1. `send` never blocks and never throws. A message may be lost, never altered: frames carry a CRC. Messages that were sent in one loop
- * turn to one member leave in one socket write. The queue to a member is bounded; when it is full, new messages are dropped, and Raft
- * retries.
- * 2. Messages are delivered only from members of the cluster that passed the handshake, tagged with the id they proved there, in the order
- * they were sent on one connection.
- * 3. `leaderLost(member)` is called only on the evidence of docs/PAPERS.md "leader-lost hint": every established connection with that
- * member closed and a connect begun after that was refused; or a handshake with the same member showed another boot id; or it said goodbye.
- * A reset, a close or a time-out alone is no evidence.
- * 4. `probe(member)` looks for that evidence at once. When there is any, or by the end of the next connect attempt, `leaderLost` is called;
- * when the member answers, nothing is called.
- * 5. `sendOfClients` takes texts that must not be lost. Each of them is delivered, in order, or `cut` is called on both sides.
+ * 1. `send` never blocks and never throws. A message may be lost but is never altered, because frames carry a
+ *    CRC. Messages sent to one member in one event loop turn go out in one socket write. Each member's queue
+ *    is bounded; when it is full, new messages are dropped and Raft retries.
+ * 2. Messages are delivered only from cluster members that passed the handshake, tagged with the ID that they
+ *    proved there, and in the order in which they were sent on one connection.
+ * 3. `leaderLost(member)` is called only on the evidence in docs/PAPERS.md "leader-lost hint": every
+ *    established connection to that member closed and a later connect was refused; or a handshake with the
+ *    same member showed a different boot ID; or the member sent a goodbye. A reset, a close or a timeout
+ *    alone is not evidence.
+ * 4. `probe(member)` checks for that evidence immediately. If there is any, now or by the end of the next
+ *    connect attempt, `leaderLost` is called. If the member replies, nothing is called.
+ * 5. `sendProxied` carries messages that must not be lost silently. Either each one is delivered, in order,
+ *    or `cut` is called on both sides.
  */
 import type { LogLevel } from "../../base/logger.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { LogIndex, MemberId } from "../../core/raft/types.ts";
 
 export interface TransportEvents {
-  /** A message from a member that passed the handshake. */
+  /** Delivers a message from a member that passed the handshake. */
   message(from: MemberId, message: PeerMessage): void;
-  /** Evidence that this member's process has ended (promise 3). May be called again for the same death. */
+  /**
+   * Reports evidence that this member's process has exited (guarantee 3). May be called more than once for
+   * the same exit.
+   */
   leaderLost(member: MemberId): void;
   /**
-   * This node may not take part: another node refused it in the handshake, for a reason that is final. The host prints the text and exits
-   * with the code (78, 70 for `rolled-back`, 72 for `removed`).
+   * Reports that a peer permanently rejected this node in the handshake. The host prints the message and
+   * exits with the rejection's code: 70 for `rolled-back`, 72 for `removed`, otherwise 78.
    */
-  refused(refusal: TransportRefusal): void;
-  /** Requests from clients of this member, or answers for clients of this node (promise 5). */
+  refused(rejection: TransportRefusal): void;
+  /**
+   * Delivers proxied traffic: requests from that member's clients, or responses for this node's clients
+   * (guarantee 5).
+   */
   clients?(from: MemberId, text: string): void;
-  /** A connection with this member has ended, and texts that were sent on it may be lost. */
+  /** Reports that a connection to this member closed, so proxied messages sent on it may be lost. */
   cut?(member: MemberId): void;
-  /** A message for an operator: a stranger at a member's address, a missing member, a refused frame. */
+  /**
+   * Logs a message for the operator, such as a foreign node at a member's address, a missing member or an
+   * invalid frame.
+   */
   notice(level: LogLevel, text: string): void;
 }
 
 export interface TransportRefusal {
   readonly code: RefusalCode;
-  /** Says what happened, and the exact commands that help. */
+  /** Describes what happened, with the exact commands that fix it. */
   readonly text: string;
   readonly exitCode: number;
 }
@@ -59,52 +70,68 @@ export type RefusalCode =
   | "certificate"
   | "tls-required";
 
-/** The connection to one other member. */
+/** The status of the connection to one peer. */
 export interface PeerStatus {
   readonly name: string;
-  /** `name@incarnation`, once that is known. */
+  /** `name@incarnation`, once known. */
   readonly member: MemberId | undefined;
   readonly connected: boolean;
-  /** Milliseconds since the last frame from it; undefined when there was none. */
+  /** Milliseconds since the last frame from the peer, or undefined if none has arrived. */
   readonly lastContactMs: number | undefined;
-  /** The newest version of the lock machine that it knows, as its HELLO said. Undefined while it is not connected. */
+  /**
+   * The newest lock machine version that the peer supports, from its HELLO. Undefined while it is
+   * disconnected.
+   */
   readonly knownVersion: number | undefined;
-  /** The last entry that it had applied when it connected last; 0 when it never said. */
+  /** The last entry that the peer had applied when it last connected, or 0 if it never reported one. */
   readonly revision: LogIndex;
-  /** The end of its certificate, while it is connected over TLS. */
+  /** The expiry of the peer's certificate, while it is connected over TLS. */
   readonly certificateExpiresAt?: Date | undefined;
 }
 
-/** A node that waits to be added to the cluster. It runs on a directory that `init --join` made, and is connected to this node. */
+/**
+ * A connected node that is waiting to be added to the cluster. Its data directory was created by
+ * `init --join`.
+ */
 export interface Joiner {
   readonly member: MemberId;
-  /** The address at which it wants to be reached: `host:port`. */
+  /** The peer address that the node advertises, as `host:port`. */
   readonly peer: string;
   readonly http: string;
 }
 
 export interface TransportMembers {
-  /** All members, this node included. The others are dialled. `places`: `host:port`, in the order in which they are tried. */
+  /**
+   * All members, including this node. Each peer is dialed at its `places`, which are `host:port` addresses
+   * tried in order.
+   */
   readonly members: readonly { readonly id: MemberId; readonly places: readonly string[] }[];
   /**
-   * The members of the newest configuration that is known to be committed, and the index of its entry (0: the founders). A HELLO names
-   * them, and callers are judged by them. Undefined while none is known: then no caller is told that it was removed.
+   * The members of the latest configuration known to be committed, and the index of its entry (0 for the
+   * initial members). They are sent in HELLOs and used to check inbound peers. Undefined while none is known,
+   * in which case no peer is rejected as removed.
    */
   readonly committed: { readonly index: LogIndex; readonly ids: readonly MemberId[] } | undefined;
 }
 
 export interface Transport {
   send(to: MemberId, message: PeerMessage): void;
-  /** Whether this member answers clients of other members. Undefined while it is not connected. */
+  /**
+   * Returns whether this member serves requests proxied by other members, or undefined while it is
+   * disconnected.
+   */
   takesClients(member: MemberId): boolean | undefined;
-  /** False when the text was not sent, because the member is not connected or reads too slowly. */
+  /**
+   * Sends proxied client traffic. Returns false if it was not sent because the member is disconnected or
+   * reads too slowly.
+   */
   sendOfClients(to: MemberId, text: string): boolean;
   probe(member: MemberId): void;
   peers(): readonly PeerStatus[];
-  /** By member id. */
+  /** Returns the joining nodes, sorted by member ID. */
   joiners(): readonly Joiner[];
-  /** From now on only these members are dialled, and removed ones are told that they were removed. */
+  /** Sets the members to dial. From then on, removed members are rejected as removed. */
   setMembers(members: TransportMembers): void;
-  /** Tells every connected member that this process ends on purpose, then closes everything. May be called twice. */
+  /** Sends a goodbye to every connected member, then closes all sockets. Idempotent. */
   close(): Promise<void>;
 }

@@ -1,7 +1,8 @@
 /**
- * Founding: how new nodes become a cluster without a coordinator, and how a node that crashed meanwhile follows. Decisions only. An
- * incarnation is bound to at most one cluster id, before its first vote. So wiped nodes never elect themselves into the old cluster, and
- * one founded member that answers blocks a second founding.
+ * Decides how new nodes bootstrap a cluster without a coordinator, and how a node that crashed during
+ * bootstrap catches up. Does no I/O. An incarnation is bound to at most one cluster ID, before its first
+ * vote. Wiped nodes therefore never elect themselves into the old cluster, and a single reachable member of
+ * an existing cluster prevents a second bootstrap.
  */
 import { createHash } from "node:crypto";
 import { type Identity, identityMember, isMember, type Roster } from "../../base/identity.ts";
@@ -10,42 +11,54 @@ import type { TransportRefusal } from "./contract.ts";
 import { type Hello, type KnownMembers, knownIncarnation } from "./hello.ts";
 import { makeRefusal, notAMemberText, reinitialisedText } from "./refusal.ts";
 
-/** One founding member as the cluster file gives it: its name and where the others dial it. */
+/** An initial member as listed in the cluster file: its name and peer address. */
 export interface MemberAddress {
   readonly id: string;
   readonly host: string;
-  /** 1 … 65535. */
+  /** 1 to 65535. */
   readonly port: number;
 }
 
-/** The records of a node that begins to belong to a cluster. They are written in this order: store, anchor, identity. */
+/**
+ * What a node records when it enters a cluster. It is written to the store, the anchor and the identity, in
+ * that order.
+ */
 export interface Foundation {
   readonly clusterId: string;
   readonly roster: Roster;
-  /** 0 for a founder. For a joining node, the index of the committed configuration that names it. */
+  /**
+   * 0 for an initial member. For a joining node, the index of the committed configuration that includes it.
+   */
   readonly since: number;
 }
 
 export type JoiningDecision =
-  /** `members` are those of the cluster that answered; empty when none did. */
+  /** `members` lists the cluster members that are connected, and is empty if there are none. */
   | { readonly kind: "waiting"; readonly members: readonly string[] }
   | { readonly kind: "join"; readonly foundation: Foundation; readonly known: KnownMembers };
 
 export type FoundingDecision =
-  /** For each name in `ambiguous`, two incarnations answered at once: one of them must be stopped. */
+  /**
+   * For each name in `ambiguous`, two incarnations are connected at the same time, and one must be stopped.
+   */
   | { readonly kind: "waiting"; readonly missing: readonly string[]; readonly ambiguous: readonly string[] }
-  /** All founders are here, all new, all with the same cluster file. */
+  /** All initial members are connected, are new, and have the same cluster file. */
   | { readonly kind: "found"; readonly foundation: Foundation }
-  /** The others have founded a cluster with this incarnation, but this node crashed before it recorded that. */
+  /**
+   * The others have bootstrapped a cluster with this incarnation, but this node crashed before recording it.
+   */
   | { readonly kind: "adopt"; readonly foundation: Foundation }
-  /** A cluster with these names exists already, and it does not know this incarnation. */
+  /** A cluster with these names already exists, and it does not know this incarnation. */
   | { readonly kind: "refuse"; readonly refusal: TransportRefusal };
 
-/** 64 hex digits, equal on all nodes whose cluster files agree on the facts that founding uses. */
+/**
+ * Returns a digest of 64 hex digits that is equal on all nodes whose cluster files agree on the bootstrap
+ * inputs.
+ */
 export function founderDigest(input: {
   readonly clusterName: string;
   readonly clusterKey: string | undefined;
-  /** The backup that all founders begin with. */
+  /** The hash of the backup that all initial members are restored from. */
   readonly seed?: string | undefined;
   readonly members: readonly MemberAddress[];
 }): string {
@@ -58,7 +71,10 @@ export function founderDigest(input: {
   );
 }
 
-/** 32 hex digits, equal on all nodes that saw the same roster under the same digest. */
+/**
+ * Returns the cluster ID: 32 hex digits that are equal on all nodes that saw the same roster with the same
+ * digest.
+ */
 export function clusterIdOf(digest: string, roster: Roster): string {
   const pairs = Object.keys(roster)
     .sort(compareText)
@@ -67,8 +83,8 @@ export function clusterIdOf(digest: string, roster: Roster): string {
 }
 
 /**
- * The next step of a `new` node. `hellos` has one HELLO for each connection that is alive now and passed `checkHello`. Names that are no
- * founders are ignored.
+ * Decides the next step of a `new` node. `hellos` has one HELLO for each live connection that passed
+ * `checkHello`. HELLOs from nodes that are not initial members are ignored.
  */
 export function decideFounding(input: {
   readonly identity: Identity;
@@ -78,11 +94,11 @@ export function decideFounding(input: {
 }): FoundingDecision {
   const { identity, digest } = input;
   const others = input.founders.filter((name) => name !== identity.name).sort(compareText);
-  const heard = input.hellos.filter((hello) => others.includes(hello.name));
-  const stands = meetFounded(identity, heard.filter(isMember));
-  if (stands !== undefined) return stands;
+  const peerHellos = input.hellos.filter((hello) => others.includes(hello.name));
+  const existing = checkExistingCluster(identity, peerHellos.filter(isMember));
+  if (existing !== undefined) return existing;
   const incarnations = new Map<string, Set<string>>(others.map((name) => [name, new Set()]));
-  for (const hello of heard) {
+  for (const hello of peerHellos) {
     if (hello.state === "new" && hello.digest === digest)
       incarnations.get(hello.name)?.add(hello.incarnation);
   }
@@ -96,10 +112,10 @@ export function decideFounding(input: {
 }
 
 /**
- * The next step of a `joining` node: to wait, or to belong to the cluster whose committed configuration names it. An uncommitted
- * configuration could be undone, and then no member would know this incarnation. Only the newest configuration counts: a member that has
- * just started may still report an older one. If this node relied on the older one, it might join a cluster that has removed it since.
- * `hellos` as for `decideFounding`.
+ * Decides whether a `joining` node keeps waiting, or joins the cluster whose committed configuration includes
+ * it. An uncommitted configuration could be rolled back, leaving no member that knows this incarnation. Only
+ * the latest configuration counts: a member that has just started may report an older one, and relying on
+ * that could join a cluster that has since removed this node. `hellos` is the same as for `decideBootstrap`.
  */
 export function decideJoining(identity: Identity, hellos: readonly Hello[]): JoiningDecision {
   const self = identityMember(identity);
@@ -112,25 +128,28 @@ export function decideJoining(identity: Identity, hellos: readonly Hello[]): Joi
   return { kind: "waiting", members: [...new Set(members.map(({ name }) => name))].sort(compareText) };
 }
 
-/** When a member of a founded cluster answers, this node does not found another one: it adopts exactly that cluster, or must stop. */
-function meetFounded(identity: Identity, founded: readonly Hello[]): FoundingDecision | undefined {
+/**
+ * Handles HELLOs from members of an existing cluster. If there are any, this node must not bootstrap another
+ * cluster: it either adopts that one or stops.
+ */
+function checkExistingCluster(identity: Identity, members: readonly Hello[]): FoundingDecision | undefined {
   let adopted: Foundation | undefined;
-  for (const { founders, clusterId } of founded) {
+  for (const { founders, clusterId } of members) {
     if (founders === undefined || clusterId === undefined) continue;
     const known = knownIncarnation(founders, identity.name);
-    if (known === undefined) return refuse("not-a-member", notAMemberText(identity.name, founders));
+    if (known === undefined) return reject("not-a-member", notAMemberText(identity.name, founders));
     if (known !== identity.incarnation)
-      return refuse("reinitialised", reinitialisedText(identity.name, known));
+      return reject("reinitialised", reinitialisedText(identity.name, known));
     if (adopted !== undefined && adopted.clusterId !== clusterId) {
-      const text = `two clusters, ${adopted.clusterId} and ${clusterId}, both name this node a founder`;
-      return refuse("wrong-cluster", `${text}. Stop the one that is no longer wanted`);
+      const text = `two clusters, ${adopted.clusterId} and ${clusterId}, both list this node as an initial member`;
+      return reject("wrong-cluster", `${text}. Stop the one that is no longer needed`);
     }
     adopted = { clusterId, roster: founders, since: 0 };
   }
   return adopted === undefined ? undefined : { kind: "adopt", foundation: adopted };
 }
 
-function refuse(code: TransportRefusal["code"], text: string): FoundingDecision {
+function reject(code: TransportRefusal["code"], text: string): FoundingDecision {
   return { kind: "refuse", refusal: makeRefusal(code, text) };
 }
 

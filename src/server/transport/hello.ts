@@ -1,6 +1,6 @@
 /**
- * HELLO: what each side of a new connection says about itself before any Raft frame, as a record and as bytes. Decoding checks every field.
- * `checks.ts` decides whether the two nodes fit together.
+ * The HELLO message and its encoding. Each side of a new connection sends one to identify itself before any
+ * Raft frame. Decoding validates every field, and `checks.ts` decides whether the two nodes are compatible.
  */
 import { type IdentityState, memberId, type Roster } from "../../base/identity.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
@@ -17,13 +17,13 @@ import {
   text,
 } from "../../core/codec/shape.ts";
 
-/** The peer protocols that this build speaks, both ends included. */
+/** The inclusive range of peer protocol versions that this build supports. */
 export const protocolMin = 3;
 export const protocolMax = 3;
 
-/** The members of the newest configuration that is known to be committed, and their addresses as far as they are known. */
+/** The members of the latest configuration known to be committed, with their addresses where known. */
 export interface KnownMembers {
-  /** Index of the entry that holds it; 0 for the founders. */
+  /** The index of the configuration entry, or 0 for the initial members. */
   readonly index: number;
   readonly members: readonly KnownMember[];
 }
@@ -39,50 +39,61 @@ export interface Hello {
   readonly protocolMin: number;
   readonly protocolMax: number;
   readonly clusterName: string;
-  /** 64 hex digits over cluster name, key and founding members (`founderDigest`). Compared only while founding. */
+  /**
+   * A digest of the cluster name, key and initial members (`bootstrapDigest`), as 64 hex digits. Compared
+   * only during bootstrap.
+   */
   readonly digest: string;
   readonly name: string;
   readonly incarnation: string;
   /** A removed node sends no HELLO. */
   readonly state: Exclude<IdentityState, "removed">;
   /**
-   * `clusterId`, `founders` and `since` are present exactly for a member of a cluster. `since` is the index of the
-   * configuration that named it first.
+   * `clusterId`, `founders` and `since` are present if and only if the sender is a cluster member. `since` is
+   * the index of the configuration that added it.
    */
   readonly clusterId: string | undefined;
   readonly founders: Roster | undefined;
   readonly since: number | undefined;
-  /** Sent by a member that knows a configuration. */
+  /** Present if the sender is a member that knows a committed configuration. */
   readonly known: KnownMembers | undefined;
-  /** Where it wants to be reached: `host:port`. */
+  /** The addresses that the sender advertises, as `host:port`. */
   readonly peer: string;
   readonly http: string;
-  /** Different at each start of the process. 1 to 64 printable characters. */
+  /** Unique to each process start. 1 to 64 printable characters. */
   readonly bootId: string;
-  /** The last durable step of the store. Never falls for one incarnation, unless its directory lost something. */
+  /**
+   * The last durable step of the sender's store. Never decreases for an incarnation, unless its directory has
+   * lost data.
+   */
   readonly step: number;
-  /** The addressee: a member's id, or its name while any node of that name may answer. */
+  /** The intended recipient: a member ID, or a name if any node with that name may reply. */
   readonly target: string;
-  /** The newest version of the lock machine that this build knows. */
+  /** The newest lock machine version that the sender's build supports. */
   readonly knownVersion: number;
   /**
-   * The last entry that the sender has applied, so that a member that comes back knows how far the others are. 0 when it has none or does
-   * not say.
+   * The last entry that the sender has applied, from which a restarted member learns how far behind it is. 0
+   * if there is none or the field is absent.
    */
   readonly revision: number;
-  /** True when the port of the sender accepts TLS. False when the HELLO does not say so. */
+  /** True if the sender's port accepts TLS. False if the field is absent. */
   readonly speaksTls: boolean;
-  /** True when the sender, as the leader, answers clients of other members. False when the HELLO does not say so. */
+  /**
+   * True if the sender, as leader, serves requests proxied by other members. False if the field is absent.
+   */
   readonly takesClients: boolean;
 }
 
-/** A HELLO of a build that shares no protocol with this one. Only its range of protocols is known. */
+/**
+ * The HELLO of a build that has no protocol version in common with this one. Only its version range is
+ * decoded.
+ */
 export interface OtherProtocol {
   readonly protocolMin: number;
   readonly protocolMax: number;
 }
 
-/** The incarnation that `roster` gives to `name`; never something inherited from Object. */
+/** Returns the incarnation that `roster` lists for `name`, ignoring properties inherited from Object. */
 export function knownIncarnation(roster: Roster | undefined, name: string): string | undefined {
   return roster !== undefined && Object.hasOwn(roster, name) ? roster[name] : undefined;
 }
@@ -91,19 +102,19 @@ export function helloMember(hello: Hello): string {
   return memberId(hello.name, hello.incarnation);
 }
 
-/** First field, so that a stray client of another kind is told apart from an older build. */
+/** The first field, which distinguishes a stray client of another protocol from an older build. */
 const magic = "holdfast-peer";
 const textMax = 1_024;
-const foundersMax = 64;
+const initialMembersMax = 64;
 const knownMax = 32;
 
 const hex32 = matching(/^[0-9a-f]{32}$/);
 const hex64 = matching(/^[0-9a-f]{64}$/);
-/** Printable ASCII without blank and `@`, which ends the name in a member id. */
+/** Printable ASCII except space and `@`, which terminates the name in a member ID. */
 const plainName = matching(/^[!-?A-~]{1,64}$/);
-/** `host:port`; an IPv6 host stands in brackets. */
-const addressText = /^[!-~]{1,255}:[0-9]{1,5}$/;
-const address = matching(addressText);
+/** `host:port`, with an IPv6 host in brackets. */
+const addressPattern = /^[!-~]{1,255}:[0-9]{1,5}$/;
+const address = matching(addressPattern);
 const count = integer();
 
 function matching(pattern: RegExp): Shape<string> {
@@ -118,28 +129,30 @@ function matching(pattern: RegExp): Shape<string> {
   };
 }
 
-/** Pairs, ascending by name, so that one roster has one encoding. */
+/** Encoded as pairs sorted by name, so that each roster has exactly one encoding. */
 const roster: Shape<Roster> = {
-  write(founders, row) {
-    const names = Object.keys(founders).sort();
-    row.push(names.map((name) => [name, founders[name] as string]));
+  write(initialMembers, row) {
+    const names = Object.keys(initialMembers).sort();
+    row.push(names.map((name) => [name, initialMembers[name] as string]));
   },
   read(fields, what) {
     const pair = array(record({ name: plainName, incarnation: hex32 }));
     const pairs = list(pair).read(fields, what);
-    if (pairs.length === 0 || pairs.length > foundersMax) throw new DecodeError("founders are malformed");
+    if (pairs.length === 0 || pairs.length > initialMembersMax) throw new DecodeError("the list of initial members is malformed");
     const isSorted = pairs.every(({ name }, i) => i === 0 || name > (pairs[i - 1]?.name ?? ""));
-    if (!isSorted) throw new DecodeError("founders are not in order");
+    if (!isSorted) throw new DecodeError("the list of initial members is not sorted");
     return Object.fromEntries(pairs.map(({ name, incarnation }) => [name, incarnation]));
   },
 };
 
-/** An address that cannot be dialled counts as missing. Refusing the whole HELLO for it would part healthy members. */
+/**
+ * Treats an invalid address as missing, because rejecting the whole HELLO would partition healthy members.
+ */
 const knownAddress: Shape<string | undefined> = {
   write: maybe(address).write,
   read(fields, what) {
     const value = maybe(text(textMax)).read(fields, what);
-    return value !== undefined && addressText.test(value) ? value : undefined;
+    return value !== undefined && addressPattern.test(value) ? value : undefined;
   },
 };
 
@@ -152,8 +165,8 @@ const known: Shape<KnownMembers> = array(
   record<KnownMembers>({ index: count, members: list(array(knownMember)) }),
 );
 
-/** A field that older builds do not send. */
-function later<T>(shape: Shape<T>, missing: T): Shape<T> {
+/** Wraps a trailing field that older builds do not send, which then decodes as `missing`. */
+function trailing<T>(shape: Shape<T>, missing: T): Shape<T> {
   return {
     write: shape.write,
     read: (fields, what) => (fields.isAtEnd() ? missing : shape.read(fields, what)),
@@ -165,7 +178,7 @@ const oneOrZero: Shape<boolean> = {
   read: (fields, what) => fields.integer(what) === 1,
 };
 
-/** What follows the range of protocols. A later build may send more after it. */
+/** The fields that follow the protocol range. A newer build may append more. */
 const body = record<Omit<Hello, keyof OtherProtocol>>({
   clusterName: matching(/^[^\p{Cc}]{1,256}$/u),
   digest: hex64,
@@ -175,7 +188,7 @@ const body = record<Omit<Hello, keyof OtherProtocol>>({
     write: (state, row) => void row.push(state),
     read(fields, what) {
       const state = fields.text(what, textMax);
-      if (!isSpoken(state)) throw new DecodeError("state is unknown");
+      if (!isHelloState(state)) throw new DecodeError("state is unknown");
       return state;
     },
   },
@@ -189,9 +202,9 @@ const body = record<Omit<Hello, keyof OtherProtocol>>({
   peer: address,
   http: address,
   knownVersion: integer(1),
-  revision: later(count, 0),
-  speaksTls: later(oneOrZero, false),
-  takesClients: later(oneOrZero, false),
+  revision: trailing(count, 0),
+  speaksTls: trailing(oneOrZero, false),
+  takesClients: trailing(oneOrZero, false),
 });
 
 export function encodeHello(hello: Hello): Uint8Array {
@@ -200,7 +213,10 @@ export function encodeHello(hello: Hello): Uint8Array {
   return packRow(row);
 }
 
-/** Throws DecodeError. When the two builds share no protocol, only the range is read: the rest may have changed. */
+/**
+ * Decodes a HELLO. If the two builds have no protocol version in common, reads only the range, because the
+ * rest may have changed. Throws DecodeError.
+ */
 export function decodeHello(bytes: Uint8Array): Hello | OtherProtocol {
   const fields = Fields.of(new Source(bytes), "HELLO");
   if (fields.text("magic", textMax) !== magic) throw new DecodeError("not a HELLO");
@@ -210,14 +226,14 @@ export function decodeHello(bytes: Uint8Array): Hello | OtherProtocol {
   const hello = { ...range, ...body.read(fields, "HELLO") };
   const { state, clusterId, founders, since } = hello;
   const isBound = state === "founded" || state === "joined";
-  if ([clusterId, founders, since].some((fact) => (fact !== undefined) !== isBound))
-    throw new DecodeError(`cluster id, founders and since do not fit the state ${state}`);
+  if ([clusterId, founders, since].some((field) => (field !== undefined) !== isBound))
+    throw new DecodeError(`clusterId, founders and since are inconsistent with state ${state}`);
   if (hello.known !== undefined && !isBound)
-    throw new DecodeError(`a node that is ${state} knows no members`);
-  if ((hello.known?.members.length ?? 0) > knownMax) throw new DecodeError("known members are malformed");
+    throw new DecodeError(`a node in state ${state} must not list members`);
+  if ((hello.known?.members.length ?? 0) > knownMax) throw new DecodeError("too many known members");
   return hello;
 }
 
-function isSpoken(state: string): state is Hello["state"] {
+function isHelloState(state: string): state is Hello["state"] {
   return state === "new" || state === "founded" || state === "joining" || state === "joined";
 }

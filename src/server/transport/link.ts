@@ -1,7 +1,8 @@
 /**
- * One TCP connection as a stream of typed frames, both ways. Knows nothing of members or handshakes.
- * All frames of one loop turn leave in one write, because a write for each frame halves the throughput. The queue is bounded in bytes and
- * frames; when it is full, new frames are dropped. Reports its end exactly once, and nothing after it.
+ * One TCP connection as a bidirectional stream of typed frames, with no knowledge of members or handshakes.
+ * All frames of one event loop turn go out in one write, because one write per frame halves the throughput.
+ * The queue is bounded in bytes and frames, and new frames are dropped when it is full. Reports `closed`
+ * exactly once, and no events after that.
  */
 import type { Duplex } from "node:stream";
 import { crc32 } from "node:zlib";
@@ -16,20 +17,26 @@ import {
 export type FrameKind = "hello" | "refused" | "ping" | "pong" | "goodbye" | "raft" | "clients";
 
 export interface LinkLimits {
-  /** Largest payload accepted from, or sent to, a member that passed the handshake. Default: `framePayloadBytesMax`. */
+  /**
+   * The maximum payload size to or from a member that passed the handshake. Defaults to
+   * `framePayloadBytesMax`.
+   */
   readonly frameBytesMax: number;
-  /** Limits of the queue of one connection: bytes (default: two of the largest frames) and frames (default 8192). */
+  /**
+   * The queue limits of one connection: bytes (default: twice the maximum frame size) and frames (default:
+   * 8192).
+   */
   readonly queueBytesMax: number;
   readonly queueFramesMax: number;
 }
 
 export interface LinkEvents {
   frame(kind: FrameKind, body: Uint8Array): void;
-  /** Once. `fault` says what was wrong with the bytes received; undefined when the connection just ended. */
-  closed(fault: string | undefined): void;
+  /** Called once. `error` describes a protocol error, and is undefined if the connection simply closed. */
+  closed(error: string | undefined): void;
 }
 
-/** The first byte of a frame's payload. */
+/** The frame type codes, sent as the first byte of the payload. */
 export const kindBytes: Readonly<Record<FrameKind, Uint8Array>> = {
   hello: Uint8Array.of(1),
   refused: Uint8Array.of(2),
@@ -41,7 +48,7 @@ export const kindBytes: Readonly<Record<FrameKind, Uint8Array>> = {
 };
 const kindByCode = new Map(Object.entries(kindBytes).map(([kind, code]) => [code[0], kind as FrameKind]));
 const noBody: Uint8Array = new Uint8Array(0);
-/** How long the other side may take to read the last frame before the socket is closed. */
+/** How long the peer has to read the last frame before the socket is destroyed. */
 const lingerMs = 500;
 
 export class Link {
@@ -67,12 +74,12 @@ export class Link {
     socket.on("close", () => this.destroy());
   }
 
-  /** Bytes that the other side has not taken yet. */
+  /** The bytes that are queued or buffered but not yet sent. */
   get waitingBytes(): number {
     return this.#queueBytes + this.#socket.writableLength;
   }
 
-  /** Never blocks, never throws. False when the frame was dropped. */
+  /** Queues a frame, or returns false if it was dropped. Never blocks or throws. */
   send(kind: FrameKind, body = noBody): boolean {
     const waiting = this.waitingBytes;
     if (this.#closed || this.#queue.length >= this.#limits.queueFramesMax) return false;
@@ -82,27 +89,30 @@ export class Link {
     return true;
   }
 
-  /** Before the handshake a frame may have 16 KiB, from now on `frameBytesMax`. */
+  /** Raises the frame size limit from 16 KiB to `frameBytesMax`, once the handshake has completed. */
   trust(): void {
     this.#decoder.allow(this.#limits.frameBytesMax);
   }
 
-  /** Sends what waits and one last frame, then ends. `closed` is reported now; resolves when the socket is gone. */
+  /**
+   * Sends the queued frames and one final frame, then closes. Reports `closed` immediately, and resolves once
+   * the socket has closed.
+   */
   finish(kind: FrameKind, body = noBody): Promise<void> {
     if (this.#closed) return Promise.resolve();
     this.#enqueue(kind, body);
     const socket = this.#socket;
-    const gone = new Promise<void>((resolve) => socket.once("close", () => resolve()));
+    const closed = new Promise<void>((resolve) => socket.once("close", () => resolve()));
     const timer = setTimeout(() => socket.destroy(), lingerMs);
     socket.once("close", () => clearTimeout(timer));
     socket.end(this.#takeQueue());
     this.#closed = true;
     this.#events.closed(undefined);
-    return gone;
+    return closed;
   }
 
-  /** Closes at once and sends nothing more. `fault` is passed on to `closed`. May be called again. */
-  destroy(fault?: string): void {
+  /** Closes immediately without sending queued frames. `error` is passed to `closed`. Idempotent. */
+  destroy(error?: string): void {
     if (this.#closed) {
       this.#socket.destroy();
       return;
@@ -110,7 +120,7 @@ export class Link {
     this.#closed = true;
     this.#queue = [];
     this.#socket.destroy();
-    this.#events.closed(fault);
+    this.#events.closed(error);
   }
 
   #enqueue(kind: FrameKind, body: Uint8Array): void {
@@ -155,7 +165,7 @@ export class Link {
     }
     for (const payload of payloads) {
       const kind = kindByCode.get(payload[0]);
-      if (kind === undefined) this.destroy(`frame type ${payload[0]} is unknown`);
+      if (kind === undefined) this.destroy(`unknown frame type ${payload[0]}`);
       else this.#events.frame(kind, payload.subarray(1));
       if (this.#closed) return;
     }

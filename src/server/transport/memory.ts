@@ -1,13 +1,14 @@
 /**
- * The boot ids and steps of all members that this node has met since it started. They reveal a directory that lacks steps which it had
- * announced, and a process that took the place of another. They are kept in memory only: after a restart of all nodes that saw the higher
- * step, an older copy of a directory is not noticed (docs/FAILURES.md).
+ * Remembers the boot IDs and steps of all members that this node has seen since it started. They reveal a
+ * data directory that is missing steps it had announced, and a process that has replaced another. They are
+ * kept only in memory, so an outdated copy of a directory goes undetected once all nodes that saw the higher
+ * step have restarted (docs/FAILURES.md).
  */
 
-interface Met {
+interface BootHistory {
   /** Boot id → highest step, oldest boot first. */
   readonly boots: Map<string, number>;
-  /** Highest step of boots that are no longer listed. */
+  /** The highest step among the boots that were evicted from `boots`. */
   forgottenStep: number;
 }
 
@@ -15,33 +16,34 @@ const membersMax = 256;
 const bootsMax = 16;
 
 export class MemberMemory {
-  readonly #members = new Map<string, Met>();
+  readonly #members = new Map<string, BootHistory>();
 
-  /** The highest step that `member` announced under boot ids other than this one; 0 when none. */
+  /** Returns the highest step that `member` announced with other boot IDs, or 0 if there is none. */
   stepFloor(member: string, bootId: string): number {
-    const met = this.#members.get(member);
-    let floor = met?.forgottenStep ?? 0;
-    for (const [boot, step] of met?.boots ?? []) if (boot !== bootId) floor = Math.max(floor, step);
+    const history = this.#members.get(member);
+    let floor = history?.forgottenStep ?? 0;
+    for (const [boot, step] of history?.boots ?? []) if (boot !== bootId) floor = Math.max(floor, step);
     return floor;
   }
 
   /**
-   * Records an accepted HELLO. True when the member is known, but not under this boot id: then its earlier process has ended. Steps of one
-   * boot id are not compared with each other, because its HELLOs may arrive in any order.
+   * Records an accepted HELLO. Returns true if the member is known but this boot ID is new, which means that
+   * its previous process has exited. Steps with the same boot ID are never checked against each other,
+   * because its HELLOs may arrive in any order.
    */
   meet(member: string, bootId: string, step: number): boolean {
-    const met = this.#members.get(member) ?? { boots: new Map(), forgottenStep: 0 };
-    this.#members.set(member, met);
+    const history = this.#members.get(member) ?? { boots: new Map(), forgottenStep: 0 };
+    this.#members.set(member, history);
     dropOldest(this.#members, membersMax);
-    const isAnother = met.boots.size > 0 && !met.boots.has(bootId);
-    met.boots.set(bootId, Math.max(step, met.boots.get(bootId) ?? 0));
-    const dropped = dropOldest(met.boots, bootsMax);
-    if (dropped !== undefined) met.forgottenStep = Math.max(met.forgottenStep, dropped);
-    return isAnother;
+    const isRestarted = history.boots.size > 0 && !history.boots.has(bootId);
+    history.boots.set(bootId, Math.max(step, history.boots.get(bootId) ?? 0));
+    const dropped = dropOldest(history.boots, bootsMax);
+    if (dropped !== undefined) history.forgottenStep = Math.max(history.forgottenStep, dropped);
+    return isRestarted;
   }
 }
 
-/** Removes and returns the oldest value when there are more than `max`. */
+/** Removes and returns the oldest value if the map has more than `max` entries. */
 function dropOldest<T>(map: Map<string, T>, max: number): T | undefined {
   if (map.size <= max) return undefined;
   for (const [key, value] of map) {

@@ -8,58 +8,74 @@ import type { LinkLimits } from "./link.ts";
 
 export interface TcpTransportOptions {
   readonly clusterName: string;
-  /** This node's name; `members` holds it too. */
+  /** This node's name, which must also appear in `members`. */
   readonly name: string;
   readonly clusterKey?: string | undefined;
-  /** The members as the cluster file gives them: the founders, and where each is dialled until a configuration says more. */
+  /**
+   * The members listed in the cluster file: the initial members, and the addresses to dial before a
+   * configuration provides more.
+   */
   readonly members: readonly MemberAddress[];
-  /** The address at which clients reach this node: `host:port`. The other members learn it. */
+  /** The client address that this node advertises to its peers, as `host:port`. */
   readonly http: string;
-  /** The address to listen on. Port 0: any free one. */
+  /** The address to listen on. Port 0 picks a free port. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly identity: Identity;
-  /** The ttl of sessions that name none. */
+  /** The default session TTL. */
   readonly leaseMs: number;
-  /** Different at each start of the process. 1 to 64 printable characters. */
+  /** Unique to each process start. 1 to 64 printable characters. */
   readonly bootId: string;
-  /** The last *durable* step of the store. A step that a crash could undo must not be named. */
+  /** Returns the last *durable* step of the store. Must never report a step that a crash could undo. */
   readonly step: () => number;
   readonly knowsLeader: () => boolean;
-  /** Versions of the lock machine: the newest that this build knows, and that of the state here. */
+  /**
+   * Lock machine versions: the newest that this build supports, and the current version of this node's state.
+   */
   readonly versions: { readonly known: number; readonly current: () => number };
-  /** The last entry that is applied here. */
+  /** Returns the index of the last applied entry. */
   readonly revision: () => number;
   readonly events: TransportEvents;
-  /** Without it nothing is encrypted, and members do not prove who they are. */
+  /** If absent, peer traffic is neither encrypted nor authenticated. */
   readonly tls?: PortTls | undefined;
-  /** A float in [0, 1), for jitter. */
+  /** Returns a float in [0, 1), for jitter. */
   readonly random: () => number;
   readonly timing?: Partial<TransportTiming>;
   readonly limits?: Partial<TransportLimits>;
 }
 
-/** Milliseconds. */
+/** The transport's timeouts and intervals. */
 export interface TransportTiming {
   /** Default 1000. */
   readonly connectTimeoutMs: number;
-  /** For HELLO both ways. Must exceed `aliveWithinMs`. Default 3000. */
+  /** The timeout for the HELLO exchange. Must exceed `aliveWithinMs`. Default 3000. */
   readonly handshakeTimeoutMs: number;
-  /** How long a process may take to show that it still runs, when another claims its place: B. Default 750. */
+  /**
+   * How long a process has to prove that it is alive when another claims its identity: one election timeout.
+   * Default 750.
+   */
   readonly aliveWithinMs: number;
   /** Default 250. */
   readonly backoffMsMax: number;
-  /** The interval of pings, of the check for silence, and of notices. The options below count these ticks. Default 1000. */
+  /**
+   * The tick interval for pings, idle checks and notices. The options below are counted in these ticks.
+   * Default 1000.
+   */
   readonly tickMs: number;
-  /** A connection without any frame for that many ticks is closed: it may be half-open. Default 10. */
+  /** A connection without a frame for this many ticks is closed, because it may be half-open. Default 10. */
   readonly silentTicksMax: number;
-  /** How often the same notice may be repeated. Default 5. */
+  /** The minimum number of ticks between repeats of the same notice. Default 5. */
   readonly noticeTicks: number;
 }
 
 export interface TransportLimits extends LinkLimits {
-  /** Inbound connections before their HELLO; the oldest is closed for a newer one. Default 64. */
+  /**
+   * The maximum number of inbound connections that have not completed the handshake. The oldest is closed to
+   * admit a new one. Default 64.
+   */
   readonly strangersMax: number;
-  /** Connections after their HELLO, both directions; a newer one is closed. Default 256. */
+  /**
+   * The maximum number of established connections, in both directions. Further ones are closed. Default 256.
+   */
   readonly connectionsMax: number;
 }
 

@@ -1,8 +1,9 @@
 /**
- * One other member: this code dials it again and again, keeps its connections, and looks for evidence that its process has ended. The
- * member is known by its id, or only by its name while no cluster is founded here. There is evidence only when every established connection
- * has closed, and a connect begun after that was refused at the address where the member had answered last (docs/PAPERS.md "leader-lost
- * hint"). A reset, an end or a time-out is no evidence: a live process without free file descriptors causes all three.
+ * Manages one peer: redials it, tracks its connections, and watches for evidence that its process has exited.
+ * The peer is identified by its member ID, or only by name until this node belongs to a cluster. It counts as
+ * exited only if every established connection has closed and a later connect was refused at the address where
+ * it last replied (docs/PAPERS.md "leader-lost hint"). A reset, a close or a timeout is not evidence, because
+ * a live process that has run out of file descriptors causes all three.
  */
 import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -12,54 +13,60 @@ import type { Connection } from "./connection.ts";
 import type { PeerStatus } from "./contract.ts";
 
 export interface PeerOwner {
-  /** A socket that begins to connect now. */
-  connect(place: Address): Socket;
-  /** The dial succeeded: the owner makes the connection and starts the handshake. */
+  /** Returns a socket that has started to connect. */
+  connect(address: Address): Socket;
+  /** Called when a dial succeeds. The owner creates the connection and starts the handshake. */
   connected(peer: Peer, socket: Socket): Connection;
-  /** Evidence that this member's process has ended. */
+  /** Reports evidence that this member's process has exited. */
   lost(member: string): void;
   random(): number;
 }
 
 export interface PeerTiming {
-  /** Counted from when the address is known: to look up a name takes 5 s for each DNS server that is down. */
+  /** Measured from the end of DNS resolution, because a lookup takes 5 s for each DNS server that is down. */
   readonly connectTimeoutMs: number;
-  /** Longest pause between two dials. Well below an election timeout: a member that returns must hear its leader. */
+  /**
+   * The maximum delay between dials. Must be well below the election timeout, so that a restarted member is
+   * contacted by its leader in time.
+   */
   readonly backoffMsMax: number;
 }
 
 const backoffMsMin = 10;
-/** After a connection that lasted this long, the next dial begins without a pause. */
+/** After a connection that lasted this long, the next dial starts without backoff. */
 const stableMs = 100;
 
 export class Peer {
   readonly name: string;
-  /** The id that must answer. Undefined while any node of this name may. */
+  /** The expected member ID. Undefined while any node with this name is accepted. */
   readonly member: string | undefined;
-  /** Where it takes clients, as it said when it connected last: `host:port`. */
+  /** The client address that the peer advertised when it last connected, as `host:port`. */
   http: string | undefined;
-  /** Whether its port accepts TLS, as far as this node knows. */
+  /** Whether the peer's port is known to accept TLS. */
   speaksTls = false;
   #places: readonly Address[] = [];
-  /** The index of the place that is dialled next. */
+  /** The index of the address to dial next. */
   #next = 0;
   readonly #timing: PeerTiming;
   readonly #owner: PeerOwner;
   readonly #connections = new Set<Connection>();
   #outbound: Connection | undefined;
-  /** The dial or handshake under way. */
+  /** The dial or handshake in progress. */
   #attempt: Attempt | undefined;
   #retry: NodeJS.Timeout | undefined;
   #failures = 0;
-  /** The number of established connections that have closed. It tells whether a dial began after the last of them had closed. */
+  /**
+   * The number of established connections that have closed. Used to check whether a dial started after the
+   * last close.
+   */
   #closes = 0;
-  /** The member that answered last, and where. */
-  #answered: { readonly member: string | undefined; readonly place: Address } | undefined;
+  /** The member that last completed an outbound handshake, and the address at which it did. */
+  #answered: { readonly member: string | undefined; readonly address: Address } | undefined;
   #lastFrameAtMs: number | undefined;
   #revision = 0;
   #stopped = false;
 
-  /** `id` is a member's, or only a name. */
+  /** `id` is a member ID or just a name. */
   constructor(id: string, timing: PeerTiming, owner: PeerOwner) {
     this.name = memberName(id);
     this.member = id === this.name ? undefined : id;
@@ -67,17 +74,17 @@ export class Peer {
     this.#owner = owner;
   }
 
-  /** There is a place to dial. */
+  /** True if the peer has at least one address to dial. */
   get isDialled(): boolean {
     return this.#places.length > 0;
   }
 
-  /** The connection that messages leave by; undefined while there is none. */
+  /** The outbound connection that messages are sent on, if there is one. */
   get outbound(): Connection | undefined {
     return this.#outbound;
   }
 
-  /** All established connections with it, both directions. */
+  /** All established connections with the peer, in both directions. */
   get connections(): readonly Connection[] {
     return [...this.#connections];
   }
@@ -102,40 +109,43 @@ export class Peer {
     };
   }
 
-  /** Sets the addresses that are dialled from now on, in their order. Without any, the member is not dialled. */
-  setPlaces(places: readonly string[]): void {
-    const next = [...new Set(places)].flatMap((text) => parseAddress(text) ?? []);
-    if (next.length === this.#places.length && next.every((place, i) => isSame(place, this.#places[i])))
+  /** Sets the addresses to dial, in order of preference. With no addresses, the peer is not dialed. */
+  setPlaces(addresses: readonly string[]): void {
+    const next = [...new Set(addresses)].flatMap((text) => parseAddress(text) ?? []);
+    if (next.length === this.#places.length && next.every((address, i) => isSame(address, this.#places[i])))
       return;
     this.#places = next;
     this.#next = 0;
     this.dial();
   }
 
-  /** Dials at once, unless a dial is under way or an outbound connection exists. Called once to begin, and to skip a pause. */
+  /**
+   * Dials immediately, unless a dial is in progress or an outbound connection exists. Used for the first dial
+   * and to skip the backoff.
+   */
   dial(): void {
-    const place = this.#places[this.#next % this.#places.length];
-    if (this.#stopped || place === undefined) return;
+    const address = this.#places[this.#next % this.#places.length];
+    if (this.#stopped || address === undefined) return;
     if (this.#attempt !== undefined || this.#outbound !== undefined) return;
     clearTimeout(this.#retry);
-    const began = this.#closes;
-    const socket = this.#owner.connect(place);
-    const attempt: Attempt = { socket, place, connection: undefined };
+    const closesAtStart = this.#closes;
+    const socket = this.#owner.connect(address);
+    const attempt: Attempt = { socket, address, connection: undefined };
     this.#attempt = attempt;
     let timer: NodeJS.Timeout | undefined;
-    const limit = (): void => {
-      timer = setTimeout(() => socket.destroy(new Error("time-out")), this.#timing.connectTimeoutMs);
+    const startTimeout = (): void => {
+      timer = setTimeout(() => socket.destroy(new Error("timeout")), this.#timing.connectTimeoutMs);
     };
-    if (isIP(place.host) === 0) socket.once("lookup", limit);
-    else limit();
+    if (isIP(address.host) === 0) socket.once("lookup", startTimeout);
+    else startTimeout();
     const failed = (error: Error): void => {
       this.#attempt = undefined;
-      this.#handleDialFailed(place, isRefused(error), began);
+      this.#handleDialFailed(address, isRefused(error), closesAtStart);
     };
     socket.once("error", failed);
     socket.once("close", () => {
       clearTimeout(timer);
-      socket.off("lookup", limit);
+      socket.off("lookup", startTimeout);
     });
     socket.once("connect", () => {
       clearTimeout(timer);
@@ -155,13 +165,13 @@ export class Peer {
       this.dial();
       return;
     }
-    const place = this.#attempt?.place;
+    const address = this.#attempt?.address;
     this.#attempt = undefined;
     this.#outbound = connection;
-    if (place !== undefined) this.#answered = { member: connection.member, place };
+    if (address !== undefined) this.#answered = { member: connection.member, address };
   }
 
-  /** An established connection is gone, or a handshake that this side dialled. */
+  /** Handles the close of an established connection, or of an outbound handshake. */
   closed(connection: Connection): void {
     if (!this.#connections.delete(connection)) {
       if (this.#attempt?.connection !== connection) return;
@@ -182,43 +192,46 @@ export class Peer {
     this.dial();
   }
 
-  /** Looks for evidence at once; what it finds goes to `lost`. */
+  /** Checks immediately whether the peer's process has exited, and reports any evidence to `lost`. */
   probe(): void {
-    const answered = this.#answered?.place;
-    if (answered !== undefined) {
-      const known = this.#places.findIndex((place) => isSame(place, answered));
+    const lastReached = this.#answered?.address;
+    if (lastReached !== undefined) {
+      const known = this.#places.findIndex((address) => isSame(address, lastReached));
       if (known >= 0) this.#next = known;
     }
     for (const connection of this.#connections) connection.ping();
     this.dial();
   }
 
-  /** Closes all connections and handshakes, and dials again: the HELLOs that this node sent on them are out of date. */
+  /**
+   * Closes all connections and handshakes and redials, because the HELLOs that this node sent on them are out
+   * of date.
+   */
   reset(): void {
     this.#attempt?.connection?.destroy();
     for (const connection of this.#connections) connection.destroy();
   }
 
-  /** No more dials, for good. Connections stay. */
+  /** Stops dialing permanently. Established connections stay open. */
   stop(): void {
     this.#stopped = true;
     clearTimeout(this.#retry);
     this.#attempt?.socket.destroy();
   }
 
-  #handleDialFailed(place: Address, refused: boolean, began: number): void {
-    const answered = this.#answered;
+  #handleDialFailed(address: Address, refused: boolean, closesAtStart: number): void {
+    const lastReached = this.#answered;
     if (
       refused &&
-      answered?.member !== undefined &&
+      lastReached?.member !== undefined &&
       this.#connections.size === 0 &&
-      isSame(place, answered.place)
+      isSame(address, lastReached.address)
     ) {
-      if (began !== this.#closes) {
+      if (closesAtStart !== this.#closes) {
         this.dial();
         return;
       }
-      this.#owner.lost(answered.member);
+      this.#owner.lost(lastReached.member);
     }
     this.#next += 1;
     this.#pause();
@@ -226,16 +239,16 @@ export class Peer {
 
   #pause(): void {
     if (this.#stopped || this.#attempt !== undefined) return;
-    const most = Math.min(this.#timing.backoffMsMax, backoffMsMin * 2 ** this.#failures);
+    const backoffMs = Math.min(this.#timing.backoffMsMax, backoffMsMin * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 16);
     clearTimeout(this.#retry);
-    this.#retry = setTimeout(() => this.dial(), most * (0.5 + this.#owner.random() / 2));
+    this.#retry = setTimeout(() => this.dial(), backoffMs * (0.5 + this.#owner.random() / 2));
   }
 }
 
 interface Attempt {
   readonly socket: Socket;
-  readonly place: Address;
+  readonly address: Address;
   connection: Connection | undefined;
 }
 
@@ -243,7 +256,7 @@ function isSame(a: Address, b: Address | undefined): boolean {
   return a.host === b?.host && a.port === b.port;
 }
 
-/** True when the connection was refused at every address to which the name resolves. */
+/** Returns true if the connection was refused at every address that the name resolves to. */
 function isRefused(error: Error): boolean {
   if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(isRefused);
   return "code" in error && error.code === "ECONNREFUSED";

@@ -1,25 +1,26 @@
 /**
- * Decides whether a refusal ends this node. A foreign node at the address of one member must not stop a member of a running cluster. So a
- * refusal that may be the other side's mistake counts only when this node knows no leader and a majority of the other members gives the
- * same reason. A node that belongs to no cluster yet loses nothing by stopping.
+ * Decides whether a rejection is fatal for this node. A foreign node at one member's address must not stop a
+ * member of a running cluster. A rejection that may be the other side's mistake is therefore fatal only if
+ * this node knows no leader and a majority of the other members gives the same reason. A node that belongs to
+ * no cluster yet loses nothing by stopping.
  */
 import type { RefusalCode } from "./contract.ts";
 
 export interface RefusalHeard {
   readonly from: string;
   readonly code: RefusalCode;
-  /** This node belongs to a cluster. */
+  /** True if this node belongs to a cluster. */
   readonly isMember: boolean;
-  /** Names of the other members; a refusal from anyone else never counts towards the majority. */
+  /** The names of the other members. Rejections from any other node never count toward the majority. */
   readonly others: readonly string[];
   readonly knowsLeader: boolean;
 }
 
 /**
- * Reasons that may pass while nodes run. Another node may have the address of a member that is away for long, and
- * certificates can be replaced.
+ * Reasons that can be resolved without a restart: another node may be using the address of a member that has
+ * been offline for a long time, and certificates can be replaced.
  */
-const mayPass: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
+const transientCodes: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
   "other-incarnation",
   "certificate",
   "tls-required",
@@ -34,19 +35,19 @@ const mayBeTheirMistake: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
 ]);
 
 export class RefusalWeight {
-  /** The last refusal of each member. */
+  /** The latest rejection from each member. */
   readonly #said = new Map<string, RefusalCode>();
 
-  /** `final`: stop with the refusal's exit code. `warn`: say so and go on dialling. */
+  /** Returns `final` to exit with the rejection's exit code, or `warn` to log it and keep dialing. */
   weigh({ from, code, isMember, others, knowsLeader }: RefusalHeard): "final" | "warn" {
-    if (mayPass.has(code)) return "warn";
+    if (transientCodes.has(code)) return "warn";
     if (!isMember || !mayBeTheirMistake.has(code)) return "final";
     if (others.includes(from)) this.#said.set(from, code);
     const same = others.filter((other) => this.#said.get(other) === code).length;
     return !knowsLeader && same * 2 > others.length ? "final" : "warn";
   }
 
-  /** `from` accepted this node: what it said before no longer holds. */
+  /** Forgets the previous rejection from `from`, which has now accepted this node. */
   clear(from: string): void {
     this.#said.delete(from);
   }

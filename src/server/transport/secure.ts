@@ -1,7 +1,7 @@
 /**
- * TLS around the frames between members (docs/SECURITY.md). Both sides prove by their certificates which member they are, before any frame
- * counts. Only TLS 1.3 is used, and none of Node's hooks for sessions, names or protocols, because Node's known vulnerabilities in TLS were
- * in these hooks.
+ * Mutual TLS for peer connections (docs/SECURITY.md). Both sides prove their member identity by certificate
+ * before any frame is accepted. Uses only TLS 1.3, and none of Node's session, SNI or ALPN callbacks, because
+ * Node's known TLS vulnerabilities were in those callbacks.
  */
 import type { Socket } from "node:net";
 import {
@@ -19,54 +19,57 @@ import { type Proof, proofOf } from "../certs/verify-peer.ts";
 export interface SecureHost {
   readonly clusterName: string;
   readonly handshakeTimeoutMs: number;
-  /** The handshake of a connection that another node opened is done. */
-  accepted(stream: TLSSocket, proof: Proof): void;
-  /** Such a handshake failed. `remote`: the address of the other side. */
+  /** Called when the TLS handshake of an inbound connection completes. */
+  accepted(stream: TLSSocket, verification: Proof): void;
+  /** Called when the TLS handshake of an inbound connection fails. `remote` is the peer's address. */
   failed(remote: string, why: string): void;
 }
 
 export class SecureLayer {
   readonly #host: SecureHost;
-  /** It never listens: `accept` passes the sockets to it. */
+  /** This server never listens. `accept` hands it the sockets. */
   readonly #server: Server;
   #context: SecureContext;
 
   constructor(host: SecureHost, certificates: NodeCertificates) {
     this.#host = host;
-    this.#context = createSecureContext(materialOf(certificates));
+    this.#context = createSecureContext(tlsOptionsOf(certificates));
     this.#server = createServer({
-      ...materialOf(certificates),
+      ...tlsOptionsOf(certificates),
       requestCert: true,
-      // With `true` neither side would learn the reason of a refusal.
+      // With `true`, neither side would learn the reason for a rejection.
       rejectUnauthorized: false,
       handshakeTimeout: host.handshakeTimeoutMs,
       sessionIdContext: "holdfast-peers",
     });
     this.#server.on("secureConnection", (stream) => host.accepted(stream, proofOf(stream, host.clusterName)));
     this.#server.on("tlsClientError", (error, stream) => {
-      host.failed(stream.remoteAddress ?? "a machine that hung up", error.message);
+      host.failed(stream.remoteAddress ?? "a peer that disconnected", error.message);
       stream.destroy();
     });
   }
 
-  /** For connections that begin from now on. */
+  /** Switches to new certificates for future connections. */
   use(certificates: NodeCertificates): void {
-    this.#context = createSecureContext(materialOf(certificates));
-    this.#server.setSecureContext(materialOf(certificates));
+    this.#context = createSecureContext(tlsOptionsOf(certificates));
+    this.#server.setSecureContext(tlsOptionsOf(certificates));
   }
 
-  /** A connection on which the other side begins the handshake. */
+  /** Starts the server side of the TLS handshake on an inbound socket. */
   accept(socket: Socket): void {
     this.#server.emit("connection", socket);
   }
 
-  /** Begins the handshake on a connected socket. `prove` is called once, unless the socket closes before. */
-  dial(socket: Socket, prove: (proof: Proof) => void): TLSSocket {
+  /**
+   * Starts the client side of the TLS handshake on a connected socket. Calls `prove` once, unless the socket
+   * closes first.
+   */
+  dial(socket: Socket, prove: (verification: Proof) => void): TLSSocket {
     const stream = connect({
       socket,
       secureContext: this.#context,
       rejectUnauthorized: false,
-      // Members are known by the names in their certificates, whatever their addresses are.
+      // Members are identified by the name in their certificate, not by their address.
       checkServerIdentity: () => undefined,
     });
     const failed = (error: Error): void =>
@@ -80,6 +83,6 @@ export class SecureLayer {
   }
 }
 
-function materialOf({ ca, member }: NodeCertificates): SecureContextOptions {
+function tlsOptionsOf({ ca, member }: NodeCertificates): SecureContextOptions {
   return { ca, cert: member.certificate, key: member.key, minVersion: "TLSv1.3" };
 }

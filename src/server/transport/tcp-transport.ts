@@ -1,11 +1,12 @@
 /**
- * The transport over TCP. It listens, dials every other member, lets callers in by the ordered checks, and founds or joins a cluster. Keeps
- * the promises of `contract.ts`. Each pair of members has two connections, and each side sends its messages on the one that it dialled.
- * Both count as established for the leader-lost evidence. While the identity is `new` or `joining`, the transport neither sends nor
- * delivers Raft messages: the host calls `enterCluster` once store, anchor and identity are written.
+ * The TCP implementation of `contract.ts`. It listens, dials every other member, admits peers through the
+ * HELLO checks, and bootstraps or joins a cluster. Each pair of members has two connections, and each side
+ * sends on the one that it dialed. Both count as established for the leader-lost evidence. While the identity
+ * is `new` or `joining`, no Raft messages are sent or delivered; the host calls `enterCluster` once the
+ * store, the anchor and the identity are written.
  *
- *   new, joining   peers are known by their names, as the cluster file gives them
- *   a member       peers are known by their ids, as the committed configuration gives them (`setMembers`)
+ *    new, joining   peers are identified by name, from the cluster file
+ *    member         peers are identified by ID, from the committed configuration (`setMembers`)
  */
 
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -45,42 +46,52 @@ import { RefusalWeight } from "./refusal-policy.ts";
 import { SecureLayer } from "./secure.ts";
 
 export interface TcpTransport extends Transport {
-  /** The port that is bound. */
+  /** The bound port. */
   readonly port: number;
   /**
-   * Resolves with the cluster that this node must record: for a `new` node when all founders are connected or one of them has founded with
-   * it, for a `joining` node when a cluster names it. Stays pending after a refusal or a close, and for a member.
+   * Resolves with the cluster that this node must record. For a `new` node, that happens when all initial
+   * members are connected or one of them has already bootstrapped the cluster with it. For a `joining` node,
+   * it happens when a cluster adds it. Stays pending after a rejection or a close, and for an existing
+   * member.
    */
   foundation(): Promise<Foundation>;
-  /** Starts Raft's traffic under this member's identity. Called once, and only for a node that was `new` or `joining`. */
+  /**
+   * Starts Raft traffic with this member's identity. Call it once, and only for a node that was `new` or
+   * `joining`.
+   */
   enterCluster(identity: Identity): void;
-  /** Where another member takes clients, as it said when it connected last: `host:port`. Undefined before it ever did. */
+  /**
+   * Returns the client address (`host:port`) that a peer advertised when it last connected, or undefined if
+   * it never has.
+   */
   httpOf(member: MemberId): string | undefined;
 }
 
-/** The composition root turns it into exit code 71. `cause` is the error of the socket. */
+/**
+ * Thrown if the peer port cannot be bound. The composition root exits with 71. `cause` is the socket error.
+ */
 export class ListenError extends Error {
   override readonly name = "ListenError";
 }
 
 /**
- * Resolves when the port is bound; rejects with ListenError. With a member's identity messages may be delivered from the
- * next turn of the event loop on.
+ * Resolves once the port is bound, or rejects with ListenError. If the node is already a member, messages may
+ * be delivered starting with the next event loop turn.
  */
 export async function createTcpTransport(options: TcpTransportOptions): Promise<TcpTransport> {
   const { identity, members, listen } = options;
-  assert(identity.clusterName === options.clusterName, "the identity is of the configured cluster");
-  assert(identity.name === options.name, "the identity is of the configured node");
+  assert(identity.clusterName === options.clusterName, "the identity belongs to the configured cluster");
+  assert(identity.name === options.name, "the identity belongs to the configured node");
   assert(
     members.some(({ id }) => id === options.name),
     "the node is among the members",
   );
-  assert(identity.state !== "removed", "who was let go takes no part");
+  assert(identity.state !== "removed", "a removed node does not start a transport");
   const server = createServer({ noDelay: true });
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause: NodeJS.ErrnoException) => {
       const why = cause.code === "EADDRINUSE" ? "the port is in use by another process" : cause.message;
-      const message = `cannot listen for members on ${listen.host}:${listen.port}: ${why}`;
+      const message = `cannot listen for peers on ${listen.host}:${listen.port}: ${why}`;
       reject(new ListenError(message, { cause }));
     });
     server.listen(listen.port, listen.host, resolve);
@@ -92,8 +103,8 @@ export async function createTcpTransport(options: TcpTransportOptions): Promise<
 }
 
 const noticeKeysMax = 256;
-/** Names that a joining node remembers beside those of its cluster file. */
-const heardMax = 64;
+/** The maximum number of member addresses that a joining node learns beyond those in its cluster file. */
+const learnedAddressesMax = 64;
 
 class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, BootstrapHost {
   readonly #options: TcpTransportOptions;
@@ -104,20 +115,24 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   readonly #digest: string;
   readonly #admission: Admission;
   readonly #refusals = new RefusalWeight();
-  /** By id, or by name where the incarnation is not known: see above. */
+  /** Keyed by member ID, or by name if the incarnation is unknown (see the file header). */
   readonly #peers = new Map<string, Peer>();
   readonly #peerOf = new WeakMap<Connection, Peer>();
-  /** For a joining node: the addresses, learned from other nodes, of members that its cluster file does not name. */
+  /** On a joining node, the addresses learned from peers for members that are not in its cluster file. */
   readonly #heardPlaces = new Map<string, string>();
   #members: TransportMembers | undefined;
-  /** True while members are known only from the identity. Any of them may have been replaced since. */
+  /**
+   * True while the members are known only from the identity file. Any of them may have been replaced since.
+   */
   #goesByFounders = false;
-  /** Present until this node has entered its cluster. */
+  /** Set until this node has entered its cluster. */
   #entering: Bootstrap | undefined;
-  /** Inbound sockets before their HELLO was accepted, oldest first, by their remote address and port. */
+  /**
+   * Inbound sockets whose HELLO has not been accepted yet, keyed by remote address and port, oldest first.
+   */
   readonly #strangers = new Map<string, Socket>();
   readonly #secure: SecureLayer | undefined;
-  /** When the certificates last changed. Older connections are replaced, one at each tick. */
+  /** The time of the last certificate change. Older connections are replaced, one per tick. */
   #renewedAtMs = 0;
   readonly #noticedAt = new Map<string, number>();
   readonly #foundation: Promise<Foundation>;
@@ -131,7 +146,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#options = options;
     this.#timing = { ...defaultTiming, ...options.timing };
     this.#limits = { ...defaultLimits, ...options.limits };
-    assert(this.#timing.handshakeTimeoutMs > this.#timing.aliveWithinMs, "a handshake outlasts a probe");
+    assert(this.#timing.handshakeTimeoutMs > this.#timing.aliveWithinMs, "the handshake timeout exceeds the liveness probe timeout");
     this.#admission = new Admission(this.#timing.aliveWithinMs);
     this.#events = options.events;
     this.#server = server;
@@ -147,9 +162,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
         {
           clusterName: options.clusterName,
           handshakeTimeoutMs: this.#timing.handshakeTimeoutMs,
-          accepted: (stream, proof) => this.#connection(stream, undefined, true).prove(proof),
+          accepted: (stream, verification) => this.#connection(stream, undefined, true).prove(verification),
           failed: (remote, why) =>
-            this.notice("warn", `handshake ${remote}`, `no TLS handshake with ${remote}: ${why}`),
+            this.notice("warn", `handshake ${remote}`, `TLS handshake with ${remote} failed: ${why}`),
         },
         tls.certificates.current,
       );
@@ -159,10 +174,10 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       });
       this.#secure = secure;
     }
-    const founders = options.members.map(({ id }) => id);
+    const initialMembers = options.members.map(({ id }) => id);
     this.#entering = isMember(options.identity)
       ? undefined
-      : new Bootstrap(options.identity, this.#digest, founders, this, options.leaseMs);
+      : new Bootstrap(options.identity, this.#digest, initialMembers, this, options.leaseMs);
     this.#foundation = this.#entering?.foundation ?? new Promise(() => undefined);
   }
 
@@ -175,7 +190,10 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#entering.advance();
   }
 
-  /** Uses the founders as members until the host names others. A node that joined later is dialled by the members that named it. */
+  /**
+   * Uses the initial members until the host sets the current ones. A node that joined later is instead dialed
+   * by the members that added it.
+   */
   #useFounders(): void {
     const { state, founders } = this.#identity;
     if (state !== "founded" || founders === undefined) return;
@@ -189,20 +207,26 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#peer(name).setPlaces(this.#placesOf(name, []));
   }
 
-  /** The address of this node's own cluster file comes first. Other nodes may see the member under an address that is wrong from here. */
+  /**
+   * Returns the addresses to dial for a member. The local cluster file's address comes first, because an
+   * address that works for other nodes may not work from here.
+   */
   #placesOf(name: string, places: readonly string[]): readonly string[] {
     const inFile = this.#options.members.find(({ id }) => id === name);
-    const heard = this.#heardPlaces.get(name);
+    const learned = this.#heardPlaces.get(name);
     const all = [
       ...(inFile === undefined ? [] : [formatAddress(inFile)]),
       ...places,
-      ...(heard === undefined ? [] : [heard]),
+      ...(learned === undefined ? [] : [learned]),
     ];
-    // A member that this node has replaced may have had the same address. It is not dialled there.
-    return all.filter((place) => place !== formatAddress(this.#ownPlace()));
+    // Never dial this node's own address, which a member that it replaced may have had.
+    return all.filter((address) => address !== formatAddress(this.#ownPlace()));
   }
 
-  /** The peer of this id or name. A new peer is not dialled until it gets an address. */
+  /**
+   * Returns the peer with this ID or name, creating it if needed. A new peer is not dialed until it has an
+   * address.
+   */
   #peer(id: string): Peer {
     const peer = this.#peers.get(id) ?? new Peer(id, this.#timing, this);
     this.#peers.set(id, peer);
@@ -216,7 +240,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     }
     this.#goesByFounders = false;
     const before = this.#members?.committed;
-    // A newer committed configuration is not replaced by an older one.
+    // Never replace a committed configuration with an older one.
     const isOlder = before !== undefined && (members.committed?.index ?? -1) < before.index;
     this.#members = isOlder ? { ...members, committed: before } : members;
     const named = new Set(members.members.map(({ id }) => id));
@@ -224,18 +248,19 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     for (const { id, places } of members.members) {
       if (id === identityMember(this.#options.identity)) continue;
       const before = this.#peer(id);
-      // If neither the cluster file nor the configuration has an address for it, the address that it announces is used.
-      const said = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
-      // The other node was waiting to be added. The HELLO that it got from here does not name it as a member, so it needs a new one.
+      // Fall back to the advertised address if neither the cluster file nor the configuration has one.
+      const advertised = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
+      // The peer was waiting to join, and the HELLO that it received does not list it as a member. Reconnect
+      // to send a new one.
       if (before.connections.some(({ hello }) => hello?.state === "joining")) before.reset();
-      // `reset` may have dropped the peer, if only its connections kept it here.
+      // Look up the peer again, because `reset` may have dropped it if only its connections kept it alive.
       const peer = this.#peer(id);
-      peer.setPlaces(this.#placesOf(peer.name, [...places, ...said]));
+      peer.setPlaces(this.#placesOf(peer.name, [...places, ...advertised]));
     }
     this.#dropStrangers();
   }
 
-  /** Removes peers that are not dialled and have no connection. */
+  /** Removes the peers that have no address and no connection. */
   #dropStrangers(): void {
     for (const [id, peer] of this.#peers) {
       if (peer.isDialled || peer.connections.length > 0) continue;
@@ -265,7 +290,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.notice(
       "warn",
       `queue ${to}`,
-      `messages to ${connection.hello?.name} are dropped: it does not take them`,
+      `dropping messages to ${connection.hello?.name}: the send queue is full`,
     );
   }
 
@@ -297,12 +322,12 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   enterCluster(identity: Identity): void {
     assert(this.#entering !== undefined && isMember(identity), "a node enters a cluster once");
-    assert(identity.incarnation === this.#identity.incarnation, "the incarnation stays");
+    assert(identity.incarnation === this.#identity.incarnation, "the incarnation never changes");
     this.#identity = identity;
     const { members } = this.#entering;
     this.#entering = undefined;
-    // The old connections began with the HELLO of a node without a cluster, so they cannot carry Raft messages. From now on,
-    // peers are known by their ids.
+    // The existing connections started with a non-member HELLO, so they cannot carry Raft messages. From now
+    // on, peers are identified by ID.
     for (const peer of this.#peers.values()) {
       peer.stop();
       peer.reset();
@@ -317,14 +342,14 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#closing;
   }
 
-  /** Closes the port before it says goodbye, because a connect after the goodbye must be refused. */
+  /** Closes the port before sending goodbyes, because a connect after a goodbye must be refused. */
   async #close(): Promise<void> {
     clearInterval(this.#ticker);
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const peer of this.#peers.values()) peer.stop();
-    const said = this.#connections().map((connection) => connection.sayGoodbye());
+    const goodbyes = this.#connections().map((connection) => connection.sayGoodbye());
     for (const socket of this.#strangers.values()) socket.destroy();
-    await Promise.all([stopped, ...said]);
+    await Promise.all([stopped, ...goodbyes]);
   }
 
   // ---- connections
@@ -369,10 +394,10 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     let connection: Connection;
     if (isPlain) connection = this.#connection(socket, target, false);
     else {
-      const stream = present(this.#secure, "TLS").dial(socket, (proof) => {
-        // While the cluster changes to TLS, the member may have gone back to plain connections.
-        if (proof.kind === "refused") peer.speaksTls = false;
-        connection.prove(proof);
+      const stream = present(this.#secure, "TLS").dial(socket, (verification) => {
+        // During a TLS migration, the peer may have reverted to plaintext.
+        if (verification.kind === "refused") peer.speaksTls = false;
+        connection.prove(verification);
       });
       connection = this.#connection(stream, target, true);
     }
@@ -389,7 +414,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   hello(target: string): Hello {
     const { clusterName, name, incarnation, state, clusterId, founders, since } = this.#identity;
-    assert(state !== "removed", "who was let go says nothing");
+    assert(state !== "removed", "a removed node sends no HELLO");
     return {
       protocolMin,
       protocolMax,
@@ -440,7 +465,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return { index: committed.index, members: known };
   }
 
-  judge(hello: Hello, answer: (verdict: HelloVerdict) => void): void {
+  judge(hello: Hello, done: (verdict: HelloVerdict) => void): void {
     const self = () => ({
       identity: this.#identity,
       digest: this.#digest,
@@ -451,12 +476,12 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       this.#connections().filter(
         (connection) => connection.hello !== undefined && connection.member === helloMember(hello),
       );
-    this.#admission.judge({ hello, self, connections }, answer);
+    this.#admission.judge({ hello, self, connections }, done);
   }
 
   opened(connection: Connection): void {
     const { hello, member } = connection;
-    assert(hello !== undefined && member !== undefined, "an open connection has said HELLO");
+    assert(hello !== undefined && member !== undefined, "an open connection has received a HELLO");
     if (connection.direction === "in") this.#strangers.delete(connection.remote);
     const isOneTooMany = this.#connections().length >= this.#limits.connectionsMax;
     if (isOneTooMany || this.#closing !== undefined) {
@@ -477,8 +502,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * The peer to which this connection belongs. A node that is unknown here dials because its configuration is newer, or because it waits to
-   * be added. A member is dialled back at the address that it announces, because only then can it hear this node.
+   * Returns the peer for an inbound connection. An unknown node dials because its configuration is newer, or
+   * because it is waiting to join. A member is dialed back at its advertised address, because this node sends
+   * only on outbound connections.
    */
   #callingPeer(hello: Hello): Peer {
     const member = helloMember(hello);
@@ -490,14 +516,14 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return peer;
   }
 
-  closed(connection: Connection, fault: string | undefined): void {
+  closed(connection: Connection, error: string | undefined): void {
     const name = connection.hello?.name ?? connection.target;
-    if (fault !== undefined) {
-      const who = name === undefined ? connection.remote : `${name} (${connection.remote})`;
+    if (error !== undefined) {
+      const peerLabel = name === undefined ? connection.remote : `${name} (${connection.remote})`;
       this.notice(
         "warn",
         `fault ${hostOf(connection.remote)}`,
-        `closed the connection with ${who}: ${fault}`,
+        `closed the connection to ${peerLabel}: ${error}`,
       );
     }
     if (name === undefined) return;
@@ -506,7 +532,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#forgetCallers();
   }
 
-  /** A node that no configuration here names is dialled only as long as it has a connection with this node. */
+  /** Stops dialing nodes that are in no local configuration once their last connection has closed. */
   #forgetCallers(): void {
     for (const [id, peer] of this.#peers)
       if (peer.connections.length === 0 && !this.#isNamed(id)) peer.setPlaces([]);
@@ -546,33 +572,36 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.random();
   }
 
-  // ---- refusals, founding, upkeep
+  // ---- rejections, bootstrap, maintenance
 
-  refusing(connection: Connection, refusal: TransportRefusal): void {
-    const text = `refused ${connection.hello?.name ?? "a connection"} (${connection.remote}): ${refusal.text}`;
-    this.notice("warn", `refusing ${hostOf(connection.remote)} ${refusal.code}`, text);
+  refusing(connection: Connection, rejection: TransportRefusal): void {
+    const text = `rejected ${connection.hello?.name ?? "a connection"} (${connection.remote}): ${rejection.text}`;
+    this.notice("warn", `refusing ${hostOf(connection.remote)} ${rejection.code}`, text);
   }
 
-  refusedBy(connection: Connection, refusal: TransportRefusal): void {
+  refusedBy(connection: Connection, rejection: TransportRefusal): void {
     if (connection.target === undefined) return;
     const peer = this.#peerOf.get(connection);
-    if (refusal.code === "tls-required" && this.#secure !== undefined && peer !== undefined) {
-      // The next dial speaks TLS.
+    if (rejection.code === "tls-required" && this.#secure !== undefined && peer !== undefined) {
+      // Use TLS for the next dial.
       peer.speaksTls = true;
       return;
     }
-    if (refusal.code === "other-incarnation" && this.#mayBeReplaced(connection.target)) return;
+    if (rejection.code === "other-incarnation" && this.#mayBeReplaced(connection.target)) return;
     const from = memberName(connection.target);
     const others = this.#others();
     const knowsLeader = this.#options.knowsLeader();
     const isBound = isMember(this.#identity);
-    const weight = this.#refusals.weigh({ from, code: refusal.code, isMember: isBound, others, knowsLeader });
-    const text = `${from} (${connection.remote}) refused this node (${refusal.code}): ${refusal.text}`;
-    if (weight === "final") this.refuse({ ...refusal, text });
-    else this.notice("warn", `refused ${from} ${refusal.code}`, text);
+    const severity = this.#refusals.weigh({ from, code: rejection.code, isMember: isBound, others, knowsLeader });
+    const text = `${from} (${connection.remote}) rejected this node (${rejection.code}): ${rejection.text}`;
+    if (severity === "final") this.refuse({ ...rejection, text });
+    else this.notice("warn", `refused ${from} ${rejection.code}`, text);
   }
 
-  /** True when the dialled member may have been replaced. Then its successor answers at the same address, and that is no fault. */
+  /**
+   * Returns true if the dialed member may have been replaced, in which case reaching its successor at the
+   * same address is not an error.
+   */
   #mayBeReplaced(target: string): boolean {
     const members = this.#members?.members ?? [];
     return (
@@ -580,13 +609,13 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     );
   }
 
-  refuse(refusal: TransportRefusal): void {
+  refuse(rejection: TransportRefusal): void {
     if (this.#isRefused || this.#closing !== undefined) return;
     this.#isRefused = true;
-    this.#events.refused(refusal);
+    this.#events.refused(rejection);
   }
 
-  /** Names of the other members. */
+  /** Returns the names of the other members. */
   #others(): readonly string[] {
     const members = this.#members?.members ?? this.#options.members;
     return [...new Set(members.map(({ id }) => memberName(id)))].filter(
@@ -602,29 +631,31 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#connections().flatMap(({ hello }) => hello ?? []);
   }
 
-  heard(name: string, place: string): void {
-    if (this.#heardPlaces.get(name) === place || this.#heardPlaces.size >= heardMax) return;
-    this.#heardPlaces.set(name, place);
+  heard(name: string, address: string): void {
+    if (this.#heardPlaces.get(name) === address || this.#heardPlaces.size >= learnedAddressesMax) return;
+    this.#heardPlaces.set(name, address);
     this.#dialByName(name);
   }
 
   #tick(): void {
     this.#ticks += 1;
-    // After a change of certificates, a member whose authority is no longer trusted must not stay connected.
+    // After a certificate change, reconnect so that a member whose CA is no longer trusted does not stay
+    // connected.
     const isOld = (one: Connection): boolean => one.isSecure && one.openedAtMs < this.#renewedAtMs;
     this.#connections().find(isOld)?.destroy();
     const version = this.#options.versions.current();
     for (const connection of this.#connections()) {
-      // The cluster went on to a version that the other build does not know. That node is told so when it dials again.
-      const isOutgrown = connection.hello !== undefined && connection.hello.knownVersion < version;
-      // While the cluster changes over, members connect anew with TLS as soon as both sides speak it.
+      // The cluster has moved to a version that the peer's build does not support. The peer is rejected with
+      // that reason when it redials.
+      const isOutdated = connection.hello !== undefined && connection.hello.knownVersion < version;
+      // During a TLS migration, members reconnect with TLS as soon as both sides support it.
       const peer = this.#peerOf.get(connection);
       const isOverdue =
         !connection.isSecure &&
         this.#secure !== undefined &&
         (!this.#isPlainAllowed() || (connection.direction === "out" && peer?.speaksTls === true));
       const isSilent = connection.countSilence() > this.#timing.silentTicksMax;
-      if (isOutgrown || isOverdue || isSilent) connection.destroy();
+      if (isOutdated || isOverdue || isSilent) connection.destroy();
       else if (connection.direction === "out" && this.#ticks % 2 === 0) connection.ping();
     }
     this.#maybeEnter();
@@ -634,7 +665,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return [...this.#peers.values()].flatMap((peer) => peer.connections);
   }
 
-  /** The same `key` is repeated only after `noticeTicks`. */
+  /** Logs a notice, at most once per `noticeTicks` for each `key`. */
   notice(level: LogLevel, key: string, text: string): void {
     const last = this.#noticedAt.get(key);
     if (last !== undefined && this.#ticks - last < this.#timing.noticeTicks) return;
@@ -644,7 +675,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 }
 
-/** The address without its port: a stranger comes from another port each time. */
+/** Strips the port from an address, because each inbound connection comes from a different port. */
 function hostOf(remote: string): string {
   return remote.slice(0, remote.lastIndexOf(":"));
 }
