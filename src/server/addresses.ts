@@ -1,6 +1,7 @@
 /**
- * The addresses at which members serve clients. They come from three sources: the cluster file, the configuration in the log, and what a
- * member said when it connected. A member that was added or has moved may be in no cluster file.
+ * Resolves the client addresses of members from three sources: the cluster file, the configuration in the
+ * log, and the address that a member announced when it connected. A member that was added or has moved may
+ * not appear in any cluster file.
  */
 
 import { formatAddress } from "../base/host-port.ts";
@@ -13,10 +14,10 @@ import { memberMeant } from "./node/membership-plan.ts";
 import { parseAddress } from "./transport/address.ts";
 
 export class Addresses {
-  /** The newest configuration in the log of this node. */
+  /** The latest configuration in this node's log. */
   configuration: Configuration = noMembers;
   readonly #config: ClusterConfig;
-  /** The names by which the cluster file knows this node and the others. */
+  /** The host names that the cluster file lists for this node and its peers. */
   #hosts: ReadonlySet<string>;
 
   constructor(config: ClusterConfig) {
@@ -24,12 +25,15 @@ export class Addresses {
     this.#hosts = hostNamesOf(config);
   }
 
-  /** Uses the host names of a changed cluster file. */
+  /** Updates the host names from a reloaded cluster file. */
   reload(config: ClusterConfig): void {
     this.#hosts = hostNamesOf(config);
   }
 
-  /** True for a host that clients may name in their requests, because redirects send them there. */
+  /**
+   * Returns true if clients may use this host name in requests. Includes every member, because redirects
+   * point to them.
+   */
   isKnownHost(name: string): boolean {
     const members = replicasOf(this.configuration).map(
       (member) => parseAddress(addressOf(this.configuration, member)?.http ?? "")?.host.toLowerCase() ?? "",
@@ -38,28 +42,28 @@ export class Addresses {
   }
 
   /**
-   * The URL of a member, by its id or name. The address that the member announces comes first: it may have moved since it was added.
-   * Undefined while no address is known.
+   * Returns the URL of a member, given its ID or name, or undefined if no address is known. Prefers the
+   * address that the member announced, because it may have moved since it was added.
    */
   urlOf(
-    who: string,
+    idOrName: string,
     self: { readonly name: string; readonly id: MemberId | undefined },
     known: {
       readonly leader: MemberId | undefined;
-      /** The address that a member announced. */
+      /** Returns the address that a member announced. */
       readonly httpOf: (member: MemberId) => string | undefined;
     },
   ): string | undefined {
-    const member = memberMeant(this.configuration, who, known.leader);
+    const member = memberMeant(this.configuration, idOrName, known.leader);
     const inFile = (name: string): HostPort | undefined =>
       this.#config.members.find(({ id }) => id === name)?.http;
-    // A member and the one that replaces it may have the same name. Then the id decides.
-    const isSelf = member === undefined ? memberName(who) === self.name : member === self.id;
-    const place = isSelf
+    // A member and its replacement may share a name, so compare IDs when possible.
+    const isSelf = member === undefined ? memberName(idOrName) === self.name : member === self.id;
+    const advertised = isSelf
       ? undefined
       : member && (known.httpOf(member) ?? addressOf(this.configuration, member)?.http);
-    const configured = inFile(isSelf ? self.name : memberName(who));
-    const found = place ?? (configured && formatAddress(configured));
+    const configured = inFile(isSelf ? self.name : memberName(idOrName));
+    const found = advertised ?? (configured && formatAddress(configured));
     return found === undefined
       ? undefined
       : `${this.#config.security.tls === undefined ? "http" : "https"}://${found}`;

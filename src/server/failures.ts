@@ -1,4 +1,7 @@
-/** Why a running node must end, in words for its operator, with the exit code of its process (docs/FAILURES.md). */
+/**
+ * The fatal errors of a running node, each with a message for the operator and an exit code
+ * (docs/FAILURES.md).
+ */
 
 import { InvariantError } from "../base/assert.ts";
 import { errorText } from "../base/error-text.ts";
@@ -13,32 +16,34 @@ export interface ServerFailure {
 export function diskFailure(error: Error): ServerFailure {
   return {
     exitCode: 70,
-    text: `the disk failed: ${errorText(error)}\nThis node stopped at once; the others go on. Mend the disk, then start it again.`,
+    text: `disk failure: ${errorText(error)}\nThis node stopped immediately; the other members keep running. Fix the disk, then restart the node.`,
   };
 }
 
-/** A fault of the data directory that was found only after the start had opened it. */
+/**
+ * Returns the failure for a data directory error that was detected after startup had opened the directory.
+ */
 export function directoryFailure(path: string, error: unknown): ServerFailure {
   const { exitCode, message } = asDirectoryError(path, error);
   return { exitCode, text: message };
 }
 
-/** The data, or the cluster, needs a later release. */
+/** Returns the failure for data, or a cluster, that requires a newer release. */
 export function newerVersionFailure(path: string, { message }: Error): ServerFailure {
   return directoryFailure(path, new NewerFormatError(message));
 }
 
 export function divergedFailure(id: string, index: number): ServerFailure {
   const text =
-    `up to entry ${index} ${id} came to another state than a majority of the members, by the same entries: its memory or its build is at fault.\n` +
-    "It stopped at once, so that nobody is told anything wrong; the others go on. Its log is sound. See that all members run the same " +
-    "version, and test the memory of this machine; then start it again: it makes its state anew.";
+    `the state of ${id} at entry ${index} differs from that of a quorum that applied the same entries: its memory or its build is faulty.\n` +
+    "The node stopped immediately to avoid serving incorrect data; the other members keep running. Its log is intact. Check that all members run the same " +
+    "version and test this host's memory, then restart the node to rebuild its state.";
   return { exitCode: 70, text };
 }
 
-/** A bug of this program. */
+/** Returns the failure for a bug in Holdfast. */
 export function bugFailure(error: unknown): ServerFailure {
-  const what = error instanceof InvariantError ? "an invariant is broken" : "an internal error";
+  const what = error instanceof InvariantError ? "invariant violated" : "internal error";
   return {
     exitCode: 70,
     text: `${what}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,

@@ -1,8 +1,9 @@
 /**
- * The composition root: the only file that knows every part. Opens the data directory, joins or founds the cluster,
- * runs the driver, serves HTTP, and ends the process when a promise can no longer be kept.
+ * The composition root: the only file that knows every component. Opens the data directory, bootstraps or
+ * joins the cluster, runs the driver, serves HTTP, and stops the process when it can no longer keep its
+ * guarantees.
  *
- *   open directory ─▶ listen for members ─▶ serve HTTP ─▶ (new, joining: found or join, write it down) ─▶ load the snapshot ─▶ drive
+ *    open directory ─▶ listen for peers ─▶ serve HTTP ─▶ (new node: bootstrap or join) ─▶ load state ─▶ drive
  */
 
 import { randomBytes } from "node:crypto";
@@ -63,44 +64,47 @@ export interface ServerOptions {
   readonly config: ClusterConfig;
   readonly id: string;
   readonly dataPath: string;
-  /** The version of this package, which status and metrics show. */
+  /** The package version, shown in the status and the metrics. */
   readonly version: string;
-  /** Writes one line for each event, for people and log collectors. */
+  /** Writes one log line per event. */
   readonly log: Logger;
-  /** Called at most once, when the server cannot go on. It must print the text and exit with the code. */
+  /** Called at most once, on a fatal error. Must print the message and exit with the given code. */
   readonly fail: (failure: ServerFailure) => void;
 }
 
 export interface Server {
   readonly httpPort: number;
   readonly peerPort: number;
-  /** Applies what may change while a node runs: the keys of `security`, and new certificates. */
+  /** Applies the settings that can change at runtime: the `security` keys and new certificates. */
   reload(config: ClusterConfig): void;
-  /** Says goodbye to the other members, ends what is under way, releases the data directory. May be called twice. */
+  /** Notifies the peers, finishes in-flight work and releases the data directory. Idempotent. */
   close(): Promise<void>;
 }
 
-/** Time between two looks at the files of certificates. */
-const renewEveryMs = 10_000;
-/** Time between two looks at missing members. */
-const looksEveryMs = 1_000;
-/** Proposals that may wait for the next batch before new ones are refused. */
+/** The interval between checks for new certificate files. */
+const certificateReloadMs = 10_000;
+/** The interval between checks for unreachable members. */
+const reachabilityCheckMs = 1_000;
+/** The maximum number of proposals waiting for the next batch. Further ones are rejected. */
 const queuedProposals = 20_000;
-/** The part of the heap that labels, owners and metadata may take. */
-const textsShare = 1 / 8;
-/** Notes have no lease, so they have a budget of their own: they must not crowd out sessions and claims. */
+/** The fraction of the heap that labels, owners and metadata may use. */
+const stringsShare = 1 / 8;
+/** Notes never expire, so they have their own budget and cannot crowd out sessions and claims. */
 const noteBytesMax = Math.floor(getHeapStatistics().heap_size_limit / 16);
-/** The part of the heap that claims may take without them. */
+/** The fraction of the heap that claims may use, excluding their labels, owners and metadata. */
 const claimsShare = 1 / 4;
 
-/** The servers for clients and the metrics. They are loaded while the data directory opens, which takes a while. */
-interface Answering {
+/**
+ * The client-facing servers and the metrics. These modules are imported while the data directory is opening,
+ * which is slow.
+ */
+interface FrontendModules {
   readonly RedisServer: typeof RedisServer;
   readonly createHttpServer: typeof createHttpServer;
   readonly createMetrics: typeof createMetrics;
 }
 
-async function loadAnswering(): Promise<Answering> {
+async function loadFrontendModules(): Promise<FrontendModules> {
   const [http, redis, metrics] = await Promise.all([
     import("./frontend/http/server.ts"),
     import("./frontend/redis/server.ts"),
@@ -109,22 +113,25 @@ async function loadAnswering(): Promise<Answering> {
   return { ...http, ...redis, ...metrics };
 }
 
-function whichDirectory({ dataPath, config, id }: ServerOptions): Parameters<typeof openDataDirectory>[0] {
+function directoryOptionsOf({ dataPath, config, id }: ServerOptions): Parameters<typeof openDataDirectory>[0] {
   return { path: dataPath, expect: { clusterName: config.clusterName, name: id } };
 }
 
-/** Rejects with DataDirectoryError (its exitCode), ListenError or HttpListenError (71), or a plain Error. */
+/**
+ * Starts a node. Rejects with DataDirectoryError (which has its own exit code), ListenError or
+ * HttpListenError (exit code 71), or a plain Error.
+ */
 export async function startServer(options: ServerOptions): Promise<Server> {
   const { config, id, log } = options;
   const self = config.members.find((member) => member.id === id);
-  if (self === undefined) throw new Error(`${id} is not among the members of the cluster file`);
+  if (self === undefined) throw new Error(`${id} is not listed under members in the cluster file`);
   const certificates = certificatesOf(options, self.http.host);
-  // Most of the time other threads read the directory, so this one can load the modules meanwhile.
-  const [directory, answering] = await Promise.all([
-    openDataDirectory({ ...whichDirectory(options), entriesBefore }),
-    loadAnswering(),
+  // Opening the directory runs mostly on other threads, so load the modules concurrently.
+  const [directory, modules] = await Promise.all([
+    openDataDirectory({ ...directoryOptionsOf(options), entriesBefore }),
+    loadFrontendModules(),
   ]);
-  const server = new RunningServer(options, self, answering, certificates);
+  const server = new RunningServer(options, self, modules, certificates);
   try {
     await server.start(directory);
   } catch (error) {
@@ -137,17 +144,23 @@ export async function startServer(options: ServerOptions): Promise<Server> {
   return server;
 }
 
-/** Throws CertificateError when they cannot be used. Undefined without `security.tls`. */
+/**
+ * Loads the node's certificates, or returns undefined if `security.tls` is not set. Throws CertificateError
+ * if they are invalid.
+ */
 function certificatesOf({ config, id, log }: ServerOptions, host: string): CertificateReloader | undefined {
   const { clusterName, security } = config;
   if (security.tls === undefined) return undefined;
   return new CertificateReloader({ folder: join(security.tls, id), self: { clusterName, id }, host, log });
 }
 
-const anyOne = { count: 1, isWanted: () => true };
-const oldestMs = 5_000;
+const firstOnly = { count: 1, isWanted: () => true };
+const oldestCacheMs = 5_000;
 
-/** `hold` and `wait`: the cluster times at which the oldest hold and the longest wait began. `atMs`: when this was looked up. */
+/**
+ * A cached scan result. `hold` and `wait` are the cluster times at which the oldest hold and the longest wait
+ * began. `atMs` is the time of the scan.
+ */
 interface Oldest {
   readonly atMs: number;
   readonly hold: number | undefined;
@@ -157,7 +170,7 @@ interface Oldest {
 class RunningServer implements Server {
   readonly #options: ServerOptions;
   readonly #self: MemberConfig;
-  readonly #answering: Answering;
+  readonly #answering: FrontendModules;
   readonly #addresses: Addresses;
   readonly #opening: StateLoader;
   #transport: TcpTransport | undefined;
@@ -166,32 +179,32 @@ class RunningServer implements Server {
   readonly #metrics: Metrics;
   #ticker: NodeJS.Timeout | undefined;
   readonly #certificates: CertificateReloader | undefined;
-  /** Looks for new certificates. */
+  /** The timer that checks for new certificates. */
   readonly #renewer: NodeJS.Timeout | undefined;
   readonly #refusals = new RateLimit(10, 60_000);
-  /** The security settings of the cluster file, as they were when it was last read. */
+  /** The security settings from the most recent read of the cluster file. */
   #security: ClusterConfig["security"];
-  #waitingFor = "the other founding members";
+  #waitingFor = "waiting for the other initial members";
   #isFailed = false;
   #closing: Promise<void> | undefined;
 
   constructor(
     options: ServerOptions,
     self: MemberConfig,
-    answering: Answering,
+    modules: FrontendModules,
     certificates?: CertificateReloader,
   ) {
     this.#options = options;
     this.#self = self;
-    this.#answering = answering;
+    this.#answering = modules;
     this.#security = options.config.security;
     this.#certificates = certificates;
     if (certificates !== undefined)
-      this.#renewer = setInterval(() => certificates.reload(), renewEveryMs).unref();
+      this.#renewer = setInterval(() => certificates.reload(), certificateReloadMs).unref();
     this.#addresses = new Addresses(options.config);
-    this.#opening = new StateLoader(whichDirectory(options), options.log);
-    this.#metrics = answering.createMetrics({ version: options.version, look: () => this.#sight() });
-    certificates?.follow((taken) => this.#metrics.noteCertificates(taken));
+    this.#opening = new StateLoader(directoryOptionsOf(options), options.log);
+    this.#metrics = modules.createMetrics({ version: options.version, look: () => this.#sight() });
+    certificates?.follow((loaded) => this.#metrics.noteCertificates(loaded));
   }
 
   get httpPort(): number {
@@ -202,22 +215,22 @@ class RunningServer implements Server {
     return this.#transport?.port ?? 0;
   }
 
-  /** TLS for both ports. */
+  /** The TLS settings for both ports. */
   get #tls(): PortTls | undefined {
     const certificates = this.#certificates;
     return certificates && { certificates, isPlainAllowed: () => this.#security.plain };
   }
 
-  #audit({ caller, status, ...facts }: AuditEntry): void {
-    // Refusals may come in thousands.
-    const isRefused = status === 401 || status === 403;
-    const sparing = isRefused ? this.#refusals.take(performance.now()) : {};
-    if (sparing === undefined) return;
+  #audit({ caller, status, ...fields }: AuditEntry): void {
+    // Rate-limit rejections, which can arrive by the thousand.
+    const isRejected = status === 401 || status === 403;
+    const suppression = isRejected ? this.#refusals.take(performance.now()) : {};
+    if (suppression === undefined) return;
     const { name, id } = caller;
-    this.#options.log("info", "audit", { who: name ?? "nobody", token: id, ...facts, status, ...sparing });
+    this.#options.log("info", "audit", { who: name ?? "nobody", token: id, ...fields, status, ...suppression });
   }
 
-  /** Undefined without access control: then everybody may do everything. */
+  /** Undefined if access control is disabled, in which case every caller has all permissions. */
   get #access(): AccessOptions | undefined {
     const { tls, anonymous } = this.#security;
     if (tls === undefined && anonymous === undefined) return undefined;
@@ -233,18 +246,18 @@ class RunningServer implements Server {
     this.#addresses.reload(config);
     this.#certificates?.reload();
     this.#options.log("info", "reloaded", {
-      text: "the keys of security in the cluster file, and certificates",
+      text: "reloaded the certificates and the security settings of the cluster file",
     });
     if (config.security.tls !== tls) {
-      const text = "security.tls has changed in the cluster file: it counts from the next start on";
+      const text = "security.tls changed in the cluster file: restart the node to apply it";
       this.#options.log("warn", "restart-needed", { text });
     }
   }
 
   async start(directory: Awaited<ReturnType<typeof openDataDirectory>>): Promise<void> {
     const { config, id, log } = this.#options;
-    // Tells other members the durable step before the state is loaded. A member that has seen a higher step would take this directory for
-    // an older copy.
+    // Report the durable step to peers even before the state is loaded. Otherwise, a peer that has seen a
+    // higher step would mistake this directory for an outdated copy.
     const founded = directory.kind === "founded" ? directory : undefined;
     this.#transport = await createTcpTransport({
       clusterName: config.clusterName,
@@ -261,8 +274,8 @@ class RunningServer implements Server {
       revision: () => this.#driver?.staleView().revision ?? 0,
       random: Math.random,
       tls: this.#tls,
-      // When a process claims the identity of a connected member, that member has B to show that it runs. The handshake of the process
-      // waits for this, so it gets more time.
+      // If a process claims the identity of a connected member, that member has one election timeout to prove
+      // that it is alive. The new handshake waits for the result, so its timeout must be longer.
       timing: {
         aliveWithinMs: config.timing.electionTimeoutMs,
         handshakeTimeoutMs: Math.max(3_000, 2 * config.timing.electionTimeoutMs),
@@ -272,7 +285,7 @@ class RunningServer implements Server {
         leaderLost: (member) => this.#guard(() => this.#driver?.leaderLost(member)),
         clients: (from, text) => this.#guard(() => this.#http?.hear(from, text)),
         cut: (member) => this.#http?.cut(member),
-        refused: (refusal) => this.#refused(refusal),
+        refused: (rejection) => this.#refused(rejection),
         notice: (level, text) => {
           if (this.#driver === undefined) this.#waitingFor = text;
           log(level, "peers", { text });
@@ -322,12 +335,15 @@ class RunningServer implements Server {
     void this.#openThenDrive(directory);
   }
 
-  /** While a large state is read, members and clients are answered, but only that the node is starting. */
+  /**
+   * Loads the state and starts the driver. While a large state is loading, peers and clients are only
+   * notified that the node is starting.
+   */
   async #openThenDrive(directory: NewDirectory | FoundedDirectory): Promise<void> {
     const { dataPath } = this.#options;
     try {
       const founded = directory.kind === "founded" ? directory : await this.#enterCluster(directory);
-      this.#waitingFor = "its snapshot is being read";
+      this.#waitingFor = "its snapshot is loading";
       const opened = await this.#opening.load(founded);
       if (opened.kind === "closed" || this.#isFailed) return;
       if (opened.kind === "failed") return this.#fail(opened.failure);
@@ -336,17 +352,17 @@ class RunningServer implements Server {
     } catch (error) {
       if (error instanceof BackupError && error.kind === "newer")
         return this.#fail(newerVersionFailure(dataPath, error));
-      this.#fail({ exitCode: 70, text: `the node could not be started: ${errorText(error)}` });
+      this.#fail({ exitCode: 70, text: `the node failed to start: ${errorText(error)}` });
     }
   }
 
-  /** Waits for the cluster that a new node founds or joins, and records it on disk. */
+  /** Waits until a new node has bootstrapped or joined a cluster, and records that cluster on disk. */
   async #enterCluster(directory: NewDirectory): Promise<FoundedDirectory> {
     const foundation = await present(this.#transport, "the transport").foundation();
     const founded = await this.#opening.bind(directory, foundation);
     const { clusterId, roster, since } = foundation;
-    const facts = since === 0 ? { members: rosterMembers(roster) } : { since };
-    this.#options.log("info", founded.identity.state, { clusterId, ...facts });
+    const fields = since === 0 ? { members: rosterMembers(roster) } : { since };
+    this.#options.log("info", founded.identity.state, { clusterId, ...fields });
     return founded;
   }
 
@@ -367,7 +383,7 @@ class RunningServer implements Server {
       monotonicMs,
       quietMs: () => this.#driver?.status().quietMs,
     });
-    const lateness = new StallDetector({
+    const stallDetector = new StallDetector({
       say: log,
       tickMs,
       slowWriteMs: electionTimeoutMs / 2,
@@ -390,12 +406,12 @@ class RunningServer implements Server {
       founders: identity.state === "founded" ? rosterMembers(identity.founders ?? {}) : [],
       prng: createPrng(randomBytes(6).readUIntBE(0, 6)),
       storage: withWrites(storage, (step, done) => {
-        const begunMs = performance.now();
+        const startMs = performance.now();
         storage.write(step, (error) => {
-          const ms = performance.now() - begunMs;
+          const ms = performance.now() - startMs;
           if (error === undefined) {
             this.#metrics.noteWrite(step.entries.length, ms);
-            lateness.noteWrite(step.entries.length, ms);
+            stallDetector.noteWrite(step.entries.length, ms);
           }
           done(error);
         });
@@ -411,7 +427,7 @@ class RunningServer implements Server {
         snapshotEveryBytes: config.node.snapshotEveryBytes,
         snapshotPartBytes: snapshotPartBytesMax,
         queuedProposals,
-        texts: getHeapStatistics().heap_size_limit * textsShare,
+        texts: getHeapStatistics().heap_size_limit * stringsShare,
         claimBytes: getHeapStatistics().heap_size_limit * claimsShare,
       },
       host: {
@@ -429,7 +445,8 @@ class RunningServer implements Server {
         },
         applied: (entry, outcome, changes, state) => {
           this.#metrics.noteApplied(entry, outcome, changes, state);
-          // All members apply the same entries. So only the leader logs what they did, and only for entries of its own term.
+          // All members apply the same entries, so only the leader logs their effects, and only for entries
+          // of its own term.
           if (entry.term === driver.term && driver.notLeading() === undefined)
             eventLog.noteApplied(entry.index, outcome, changes);
         },
@@ -445,21 +462,23 @@ class RunningServer implements Server {
       },
     });
     this.#driver = driver;
-    const absence = new ReachabilityLog({ say: log, monotonicMs });
-    const ticksBetweenLooks = Math.max(1, Math.round(looksEveryMs / tickMs));
+    const reachabilityLog = new ReachabilityLog({ say: log, monotonicMs });
+    const ticksPerCheck = Math.max(1, Math.round(reachabilityCheckMs / tickMs));
     let ticks = 0;
     this.#ticker = setInterval(() => {
-      const tick = lateness.noteTick();
+      const tick = stallDetector.noteTick();
       this.#metrics.noteTick(tick);
-      if (++ticks % ticksBetweenLooks === 0) absence.check(driver.status());
-      const count = (): void => this.#guard(() => this.#driver?.tick());
-      // After a stall the sockets hold a backlog: it is read first, then one tick counts, however many were missed.
-      if (tick.lateMs < tickMs / 2) count();
-      else setImmediate(count);
+      if (++ticks % ticksPerCheck === 0) reachabilityLog.check(driver.status());
+      const deliverTick = (): void => this.#guard(() => this.#driver?.tick());
+      // After a stall, drain the socket backlog first. Then deliver a single tick, however many were missed.
+      if (tick.lateMs < tickMs / 2) deliverTick();
+      else setImmediate(deliverTick);
     }, tickMs);
   }
 
-  /** Tells the transport the members and their addresses. The transport tries the address of the cluster file before these. */
+  /**
+   * Passes the members and their addresses to the transport, which tries the cluster file's address first.
+   */
   #reconfigured(committed: ConfigurationAt | undefined, newest: ConfigurationAt): void {
     this.#addresses.configuration = newest.configuration;
     const ids = committed === undefined ? [] : replicasOf(committed.configuration);
@@ -474,26 +493,26 @@ class RunningServer implements Server {
   #otherLeader(): { readonly member: string; readonly takesClients: boolean } | undefined {
     const member = this.#driver?.leader;
     const takesClients = member === undefined ? undefined : this.#transport?.takesClients(member);
-    // A leader that has just died is not connected, and this node may not know yet that it is dead.
+    // A leader that has just crashed is disconnected, although Raft may still consider it the leader.
     return member === undefined || takesClients === undefined ? undefined : { member, takesClients };
   }
 
-  #urlOf(who: string): string | undefined {
+  #urlOf(idOrName: string): string | undefined {
     const { directory } = this.#opening;
     const id = directory && identityMember(directory.identity);
     return this.#addresses.urlOf(
-      who,
+      idOrName,
       { name: this.#self.id, id },
       { leader: this.#driver?.leader, httpOf: (member) => this.#transport?.httpOf(member) },
     );
   }
 
   /**
-   * Ends this node after a committed configuration has removed it. The removal is recorded first, so that no later start takes part.
-   * Then the last messages of the core have time to leave, because one may ask another member to lead. For `sendOnMs`, all clients
-   * are redirected to a member.
+   * Shuts this node down after a committed configuration has removed it. Records the removal first, so that a
+   * restart cannot rejoin the cluster. Then allows time for Raft's last messages to be sent, because one may
+   * transfer leadership. Finally, redirects all clients to another member for `redirectMs`.
    */
-  async #leave(text: string, sendOnMs = 0): Promise<void> {
+  async #leave(text: string, redirectMs = 0): Promise<void> {
     this.#driver?.stop();
     try {
       this.#opening.directory?.markRemoved();
@@ -503,20 +522,23 @@ class RunningServer implements Server {
     clearInterval(this.#ticker);
     const closing = this.#transport?.close();
     await Promise.race([closing, new Promise((resolve) => setTimeout(resolve, leaveMsMax))]);
-    if (sendOnMs > 0) {
+    if (redirectMs > 0) {
       this.#options.log("info", "leaving", {
-        text: "no member any more: sends clients to the others",
-        ms: sendOnMs,
+        text: "removed from the cluster; redirecting clients to the remaining members",
+        ms: redirectMs,
       });
-      await new Promise((resolve) => setTimeout(resolve, sendOnMs));
+      await new Promise((resolve) => setTimeout(resolve, redirectMs));
     }
     this.#fail({ exitCode: 72, text });
   }
 
-  /** Long enough for each session to be renewed once: its client may know no other node. */
+  /**
+   * Returns how long to keep redirecting clients: long enough for every session to renew once, because its
+   * client may know no other node.
+   */
   #sendOnMs(): number {
     const ttls = this.#driver?.staleView().state.ttlCounts.keys() ?? [];
-    return Math.min(Math.ceil(Math.max(0, ...ttls) / 3) + 1_000, sendOnMsMax);
+    return Math.min(Math.ceil(Math.max(0, ...ttls) / 3) + 1_000, redirectMsMax);
   }
 
   #oldest: Oldest = { atMs: -Infinity, hold: undefined, wait: undefined };
@@ -525,21 +547,22 @@ class RunningServer implements Server {
     const driver = this.#driver;
     if (driver === undefined) return undefined;
     const { state, clusterTimeMs } = driver.leaderView() ?? driver.staleView();
-    // With very many locks a look takes long, and a second collector may ask right after the first.
-    if (performance.now() - this.#oldest.atMs > oldestMs)
+    // Cache the result: the scan is slow with very many locks, and a second scraper may follow right after
+    // the first.
+    if (performance.now() - this.#oldest.atMs > oldestCacheMs)
       this.#oldest = {
         atMs: performance.now(),
-        hold: oldestHolds(state, anyOne).map(sinceOf)[0],
-        wait: oldestWaits(state, anyOne).map(sinceOf)[0],
+        hold: oldestHolds(state, firstOnly).map(sinceOf)[0],
+        wait: oldestWaits(state, firstOnly).map(sinceOf)[0],
       };
-    const agoOf = (since = clusterTimeMs): number => Math.max(0, clusterTimeMs - since);
+    const ageOf = (since = clusterTimeMs): number => Math.max(0, clusterTimeMs - since);
     return {
       status: driver.status(),
       sessions: countSessions(state),
       claimsHeld: state.heldCount,
       claimsWaiting: state.waitingCount,
-      oldestHoldMs: agoOf(this.#oldest.hold),
-      longestWaitMs: agoOf(this.#oldest.wait),
+      oldestHoldMs: ageOf(this.#oldest.hold),
+      longestWaitMs: ageOf(this.#oldest.wait),
       locks: state.resources.size - state.semaphoreCount,
       semaphores: state.semaphoreCount,
       notes: state.notes.size,
@@ -552,23 +575,23 @@ class RunningServer implements Server {
     };
   }
 
-  /** Runs an input of the driver; a broken invariant ends the process. */
+  /** Runs a driver input. An invariant violation stops the process. */
   #guard(input: () => void): void {
     if (this.#isFailed) return;
     try {
       input();
     } catch (error) {
-      const isOutgrown = error instanceof NewerVersionError;
-      this.#fail(isOutgrown ? newerVersionFailure(this.#options.dataPath, error) : bugFailure(error));
+      const isNewerVersion = error instanceof NewerVersionError;
+      this.#fail(isNewerVersion ? newerVersionFailure(this.#options.dataPath, error) : bugFailure(error));
     }
   }
 
-  #refused(refusal: TransportRefusal): void {
-    if (refusal.code === "removed") return void this.#leave(refusal.text);
-    // Only a node that wants to found a cluster is refused with these.
-    if (refusal.code === "reinitialised" || refusal.code === "not-a-member")
+  #refused(rejection: TransportRefusal): void {
+    if (rejection.code === "removed") return void this.#leave(rejection.text);
+    // These codes are sent only to a node that is trying to bootstrap a cluster.
+    if (rejection.code === "reinitialised" || rejection.code === "not-a-member")
       recordLate(this.#options.dataPath, Date.now());
-    this.#fail(refusal);
+    this.#fail(rejection);
   }
 
   #fail({ exitCode, text }: ServerFailure): void {
@@ -601,8 +624,8 @@ class RunningServer implements Server {
   }
 }
 
-/** How long the last messages of a removed member may take to leave. */
+/** The time allowed for a removed member's last messages to be sent. */
 const leaveMsMax = 500;
 
-/** A removed node redirects its clients for this time at most. */
-const sendOnMsMax = 30_000;
+/** The maximum time for which a removed node redirects its clients. */
+const redirectMsMax = 30_000;

@@ -1,7 +1,7 @@
 /**
- * Gets the state that a node starts with from its data directory. A new directory is bound to its cluster first, and filled from a
- * backup if it was made for one. If the newest snapshot is damaged, the directory is opened again with all of its log, because the
- * snapshot before may be usable.
+ * Loads a node's initial state from its data directory. A new directory is first bound to its cluster, and
+ * seeded from a backup if it was initialized with one. If the latest snapshot is corrupt, reopens the
+ * directory with its whole log, because the previous snapshot may still be usable.
  */
 
 import { crc32 } from "node:zlib";
@@ -30,7 +30,7 @@ export type Opened =
       readonly maker: SnapshotMaker;
       readonly start: StartState;
     }
-  /** `close` was called meanwhile. */
+  /** `close` was called during loading. */
   | { readonly kind: "closed" }
   | { readonly kind: "failed"; readonly failure: ServerFailure };
 
@@ -41,16 +41,18 @@ export class StateLoader {
   readonly #log: Logger;
   #files: SnapshotFiles | undefined;
   #maker: SnapshotMaker | undefined;
-  /** The directory is being opened again, and `close` must wait for it. */
+  /** Set while the directory is being reopened, which `close` must wait for. */
   #again: Promise<FoundedDirectory> | undefined;
   #isClosed = false;
 
-  constructor(which: Parameters<typeof openDataDirectory>[0], log: Logger) {
-    this.#which = which;
+  constructor(directoryOptions: Parameters<typeof openDataDirectory>[0], log: Logger) {
+    this.#which = directoryOptions;
     this.#log = log;
   }
 
-  /** Rejects with BackupError when the backup of a restored cluster cannot be used. */
+  /**
+   * Binds a new directory to its cluster. Rejects with BackupError if the backup to restore from is unusable.
+   */
   async bind(
     directory: NewDirectory,
     { clusterId, roster: founders, since }: Foundation,
@@ -59,7 +61,7 @@ export class StateLoader {
     return directory.bind({ clusterId, founders, since }, start);
   }
 
-  /** Writes the backup as the first snapshot. The log begins after it. */
+  /** Writes the backup as the first snapshot, and returns the boundary after which the log starts. */
   async #restore(
     { identity, backupPath, snapshotsPath }: NewDirectory,
     cluster: { readonly clusterId: string; readonly founders: Roster },
@@ -105,8 +107,8 @@ export class StateLoader {
   }
 
   /**
-   * Opens the directory again, because the newest snapshot cannot be used. The one before it may be usable, but needs more of the log than
-   * was read.
+   * Reopens the directory after the latest snapshot turned out to be unusable. The previous snapshot may
+   * work, but needs more of the log than was loaded.
    */
   async #loadAll(why: string): Promise<Opened> {
     this.#log("warn", "reads-whole-log", { why });
@@ -114,7 +116,7 @@ export class StateLoader {
       await this.#closeFiles();
       if (this.#isClosed) return { kind: "closed" };
       this.#again = openDataDirectory(this.#which).then((directory) => {
-        assert(directory.kind === "founded", "a directory stays founded");
+        assert(directory.kind === "founded", "a bootstrapped directory stays bootstrapped");
         this.directory = directory;
         return directory;
       });
@@ -132,7 +134,7 @@ export class StateLoader {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    // If this fails, `#loadAll` reports why.
+    // `#loadAll` reports a failure to reopen.
     await this.#again?.catch(() => undefined);
     await this.#closeFiles();
   }
