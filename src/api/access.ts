@@ -1,18 +1,24 @@
-/** The rights of a caller. Pure. Blanks around a name make no difference, because they make no other lock either. */
+/**
+ * Role-based permission checks. Pure. Whitespace around a name is ignored, because the trimmed name
+ * identifies the same lock.
+ */
 import { trimName } from "../base/trim-name.ts";
 import { guardedNameOf } from "./names.ts";
 
-/** Each role also has the rights of the roles before it. `none`: only health checks. */
+/** Each role includes the permissions of the roles before it. `none` allows only health checks. */
 export const roles = ["none", "monitor", "read", "acquire", "operate", "admin"] as const;
 
 export type Role = (typeof roles)[number];
 
-/** True when a caller with the role `has` may do what needs the role `needed`. */
+/** Returns true if the role `has` includes the role `needed`. */
 export function isAllowed(has: Role, needed: Role): boolean {
   return roles.indexOf(has) >= roles.indexOf(needed);
 }
 
-/** A role for locks and semaphores. `names` is `*` for all of them, `billing/` for all below this prefix, or a single name. */
+/**
+ * A role on a set of locks and semaphores. `names` is `*` for all names, a prefix such as `billing/`, or a
+ * single name.
+ */
 export interface Grant {
   readonly role: Role;
   readonly names: string;
@@ -20,41 +26,50 @@ export interface Grant {
 
 export const allNames = "*";
 
-/** The name of the token that `holdfast cert` makes. */
+/** Name of the initial admin token, which `holdfast cert` creates. */
 export const firstToken = "admin";
 
-/** The sender of a request, as far as its token proves who it is. */
+/** The sender of a request, as authenticated by its token. */
 export interface Caller {
   readonly grants: readonly Grant[];
-  /** The name of its token. Undefined for a caller without one. */
+  /** Token name. Undefined for an anonymous caller. */
   readonly name?: string;
-  /** The public part of its token, for logs. */
+  /** Public part of the token, safe to log. */
   readonly id?: string;
   /**
-   * Separates its sessions from those of other tokens. Undefined for the first token and for callers without one, which share their
-   * sessions.
+   * Namespace that isolates this token's sessions from those of other tokens. Undefined for the initial admin
+   * token and for anonymous callers, which share one namespace.
    */
   readonly realm?: string;
-  /** When its token expires. After that, the caller may still release what it holds. */
+  /** Token expiry time. After expiry, the caller may still release what it holds. */
   readonly expiresWallMs?: number | undefined;
-  /** This node does not know the token, or has just begun to lead and does not know yet whether it was deleted. */
+  /**
+   * Set if this node does not know the token, or has just become leader and cannot yet tell whether the token
+   * was deleted.
+   */
   readonly isUnsure?: true;
 }
 
-/** True when the caller has this role for `name`, or for all names if `name` is `*`. Without `name`: for at least one name. */
+/**
+ * Returns true if the caller has the role on `name`, or on all names if `name` is `*`. If `name` is omitted,
+ * the role on any one name suffices.
+ */
 export function hasRole({ grants }: Caller, needed: Role, name?: string): boolean {
-  const meant = name === undefined ? undefined : trimName(name);
+  const trimmed = name === undefined ? undefined : trimName(name);
   return grants.some(
-    ({ role, names }) => isAllowed(role, needed) && (meant === undefined || covers(meantNames(names), meant)),
+    ({ role, names }) => isAllowed(role, needed) && (trimmed === undefined || covers(trimPattern(names), trimmed)),
   );
 }
 
-/** Tells for which names the caller has this role. It takes the same time for a caller with many grants. */
+/**
+ * Returns a predicate that tests whether the caller has the role on a name. Its cost does not grow with the
+ * number of grants.
+ */
 export function rightTo({ grants }: Caller, needed: Role): (name: string) => boolean {
   const granted = grants.filter(({ role }) => isAllowed(role, needed));
-  const names = new Set(granted.map((grant) => meantNames(grant.names)));
+  const names = new Set(granted.map((grant) => trimPattern(grant.names)));
   if (names.has(allNames)) return () => true;
-  const prefixes = [...names].filter((one) => one.endsWith("/"));
+  const prefixes = [...names].filter((pattern) => pattern.endsWith("/"));
   const lengths = [...new Set(prefixes.map(({ length }) => length))];
   return (given) => {
     const name = trimName(given);
@@ -66,19 +81,23 @@ export function rightTo({ grants }: Caller, needed: Role): (name: string) => boo
   };
 }
 
-/** Of a grant. */
-function meantNames(names: string): string {
+/** Trims the name or prefix of a grant. */
+function trimPattern(names: string): string {
   return names.endsWith("/") ? `${trimName(names.slice(0, -1))}/` : trimName(names);
 }
 
 function covers(names: string, name: string): boolean {
   if (names === allNames || names === name) return true;
-  // A grant for one lock includes its guards, without which its `--once` jobs could not run under a named holder.
+  // A grant on one lock also covers its guard locks, which `--once` jobs need in order to run under a named
+  // holder.
   return names.endsWith("/") ? name.startsWith(names) : names === guardedNameOf(name);
 }
 
-/** The names for which the caller has this role, once each. Undefined when one of its grants is for a prefix or for all names. */
+/**
+ * Returns the distinct names on which the caller has the role, or undefined if a grant covers a prefix or all
+ * names.
+ */
 export function singleNames({ grants }: Caller, needed: Role): readonly string[] | undefined {
-  const names = grants.filter(({ role }) => isAllowed(role, needed)).map((grant) => meantNames(grant.names));
-  return names.some((one) => one === allNames || one.endsWith("/")) ? undefined : [...new Set(names)];
+  const names = grants.filter(({ role }) => isAllowed(role, needed)).map((grant) => trimPattern(grant.names));
+  return names.some((pattern) => pattern === allNames || pattern.endsWith("/")) ? undefined : [...new Set(names)];
 }

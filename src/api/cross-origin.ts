@@ -1,16 +1,16 @@
 /**
- * Finds requests that a browser may have sent for a foreign web page. Any page can make a browser send requests to the machine on which the
- * browser runs. If the name of the page's host was made to point to that machine (DNS rebinding), the page can also read the answers. Hosts
- * and origins are parsed and compared as a whole, never by how they begin. Pure.
+ * Detects cross-origin browser requests. Any web page can make a browser send requests to the browser's own
+ * machine, and with DNS rebinding the page can also read the responses. Hosts and origins are parsed and
+ * compared in full, never by prefix. Pure.
  */
 import type { ErrorCode } from "./errors.ts";
 
-/** The parts of a request that tell where it was sent, and for which page. */
+/** The request fields that identify its target host and the page that sent it. */
 export interface Caller {
-  /** The host and port to which the request was sent: those of an absolute URL, else the header `Host`. */
+  /** Target host and port, from an absolute URL or else the `Host` header. */
   readonly authority: string | undefined;
   readonly origin: string | undefined;
-  /** The header `Sec-Fetch-Site`. */
+  /** The `Sec-Fetch-Site` header. */
   readonly fetchSite: string | undefined;
 }
 
@@ -19,29 +19,30 @@ export interface CallerFault {
   readonly detail: string;
 }
 
-/** The key of the cluster file that names more hosts. */
+/** Cluster file key that lists additional allowed hosts. */
 const hostsKey = "security.hosts";
 
 /**
- * Undefined when the request is allowed. `isKnownHost` is called for names only, in lower case. IP addresses and `localhost` are always
- * accepted, because no other site can make a browser send them as its own name.
+ * Returns why the request must be rejected, or undefined if it is allowed. `isKnownHost` is called only with
+ * lowercase host names. IP addresses and `localhost` are always accepted, because DNS rebinding cannot
+ * produce them.
  */
 export function callerFault(
   { authority, origin, fetchSite }: Caller,
   isKnownHost: (name: string) => boolean,
 ): CallerFault | undefined {
-  const place = readAuthority(authority ?? "");
-  if (place === undefined || !(isAddress(place.host) || isLocal(place.host) || isKnownHost(place.host)))
-    return { code: "unknown-host", detail: unknownHostText(authority, place) };
-  if (origin !== undefined && !isOriginAt(origin, place))
-    return { code: "foreign-origin", detail: "A web page of another origin may not ask this node." };
+  const target = readAuthority(authority ?? "");
+  if (target === undefined || !(isAddress(target.host) || isLocal(target.host) || isKnownHost(target.host)))
+    return { code: "unknown-host", detail: formatUnknownHost(authority, target) };
+  if (origin !== undefined && !isOriginAt(origin, target))
+    return { code: "foreign-origin", detail: "Requests from a web page of another origin are not allowed." };
   if (fetchSite !== undefined && /\b(cross|same)-site\b/i.test(fetchSite))
-    return { code: "foreign-origin", detail: "A web page of another site may not ask this node." };
+    return { code: "foreign-origin", detail: "Requests from a web page of another site are not allowed." };
   return undefined;
 }
 
 interface Authority {
-  /** In lower case, without a final dot; an IPv6 address in its brackets. */
+  /** Lowercase, without a trailing dot. An IPv6 address keeps its brackets. */
   readonly host: string;
   readonly port: string | undefined;
 }
@@ -63,17 +64,20 @@ function isLocal(host: string): boolean {
   return host === "localhost" || host.endsWith(".localhost");
 }
 
-/** True when the page came from this host and port. The schemes may differ, because a proxy may speak TLS where this node does not. */
+/**
+ * Returns true if the origin matches this host and port. The schemes may differ, because a proxy may
+ * terminate TLS.
+ */
 function isOriginAt(origin: string, { host, port }: Authority): boolean {
   const [, scheme, authority] = /^(https?):\/\/(.*)$/i.exec(origin.trim()) ?? [];
   const from = readAuthority(authority ?? "");
   if (scheme === undefined || from === undefined) return false;
-  const usual = scheme.toLowerCase() === "https" ? "443" : "80";
-  return from.host === host && (from.port ?? usual) === (port ?? usual);
+  const defaultPort = scheme.toLowerCase() === "https" ? "443" : "80";
+  return from.host === host && (from.port ?? defaultPort) === (port ?? defaultPort);
 }
 
-function unknownHostText(authority: string | undefined, place: Authority | undefined): string {
-  if (place === undefined && (authority ?? "") === "") return "The request names no host.";
-  const shown = JSON.stringify((place?.host ?? authority ?? "").slice(0, 100));
-  return `This node does not know the host name ${shown}. If it is yours, add it to ${hostsKey} in the cluster file of each node.`;
+function formatUnknownHost(authority: string | undefined, target: Authority | undefined): string {
+  if (target === undefined && (authority ?? "") === "") return "The request has no Host header.";
+  const shown = JSON.stringify((target?.host ?? authority ?? "").slice(0, 100));
+  return `Host name ${shown} is not allowed. If the name is yours, add it to ${hostsKey} in the cluster file of each node.`;
 }

@@ -1,18 +1,19 @@
 /**
- * The catalogue of errors: every code that an answer may have, with its status and meaning. The server takes its answers from this table,
- * clients decide by it, and docs/API.md prints it (a test proves the two equal). "Held by another client" and "cannot reach a quorum" never
- * share a code; "unknown whether it happened" has its own.
+ * The error catalog: every error code that a response can carry, with its status and meaning. The server
+ * builds error responses from this table, clients base their retries on it, and a test keeps docs/API.md in
+ * sync with it. "Held by another client" and "cannot reach a quorum" never share a code, and "outcome
+ * unknown" has its own.
  */
 
-/** One row. `retryable`: the same request, with the same ids, may succeed later without a change. */
+/** One catalog entry. `retryable` means that the same request, with the same IDs, may succeed later. */
 export interface ErrorEntry {
   readonly status: number;
-  /** Short, and always the same for one code. */
+  /** Short summary, constant for each code. */
   readonly title: string;
   readonly retryable: boolean;
-  /** How long to wait before a retry, milliseconds; absent: no advice. */
+  /** Suggested delay before a retry, if any. */
   readonly retryAfterMs?: number;
-  /** One sentence: what it means and what to do. */
+  /** The cause, followed by the remedy. */
   readonly meaning: string;
 }
 
@@ -21,290 +22,290 @@ export type ErrorCode = keyof typeof errorCatalogue;
 export const errorCatalogue = {
   "not-leader": {
     status: 307,
-    title: "Another node leads",
+    title: "Not the leader",
     retryable: true,
-    meaning: "Follow `Location` with the same method and body; nothing was done here.",
+    meaning: "This node is a follower. Remedy: Resend the same method and body to `Location`.",
   },
   "bad-request": {
     status: 400,
-    title: "The request cannot be read",
+    title: "Malformed request",
     retryable: false,
-    meaning: "The body is not JSON, the URL is malformed, or the session id is missing.",
+    meaning: "Invalid JSON, a malformed URL, or no session ID. Remedy: Correct the request.",
   },
   unauthenticated: {
     status: 401,
-    title: "A token is missing or not known",
+    title: "Authentication required",
     retryable: false,
-    meaning: "`reason` says why: `missing`, `malformed` (cut off) or `unknown`. Nothing was done.",
+    meaning: "The token is `missing`, `malformed` (truncated) or `unknown`; see `reason`. Remedy: Send a valid token in `Holdfast-Token`.",
   },
   forbidden: {
     status: 403,
-    title: "The token has too few rights",
+    title: "Permission denied",
     retryable: false,
     meaning:
-      "`needs` says which role is missing, and for which names; `GET /v1/whoami` shows those there are. Nothing was done.",
+      "The token lacks the role given in `needs`. Remedy: Check its permissions with `GET /v1/whoami`.",
   },
   "not-holder": {
     status: 403,
-    title: "The claim belongs to another session",
+    title: "Claim belongs to another session",
     retryable: false,
-    meaning: "Only the session that made a claim may release, cancel or shrink it.",
+    meaning: "Only the session that created a claim can release, cancel or shrink it. Remedy: Use that session, or revoke the claim.",
   },
   "foreign-origin": {
     status: 403,
-    title: "A web page of another origin asks",
+    title: "Cross-origin request rejected",
     retryable: false,
     meaning:
-      "A browser sent this for a page that is not this node's own (`Origin`, `Sec-Fetch-Site`); nothing was done.",
+      "A browser sent the request from another origin (`Origin`, `Sec-Fetch-Site`). Remedy: Call the API from your backend.",
   },
   "not-found": {
     status: 404,
-    title: "There is no such thing",
+    title: "Not found",
     retryable: false,
-    meaning: "No such route or verb, or a session or claim that the cluster does not know (any more).",
+    meaning: "The route or object does not exist, or the session or claim ended too long ago. Remedy: Check the path and the ID.",
   },
   "method-not-allowed": {
     status: 405,
-    title: "This path has no such method",
+    title: "Method not allowed",
     retryable: false,
-    meaning: "`Allow` lists the methods that the path has.",
+    meaning: "The path does not support this method. Remedy: Use one listed in `Allow`.",
   },
   "request-timeout": {
     status: 408,
-    title: "The request arrived too slowly",
+    title: "Request timed out",
     retryable: true,
-    meaning: "Headers must arrive within 5 s and the whole request within 10 s; nothing was done.",
+    meaning: "The headers took more than 5 s to arrive, or the request more than 10 s. Remedy: Retry.",
   },
   "session-conflict": {
     status: 409,
-    title: "The session id stands for another session",
+    title: "Session ID in use",
     retryable: false,
-    meaning: "A live session has this id with another ttl, lock-delay, label or metadata; choose another id.",
+    meaning: "A live session has this ID with a different TTL, lock-delay, label or metadata. Remedy: Use a new ID.",
   },
   "claim-conflict": {
     status: 409,
-    title: "The claim id stands for another claim",
+    title: "Claim ID in use",
     retryable: false,
     meaning:
-      "Another session or another lock was asked for under this id, or (`forgotten`) it is too old to be remembered; nothing was done.",
+      "The ID was used for a different session or resource, or is too old to check (`forgotten`). Remedy: Use a new ID.",
   },
   "claim-ended": {
     status: 409,
-    title: "The claim was released or cancelled",
+    title: "Claim already ended",
     retryable: false,
-    meaning: "An ended claim is never granted again; acquire under a new id.",
+    meaning: "The claim was released or cancelled. Remedy: Acquire again with a new ID.",
   },
   "claim-lost": {
     status: 409,
-    title: "The hold ended before its holder gave it up",
+    title: "Lock lost",
     retryable: false,
-    meaning: "The claim was held and then lost (`reason`): work done under it may have run unprotected.",
+    meaning: "The hold ended before it was released; see `reason`. Remedy: Stop. Work done under it may have run unprotected.",
   },
   "note-conflict": {
     status: 409,
-    title: "The claim has changed since you looked",
+    title: "Note not written",
     retryable: false,
     meaning:
-      "The note was written, or the claim changed otherwise, after the revision in `seen`; nothing was written. `claim` is how it is now.",
+      "The claim changed after the revision in `seen`. Remedy: Check its current state in `claim`.",
   },
   "note-changed": {
     status: 409,
-    title: "The note is not the one to replace",
+    title: "Note mismatch",
     retryable: false,
-    meaning: "The note differs from `replaces`; nothing was written. `claim` has the current note.",
+    meaning: "The note differs from `replaces`, so it was not written. Remedy: Check the current note in `claim`.",
   },
   "already-held": {
     status: 409,
-    title: "The owner holds it already",
+    title: "Lock already held by this owner",
     retryable: false,
     meaning:
-      "The same `owner` of the session has this lock in a mode that covers the one asked for; `claim` is that hold. Go on under it.",
+      "The `owner` holds the lock in a mode that covers this request. Remedy: Use the existing hold, returned in `claim`.",
   },
   "already-waiting": {
     status: 409,
-    title: "The owner waits already",
+    title: "Owner already waiting",
     retryable: false,
     meaning:
-      "An owner waits for one thing at a time; `claim` is what it waits for. Use another owner, or release it.",
+      "An `owner` can have only one waiting claim. Remedy: Cancel the one in `claim`, or use a different owner.",
   },
   deadlock: {
     status: 409,
-    title: "The wait would never end",
+    title: "Deadlock detected",
     retryable: false,
     meaning:
-      "`blockedBy` is the circle: each has what the one before waits for, and the last one is what this `owner` has. Nobody lost anything. Give that back, and ask again.",
+      "Waiting would complete the cycle in `blockedBy`. No lock was lost. Remedy: Release the last claim listed, which is yours, and acquire again.",
   },
   superseded: {
     status: 409,
-    title: "A newer claim waits in its place",
+    title: "Superseded by a newer claim",
     retryable: false,
     meaning:
-      "`blockedBy` has that claim. Both named the same `latest`, so only the newer one is to be granted.",
+      "The claim in `blockedBy` has the same `latest` key and replaced this one. Remedy: Usually nothing.",
   },
   "kind-mismatch": {
     status: 409,
-    title: "The name stands for a thing of the other kind",
+    title: "Wrong resource type",
     retryable: false,
-    meaning: "`is` says what it is, a lock or a semaphore, as long as it has state; choose another name.",
+    meaning: "A lock and a semaphore cannot share a name; `is` gives the current type. Remedy: Use a different name.",
   },
   "capacity-conflict": {
     status: 409,
-    title: "The semaphore has another capacity",
+    title: "Capacity mismatch",
     retryable: false,
-    meaning: "`capacity` is what it has. Name none or that one, or change it with a PUT.",
+    meaning: "The semaphore exists with the capacity given in `capacity`. Remedy: Omit the field, match it, or resize with `PUT`.",
   },
   "in-use": {
     status: 409,
-    title: "The semaphore is held or waited for",
+    title: "Semaphore in use",
     retryable: false,
     meaning:
-      "It can be deleted when its last claim has ended; a PUT with capacity 0 lets nobody in meanwhile.",
+      "The semaphore has holders or waiters. Remedy: Wait for them to finish. Capacity 0 blocks new grants.",
   },
   "config-conflict": {
     status: 409,
-    title: "The cluster's members do not allow this now",
+    title: "Cluster cannot make this change now",
     retryable: false,
     meaning:
-      "A hand-over or a change of the members cannot start (`reason`): one is running, a majority would not answer, " +
-      "nobody of that name waits to join, or the members are others than the caller knows. Or (`version`) not every member " +
-      "is known to have the release that this takes.",
+      "See `reason`: another change is running, quorum would be lost, the node is not waiting to join, " +
+      "the membership has changed, or a member may run an older release (`version`). " +
+      "Remedy: Check `holdfast cluster status`.",
   },
   "session-expired": {
     status: 410,
-    title: "The session has ended",
+    title: "Session ended",
     retryable: false,
     meaning:
-      "It expired, was closed or was killed (`ended` says when and why); nothing of it is held. Open a new session.",
+      "The session expired, was closed or was killed; see `ended`. It holds nothing. Remedy: Open a new session.",
   },
   "too-large": {
     status: 413,
-    title: "The body is too large",
+    title: "Request body too large",
     retryable: false,
     meaning:
-      "A body may have 64 KiB (the node's `bodyBytes`), a batch 1 MiB (`batchBytes`) and 256 operations.",
+      "The body exceeds `node.bodyBytes` (64 KiB), or a batch exceeds `node.batchBytes` (1 MiB) or 256 operations. Remedy: Send less.",
   },
   "uri-too-long": {
     status: 414,
-    title: "The URL is too long",
+    title: "URL too long",
     retryable: false,
-    meaning: "Path and query may have 4 096 characters.",
+    meaning: "Path and query exceed 4,096 characters. Remedy: Shorten them.",
   },
   "unsupported-media-type": {
     status: 415,
-    title: "The body is not declared as JSON",
+    title: "Unsupported media type",
     retryable: false,
     meaning:
-      "Send the header `Content-Type: application/json` (curl: `-H 'content-type: application/json'`).",
+      "The body is not declared as JSON. Remedy: Send `Content-Type: application/json`.",
   },
   "unknown-host": {
     status: 421,
-    title: "This node is not known by that name",
+    title: "Host not allowed",
     retryable: false,
     meaning:
-      "The name in `Host` is not in the cluster file. If a proxy or a service has it, add it to `security.hosts` there; nothing was done.",
+      "The `Host` header names a host that is not in the cluster file. Remedy: Add it to `security.hosts`.",
   },
   invalid: {
     status: 422,
-    title: "The request asks for something impossible",
+    title: "Validation failed",
     retryable: false,
     meaning:
-      "It is JSON, but not what this endpoint takes; `errors` lists each `path` and what is wrong there.",
+      "One or more fields are invalid. Remedy: Correct each `path` in `errors`.",
   },
   "exceeds-capacity": {
     status: 422,
-    title: "More permits than there are",
+    title: "Too many permits requested",
     retryable: false,
-    meaning: "The semaphore has `capacity` permits in all, so this could never be granted; ask for fewer.",
+    meaning: "The request exceeds the semaphore's `capacity`. Remedy: Request fewer.",
   },
   locked: {
     status: 423,
-    title: "Somebody else holds it or is ahead",
+    title: "Lock unavailable",
     retryable: false,
     meaning:
-      "A try-lock was refused; `reason`, `blockedBy`, `delayedBy` and `availableInMs` say why. Name a `waitMs` to wait in the queue.",
+      "A try-lock failed; see `reason`, `blockedBy`, `delayedBy` and `availableInMs`. Remedy: Set `waitMs` to queue, with a new claim ID.",
   },
   "wait-timeout": {
     status: 423,
-    title: "The claim's waiting time is over",
+    title: "Timed out waiting",
     retryable: false,
-    meaning: "`waitMs` passed in the queue; the claim has ended. Acquire under a new id to try again.",
+    meaning: "`waitMs` elapsed and the claim ended. Remedy: Acquire again with a new ID.",
   },
   "upgrade-required": {
     status: 426,
-    title: "This path opens a WebSocket",
+    title: "WebSocket required",
     retryable: false,
     meaning:
-      "Ask with a WebSocket client. Behind a proxy: let it pass on the headers `Connection` and `Upgrade`. Every other path works without.",
+      "This endpoint accepts only WebSocket connections. Remedy: Use a WebSocket client, and make any proxy forward `Connection` and `Upgrade`.",
   },
   "tls-required": {
     status: 426,
-    title: "This port speaks TLS",
+    title: "TLS required",
     retryable: false,
-    meaning: "Write `https://` in place of `http://`, and name the cluster's `ca.crt`; nothing was done.",
+    meaning: "Plain HTTP was sent to a TLS port. Remedy: Use `https://` and trust the cluster's `ca.crt`.",
   },
   quota: {
     status: 429,
-    title: "A limit of the cluster is reached",
+    title: "Quota exceeded",
     retryable: true,
     retryAfterMs: 1_000,
-    meaning: "`limit` names the setting and `max` its value; nothing was done.",
+    meaning: "The setting named in `limit` has reached `max`. Remedy: Release claims or sessions, or raise the limit.",
   },
   "headers-too-large": {
     status: 431,
-    title: "The headers are too large",
+    title: "Headers too large",
     retryable: false,
-    meaning: "Request line and headers together may have 8 KiB.",
+    meaning: "The request line and headers exceed 8 KiB. Remedy: Send fewer.",
   },
   internal: {
     status: 500,
-    title: "A bug in the server",
+    title: "Internal error",
     retryable: false,
-    meaning: "Please report it with the request id; whether the request took effect is unknown.",
+    meaning: "A server bug. The outcome is unknown. Remedy: Report it with the request ID.",
   },
   "no-leader": {
     status: 503,
-    title: "No node leads at the moment",
+    title: "No leader",
     retryable: true,
     retryAfterMs: 500,
-    meaning: "An election is running or a majority is unreachable; nothing was done.",
+    meaning: "An election is in progress, or quorum is lost. Remedy: Retry. If it persists, check the nodes.",
   },
   indeterminate: {
     status: 503,
-    title: "Unknown whether it happened",
+    title: "Outcome unknown",
     retryable: true,
     retryAfterMs: 200,
     meaning:
-      "Leadership was lost under way, or too many answers were unread. Repeat it with the same session and claim ids: nothing happens twice.",
+      "Leadership was lost mid-request, or the client left too many responses unread. Remedy: Retry with the same IDs; the request is idempotent.",
   },
   overloaded: {
     status: 503,
-    title: "The node takes no more work",
+    title: "Node overloaded",
     retryable: true,
     retryAfterMs: 1_000,
     meaning:
-      "A queue, the log, the memory for clients or the room for connections is full (`reason` says which); nothing was done.",
+      "A queue, log, memory or connection limit was reached; see `reason`. Remedy: Back off and retry.",
   },
   "shutting-down": {
     status: 503,
-    title: "This node is stopping",
+    title: "Node shutting down",
     retryable: true,
     retryAfterMs: 200,
-    meaning: "Ask another node; a waiting claim keeps its place.",
+    meaning: "The node is stopping. Remedy: Retry on another node. Waiting claims keep their place.",
   },
 } as const satisfies Readonly<Record<string, ErrorEntry>>;
 
-/** In the order of the table. */
+/** All error codes, in catalog order. */
 export const errorCodes = Object.keys(errorCatalogue) as readonly ErrorCode[];
 
-/** Codes of features that do not exist yet: reserved, never answered by this version. */
+/** Codes reserved for future features. This version never returns them. */
 export const laterErrorCodes = ["fence-mismatch", "compacted", "no-quorum"] as const;
 
-/** The row of a code, as the common type. */
+/** Returns the catalog entry for a code, widened to `ErrorEntry`. */
 export function errorEntry(code: ErrorCode): ErrorEntry {
   return errorCatalogue[code];
 }
 
-/** The `type` of a problem with this code. */
+/** Returns the `type` URN of a problem document with this code. */
 export function errorType(code: ErrorCode): string {
   return `urn:holdfast:error:${code}`;
 }

@@ -1,13 +1,13 @@
-/** The constants of the protocol of `GET /v1/connect`, for node and client. */
+/** Constants of the `GET /v1/connect` WebSocket protocol, shared by server and client. */
 
-/** The WebSocket's subprotocol. */
+/** WebSocket subprotocol name. */
 export const frameProtocol = "holdfast.1";
 
-/** The status of a frame that is no answer yet: the claim waits, and the answer follows when it is decided. */
+/** Status of an interim frame: the claim is queued, and the final response follows once it is decided. */
 export const queuedStatus = 102;
 
 /**
- * The code with which a node that no longer leads closes the connection. The reason is the URL of the new leader. Requests that have no
- * answer by then were not carried out.
+ * Close code sent by a node that is no longer the leader. The close reason is the new leader's URL. Requests
+ * without a response at that point were not executed.
  */
 export const movedCode = 4307;

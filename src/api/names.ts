@@ -1,24 +1,25 @@
 /**
- * The rules for lock names, session ids and claim ids, and how a name is written in a URL. Clients check with the same functions before
- * they send, because URL libraries rewrite characters that are not allowed here. SEMANTICS §10. Pure.
+ * Validation of lock names, session IDs and claim IDs, and URL encoding of names. Clients run the same checks
+ * before sending, because URL libraries rewrite the characters that are not allowed here. SEMANTICS §10.
+ * Pure.
  */
 
 export const lockNameBytesMax = 512;
 
-/** The longest time for which a request may wait for its answer, in milliseconds. */
+/** Maximum duration of a long poll. */
 export const pollMsMax = 25_000;
 
-/** 16 to 64 characters: enough for 128 random bits in any usual encoding. */
+/** 16 to 64 characters: enough for 128 random bits in any common encoding. */
 export const sessionIdPattern = "^[A-Za-z0-9._~-]{16,64}$";
-/** Not "." or "..", because URL libraries remove those from a path. */
+/** Excludes "." and "..", because URL libraries remove them from a path. */
 export const claimIdPattern = "^(?!\\.{1,2}$)[A-Za-z0-9._~-]{1,64}$";
 
-/** The two patterns in words, as the end of a sentence. */
-export const sessionIdRule = "must have 16 to 64 characters of A-Z a-z 0-9 . _ ~ -";
-export const claimIdRule = 'must have 1 to 64 characters of A-Z a-z 0-9 . _ ~ - and not be "." or ".."';
+/** The two ID patterns in words, for use after a field name in a validation message. */
+export const sessionIdRule = "must be 16 to 64 characters from A-Z a-z 0-9 . _ ~ -";
+export const claimIdRule = 'must be 1 to 64 characters from A-Z a-z 0-9 . _ ~ - and not be "." or ".."';
 
 const sessionId = new RegExp(sessionIdPattern);
-/** The session of a name: `as.` and the first 40 hex digits of the name's SHA-256. */
+/** Session ID of a named holder: `as.` followed by the first 40 hex digits of the name's SHA-256. */
 const namedSessionId = /^as\.[0-9a-f]{40}$/;
 const claimId = new RegExp(claimIdPattern);
 
@@ -34,11 +35,14 @@ export function isClaimId(text: string): boolean {
   return claimId.test(text);
 }
 
-/** The fault of a lock's name, as the end of a sentence. Undefined when there is none. */
+/**
+ * Returns the validation error for a lock name, phrased to follow the field name, or undefined if the name is
+ * valid.
+ */
 export function lockNameFault(name: string): string | undefined {
   if (name === "") return "must not be empty";
-  if (!isWellFormed(name)) return "must be well-formed Unicode (it has half of a surrogate pair)";
-  if (utf8Length(name) > lockNameBytesMax) return `must have at most ${lockNameBytesMax} bytes of UTF-8`;
+  if (!isWellFormed(name)) return "must be well-formed Unicode (it contains a lone surrogate)";
+  if (utf8Length(name) > lockNameBytesMax) return `must be at most ${lockNameBytesMax} bytes of UTF-8`;
   if (/\p{Cc}/u.test(name)) return "must not contain control characters";
   if (name.includes("\\")) return "must not contain a backslash";
   if (name.startsWith("_")) return 'must not begin with "_", which is reserved';
@@ -50,25 +54,28 @@ export function lockNameFault(name: string): string | undefined {
   return undefined;
 }
 
-/** The form in which clients send a name. macOS writes a letter with an accent as two characters, and both forms are one name. */
+/**
+ * Normalizes a name to NFC before a client sends it. macOS decomposes accented letters, and both forms must
+ * identify the same lock.
+ */
 export function oneForm(name: string): string {
   return name.normalize("NFC");
 }
 
 /**
- * The lock that serializes the `--once` jobs of callers who share one hold of `lock`. `depth` is 1, and one more for a job inside another
- * job of the same lock.
+ * Returns the name of the guard lock that serializes the `--once` jobs of callers sharing one hold of `lock`.
+ * `depth` starts at 1 and increases for each nested job on the same lock.
  */
 export function guardNameOf(lock: string, depth = 1): string {
   return `${lock}#once${depth === 1 ? "" : depth}`;
 }
 
-/** The lock that `name` guards, or `name` itself. */
+/** Returns the lock that `name` guards, or `name` itself if it is not a guard lock. */
 export function guardedNameOf(name: string): string {
   return name.replace(/#once\d{0,2}$/, "");
 }
 
-/** False when half of a surrogate pair stands alone. UTF-8 cannot encode that. */
+/** Returns false if the string contains a lone surrogate, which UTF-8 cannot encode. */
 export function isWellFormed(text: string): boolean {
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);
@@ -80,20 +87,21 @@ export function isWellFormed(text: string): boolean {
   return true;
 }
 
-/** Bytes of `text` in UTF-8. `text` is well-formed. */
+/** Returns the UTF-8 length of a well-formed string, in bytes. */
 export function utf8Length(text: string): number {
   let bytes = 0;
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);
-    // A surrogate pair is two units and four bytes.
+    // A surrogate pair is two code units and four bytes.
     bytes += unit < 0x80 ? 1 : unit < 0x800 || (unit >= 0xd800 && unit <= 0xdfff) ? 2 : 3;
   }
   return bytes;
 }
 
 /**
- * Decodes a percent-encoded part of a path. Undefined when it is not percent-encoded UTF-8. Raw bytes outside of ASCII are refused: HTTP
- * gives them no meaning, and guessing one would make two names out of one.
+ * Decodes a percent-encoded path component. Returns undefined if it is not percent-encoded UTF-8. Raw
+ * non-ASCII bytes are rejected: HTTP defines no encoding for them, and a wrong guess would turn one name into
+ * two.
  */
 export function decodePathPart(raw: string): string | undefined {
   if (!/^[\x21-\x7e]*$/.test(raw)) return undefined;
@@ -104,7 +112,7 @@ export function decodePathPart(raw: string): string | undefined {
   }
 }
 
-/** Encodes a lock's name for a URL. `/` and `:` are encoded too, although both may also be sent raw. */
+/** Percent-encodes a lock name for a URL. Also encodes `/` and `:`, although both may be sent unencoded. */
 export function encodeLockName(name: string): string {
   return encodeURIComponent(name);
 }

@@ -1,6 +1,6 @@
 /**
- * The OpenAPI 3.1 document. It is made from the route table, the schemas that validate requests, the catalogue of errors and the schemas of
- * answers, and adds no facts of its own. Verbs are paths of their own: `/v1/locks/{name}:acquire`. Pure.
+ * Generates the OpenAPI 3.1 document from the route table, the request and response schemas and the error
+ * catalog. Each verb gets its own path, such as `/v1/locks/{name}:acquire`. Pure.
  */
 
 import { type ErrorCode, errorCatalogue, errorEntry } from "./errors.ts";
@@ -53,7 +53,7 @@ interface Header {
 
 const json = "application/json";
 const problemJson = "application/problem+json";
-/** The media types of answers that are not JSON. */
+/** Media types of the non-JSON responses. */
 const mediaTypes: Readonly<Record<string, string>> = {
   Metrics: "text/plain",
   Backup: "application/octet-stream",
@@ -75,7 +75,7 @@ export function openApiDocument(): OpenApiDocument {
       title: "Holdfast",
       version: "1",
       description:
-        "Locks and semaphores that a cluster agrees on. Durations are milliseconds of cluster time.",
+        "Distributed locks and semaphores, replicated with Raft. Durations are in milliseconds of cluster time.",
     },
     servers: [{ url: "/" }],
     paths,
@@ -83,12 +83,12 @@ export function openApiDocument(): OpenApiDocument {
   };
 }
 
-/** The path as a client writes it, with the verb. */
+/** Returns the route's path template, including its verb. */
 export function templateOf({ path, verb }: Route): string {
   return verb === undefined ? path : `${path}:${verb}`;
 }
 
-/** Turns `get-lock` into `getLock`. */
+/** Converts `get-lock` to `getLock`. */
 export function operationIdOf(id: RouteId): string {
   return id.replace(/-([a-z])/g, (_match, letter: string) => letter.toUpperCase());
 }
@@ -104,14 +104,14 @@ function operationOf(id: RouteId, route: Route): Operation {
   };
 }
 
-// ---- what is sent --------------------------------------------------------------------------------------------------
+// ---- requests ---------------------------------------------------------------------------------------------
 
 function pathParameters(id: RouteId, { path }: Route): readonly Parameter[] {
   const name = /\{([a-z]+)\}/.exec(path)?.[1];
   if (name === undefined) return [];
   const common = { name, in: "path", required: true } as const;
   if (name === "name") {
-    const description = `percent-encoded UTF-8, at most ${lockNameBytesMax} bytes; "/" and ":" may stand raw`;
+    const description = `Percent-encoded UTF-8, at most ${lockNameBytesMax} bytes. "/" and ":" may be left unencoded.`;
     return [{ ...common, description, schema: { type: "string", minLength: 1 } }];
   }
   const pattern =
@@ -120,12 +120,12 @@ function pathParameters(id: RouteId, { path }: Route): readonly Parameter[] {
       : path.startsWith("/v1/claims/")
         ? claimIdPattern
         : sessionIdPattern;
-  const isRef =
-    id === "kill-session" ? "a session's ref" : id === "get-session" ? "its id or its ref" : undefined;
+  const idDescription =
+    id === "kill-session" ? "Session ref." : id === "get-session" ? "Session ID or ref." : undefined;
   return [
     {
       ...common,
-      ...(isRef === undefined ? undefined : { description: isRef }),
+      ...(idDescription === undefined ? undefined : { description: idDescription }),
       schema: { type: "string", pattern },
     },
   ];
@@ -147,8 +147,8 @@ function sessionParameters(id: RouteId, { body }: Route): readonly Parameter[] {
   const isInBody = body?.properties?.["sessionId"] !== undefined;
   const description =
     session === "taken"
-      ? "the session that asks, if it says so"
-      : "the session that asks; a secret of its client. Here or in the body";
+      ? "ID of the calling session, if any."
+      : "ID of the calling session; keep it secret. May be sent in the body instead.";
   const required = session === "needed" && !isInBody;
   return [
     {
@@ -171,7 +171,10 @@ function isEmpty({ properties, additionalProperties }: Schema): boolean {
   return additionalProperties === false && Object.keys(properties ?? {}).length === 0;
 }
 
-/** Each operation of a batch is checked by itself, so the schema that validates the whole does not name them. */
+/**
+ * Adds the operation schemas to the batch body. The validation schema omits them because each operation is
+ * validated separately.
+ */
 function batchSchema(body: Schema): Schema {
   const operations = Object.entries(batchOperations).map(([op, schema]) => ({
     ...schema,
@@ -181,18 +184,18 @@ function batchSchema(body: Schema): Schema {
   return { ...body, properties: { operations: list } };
 }
 
-// ---- what is answered ----------------------------------------------------------------------------------------------
+// ---- responses --------------------------------------------------------------------------------------------
 
 const headers: OpenApiDocument["components"]["headers"] = {
-  Node: { description: "the node that answers", schema: { type: "string" } },
-  RequestId: { description: "also `instance` of a problem", schema: { type: "string" } },
-  Term: { description: "of a node that takes part in a cluster", schema: { type: "integer" } },
-  Revision: { description: "the last entry that the node has applied", schema: { type: "integer" } },
-  Location: { description: "where to ask next", schema: { type: "string" } },
-  Leader: { description: "public URL of the leader", schema: { type: "string" } },
-  RetryAfter: { description: "whole seconds; the body has milliseconds", schema: { type: "integer" } },
+  Node: { description: "Name of the responding node.", schema: { type: "string" } },
+  RequestId: { description: "Request ID. Also the `instance` of a problem document.", schema: { type: "string" } },
+  Term: { description: "Current Raft term, if the node is a cluster member.", schema: { type: "integer" } },
+  Revision: { description: "Index of the last log entry that the node has applied.", schema: { type: "integer" } },
+  Location: { description: "URL for the next request.", schema: { type: "string" } },
+  Leader: { description: "Public URL of the leader.", schema: { type: "string" } },
+  RetryAfter: { description: "Delay before a retry, in whole seconds. The body gives it in milliseconds.", schema: { type: "integer" } },
   Staleness: {
-    description: "of a stale read: how long nothing was heard of a leader",
+    description: "For a stale read: time since the node last had contact with a leader.",
     schema: { type: "integer" },
   },
 };
@@ -202,7 +205,7 @@ function responsesOf(id: RouteId): Readonly<Record<string, Response>> {
   const responses: Record<string, Response> = {};
   for (const [status, name] of Object.entries(ok)) {
     responses[status] = {
-      description: okText[status] ?? "done",
+      description: successDescriptions[status] ?? "Success.",
       headers: headersOf(id, Number(status)),
       content: {
         [mediaTypes[name] ?? json]: { schema: { $ref: `#/components/schemas/${name}` } },
@@ -222,12 +225,12 @@ function responsesOf(id: RouteId): Readonly<Record<string, Response>> {
     };
   }
   if (id === "connect")
-    responses["101"] = { description: "the connection is open", headers: {}, content: {} };
-  // This 503 is no problem document. Load balancers expect this status from a node that is not ready.
+    responses["101"] = { description: "The WebSocket connection is open.", headers: {}, content: {} };
+  // This 503 is not a problem document. Load balancers expect this status from a node that is not ready.
   if (id === "readyz") {
     const schema: Schema = { $ref: "#/components/schemas/Unready" };
     responses["503"] = {
-      description: "not ready",
+      description: "The node is not ready.",
       headers: headersOf(id, 200),
       content: { [json]: { schema } },
     };
@@ -235,10 +238,10 @@ function responsesOf(id: RouteId): Readonly<Record<string, Response>> {
   return responses;
 }
 
-const okText: Readonly<Record<string, string>> = {
-  200: "done, or as it is",
-  201: "made",
-  202: "under way: not decided yet",
+const successDescriptions: Readonly<Record<string, string>> = {
+  200: "Success.",
+  201: "Created.",
+  202: "Accepted. The outcome is pending.",
 };
 
 function problemSchema(codes: readonly ErrorCode[]): Schema {

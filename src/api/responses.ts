@@ -1,6 +1,7 @@
 /**
- * JSON Schemas of the answers, for the OpenAPI document. The types of `types.ts` are derived from them, and tests check every answer
- * against them. Unknown fields are allowed, because a later version may add some. Pure.
+ * JSON Schemas of the responses, for the OpenAPI document. The types in `types.ts` are derived from them, and
+ * tests validate every response against them. Unknown fields are allowed, because later versions may add
+ * fields. Pure.
  */
 import { roles } from "./access.ts";
 import { errorCodes } from "./errors.ts";
@@ -11,29 +12,29 @@ const integer = { type: "integer" } as const satisfies Schema;
 const count = { type: "integer", minimum: 0 } as const satisfies Schema;
 const wallTime = {
   type: "string",
-  description: "RFC 3339, for people; decides nothing",
+  description: "RFC 3339 timestamp. Informational only.",
 } as const satisfies Schema;
 const sessionRef = {
   type: "string",
   pattern: "^[0-9a-f]{16}$",
-  description: "how others see a session",
+  description: "Public identifier of the session.",
 } as const satisfies Schema;
 const strings = { type: "object", additionalProperties: text } as const satisfies Schema;
 const numbers = { type: "object", additionalProperties: integer } as const satisfies Schema;
 const fence = {
   ...count,
-  description: "of the grant; rises over the life of every name",
+  description: "Fencing token of the grant. Increases with every grant of a name.",
 } as const satisfies Schema;
 const revision = {
   ...count,
-  description: "log index of the change, or of the state that is shown",
+  description: "Log index of the change, or of the state shown.",
 } as const satisfies Schema;
 const availableInMs = {
   ...count,
-  description: "left of a lock-delay or a hand-back",
+  description: "Time remaining in the lock-delay or hand-back.",
 } as const satisfies Schema;
 
-function one<const Word extends string>(value: Word) {
+function literal<const Word extends string>(value: Word) {
   return { type: "string", enum: [value] } as const;
 }
 
@@ -46,36 +47,36 @@ function listOf<const Item extends Schema>(items: Item) {
 }
 
 /**
- * An object that has the fields of `always`, and may have those of `sometimes`. Older releases do not send the `newer` ones, so a client
- * must do without them.
+ * Builds an object schema with `required` and `optional` fields. Older releases do not send the `newer`
+ * fields, so clients must treat them as optional.
  */
 function shape<
-  const Always extends Fields,
-  const Sometimes extends Fields = Record<never, Schema>,
-  const Newer extends Fields = Record<never, Schema>,
+  const RequiredFields extends Fields,
+  const OptionalFields extends Fields = Record<never, Schema>,
+  const NewerFields extends Fields = Record<never, Schema>,
 >(
-  always: Always,
-  sometimes?: Sometimes,
-  newer?: Newer,
+  required: RequiredFields,
+  optional?: OptionalFields,
+  newer?: NewerFields,
 ): {
   readonly type: "object";
-  readonly properties: Always & Sometimes & Newer;
-  readonly required: readonly (keyof Always & string)[];
+  readonly properties: RequiredFields & OptionalFields & NewerFields;
+  readonly required: readonly (keyof RequiredFields & string)[];
 } {
-  const properties = { ...always, ...sometimes, ...newer } as Always & Sometimes & Newer;
-  return { type: "object", properties, required: Object.keys({ ...always, ...newer }) };
+  const properties = { ...required, ...optional, ...newer } as RequiredFields & OptionalFields & NewerFields;
+  return { type: "object", properties, required: Object.keys({ ...required, ...newer }) };
 }
 
 function page<const Name extends string>(item: Name) {
   return shape(
     { items: listOf(ref(item)) },
-    { cursor: { type: "string", description: "absent: that was all" } },
+    { cursor: { type: "string", description: "Cursor for the next page. Absent on the last page." } },
   );
 }
 
 const lease = {
-  ttlMs: { ...count, description: "as granted" },
-  leaseMs: { ...count, description: "how long its client may believe, from the sending of the request" },
+  ttlMs: { ...count, description: "The granted TTL." },
+  leaseMs: { ...count, description: "How long the client may consider its lease valid, measured from when it sent the request." },
   renewAfterMs: count,
 } as const;
 
@@ -85,32 +86,32 @@ const holder = { claimId: text, sessionRef, label: text, fence, heldMs: count, m
 const queued = { claimId: text, sessionRef, label: text, waitedMs: count } as const;
 const metadataOmitted = {
   type: "boolean",
-  description: "the answer had no room for the metadata, which is empty here",
+  description: "The metadata was omitted to limit the response size.",
 } as const;
-const note = { ...text, description: "what the last holder left for the next one" } as const;
+const note = { ...text, description: "Note left by the previous holder." } as const;
 const noteOmitted = {
   type: "boolean",
-  description: "the answer had no room for the note: `GET /v1/locks/{name}` has it",
+  description: "The note was omitted to limit the response size. Read it with `GET /v1/locks/{name}`.",
 } as const;
-const revoke = { leftMs: count, reason: { ...text, description: "why an operator ends this hold" } } as const;
+const revoke = { leftMs: count, reason: { ...text, description: "The operator's reason for revoking this hold." } } as const;
 const mode = { type: "string", enum: ["exclusive", "shared"] } as const;
-const who = { claimId: text, sessionRef } as const;
+const claimIdentity = { claimId: text, sessionRef } as const;
 const resources = listOf(ref("Resource"));
 
 const delayedBy = {
   ...shape({ claimId: text, sessionRef, label: text, reason: text }, { owner: text, note: text }),
-  description: "the hold after which a delayed lock is closed, and why that ended",
+  description: "The previous hold that keeps the lock unavailable, and why it ended.",
 } as const;
 const waitsFor = {
   ...ref("Wait"),
-  description: "what keeps it from going on: its `owner` waits for this",
+  description: "What this holder's `owner` is itself waiting for.",
 } as const;
-const waitedMs = { ...count, description: "by the first in the queue" } as const;
+const waitedMs = { ...count, description: "How long the first claim in the queue has waited." } as const;
 const inUse = listOf({ oneOf: [ref("Lock"), ref("Semaphore")] });
 
 const sessionFields = {
   sessionRef,
-  state: one("live"),
+  state: literal("live"),
   ...lease,
   expiresInMs: count,
   label: text,
@@ -120,20 +121,20 @@ const sessionFields = {
   revision,
 } as const;
 
-const slots = { ...listOf(count), description: "the numbers of these permits, if the claim asked for them" };
+const slots = { ...listOf(count), description: "Slot numbers of the permits, if the claim requested `slots`." };
 const ended = listOf(ref("EndedHold"));
 const revokes = listOf(shape({ claimId: text, ...revoke }));
 
 const mutualExclusion = {
   type: "string",
   enum: ["by fence only"],
-  description: "you vouched that its holder is gone, and nobody waited to be sure",
+  description: "The caller asserted that the holder has stopped, so the cluster did not wait for its lease to expire.",
 } as const;
 
-/** The keys are the names in the OpenAPI document. */
+/** Keyed by schema name in the OpenAPI document. */
 export const answerSchemas = {
   Session: shape(sessionFields, {
-    sessionId: { type: "string", description: "only to whoever asked by it" },
+    sessionId: { type: "string", description: "Present only if the request identified the session by its ID." },
     lockDelayMs: count,
     claims: listOf(ref("Claim")),
     claimCount: count,
@@ -143,7 +144,7 @@ export const answerSchemas = {
   EndedSession: shape(
     {
       sessionRef,
-      state: one("ended"),
+      state: literal("ended"),
       reason: { type: "string", enum: ["expired", "closed", "killed"] },
       endedAt: wallTime,
       revision,
@@ -152,7 +153,7 @@ export const answerSchemas = {
       createdAt: wallTime,
       lostHolds: {
         type: "boolean",
-        description: "the end took holds from the name that the session belongs to",
+        description: "The session belonged to a named holder, which lost holds when it ended.",
       },
       note: text,
       mutualExclusion,
@@ -160,17 +161,17 @@ export const answerSchemas = {
   ),
   EndedHold: shape(
     { claimId: text, reason: text, revision },
-    { names: listOf(text), note: { ...text, description: "why an operator has ended it" } },
+    { names: listOf(text), note: { ...text, description: "The operator's reason for ending the hold." } },
   ),
   KeepAlive: shape({ sessionRef, ...lease, clusterTimeMs: count, revision, ended, revokes }),
   Sessions: page("Session"),
   SessionClaims: shape(
     { sessionRef, revision, claims: listOf(ref("Claim")) },
     {
-      more: { type: "boolean", description: "ask again at once, from this revision" },
+      more: { type: "boolean", description: "More results are available. Poll again immediately from this revision." },
       forgotten: {
         type: "boolean",
-        description: "some that ended since are not remembered: what is not shown and not live has ended",
+        description: "Some claims that ended after `since` are no longer retained. Any claim that is neither listed nor live has ended.",
       },
     },
   ),
@@ -183,8 +184,8 @@ export const answerSchemas = {
   Claim: { oneOf: [ref("HeldClaim"), ref("WaitingClaim"), ref("EndedClaim")] },
   HeldClaim: shape(
     {
-      ...who,
-      state: one("held"),
+      ...claimIdentity,
+      state: literal("held"),
       resources,
       fence,
       waitedMs: count,
@@ -196,8 +197,8 @@ export const answerSchemas = {
   ),
   WaitingClaim: shape(
     {
-      ...who,
-      state: one("waiting"),
+      ...claimIdentity,
+      state: literal("waiting"),
       resources,
       position: { type: "integer", minimum: 1 },
       waitedMs: count,
@@ -209,11 +210,11 @@ export const answerSchemas = {
     { owner: text, reason: text, availableInMs, delayedBy },
   ),
   EndedClaim: shape(
-    { ...who, state: one("ended"), reason: text, revision },
+    { ...claimIdentity, state: literal("ended"), reason: text, revision },
     { fence, heldMs: count, mutualExclusion },
   ),
   Blocker: shape(
-    { ...who, label: text, metadata: strings },
+    { ...claimIdentity, label: text, metadata: strings },
     { name: text, owner: text, heldMs: count, metadataOmitted, waitsFor },
   ),
   Wait: shape(
@@ -235,38 +236,38 @@ export const answerSchemas = {
       availableInMs,
       delayedBy,
       note,
-      noteFence: { ...fence, description: "of the hold that wrote the note" },
+      noteFence: { ...fence, description: "Fencing token of the hold that wrote the note." },
       noteAt: wallTime,
     },
   ),
   Locks: page("Lock"),
   NoteReservation: shape({
     claimId: text,
-    done: { type: "boolean", description: "true: the work is recorded already, and nothing was reserved" },
-    note: { ...text, description: "the current note; empty without one" },
+    done: { type: "boolean", description: "True if the work is already recorded, in which case nothing was reserved." },
+    note: { ...text, description: "The current note, or an empty string if there is none." },
   }),
   Note: shape(
     {
       lock: text,
       note: text,
       noteAt: wallTime,
-      keys: { ...count, description: "how many `--once` keys are remembered" },
-      bytes: { ...count, description: "what it counts against the memory budget of notes" },
+      keys: { ...count, description: "Number of retained `--once` keys." },
+      bytes: { ...count, description: "Size counted against the memory budget for notes." },
     },
-    { token: { ...text, description: "the name of the token that wrote it last" } },
+    { token: { ...text, description: "Name of the token that last wrote the note." } },
   ),
   Notes: page("Note"),
   RemovedNotes: shape({
     removed: count,
-    more: { type: "boolean", description: "true: more notes match, so repeat the request" },
+    more: { type: "boolean", description: "True if more notes match. Send the request again." },
   }),
   Semaphore: shape(
     {
       semaphore: text,
       capacity: count,
-      available: { ...integer, description: "negative after a decrease below what is held" },
+      available: { ...integer, description: "Free permits. Negative if the capacity was reduced below the number held." },
       cooling: count,
-      isSet: { type: "boolean", description: "it stays until it is deleted" },
+      isSet: { type: "boolean", description: "True if the semaphore persists until it is deleted." },
       holders: listOf(
         shape(
           { ...holder, permits: count },
@@ -279,14 +280,14 @@ export const answerSchemas = {
     { queue: listOf(shape({ ...queued, permits: count }, { owner: text })), waitedMs },
   ),
   Semaphores: page("Semaphore"),
-  DeletedSemaphore: shape({ semaphore: text, state: one("deleted"), revision }),
+  DeletedSemaphore: shape({ semaphore: text, state: literal("deleted"), revision }),
   Check: shape({ results: listOf(ref("CheckResult")), revision }),
   CheckResult: shape(
     {
       status: {
         type: "string",
         enum: ["current", "superseded", "released", "expired", "unknown", "malformed"],
-        description: "anything but current means no",
+        description: "Any status other than `current` means that the sequencer is not valid.",
       },
     },
     { name: text, fence: count, currentFence: count },
@@ -294,7 +295,7 @@ export const answerSchemas = {
   Batch: shape({ results: listOf(shape({ status: integer, body: { type: "object" } })) }),
   Cluster: shape(
     {
-      node: { type: "string", description: "whose view this is" },
+      node: { type: "string", description: "The node that reports this view." },
       term: count,
       members: listOf(ref("Member")),
       configuration: ref("Configuration"),
@@ -312,43 +313,43 @@ export const answerSchemas = {
         {
           notes: count,
           noteBytes: count,
-          noteBytesMax: { ...count, description: "the memory budget of notes while this node leads" },
+          noteBytesMax: { ...count, description: "Memory budget for notes while this node is the leader." },
         },
       ),
     },
     { clusterId: text, name: text, leader: text, settings: numbers, joining: listOf(ref("Joiner")) },
   ),
   Configuration: shape({
-    index: { ...count, description: "of the log entry that holds it" },
+    index: { ...count, description: "Index of the log entry that contains the configuration." },
     phase: { type: "string", enum: ["at-rest", "catching-up", "joint"] },
     committed: { type: "boolean" },
-    quorum: { ...count, description: "members that must run, of those that stay" },
+    quorum: { ...count, description: "Quorum size of the target configuration." },
   }),
   Joiner: shape({ id: text, incarnation: text, peer: text, http: text }),
   MembersChange: shape({
     state: { type: "string", enum: ["started", "done", "dry-run"] },
-    configuration: { ...count, description: "the index of the one that counts now" },
+    configuration: { ...count, description: "Log index of the current configuration." },
     before: ref("Quorum"),
     after: ref("Quorum"),
   }),
   Quorum: shape({
     members: listOf(text),
-    quorum: { ...count, description: "so many must run and reach each other" },
-    mayFail: { ...count, description: "so many may be down" },
+    quorum: { ...count, description: "Number of members that must be running and able to reach each other." },
+    mayFail: { ...count, description: "Number of member failures that the cluster tolerates." },
   }),
   Member: shape(
     {
       id: text,
-      incarnation: { type: "string", description: "of its data directory" },
+      incarnation: { type: "string", description: "Unique ID of the member's data directory." },
       role: { type: "string", enum: ["leader", "follower", "learner"] },
       state: { type: "string", enum: ["up", "down"] },
     },
     {
       http: text,
-      leaving: { type: "boolean", description: "until the change that is under way is done" },
+      leaving: { type: "boolean", description: "The membership change in progress removes this member." },
       match: count,
       lagEntries: count,
-      fetchedBytes: { ...count, description: "of a snapshot that it fetches, in the place of entries" },
+      fetchedBytes: { ...count, description: "Bytes received of the snapshot that the member is fetching to catch up." },
       lastContactMs: count,
       certificateExpiresAt: wallTime,
     },
@@ -356,16 +357,16 @@ export const answerSchemas = {
   HandOver: shape({ state: { type: "string", enum: ["started", "done"] }, target: text }),
   Settings: shape({ settings: numbers, revision }),
   Health: shape({ status: { type: "string", enum: ["ok", "ready"] } }),
-  Unready: shape({ status: one("unready"), reasons: listOf(text) }),
-  /** These answers and a backup are not JSON. */
+  Unready: shape({ status: literal("unready"), reasons: listOf(text) }),
+  /** Non-JSON responses, as is `Backup`. */
   Metrics: { type: "string" },
   Page: { type: "string" },
   PageFile: { type: "string" },
-  /** Bytes. */
+  /** Binary data. */
   Backup: { type: "string" },
   Snapshot: shape({
     node: text,
-    index: { ...count, description: "the last entry that it covers" },
+    index: { ...count, description: "Index of the last log entry that the snapshot includes." },
     bytes: count,
   }),
   Oldest: shape(
@@ -375,26 +376,26 @@ export const answerSchemas = {
       clusterTimeMs: count,
       revision,
     },
-    { more: { type: "boolean", description: "a list ended before `limit`, because the answer was long" } },
-    { closed: { ...inUse, description: "held by nobody, and closed because the last holder may still act" } },
+    { more: { type: "boolean", description: "A list was truncated before `limit` to limit the response size." } },
+    { closed: { ...inUse, description: "Resources that are not held but are unavailable, because the previous holder may still be active." } },
   ),
   Changes: shape(
     { revision, changes: listOf(ref("Change")) },
     {
       revoked: {
         ...listOf(ref("Revoked")),
-        description: "holds that an operator takes back: they go on for a while. Absent if there are none",
+        description: "Holds that an operator has revoked and that are in their grace period. Absent if there are none.",
       },
-      notes: { ...listOf(ref("Noted")), description: "notes that holders wrote. Absent if there are none" },
-      more: { type: "boolean", description: "ask again at once, from this revision" },
+      notes: { ...listOf(ref("Noted")), description: "Notes written by holders. Absent if there are none." },
+      more: { type: "boolean", description: "More changes are available. Poll again immediately from this revision." },
       forgotten: {
         type: "boolean",
         description:
-          "this node does not know all changes after `since`: some are missing before the first one here",
+          "This node does not retain all changes after `since`. Some are missing before the first one listed.",
       },
       unchanged: {
         type: "boolean",
-        description: "nothing at all was written since `since`, renewals included, and every member is up",
+        description: "Nothing was written after `since`, not even a renewal, and every member is up.",
       },
     },
   ),
@@ -402,16 +403,16 @@ export const answerSchemas = {
     {
       revision,
       at: wallTime,
-      state: { type: "string", enum: ["waiting", "held", "ended"], description: "of the claim from now on" },
+      state: { type: "string", enum: ["waiting", "held", "ended"], description: "New state of the claim." },
       resources: listOf({
         oneOf: [shape({ lock: text, mode }), shape({ semaphore: text }, { permits: count })],
       }),
       label: text,
-      ...who,
+      ...claimIdentity,
     },
     {
-      reason: { ...text, description: "why the claim has ended" },
-      note: { ...text, description: "why an operator has ended it" },
+      reason: { ...text, description: "Why the claim ended." },
+      note: { ...text, description: "The operator's reason for ending the claim." },
       owner: text,
       fence,
       waitedMs: count,
@@ -428,7 +429,7 @@ export const answerSchemas = {
         oneOf: [shape({ lock: text, mode }), shape({ semaphore: text }, { permits: count })],
       }),
       label: text,
-      ...who,
+      ...claimIdentity,
     },
     { owner: text, fence },
   ),
@@ -436,12 +437,12 @@ export const answerSchemas = {
     {
       revision,
       at: wallTime,
-      state: one("noted"),
+      state: literal("noted"),
       resources: listOf(shape({ lock: text, mode })),
-      note: { ...text, description: "empty: the note was removed" },
+      note: { ...text, description: "The new note. Empty if the note was removed." },
       label: text,
       fence,
-      ...who,
+      ...claimIdentity,
     },
     { owner: text },
   ),
@@ -456,31 +457,31 @@ export const answerSchemas = {
       expiresAt: wallTime,
       oldSecretUntil: {
         ...wallTime,
-        description: "until then the secret before the present one is accepted too",
+        description: "The previous secret is also accepted until this time.",
       },
-      token: { type: "string", description: "the secret, only to whoever made it" },
+      token: { type: "string", description: "The secret. Returned only by the request that generates it." },
     },
     {
-      sessionsMax: { ...count, description: "the most live sessions that it may have" },
-      claimsMax: { ...count, description: "the same for claims" },
+      sessionsMax: { ...count, description: "Maximum number of live sessions for this token." },
+      claimsMax: { ...count, description: "Maximum number of live claims for this token." },
       counts: {
         ...shape({ sessions: count, claims: count }),
-        description: "what it has now; claims with ended ones whose locks are closed still",
+        description: "Current usage. `claims` includes ended claims whose resources are still unavailable.",
       },
     },
   ),
-  DeletedToken: shape({ name: text, state: one("deleted"), revision }),
+  DeletedToken: shape({ name: text, state: literal("deleted"), revision }),
   Tokens: page("Token"),
   EndedSessions: shape({
     name: text,
-    ended: { ...count, description: "how many sessions this request has ended" },
-    left: { ...count, description: "how many were too many for one request: ask again until there is none" },
+    ended: { ...count, description: "Number of sessions that this request ended." },
+    left: { ...count, description: "Number of sessions remaining. Send the request again until it is 0." },
   }),
   Whoami: shape(
     { grants },
     {
       name: text,
-      id: { type: "string", description: "the part of the token that lists and logs show" },
+      id: { type: "string", description: "Public part of the token, shown in listings and logs." },
       expiresAt: wallTime,
     },
   ),
@@ -490,8 +491,8 @@ export const answerSchemas = {
       type: text,
       title: text,
       status: integer,
-      detail: { type: "string", description: "for a person, with what to do" },
-      instance: { type: "string", description: "the request id" },
+      detail: { type: "string", description: "Human-readable explanation, including what to do." },
+      instance: { type: "string", description: "The request ID." },
       code: { type: "string", enum: errorCodes },
       retryable: { type: "boolean" },
     },
@@ -500,7 +501,7 @@ export const answerSchemas = {
       errors: listOf(shape({ path: text, message: text })),
       reason: text,
       claimId: text,
-      sessionId: { type: "string", description: "made by the server, for the one who asked" },
+      sessionId: { type: "string", description: "The session ID that the server generated for this request." },
       claim: ref("Claim"),
       ended: ref("EndedSession"),
       blockedBy: listOf(ref("Blocker")),

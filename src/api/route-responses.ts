@@ -1,6 +1,7 @@
 /**
- * For each route: the shape of the answer by status, the codes of its refusals, and whether its requests name a session. Tests compare
- * every answer that they meet with this table, and a route without a row does not compile. Pure.
+ * For each route: the response schema by status, its error codes, and whether its requests identify a
+ * session. Tests check every response they receive against this table, and a route without an entry does not
+ * compile. Pure.
  */
 
 import type { ErrorCode } from "./errors.ts";
@@ -9,17 +10,23 @@ import { type RouteId, routeOf } from "./routes.ts";
 
 export interface RouteAnswers {
   readonly ok: Readonly<Record<number, AnswerName>>;
-  /** The codes that `codesOf` does not already add for this kind of route. */
+  /** Error codes in addition to those that `codesOf` adds for this kind of route. */
   readonly codes: readonly ErrorCode[];
-  /** Who decides: the leader after a `write` or a confirmed `read`, the `node` that was asked, or only its `process`. */
+  /**
+   * What serves the request: the leader, by a `write` or a linearizable `read`; the `node` that received it;
+   * or that node's `process` alone.
+   */
   readonly by: "write" | "read" | "node" | "process";
-  /** `needed`: the request must name a session, in the header Holdfast-Session or in the body. `taken`: the header may name one. */
+  /**
+   * `needed`: the request must identify a session, in the Holdfast-Session header or in the body. `taken`:
+   * the header is optional.
+   */
   readonly session?: "needed" | "taken";
 }
 
-const ofSession = ["not-found", "session-expired"] as const;
-const ofAcquire = [
-  ...ofSession,
+const sessionCodes = ["not-found", "session-expired"] as const;
+const acquireCodes = [
+  ...sessionCodes,
   "claim-conflict",
   "claim-ended",
   "claim-lost",
@@ -33,8 +40,8 @@ const ofAcquire = [
   "quota",
   "config-conflict",
 ] as const;
-const ofPermits = ["capacity-conflict", "exceeds-capacity"] as const;
-const claimAnswers = { 200: "HeldClaim", 202: "WaitingClaim" } as const;
+const permitCodes = ["capacity-conflict", "exceeds-capacity"] as const;
+const claimResponses = { 200: "HeldClaim", 202: "WaitingClaim" } as const;
 
 export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
   "open-session": {
@@ -43,26 +50,26 @@ export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
     by: "write",
   },
   "list-sessions": { ok: { 200: "Sessions" }, codes: [], by: "read" },
-  "get-session": { ok: { 200: "Session" }, codes: ofSession, by: "read" },
-  "keep-alive": { ok: { 200: "KeepAlive" }, codes: ofSession, by: "write" },
-  "close-session": { ok: { 200: "EndedSession" }, codes: ofSession, by: "write", session: "taken" },
+  "get-session": { ok: { 200: "Session" }, codes: sessionCodes, by: "read" },
+  "keep-alive": { ok: { 200: "KeepAlive" }, codes: sessionCodes, by: "write" },
+  "close-session": { ok: { 200: "EndedSession" }, codes: sessionCodes, by: "write", session: "taken" },
   "kill-session": {
     ok: { 200: "EndedSession" },
-    codes: [...ofSession, "config-conflict"],
+    codes: [...sessionCodes, "config-conflict"],
     by: "write",
   },
-  "get-session-claims": { ok: { 200: "SessionClaims" }, codes: ofSession, by: "read" },
-  "acquire-lock": { ok: claimAnswers, codes: ofAcquire, by: "write", session: "needed" },
+  "get-session-claims": { ok: { 200: "SessionClaims" }, codes: sessionCodes, by: "read" },
+  "acquire-lock": { ok: claimResponses, codes: acquireCodes, by: "write", session: "needed" },
   "list-locks": { ok: { 200: "Locks" }, codes: [], by: "read" },
   "get-lock": { ok: { 200: "Lock" }, codes: ["kind-mismatch"], by: "read" },
   "acquire-semaphore": {
-    ok: claimAnswers,
-    codes: [...ofAcquire, ...ofPermits],
+    ok: claimResponses,
+    codes: [...acquireCodes, ...permitCodes],
     by: "write",
     session: "needed",
   },
   "get-oldest": { ok: { 200: "Oldest" }, codes: [], by: "read" },
-  // A node redirects only callers whose rights it does not know yet.
+  // A node redirects only callers whose permissions it does not know yet.
   "get-changes": { ok: { 200: "Changes" }, codes: [], by: "read" },
   "list-semaphores": { ok: { 200: "Semaphores" }, codes: [], by: "read" },
   "get-semaphore": { ok: { 200: "Semaphore" }, codes: ["not-found", "kind-mismatch"], by: "read" },
@@ -76,7 +83,7 @@ export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
     codes: ["not-found", "kind-mismatch", "in-use"],
     by: "write",
   },
-  claim: { ok: claimAnswers, codes: [...ofAcquire, ...ofPermits], by: "write", session: "needed" },
+  claim: { ok: claimResponses, codes: [...acquireCodes, ...permitCodes], by: "write", session: "needed" },
   "get-claim": {
     ok: { 200: "Claim", 202: "WaitingClaim" },
     codes: ["not-found", "already-held", "claim-ended"],
@@ -85,20 +92,20 @@ export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
   },
   "release-claim": {
     ok: { 200: "EndedClaim" },
-    codes: [...ofSession, "not-holder", "claim-lost", "claim-conflict"],
+    codes: [...sessionCodes, "not-holder", "claim-lost", "claim-conflict"],
     by: "write",
     session: "needed",
   },
   "shrink-claim": {
     ok: { 200: "HeldClaim" },
-    codes: [...ofSession, "not-holder", "claim-ended", "claim-lost"],
+    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost"],
     by: "write",
     session: "needed",
   },
   "write-note": {
     ok: { 200: "HeldClaim" },
     codes: [
-      ...ofSession,
+      ...sessionCodes,
       "not-holder",
       "claim-lost",
       "note-conflict",
@@ -111,7 +118,7 @@ export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
   },
   "reserve-note": {
     ok: { 200: "NoteReservation" },
-    codes: [...ofSession, "not-holder", "claim-lost", "config-conflict", "quota"],
+    codes: [...sessionCodes, "not-holder", "claim-lost", "config-conflict", "quota"],
     by: "write",
     session: "needed",
   },
@@ -131,7 +138,7 @@ export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
   "check-sequencers": { ok: { 200: "Check" }, codes: [], by: "read" },
   batch: { ok: { 200: "Batch" }, codes: [], by: "write", session: "taken" },
   connect: { ok: {}, codes: ["upgrade-required"], by: "read" },
-  // Only a node that is no longer a member redirects its clients.
+  // Only a node that has been removed from the cluster redirects this request.
   "get-cluster": { ok: { 200: "Cluster" }, codes: ["not-leader"], by: "node" },
   "transfer-leadership": {
     ok: { 200: "HandOver", 202: "HandOver" },
@@ -169,8 +176,8 @@ export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
   "get-page-file": { ok: { 200: "PageFile" }, codes: ["not-found"], by: "process" },
 };
 
-/** The codes that any request may get, because of a fault of its HTTP or of the server. */
-const anywhere = [
+/** Codes that any request can receive, because of an HTTP-level error or a server bug. */
+const commonCodes = [
   "bad-request",
   "request-timeout",
   "uri-too-long",
@@ -179,15 +186,15 @@ const anywhere = [
   "internal",
 ] as const;
 
-/** Every code that a route may answer, once each. */
+/** Returns the distinct error codes that a route can return. */
 export function codesOf(id: RouteId): readonly ErrorCode[] {
   const { codes, by } = routeAnswers[id];
   const { body, query, path } = routeOf(id);
-  const found = new Set<ErrorCode>([...anywhere, ...codes]);
-  const isChecked = body !== undefined || query.additionalProperties === false || path.includes("{");
-  if (isChecked) found.add("invalid");
+  const found = new Set<ErrorCode>([...commonCodes, ...codes]);
+  const isValidated = body !== undefined || query.additionalProperties === false || path.includes("{");
+  if (isValidated) found.add("invalid");
   if (body !== undefined) found.add("too-large").add("unsupported-media-type");
-  // Health checks answer every caller, also while the node shuts down.
+  // Health checks respond to every caller, even during shutdown.
   if (routeOf(id).needs !== "none") found.add("unauthenticated").add("forbidden");
   if (id !== "livez" && id !== "readyz") found.add("unknown-host").add("foreign-origin").add("shutting-down");
   if (by !== "process") found.add("no-leader").add("overloaded");

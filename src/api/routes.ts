@@ -1,10 +1,10 @@
 /**
- * The routes as data, and how a raw URL finds its route. Server, client and documentation read this one table.
+ * The route table and URL matching, shared by server, client and documentation.
  *
- *   POST /v1/locks/user%3A42:acquire?…   split first, at the last literal colon, decode after
+ *   POST /v1/locks/user%3A42:acquire?…   split at the last literal colon first, then decode
  *        └ pattern ┘ └ raw ─┘ └ verb ┘
  *
- * Pure: it decides nothing about what is behind a route.
+ * Pure: contains no handler logic.
  */
 import type { Role } from "./access.ts";
 import { splitVerb } from "./names.ts";
@@ -48,8 +48,8 @@ import {
 export type Method = "GET" | "POST" | "PUT" | "DELETE";
 
 /**
- * One endpoint. A `{name}` at the end of `path` matches all that follows, with slashes and colons. An `{id}` matches neither, and more of
- * the path may follow it.
+ * One endpoint. A `{name}` at the end of `path` matches the rest of the path, including slashes and colons.
+ * An `{id}` matches neither, and may be followed by more segments.
  */
 export interface Route {
   readonly method: Method;
@@ -57,14 +57,14 @@ export interface Route {
   /** The verb of a POST, as in `:acquire`. */
   readonly verb?: string;
   readonly query: Schema;
-  /** Absent: the route has no body, and does not read one. */
+  /** Absent if the route takes no body. */
   readonly body?: Schema;
   readonly summary: string;
-  /** The role that its caller needs. In a batch and on a connection, each operation is checked by itself. */
+  /** The role that the caller needs. In a batch or on a WebSocket, it is checked per operation. */
   readonly needs: Role;
   /**
-   * The caller needs the role for all names. This is also so for all routes that need `admin`, and for those that need `operate` and have
-   * no name in their path.
+   * The caller needs the role on all names. Implied for routes that need `admin`, and for routes that need
+   * `operate` and have no name in their path.
    */
   readonly isOfAll?: true;
 }
@@ -78,7 +78,7 @@ export const routes = {
     path: "/v1/sessions",
     query: noQuery,
     body: openSessionBody,
-    summary: "open a session, or renew it when it is there",
+    summary: "Open a session, or renew it if it exists",
   },
   "list-sessions": {
     method: "GET",
@@ -86,14 +86,14 @@ export const routes = {
     isOfAll: true,
     path: "/v1/sessions",
     query: sessionListQuery,
-    summary: "live sessions, by ref",
+    summary: "List live sessions, ordered by ref",
   },
   "get-session": {
     method: "GET",
     needs: "read",
     path: "/v1/sessions/{id}",
     query: readQuery,
-    summary: "one session, by its id or its ref",
+    summary: "Get a session by ID or ref",
   },
   "keep-alive": {
     method: "POST",
@@ -102,7 +102,7 @@ export const routes = {
     verb: "keepalive",
     query: noQuery,
     body: keepAliveBody,
-    summary: "renew a session",
+    summary: "Renew a session",
   },
   "close-session": {
     method: "DELETE",
@@ -110,7 +110,7 @@ export const routes = {
     path: "/v1/sessions/{id}",
     query: noQuery,
     body: closeSessionBody,
-    summary: "end a session cleanly: everything is released without delay",
+    summary: "Close a session and release its claims without a lock-delay",
   },
   "kill-session": {
     method: "POST",
@@ -119,14 +119,14 @@ export const routes = {
     verb: "kill",
     query: noQuery,
     body: killSessionBody,
-    summary: "an operator's end of a session, by its ref: unclean, with hand-back",
+    summary: "Kill a session by ref: an unclean end, with hand-back",
   },
   "get-session-claims": {
     method: "GET",
     needs: "acquire",
     path: "/v1/sessions/{id}/claims",
     query: sessionClaimsQuery,
-    summary: "one long-poll for all claims of a session: those that changed since a revision",
+    summary: "Long-poll for the claims of a session that changed after a revision",
   },
   "acquire-lock": {
     method: "POST",
@@ -135,35 +135,35 @@ export const routes = {
     verb: "acquire",
     query: noQuery,
     body: acquireLockBody,
-    summary: "claim a lock",
+    summary: "Acquire a lock",
   },
   "list-locks": {
     method: "GET",
     needs: "read",
     path: "/v1/locks",
     query: lockListQuery,
-    summary: "locks with state, by name",
+    summary: "List locks that have state, ordered by name",
   },
   "get-lock": {
     method: "GET",
     needs: "read",
     path: "/v1/locks/{name}",
     query: readQuery,
-    summary: "one lock: state, holders, queue",
+    summary: "Get a lock's state, holders and queue",
   },
   "get-oldest": {
     method: "GET",
     needs: "read",
     path: "/v1/oldest",
     query: oldestQuery,
-    summary: "what is held longest, waited for longest, and closed because its last holder may still act",
+    summary: "List the longest holds, the longest waits, and resources in lock-delay or hand-back",
   },
   "get-changes": {
     method: "GET",
     needs: "read",
     path: "/v1/changes",
     query: changesQuery,
-    summary: "what happens to locks and semaphores, as it happens: any node answers",
+    summary: "Watch changes to locks and semaphores, on any node",
   },
   "acquire-semaphore": {
     method: "POST",
@@ -172,21 +172,21 @@ export const routes = {
     verb: "acquire",
     query: noQuery,
     body: acquireSemaphoreBody,
-    summary: "claim permits of a semaphore",
+    summary: "Acquire semaphore permits",
   },
   "list-semaphores": {
     method: "GET",
     needs: "read",
     path: "/v1/semaphores",
     query: semaphoreListQuery,
-    summary: "semaphores, by name",
+    summary: "List semaphores, ordered by name",
   },
   "get-semaphore": {
     method: "GET",
     needs: "read",
     path: "/v1/semaphores/{name}",
     query: readQuery,
-    summary: "one semaphore: capacity, what is available, holders, queue",
+    summary: "Get a semaphore's capacity, available permits, holders and queue",
   },
   "set-semaphore": {
     method: "PUT",
@@ -194,7 +194,7 @@ export const routes = {
     path: "/v1/semaphores/{name}",
     query: noQuery,
     body: setSemaphoreBody,
-    summary: "make a semaphore that stays, or give it another capacity",
+    summary: "Create a persistent semaphore, or change its capacity",
   },
   "delete-semaphore": {
     method: "DELETE",
@@ -202,7 +202,7 @@ export const routes = {
     path: "/v1/semaphores/{name}",
     query: noQuery,
     body: noBody,
-    summary: "delete a semaphore that nobody uses",
+    summary: "Delete an unused semaphore",
   },
   claim: {
     method: "POST",
@@ -210,14 +210,14 @@ export const routes = {
     path: "/v1/claims",
     query: noQuery,
     body: claimBody,
-    summary: "claim locks and permits that the body names, all together",
+    summary: "Acquire one or more locks and semaphores atomically",
   },
   "get-claim": {
     method: "GET",
     needs: "read",
     path: "/v1/claims/{id}",
     query: pollQuery,
-    summary: "one claim; held until it no longer waits",
+    summary: "Get a claim, long-polling while it waits",
   },
   "release-claim": {
     method: "DELETE",
@@ -225,7 +225,7 @@ export const routes = {
     path: "/v1/claims/{id}",
     query: noQuery,
     body: sessionBody,
-    summary: "release or cancel a claim",
+    summary: "Release or cancel a claim",
   },
   "shrink-claim": {
     method: "POST",
@@ -234,7 +234,7 @@ export const routes = {
     verb: "shrink",
     query: noQuery,
     body: shrinkBody,
-    summary: "give back some of a claim's permits",
+    summary: "Release some of a claim's permits",
   },
   "write-note": {
     method: "POST",
@@ -243,7 +243,7 @@ export const routes = {
     verb: "note",
     query: noQuery,
     body: noteBody,
-    summary: "write the note of a lock that the claim holds alone; the next holder gets it",
+    summary: "Write the note of an exclusively held lock, for the next holder",
   },
   "reserve-note": {
     method: "POST",
@@ -252,7 +252,7 @@ export const routes = {
     verb: "reserve-note",
     query: noQuery,
     body: reserveNoteBody,
-    summary: "check whether work is done, and otherwise reserve space for the note that will record it",
+    summary: "Check whether work is done; if not, reserve space for the note that will record it",
   },
   "list-notes": {
     method: "GET",
@@ -260,7 +260,7 @@ export const routes = {
     isOfAll: true,
     path: "/v1/notes",
     query: noteListQuery,
-    summary: "notes, by the name of their lock",
+    summary: "List notes, ordered by lock name",
   },
   "remove-notes": {
     method: "POST",
@@ -269,7 +269,7 @@ export const routes = {
     verb: "remove",
     query: noQuery,
     body: removeNotesBody,
-    summary: "remove the notes that match all given filters, with their remembered keys",
+    summary: "Remove the notes that match all given filters, with their retained keys",
   },
   "revoke-claim": {
     method: "POST",
@@ -278,7 +278,7 @@ export const routes = {
     verb: "revoke",
     query: noQuery,
     body: revokeBody,
-    summary: "an operator's end of one hold or wait, now or soon; the holder is told",
+    summary: "Revoke a claim, now or after a grace period, and notify its holder",
   },
   "sign-claim": {
     method: "POST",
@@ -287,7 +287,7 @@ export const routes = {
     verb: "sign",
     query: noQuery,
     body: sessionBody,
-    summary: "a held claim with signed sequencers, which can be checked without the cluster",
+    summary: "Get signed sequencers for a held claim, for offline verification",
   },
   "check-sequencers": {
     method: "POST",
@@ -296,7 +296,7 @@ export const routes = {
     verb: "check",
     query: noQuery,
     body: checkBody,
-    summary: "whether sequencers are still good; anything but `current` means no",
+    summary: "Check whether sequencers are still `current`",
   },
   batch: {
     method: "POST",
@@ -304,21 +304,21 @@ export const routes = {
     path: "/v1/batch",
     query: noQuery,
     body: batchBody,
-    summary: "independent operations in one request, each with its own status; not atomic",
+    summary: "Run independent operations in one request, each with its own status (not atomic)",
   },
   connect: {
     method: "GET",
     needs: "monitor",
     path: "/v1/connect",
     query: noQuery,
-    summary: "one WebSocket for many requests: each a frame, answered when its answer is known",
+    summary: "Open a WebSocket that multiplexes requests, one per frame",
   },
   "get-cluster": {
     method: "GET",
     needs: "monitor",
     path: "/v1/cluster",
     query: noQuery,
-    summary: "members, leader, settings, counts, as this node sees them",
+    summary: "Get this node's view of the members, leader, settings and counts",
   },
   "post-members": {
     method: "POST",
@@ -326,7 +326,7 @@ export const routes = {
     path: "/v1/cluster/members",
     query: noQuery,
     body: membersBody,
-    summary: "add a node that waits to join, put it in a member's place, or say where a member has moved",
+    summary: "Add a joining node, replace a member, or update a member's address",
   },
   "delete-member": {
     method: "DELETE",
@@ -334,7 +334,7 @@ export const routes = {
     path: "/v1/cluster/members/{id}",
     query: noQuery,
     body: removeMemberBody,
-    summary: "let a member go",
+    summary: "Remove a member",
   },
   "transfer-leadership": {
     method: "POST",
@@ -343,7 +343,7 @@ export const routes = {
     verb: "transfer-leadership",
     query: noQuery,
     body: transferLeadershipBody,
-    summary: "let another member lead",
+    summary: "Transfer leadership to another member",
   },
   "make-snapshot": {
     method: "POST",
@@ -352,21 +352,21 @@ export const routes = {
     verb: "snapshot",
     query: noQuery,
     body: noBody,
-    summary: "let the node that is asked make a snapshot of what it has applied",
+    summary: "Take a snapshot on the node that receives the request",
   },
   "get-backup": {
     method: "GET",
     needs: "admin",
     path: "/v1/cluster/backup",
     query: noQuery,
-    summary: "the whole state, as a file: for `cluster restore`",
+    summary: "Download a backup of the full state, for `cluster restore`",
   },
   "get-settings": {
     method: "GET",
     needs: "monitor",
     path: "/v1/cluster/settings",
     query: readQuery,
-    summary: "every number that the state machine uses",
+    summary: "Get the replicated settings",
   },
   "put-settings": {
     method: "PUT",
@@ -374,14 +374,14 @@ export const routes = {
     path: "/v1/cluster/settings",
     query: noQuery,
     body: settingsBody,
-    summary: "change some of them, all or none",
+    summary: "Update settings atomically",
   },
   "list-tokens": {
     method: "GET",
     needs: "admin",
     path: "/v1/tokens",
     query: noQuery,
-    summary: "tokens and what they may do, by name",
+    summary: "List tokens and their permissions, ordered by name",
   },
   "set-token": {
     method: "PUT",
@@ -389,7 +389,7 @@ export const routes = {
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: setTokenBody,
-    summary: "make a token, or give it other rights or another secret",
+    summary: "Create a token, or change its permissions or secret",
   },
   "delete-token": {
     method: "DELETE",
@@ -397,7 +397,7 @@ export const routes = {
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: noBody,
-    summary: "delete a token: its sessions end with their leases",
+    summary: "Delete a token; its sessions end when their leases expire",
   },
   "end-token-sessions": {
     method: "POST",
@@ -406,56 +406,56 @@ export const routes = {
     verb: "end-sessions",
     query: noQuery,
     body: killSessionBody,
-    summary: "kill all sessions of a token, also of a deleted one",
+    summary: "Kill all sessions of a token, even a deleted one",
   },
   livez: {
     method: "GET",
     needs: "none",
     path: "/livez",
     query: anyQuery,
-    summary: "200 while the process runs",
+    summary: "Liveness check: 200 while the process is running",
   },
   readyz: {
     method: "GET",
     needs: "none",
     path: "/readyz",
     query: anyQuery,
-    summary: "200 when this node knows a leader and has caught up",
+    summary: "Readiness check: 200 once this node knows a leader and has caught up",
   },
   "get-metrics": {
     method: "GET",
     needs: "monitor",
     path: "/metrics",
     query: noQuery,
-    summary: "what this process counts, in the text format of Prometheus",
+    summary: "Get this node's metrics in Prometheus text format",
   },
   whoami: {
     method: "GET",
     needs: "monitor",
     path: "/v1/whoami",
     query: noQuery,
-    summary: "the rights of the caller",
+    summary: "Get the caller's permissions",
   },
   "get-openapi": {
     method: "GET",
     needs: "monitor",
     path: "/openapi.json",
     query: noQuery,
-    summary: "this API as an OpenAPI 3.1 document",
+    summary: "Get this API's OpenAPI 3.1 document",
   },
   "get-page": {
     method: "GET",
     needs: "none",
     path: "/",
     query: noQuery,
-    summary: "the status page, for a browser: what its caller may see",
+    summary: "Get the status page, which shows what the caller may read",
   },
   "get-page-file": {
     method: "GET",
     needs: "none",
     path: "/page/{id}",
     query: noQuery,
-    summary: "the script, style and icon of the status page",
+    summary: "Get the script, stylesheet or icon of the status page",
   },
 } as const satisfies Readonly<Record<string, Route>>;
 
@@ -466,8 +466,8 @@ export function routeOf(id: RouteId): Route {
 }
 
 /**
- * A route for GET also answers HEAD, without a body, because probes use it. The backup does not, because the node would make a snapshot
- * that nobody reads.
+ * Returns the methods that a route accepts. GET routes also accept HEAD, because probes use it. The exception
+ * is the backup route, where HEAD would trigger a snapshot that is never read.
  */
 export function methodsOf(id: RouteId): readonly (Method | "HEAD")[] {
   const { method } = routes[id];
@@ -476,17 +476,17 @@ export function methodsOf(id: RouteId): readonly (Method | "HEAD")[] {
 
 /** The result of matching a method and a raw path. */
 export type RouteMatch =
-  /** `param` is the undecoded `{name}` or `{id}`; "" when the path has none. */
+  /** `param` is the undecoded `{name}` or `{id}`, or "" if the path has none. */
   | { readonly kind: "route"; readonly id: RouteId; readonly param: string }
-  /** The path is right, and the verb is missing or unknown. */
+  /** The path matches, but the verb is missing or unknown. */
   | { readonly kind: "unknown-verb"; readonly verbs: readonly string[] }
   | { readonly kind: "wrong-method"; readonly allow: readonly string[] }
   | { readonly kind: "none" };
 
-/** All routes of one path. */
+/** All routes that share one path. */
 interface PathRoutes {
   readonly prefix: string;
-  /** The text after an `{id}`. */
+  /** The part of the path after an `{id}`. */
   readonly suffix: string;
   readonly param: "name" | "id" | undefined;
   readonly plain: ReadonlyMap<string, RouteId>;
@@ -494,7 +494,7 @@ interface PathRoutes {
   readonly allow: readonly string[];
 }
 
-const places: readonly PathRoutes[] = groupByPath();
+const pathGroups: readonly PathRoutes[] = groupByPath();
 
 function groupByPath(): readonly PathRoutes[] {
   const paths = [...new Set(routeIds.map((id) => routes[id].path))];
@@ -523,30 +523,30 @@ function hasVerb(pair: readonly [string | undefined, RouteId]): pair is readonly
   return pair[0] !== undefined;
 }
 
-/** `rawPath` is the path as it came, without the query. */
+/** Finds the route for a request. `rawPath` is the undecoded path, without the query. */
 export function matchRoute(method: string, rawPath: string): RouteMatch {
-  const whole = findPath(rawPath);
-  const plain = whole?.place.plain.get(method);
-  if (whole !== undefined && plain !== undefined) return { kind: "route", id: plain, param: whole.param };
+  const exact = findPath(rawPath);
+  const plain = exact?.group.plain.get(method);
+  if (exact !== undefined && plain !== undefined) return { kind: "route", id: plain, param: exact.param };
   const split = splitVerb(rawPath);
-  const thing = split === undefined ? undefined : findPath(split.path);
-  const verb = split === undefined ? undefined : thing?.place.verbs.get(split.verb);
-  if (thing !== undefined && verb !== undefined) {
-    if (method === "POST") return { kind: "route", id: verb, param: thing.param };
-    if (whole === undefined) return { kind: "wrong-method", allow: ["POST"] };
+  const withoutVerb = split === undefined ? undefined : findPath(split.path);
+  const verb = split === undefined ? undefined : withoutVerb?.group.verbs.get(split.verb);
+  if (withoutVerb !== undefined && verb !== undefined) {
+    if (method === "POST") return { kind: "route", id: verb, param: withoutVerb.param };
+    if (exact === undefined) return { kind: "wrong-method", allow: ["POST"] };
   }
-  const verbs = [...((whole ?? thing)?.place.verbs.keys() ?? [])];
+  const verbs = [...((exact ?? withoutVerb)?.group.verbs.keys() ?? [])];
   if (method === "POST" && verbs.length > 0) return { kind: "unknown-verb", verbs };
-  return whole === undefined ? { kind: "none" } : { kind: "wrong-method", allow: whole.place.allow };
+  return exact === undefined ? { kind: "none" } : { kind: "wrong-method", allow: exact.group.allow };
 }
 
-function findPath(rawPath: string): { readonly place: PathRoutes; readonly param: string } | undefined {
-  for (const place of places) {
-    if (place.param === undefined) {
-      if (rawPath === place.prefix) return { place, param: "" };
-    } else if (rawPath.startsWith(place.prefix) && rawPath.endsWith(place.suffix)) {
-      const param = rawPath.slice(place.prefix.length, rawPath.length - place.suffix.length);
-      if (place.param === "name" || (param !== "" && !/[/:]/.test(param))) return { place, param };
+function findPath(rawPath: string): { readonly group: PathRoutes; readonly param: string } | undefined {
+  for (const group of pathGroups) {
+    if (group.param === undefined) {
+      if (rawPath === group.prefix) return { group, param: "" };
+    } else if (rawPath.startsWith(group.prefix) && rawPath.endsWith(group.suffix)) {
+      const param = rawPath.slice(group.prefix.length, rawPath.length - group.suffix.length);
+      if (group.param === "name" || (param !== "" && !/[/:]/.test(param))) return { group, param };
     }
   }
   return undefined;

@@ -1,4 +1,4 @@
-/** The part of JSON Schema that is used here, and the TypeScript types of the values that a schema allows. Pure. */
+/** The subset of JSON Schema that the API uses, and the mapping from a schema to a TypeScript type. Pure. */
 
 export interface Schema {
   readonly type?: "object" | "array" | "string" | "integer" | "boolean";
@@ -16,7 +16,7 @@ export interface Schema {
   readonly minProperties?: number;
   readonly pattern?: string;
   readonly enum?: readonly string[];
-  /** A named schema of the OpenAPI document; only there. */
+  /** Reference to a named schema. Used only in the OpenAPI document. */
   readonly $ref?: string;
   readonly oneOf?: readonly Schema[];
   readonly allOf?: readonly Schema[];
@@ -24,7 +24,7 @@ export interface Schema {
 
 export type Fields = Readonly<Record<string, Schema>>;
 
-/** The values that a schema allows. `Named` has the schemas that a `$ref` may name. */
+/** The type of the values that a schema accepts. `Named` holds the schemas that a `$ref` can refer to. */
 export type Value<S, Named = unknown> = S extends {
   readonly $ref: `#/components/schemas/${infer Name}`;
 }
@@ -38,10 +38,10 @@ export type Value<S, Named = unknown> = S extends {
         : S extends { readonly type: "object" }
           ? ObjectValue<S, Named>
           : S extends { readonly type: infer Type }
-            ? Plain[Type & keyof Plain]
+            ? Primitives[Type & keyof Primitives]
             : unknown;
 
-interface Plain {
+interface Primitives {
   readonly string: string;
   readonly integer: number;
   readonly boolean: boolean;

@@ -1,31 +1,33 @@
 /**
- * Sequencers: texts that a holder sends to the resource that it uses, so that the resource can tell a current holder from a stale one
- * (Chubby §2.4; SEMANTICS §6). Opaque to clients; printable; at most 1 KB.
+ * Sequencers: strings that a holder sends to the protected resource, so that the resource can distinguish a
+ * current holder from a stale one (Chubby §2.4; SEMANTICS §6). Opaque to clients, printable, and at most 1
+ * KB.
  *
- *   hf1.<base64url of clusterId ␊ mode ␊ fence ␊ claimId ␊ name>.<crc of the text before, 8 hex digits>
+ *   hf1.<base64url of clusterId ␊ mode ␊ fence ␊ claimId ␊ name>.<CRC of the preceding part, 8 hex digits>
  *
- * The CRC finds a text that was cut off or mistyped. It is no signature, so a resource can trust a sequencer only as far as it trusts the
- * client that sends it. The signed form begins with hf2 (certs/sequencers.ts); here only its fields are read. Pure.
+ * The CRC detects truncation and typos. It is not a signature, so a resource can trust a sequencer only as
+ * far as it trusts the client that sends it. The signed form begins with hf2 (certs/sequencers.ts); this
+ * module only parses its fields. Pure.
  */
 import { crc32 } from "../base/hash.ts";
 
 export interface Sequencer {
   readonly clusterId: string;
-  /** How the name is held: a lock in one of its modes, or permits of a semaphore. */
+  /** The lock mode, or `permits` for a semaphore. */
   readonly mode: "exclusive" | "shared" | "permits";
   readonly fence: number;
   readonly claimId: string;
   readonly name: string;
 }
 
-/** Bytes of the longest sequencer that is read; those of this version are shorter. */
+/** Maximum length of a sequencer that the parser accepts, in bytes. This version generates shorter ones. */
 export const sequencerMax = 1_024;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export function encodeSequencer({ clusterId, mode, fence, claimId, name }: Sequencer): string {
-  // No field but the last could hold a line break, and names hold no control characters.
+  // The newline separator is safe: only the name is free-form, and names cannot contain control characters.
   const fields = encoder.encode([clusterId, mode, fence, claimId, name].join("\n"));
   return withCrc(base64url(fields));
 }
@@ -35,7 +37,7 @@ function withCrc(fields: string): string {
   return `${text}.${crcOf(text)}`;
 }
 
-/** Undefined when the text is no sequencer. */
+/** Parses a signed or unsigned sequencer. Returns undefined if it is malformed. */
 export function parseSequencer(text: string): Sequencer | undefined {
   if (text.length > sequencerMax) return undefined;
   const signed = /^hf2\.([A-Za-z0-9_-]+)\.[0-9a-f]{8}\.[A-Za-z0-9_-]{86}$/.exec(text)?.[1];
@@ -45,7 +47,7 @@ export function parseSequencer(text: string): Sequencer | undefined {
 function parseUnsigned(text: string): Sequencer | undefined {
   const match = /^(hf1\.([A-Za-z0-9_-]+))\.([0-9a-f]{8})$/.exec(text);
   if (match === null || crcOf(match[1] as string) !== match[3]) return undefined;
-  const bytes = bytesOf(match[2] as string);
+  const bytes = decodeBase64url(match[2] as string);
   if (bytes === undefined) return undefined;
   let fields: readonly string[];
   try {
@@ -55,11 +57,12 @@ function parseUnsigned(text: string): Sequencer | undefined {
   }
   const [clusterId = "", mode, digits = "", claimId = "", name = ""] = fields;
   const fence = /^[0-9]{1,16}$/.test(digits) ? Number(digits) : Number.NaN;
-  const isWhole = fields.length === 5 && clusterId !== "" && claimId !== "" && name !== "";
-  if (!isWhole || !Number.isSafeInteger(fence)) return undefined;
+  const isComplete = fields.length === 5 && clusterId !== "" && claimId !== "" && name !== "";
+  if (!isComplete || !Number.isSafeInteger(fence)) return undefined;
   if (mode !== "exclusive" && mode !== "shared" && mode !== "permits") return undefined;
   const sequencer: Sequencer = { clusterId, mode, fence, claimId, name };
-  // Each grant has one valid text. Another spelling, such as a fence with leading zeros, was not made by this version.
+  // Accept only the canonical encoding. This version never generates variants such as a fencing token with
+  // leading zeros.
   return encodeSequencer(sequencer) === text ? sequencer : undefined;
 }
 
@@ -74,8 +77,8 @@ function base64url(bytes: Uint8Array): string {
   return btoa(binary).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
 
-/** Undefined for a text that `base64url` would not make. */
-function bytesOf(text: string): Uint8Array | undefined {
+/** Decodes base64url. Returns undefined unless the input is canonical. */
+function decodeBase64url(text: string): Uint8Array | undefined {
   try {
     const binary = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
     const bytes = Uint8Array.from(binary, (character) => character.charCodeAt(0));

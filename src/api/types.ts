@@ -1,88 +1,94 @@
 /**
- * The types of the API's answers, derived from their schemas. They are separate from the internal records, which may change without the
- * API. Durations are milliseconds left or passed, in cluster time. Texts that end in `At` or `Since` are wall time for people. Absent
- * values are left out, never null. Pure.
+ * API response types, derived from the response schemas. They are separate from the internal records, which
+ * can change independently. Durations are remaining or elapsed milliseconds of cluster time. String fields
+ * ending in `At` or `Since` are informational wall-clock times. Absent values are omitted, never null. Pure.
  */
 
 import type { ErrorCode } from "./errors.ts";
 import type { AnswerName, answerSchemas } from "./responses.ts";
 import type { Value } from "./schema.ts";
 
-type Answer<Name extends AnswerName> = Value<(typeof answerSchemas)[Name], typeof answerSchemas>;
+type ResponseOf<Name extends AnswerName> = Value<(typeof answerSchemas)[Name], typeof answerSchemas>;
 
-/** RFC 9457, `application/problem+json`, plus the facts that a program needs, by code. */
+/**
+ * An RFC 9457 problem document (`application/problem+json`), plus machine-readable fields specific to each
+ * code.
+ */
 export interface ProblemBody {
   readonly type: string;
   readonly title: string;
   readonly status: number;
-  /** For people. It says what to do. */
+  /** Human-readable explanation, including what to do. */
   readonly detail: string;
-  /** The request id, also in `Holdfast-Request-Id`. */
+  /** The request ID, also sent in `Holdfast-Request-Id`. */
   readonly instance: string;
   readonly code: ErrorCode;
   readonly retryable: boolean;
   readonly retryAfterMs?: number;
-  readonly [fact: string]: unknown;
+  readonly [field: string]: unknown;
 }
 
-/** `path`: a JSON pointer into the body, or the name of a path or query parameter. */
+/** A validation error. `path` is a JSON pointer into the body, or the name of a path or query parameter. */
 export type FieldError = NonNullable<ProblemView["errors"]>[number];
-/** A problem with all the fields that its codes may have. */
-export type ProblemView = Answer<"Problem">;
+/** A problem document with every field that any error code can add. */
+export type ProblemView = ResponseOf<"Problem">;
 
-export type SessionView = Answer<"Session">;
-export type EndedSessionView = Answer<"EndedSession">;
-/** A hold that ended otherwise than by its session's own request. It is repeated until the client acknowledges it with `seen`. */
-export type EndedHold = Answer<"EndedHold">;
-export type KeepAliveView = Answer<"KeepAlive">;
+export type SessionView = ResponseOf<"Session">;
+export type EndedSessionView = ResponseOf<"EndedSession">;
+/**
+ * A hold that ended without its session requesting it. Reported in every response until the client
+ * acknowledges it with `seen`.
+ */
+export type EndedHold = ResponseOf<"EndedHold">;
+export type KeepAliveView = ResponseOf<"KeepAlive">;
 export type RevokeView = KeepAliveView["revokes"][number];
 
-export type ClaimView = Answer<"Claim">;
-export type HeldClaimView = Answer<"HeldClaim">;
-export type WaitingClaimView = Answer<"WaitingClaim">;
-export type EndedClaimView = Answer<"EndedClaim">;
-export type ResourceView = Answer<"Resource">;
-/** A claim that is in the way. Without `heldMs` it waits too. */
-export type BlockerView = Answer<"Blocker">;
-/** What a holder waits for, and who is in its way. */
-export type WaitsForView = Answer<"Wait">;
-/** The ended hold that still keeps a lock closed. */
+export type ClaimView = ResponseOf<"Claim">;
+export type HeldClaimView = ResponseOf<"HeldClaim">;
+export type WaitingClaimView = ResponseOf<"WaitingClaim">;
+export type EndedClaimView = ResponseOf<"EndedClaim">;
+export type ResourceView = ResponseOf<"Resource">;
+/** A claim that blocks another. If `heldMs` is absent, the blocker is itself waiting. */
+export type BlockerView = ResponseOf<"Blocker">;
+/** What a holder is waiting for, and which claims block it. */
+export type WaitsForView = ResponseOf<"Wait">;
+/** The ended hold that still keeps a lock unavailable. */
 export type EndedHolderView = NonNullable<WaitingClaimView["delayedBy"]>;
 
-export type LockView = Answer<"Lock">;
-export type SemaphoreView = Answer<"Semaphore">;
+export type LockView = ResponseOf<"Lock">;
+export type SemaphoreView = ResponseOf<"Semaphore">;
 export type HolderView = LockView["holders"][number];
 export type PermitHolderView = SemaphoreView["holders"][number];
 export type WireMetadata = HolderView["metadata"];
-/** The locks and semaphores that are held or waited for longest, the longest first. */
-export type OldestView = Answer<"Oldest">;
-/** What happened to one claim, in `GET /v1/changes`. */
-export type ChangeView = Answer<"Change">;
-/** A hold that an operator takes back. It goes on for a while. */
-export type TakenBackView = Answer<"Revoked">;
-export type NoteView = Answer<"Note">;
-export type NoteReservationView = Answer<"NoteReservation">;
-export type RemovedNotesView = Answer<"RemovedNotes">;
-/** A note that a holder has written. */
-export type NotedView = Answer<"Noted">;
-/** Everything of which an answer to `GET /v1/changes` tells. */
+/** The locks and semaphores with the longest holds and waits, longest first. */
+export type OldestView = ResponseOf<"Oldest">;
+/** A state change of one claim, as reported by `GET /v1/changes`. */
+export type ChangeView = ResponseOf<"Change">;
+/** A revoked hold that is still in its grace period. */
+export type TakenBackView = ResponseOf<"Revoked">;
+export type NoteView = ResponseOf<"Note">;
+export type NoteReservationView = ResponseOf<"NoteReservation">;
+export type RemovedNotesView = ResponseOf<"RemovedNotes">;
+/** A note written by a holder. */
+export type NotedView = ResponseOf<"Noted">;
+/** Any event in a `GET /v1/changes` response. */
 export type ToldView = ChangeView | TakenBackView | NotedView;
-export type ChangesView = Answer<"Changes">;
-export type CheckView = Answer<"CheckResult">;
+export type ChangesView = ResponseOf<"Changes">;
+export type CheckView = ResponseOf<"CheckResult">;
 
-export type ClusterView = Answer<"Cluster">;
-export type MemberView = Answer<"Member">;
-export type JoinerView = Answer<"Joiner">;
-export type ConfigurationView = Answer<"Configuration">;
-export type MembersChange = Answer<"MembersChange">;
-export type QuorumView = Answer<"Quorum">;
-export type SnapshotView = Answer<"Snapshot">;
-export type SettingsView = Answer<"Settings">;
+export type ClusterView = ResponseOf<"Cluster">;
+export type MemberView = ResponseOf<"Member">;
+export type JoinerView = ResponseOf<"Joiner">;
+export type ConfigurationView = ResponseOf<"Configuration">;
+export type MembersChange = ResponseOf<"MembersChange">;
+export type QuorumView = ResponseOf<"Quorum">;
+export type SnapshotView = ResponseOf<"Snapshot">;
+export type SettingsView = ResponseOf<"Settings">;
 
-export type TokenView = Answer<"Token">;
-export type EndedSessionsView = Answer<"EndedSessions">;
-/** Without `name` and `id` the caller presented no token. */
-export type WhoamiView = Answer<"Whoami">;
+export type TokenView = ResponseOf<"Token">;
+export type EndedSessionsView = ResponseOf<"EndedSessions">;
+/** `name` and `id` are absent if the caller presented no token. */
+export type WhoamiView = ResponseOf<"Whoami">;
 
 export interface ListView<T> {
   readonly items: readonly T[];
