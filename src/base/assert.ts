@@ -1,38 +1,42 @@
 /**
- * Assertions: the one way the code says "this cannot happen".
- * They stay on in production. A failed one is a bug, never an expected outcome: it ends the process, and
- * nothing between here and the composition root may catch it.
+ * Assertions, which stay enabled in production. A failed assertion is a bug, never an expected outcome: it
+ * terminates the process, and no code below the composition root may catch it.
  */
 
-/** Thrown when an invariant is broken. The process must stop: its state can no longer be trusted. */
+/**
+ * Thrown when an invariant is violated. The process must stop, because its state can no longer be trusted.
+ */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
-/** Throws an InvariantError with `message` and, as JSON, the `facts` that show what was wrong. */
+/** Throws an InvariantError with `message` and the JSON of `details` if the condition is false. */
 export function assert(
   condition: boolean,
   message: string,
-  facts?: Readonly<Record<string, unknown>>,
+  details?: Readonly<Record<string, unknown>>,
 ): asserts condition {
   if (condition) return;
-  throw new InvariantError(facts === undefined ? message : `${message} ${JSON.stringify(facts)}`);
+  throw new InvariantError(details === undefined ? message : `${message} ${JSON.stringify(details)}`);
 }
 
-/** Ends a `switch` over a union. The compiler proves that no kind is missing. If an unknown kind comes at run time, this throws. */
+/**
+ * Marks the end of an exhaustive `switch`. The compiler checks that every kind is handled; an unknown kind at
+ * run time throws.
+ */
 export function unreachable(value: never): never {
   throw new InvariantError(`unreachable kind ${JSON.stringify(value)}`);
 }
 
-/** Returns a value that must be present. `what` names it in the error. */
+/** Returns `value`, or throws if it is undefined. `what` names the value in the error message. */
 export function present<T>(value: T | undefined, what: string): T {
   if (value === undefined) throw new InvariantError(`missing ${what}`);
   return value;
 }
 
-/** Asserts that `value` is an integer that a double holds exactly, and at least `minimum`. */
+/** Asserts that `value` is a safe integer of at least `minimum`. */
 export function assertInteger(value: number, what: string, minimum = 0): void {
   if (!Number.isSafeInteger(value) || value < minimum) {
-    throw new InvariantError(`${what} must be a safe integer >= ${minimum}, is ${value}`);
+    throw new InvariantError(`${what} must be a safe integer >= ${minimum}, got ${value}`);
   }
 }

@@ -1,9 +1,12 @@
 /**
- * Durations as people write them on a command line: `250ms`, `10s`, `5m`, `1h30m`, `30d`; a bare number is seconds, as in flock(1). The
- * cluster file has integers in milliseconds instead. There, this parser only helps to suggest a correction.
+ * Command-line durations: `250ms`, `10s`, `5m`, `1h30m`, `30d`. A bare number is seconds, as in flock(1). The
+ * cluster file uses integer milliseconds instead; there, this parser only serves to suggest a correction.
  */
 
-/** Whole milliseconds, 0 … 2^53 − 1, or undefined when `text` is no duration. Units go from large to small, each once. */
+/**
+ * Parses a duration into whole milliseconds (0 to 2^53 − 1). Returns undefined if it is invalid. Units must
+ * appear in descending order, each at most once.
+ */
 export function parseDuration(text: string): number | undefined {
   if (/^\d+(\.\d+)?$/.test(text)) return wholeMs(Number(text) * 1000);
   const match = durationPattern.exec(text);
@@ -18,7 +21,9 @@ export function parseDuration(text: string): number | undefined {
   );
 }
 
-/** The shortest exact form without fractions: `0s`, `250ms`, `1h30m`. Negative values count as 0. */
+/**
+ * Formats a duration exactly and without fractions: `0s`, `250ms`, `1h30m`. Negative values are treated as 0.
+ */
 export function formatDuration(ms: number): string {
   let rest = Math.max(0, Math.round(ms));
   let text = "";
@@ -42,7 +47,10 @@ const durationPattern = new RegExp(
   `^(?:${number}d)?(?:${number}h)?(?:${number}m(?!s))?(?:${number}s)?(?:${number}ms)?$`,
 );
 
-/** Removes the rounding error of binary fractions (`1.1s`). Undefined when the result is no whole number of milliseconds. */
+/**
+ * Removes floating-point rounding error (as in `1.1s`). Returns undefined if the result is not a whole number
+ * of milliseconds.
+ */
 function wholeMs(ms: number): number | undefined {
   const whole = Math.round(ms);
   return Math.abs(whole - ms) < 1e-6 && Number.isSafeInteger(whole) ? whole : undefined;

@@ -1,9 +1,9 @@
 /**
- * Checksums and hashes over bytes, in plain arithmetic so that pure folders may use them.
- * Not cryptographic: they find faults and bugs, but no attack.
+ * Checksums and hashes in plain arithmetic, so that pure modules can use them. Not cryptographic: they detect
+ * corruption and bugs, but not tampering.
  */
 
-/** `crcTables[256 * n + byte]`: the effect of a byte on the CRC when `n` more bytes follow it. */
+/** `crcTables[256 * n + byte]` is the contribution of `byte` to the CRC when `n` more bytes follow it. */
 const crcTables = buildCrcTables();
 
 function buildCrcTables(): Uint32Array {
@@ -16,16 +16,17 @@ function buildCrcTables(): Uint32Array {
   return tables;
 }
 
-function crcOf(byte: number, behind: number): number {
-  return crcTables[(behind << 8) | (byte & 0xff)] as number;
+function crcOf(byte: number, following: number): number {
+  return crcTables[(following << 8) | (byte & 0xff)] as number;
 }
 
 /**
- * CRC-32 (IEEE 802.3) of `bytes[start, end)`, as an unsigned 32-bit integer; the same number as `zlib.crc32`. With `before`, the CRC of the
- * bytes that came before these, the result is the CRC of all of them. Eight bytes a turn ("slicing-by-8", Kounavis and Berry 2005).
+ * Returns the CRC-32 (IEEE 802.3) of `bytes[start, end)` as an unsigned integer, equal to `zlib.crc32`. Pass
+ * the CRC of the preceding bytes as `previous` to continue a checksum. Processes eight bytes per iteration
+ * ("slicing-by-8", Kounavis and Berry 2005).
  */
-export function crc32(bytes: Uint8Array, start = 0, end = bytes.length, before = 0): number {
-  let crc = before ^ 0xffffffff;
+export function crc32(bytes: Uint8Array, start = 0, end = bytes.length, previous = 0): number {
+  let crc = previous ^ 0xffffffff;
   let i = start;
   for (; i + 8 <= end; i += 8) {
     crc =
@@ -43,14 +44,14 @@ export function crc32(bytes: Uint8Array, start = 0, end = bytes.length, before =
 }
 
 /**
- * A running 53-bit hash: two multiplicative 32-bit lanes, mixed at the end.
- * 53 bits because the result must be a safe integer that survives every codec unchanged.
+ * An incremental 53-bit hash: two multiplicative 32-bit lanes, mixed at the end. 53 bits keep the result a
+ * safe integer, which every codec preserves.
  */
 export interface Hasher {
   uint(value: number): Hasher;
   bytes(value: Uint8Array): Hasher;
   text(value: string): Hasher;
-  /** 0 … 2^53 − 1. */
+  /** Returns the hash, in the range 0 to 2^53 − 1. */
   digest(): number;
 }
 
@@ -74,7 +75,7 @@ class LaneHasher implements Hasher {
     this.#low ^= this.#low >>> 13;
   }
 
-  /** Feeds a safe integer, low half first. */
+  /** Hashes a safe integer, low half first. */
   uint(value: number): Hasher {
     this.#mix(value | 0);
     this.#mix((value / 0x100000000) | 0);
@@ -99,7 +100,7 @@ class LaneHasher implements Hasher {
 
   text(value: string): Hasher {
     this.uint(value.length);
-    // Does the same as `#mix`, with the lanes in local variables. That is faster, and most of what is hashed is text.
+    // Inlines `#mix` with the lanes in local variables for speed, because most hashed input is strings.
     let high = this.#high;
     let low = this.#low;
     for (let i = 0; i < value.length; i++) {
@@ -123,7 +124,7 @@ class LaneHasher implements Hasher {
   }
 }
 
-/** `digest` as 14 lower-case hex digits. */
+/** Formats a digest as 14 lowercase hex digits. */
 export function hashHex(digest: number): string {
   return digest.toString(16).padStart(14, "0");
 }

@@ -1,10 +1,11 @@
 /**
- * A queue from which any item can be removed in constant time, by the link that it got when it was added. A `Map` keeps that order too, but
- * to find its first entry it steps over all deleted ones. With half a million ended claims, this takes longer than the rest of a request.
+ * A doubly linked list with constant-time removal by node. A `Map` also keeps insertion order, but finding
+ * its first entry skips over all deleted ones. With 500,000 ended claims, that takes longer than the rest of
+ * a request.
  */
 import { assert } from "./assert.ts";
 
-/** The place of an item in its chain. Only the chain reads or changes the fields. */
+/** A list node. Only `LinkedList` may read or modify its fields. */
 export class ListNode<T> {
   readonly item: T;
   older: ListNode<T> | undefined;
@@ -35,34 +36,35 @@ export class LinkedList<T> implements Iterable<T> {
     return this.#newest?.item;
   }
 
-  /** Adds it as the newest, or right before `newer`. An item may be added again: it then has two links. */
+  /** Appends the item, or inserts it immediately before `newer`. Adding an item twice creates two nodes. */
   add(item: T, newer?: ListNode<T>): ListNode<T> {
-    assert(newer?.isRemoved !== true, "an item is added before one of its own chain");
+    assert(newer?.isRemoved !== true, "cannot insert before a removed list node");
     const older = newer === undefined ? this.#newest : newer.older;
-    const link = new ListNode(item, older, newer);
-    if (older === undefined) this.#oldest = link;
-    else older.newer = link;
-    if (newer === undefined) this.#newest = link;
-    else newer.older = link;
+    const node = new ListNode(item, older, newer);
+    if (older === undefined) this.#oldest = node;
+    else older.newer = node;
+    if (newer === undefined) this.#newest = node;
+    else newer.older = node;
     this.#size++;
-    return link;
+    return node;
   }
 
   /**
-   * `link` is one of this chain, and was not removed yet. `isWalked`: an iteration that stands at this item finds the way on. Then nobody may
-   * keep the link, because it would keep all that came later.
+   * Removes a node, which must be in this list. With `isIterating`, the node keeps its forward pointer so
+   * that an iterator positioned on it can continue. The caller must then drop the node, because it would keep
+   * all later nodes from being garbage-collected.
    */
-  remove(link: ListNode<T>, isWalked = false): void {
-    const { older, newer, isRemoved } = link;
-    const isIn = older === undefined ? this.#oldest === link : older.newer === link;
-    assert(isIn && !isRemoved, "a link is removed once, from its own chain");
+  remove(node: ListNode<T>, isIterating = false): void {
+    const { older, newer, isRemoved } = node;
+    const isLinked = older === undefined ? this.#oldest === node : older.newer === node;
+    assert(isLinked && !isRemoved, "a list node must be removed only once, from its own list");
     if (older === undefined) this.#oldest = newer;
     else older.newer = newer;
     if (newer === undefined) this.#newest = older;
     else newer.older = older;
-    link.older = undefined;
-    if (!isWalked) link.newer = undefined;
-    link.isRemoved = true;
+    node.older = undefined;
+    if (!isIterating) node.newer = undefined;
+    node.isRemoved = true;
     this.#size--;
   }
 
@@ -70,17 +72,20 @@ export class LinkedList<T> implements Iterable<T> {
     if (this.#oldest !== undefined) this.remove(this.#oldest);
   }
 
-  /** Gives the oldest item first. During an iteration the current item may be removed, and with `isWalked` any. None may be added. */
+  /**
+   * Iterates from oldest to newest. During iteration, the current item may be removed, and any item if
+   * `isIterating` is passed to `remove`. No item may be added.
+   */
   [Symbol.iterator](): Iterator<T> {
     return this.from(this.#oldest);
   }
 
-  /** Like an iteration, but begins with the item of this link. */
+  /** Iterates from the given node to the newest. */
   *from(first: ListNode<T> | undefined): Generator<T, void, undefined> {
-    for (let link = first; link !== undefined; ) {
-      const next: ListNode<T> | undefined = link.newer;
-      if (!link.isRemoved) yield link.item;
-      link = link.isRemoved ? (link.newer ?? next) : link.newer;
+    for (let node = first; node !== undefined; ) {
+      const next: ListNode<T> | undefined = node.newer;
+      if (!node.isRemoved) yield node.item;
+      node = node.isRemoved ? (node.newer ?? next) : node.newer;
     }
   }
 }

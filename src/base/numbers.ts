@@ -1,10 +1,10 @@
-/** Numbers that are kept as columns. */
+/** Helpers for numbers stored in typed-array columns. */
 
 /**
- * Returns a small integer in the form that the engine uses for integers. As a double, it would take an object of its own in memory, and so
- * would the same field of every later record of this shape.
+ * Reads a number, converting small integers to V8's Smi representation. A double would be boxed on the heap,
+ * and so would the same field of every later record with the same shape.
  */
-export function numberAt(numbers: Float64Array, at: number): number {
-  const value = numbers[at] as number;
+export function numberAt(numbers: Float64Array, index: number): number {
+  const value = numbers[index] as number;
   return (value | 0) === value ? value | 0 : value;
 }

@@ -1,6 +1,4 @@
-/**
- * Order that is the same everywhere: by UTF-16 code units, never by locale.
- */
+/** Deterministic string ordering: by UTF-16 code units, never by locale. */
 
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;

@@ -1,22 +1,25 @@
 /**
- * A small seeded random generator (sfc32). Pure folders have no other source of randomness: they draw from a generator that is given to
- * them.
+ * A small seeded pseudorandom number generator (sfc32). An injected instance is the only source of randomness
+ * in pure modules.
  */
 
 export interface Prng {
-  /** A float in [0, 1). */
+  /** Returns a float in [0, 1). */
   next(): number;
-  /** An integer in [low, high], both ends included. */
+  /** Returns an integer in [low, high], inclusive. */
   between(low: number, high: number): number;
-  /** True with the given probability, 0 … 1. */
+  /** Returns true with the given probability (0 to 1). */
   chance(probability: number): boolean;
-  /** One of `items`, which must not be empty. */
+  /** Returns a random element of `items`, which must not be empty. */
   pick<T>(items: readonly T[]): T;
-  /** 32 random bits as an unsigned integer. */
+  /** Returns 32 random bits as an unsigned integer. */
   uint32(): number;
 }
 
-/** Equal (seed, stream) pairs give equal sequences; different streams of one seed are unrelated. */
+/**
+ * Creates a generator. Equal (seed, stream) pairs yield equal sequences; different streams of one seed are
+ * independent.
+ */
 export function createPrng(seed: number, stream = ""): Prng {
   let h = 0x811c9dc5;
   for (const code of `${seed}|${stream}`) h = Math.imul(h ^ (code.codePointAt(0) as number), 0x01000193);

@@ -1,14 +1,16 @@
 /**
- * A map for entries that come and go all the time, such as requests that wait for a read. It keeps the order of its keys, as a `Map` does.
+ * An insertion-ordered map for short-lived entries, such as requests waiting for a read.
  *
- * A `Map` of V8 takes a new table whenever deleted entries have filled the old one. The old table keeps its content and a reference to the
- * new one, for iterators. Once such a table is in the old generation, all later tables count as live until the next major collection, and
- * so does every value that was in the map when its table was replaced. Then minor collections copy them, the heap grows, and major
- * collections come often. This class puts only keys and small numbers into a `Map`, and keeps the values in an array beside it.
+ * V8's `Map` allocates a new table whenever deleted entries fill the old one. For the sake of iterators, the
+ * old table keeps its contents and a reference to the new one. Once such a table is in the old generation,
+ * all later tables count as live until the next major collection, and so does every value that was in the map
+ * when its table was replaced. Minor collections then copy those values, the heap grows, and major
+ * collections become frequent. This class stores only keys and slot numbers in a `Map`, and keeps the values
+ * in a separate array.
  */
 
-/** When the map is empty again and has more slots than this, it drops them, as after a burst. */
-const keptSlots = 1_000;
+/** When the map becomes empty with more slots than this, for example after a burst, it frees them. */
+const idleSlotsMax = 1_000;
 
 export class SlotMap<K extends string | number, V> {
   readonly #slots = new Map<K, number>();
@@ -28,7 +30,7 @@ export class SlotMap<K extends string | number, V> {
     return slot === undefined ? undefined : this.#values[slot];
   }
 
-  /** A key that is there keeps its place in the order. */
+  /** Sets the value. An existing key keeps its position in the iteration order. */
   set(key: K, value: V): void {
     let slot = this.#slots.get(key);
     if (slot === undefined) {
@@ -38,14 +40,14 @@ export class SlotMap<K extends string | number, V> {
     this.#values[slot] = value;
   }
 
-  /** False when it was not there. */
+  /** Returns false if the key did not exist. */
   delete(key: K): boolean {
     const slot = this.#slots.get(key);
     if (slot === undefined) return false;
     this.#slots.delete(key);
     this.#values[slot] = undefined;
     this.#free.push(slot);
-    if (this.size === 0 && this.#values.length > keptSlots) this.#forget();
+    if (this.size === 0 && this.#values.length > idleSlotsMax) this.#forget();
     return true;
   }
 
@@ -59,7 +61,7 @@ export class SlotMap<K extends string | number, V> {
     this.#free.length = 0;
   }
 
-  /** During an iteration of this or of `values`, entries may be added and removed. */
+  /** Entries may be added and removed while iterating over `keys` or `values`. */
   keys(): IterableIterator<K> {
     return this.#slots.keys();
   }

@@ -3,11 +3,14 @@ interface Entry<T> {
   readonly item: T;
 }
 
-/** Finds the items with the smallest numbers among many. It keeps few of them, and sorts seldom. */
+/**
+ * Selects the k items with the smallest numbers. Buffers at most 2k items and sorts only when the buffer is
+ * full.
+ */
 export class TopK<T> {
   readonly #count: number;
   #kept: Entry<T>[] = [];
-  /** An item with this number, or a larger one, is not among the smallest. */
+  /** Items whose number is at least this value cannot be among the k smallest. */
   limit = Infinity;
 
   constructor(count: number) {
@@ -22,7 +25,7 @@ export class TopK<T> {
     this.limit = this.#kept.at(-1)?.number ?? Infinity;
   }
 
-  /** The smallest first. */
+  /** Returns the selected items in ascending order. */
   items(): readonly T[] {
     this.#prune();
     return this.#kept.map(({ item }) => item);
