@@ -1,7 +1,8 @@
 /**
- * Commands as bytes: a positional msgpack array `[format, kind, wallMs, …fields]`. The proposer packs a command once, and all members keep
- * and apply these bytes. Every node, the leader included, applies what it decoded (SEMANTICS rule 7). A command that is not exactly of this
- * shape is a DecodeError. There are no maps, extensions or shared structures, for which a decoder would need a state of its own.
+ * Command encoding: a positional msgpack array `[format, kind, wallMs, …fields]`. The proposer encodes a
+ * command once, and all members store those bytes. Every node, including the leader, applies the decoded
+ * command (SEMANTICS rule 7). Any deviation from this shape is a DecodeError. Maps, extensions and shared
+ * structures are not used, because they would make the decoder stateful.
  */
 import {
   type Command,
@@ -30,7 +31,7 @@ import { Fields, Source } from "./fields.ts";
 import { added, flag, integer, Kinds, list, maybe, packRow, record, type Shape, text } from "./shape.ts";
 import { Slab } from "./slab.ts";
 
-/** No leader writes a larger command: every member must be able to receive its entry. */
+/** Maximum size of a command that a leader proposes, so that every member can receive the entry. */
 export const commandBytesMax = 1.5 * 1_048_576;
 
 const commandFormat = 3;
@@ -41,34 +42,34 @@ const resources: Shape<readonly ResourceRequest[]> = {
   read(fields, what) {
     const all = list(resource).read(fields, what);
     if (all.length === 0 || all.length > resourcesMax)
-      throw new DecodeError(`a claim asks for ${all.length} resources`);
+      throw new DecodeError(`invalid number of resources in a claim: ${all.length}`);
     if (new Set(all.map(({ name }) => name)).size < all.length)
-      throw new DecodeError("a claim asks for a resource twice");
+      throw new DecodeError("duplicate resource in a claim");
     return all;
   },
 };
 
-const fates = ["same", "freed", "changed", "new"] as const satisfies readonly KeyFate["fate"][];
-/** Stands for `kept` in place of a lease. A real lease is at least 1 ms. */
+const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies readonly KeyFate["fate"][];
+/** Encodes a `leaseMs` of `kept`. A real lease is at least 1 ms. */
 const leaseKept = 0;
 
-/** A key that is not held has neither a lease nor a value. */
+/** Only a `changed` or `new` key carries a lease and a value. */
 const key: Shape<KeyFate> = {
   write({ name, seen, fate, value, leaseMs }, row) {
-    row.push(name, seen, fates.indexOf(fate));
+    row.push(name, seen, keyChangeKinds.indexOf(fate));
     if (fate === "changed" || fate === "new")
       row.push(leaseMs === "kept" ? leaseKept : (leaseMs ?? null), value.flat());
   },
   read(fields) {
-    const named = name.read(fields, "name");
+    const keyName = name.read(fields, "name");
     const seen = fields.integer("seen");
-    const fate = fates[fields.integer("fate")];
-    if (fate === undefined) throw new DecodeError("a key has no fate");
+    const fate = keyChangeKinds[fields.integer("fate")];
+    if (fate === undefined) throw new DecodeError("unknown kind of key change");
     if (fate === "same" || fate === "freed")
-      return { name: named, seen, fate, value: [], leaseMs: undefined };
+      return { name: keyName, seen, fate, value: [], leaseMs: undefined };
     const lease = maybe(fate === "new" ? atLeastOne : count).read(fields, "lease");
     const value = metadata.read(fields, "value");
-    return { name: named, seen, fate, value, leaseMs: lease === leaseKept ? "kept" : lease };
+    return { name: keyName, seen, fate, value, leaseMs: lease === leaseKept ? "kept" : lease };
   },
 };
 
@@ -76,7 +77,7 @@ const keys: Shape<readonly KeyFate[]> = {
   write: list(key).write,
   read(fields, what) {
     const all = list(key).read(fields, what);
-    if (new Set(all.map(({ name }) => name)).size < all.length) throw new DecodeError("a key is there twice");
+    if (new Set(all.map(({ name }) => name)).size < all.length) throw new DecodeError("duplicate key in a command");
     return all;
   },
 };
@@ -85,14 +86,14 @@ const change: Shape<readonly [(typeof settingNames)[number], number]> = {
   write: ([setting, value], row) => void row.push(settingNames.indexOf(setting), value),
   read(fields) {
     const setting = settingNames[fields.integer("setting")];
-    if (setting === undefined) throw new DecodeError("a setting is unknown");
+    if (setting === undefined) throw new DecodeError("unknown setting");
     return [setting, fields.integer(setting)];
   },
 };
 
-const ofClaim = { sessionId: id, claimId: id };
-const ofSemaphore = { name, capacity: count };
-const ofKill = { sessionRef: id, note };
+const claimFields = { sessionId: id, claimId: id };
+const semaphoreFields = { name, capacity: count };
+const killFields = { sessionRef: id, note };
 
 const commands = new Kinds<Unstamped>(
   {
@@ -110,21 +111,21 @@ const commands = new Kinds<Unstamped>(
     "keep-alive": { items: list(record({ sessionId: id, seen: count })) },
     "close-session": { sessionId: id, createdWallMs: added(count) },
     acquire: {
-      ...ofClaim,
+      ...claimFields,
       resources,
       waitMs: count,
       ...terms,
       ...laterTerms,
     },
-    release: ofClaim,
+    release: claimFields,
     cancel: { claimId: id, fence: maybe(count) },
-    "kill-session": ofKill,
-    shrink: { ...ofClaim, permits: atLeastOne },
-    "set-semaphore": ofSemaphore,
+    "kill-session": killFields,
+    shrink: { ...claimFields, permits: atLeastOne },
+    "set-semaphore": semaphoreFields,
     "delete-semaphore": { name },
     "set-settings": { changes: list(change) },
     "raise-version": { version: integer(2) },
-    "kill-gone-session": ofKill,
+    "kill-gone-session": killFields,
     "set-token": {
       name: id,
       hash: id,
@@ -139,7 +140,7 @@ const commands = new Kinds<Unstamped>(
     "change-keys": { keys },
     revoke: { claimId: id, inMs: count, note, isGone: flag },
     "write-note": {
-      ...ofClaim,
+      ...claimFields,
       name: maybe(name),
       text: longText,
       seen: maybe(count),
@@ -147,7 +148,7 @@ const commands = new Kinds<Unstamped>(
       isKey: added(flag),
       replaces: added(longText),
     },
-    "reserve-note": { ...ofClaim, name: maybe(name), text: longText, isKey: flag, bytesMax: maybe(count) },
+    "reserve-note": { ...claimFields, name: maybe(name), text: longText, isKey: flag, bytesMax: maybe(count) },
     "remove-notes": { notes: list(record({ name, wallMs: count })) },
   },
   { first: 1, constants: { wallMs: 0 } },
@@ -159,19 +160,19 @@ export function encodeCommand(command: Command): Uint8Array {
   return encodeStamped(command, command.wallMs);
 }
 
-/** Encodes a command that has no stamp yet. */
+/** Encodes an unstamped command with the given wall-clock time. */
 export function encodeStamped(command: Unstamped, wallMs: number): Uint8Array {
   const row = [commandFormat, commands.codeOf(command.kind), wallMs];
   commands.write(command, row);
-  // The packer's buffer is shared with later packs; the log keeps its own copy.
+  // The packer reuses its buffer, so the log needs its own copy.
   return slab.copyOf(packRow(row));
 }
 
-/** Throws DecodeError, and nothing else, for whatever bytes it is given. */
+/** Decodes a command. Throws only DecodeError, whatever the input. */
 export function decodeCommand(bytes: Uint8Array): Command {
   const fields = Fields.of(new Source(bytes), "command");
   const format = fields.integer("format");
-  if (format !== commandFormat) throw new DecodeError(`command format ${format} is unknown`);
+  if (format !== commandFormat) throw new DecodeError(`unknown command format ${format}`);
   const code = fields.integer("kind");
   const wallMs = fields.integer("wallMs");
   const command = commands.read(code, fields, "command kind") as Unstamped & { wallMs: number };
@@ -180,12 +181,16 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return command;
 }
 
-/** The version to which this command raises the lock machine. Undefined for any other command, and for bytes that cannot be read. */
+/**
+ * Returns the lock machine version that a `raise-version` command sets. Returns undefined for other commands
+ * and for undecodable bytes.
+ */
 export function versionRaisedBy(bytes: Uint8Array): number | undefined {
-  // A start calls this for a hundred thousand commands. In nearly all, head, format and kind have one byte each, as this build writes them.
-  const isUsual =
+  // Fast path: startup calls this for up to 100,000 commands. As this build encodes them, the array header,
+  // format and kind are nearly always one byte each.
+  const isCompact =
     (bytes[0] as number) >>> 4 === 9 && bytes[1] === commandFormat && (bytes[2] as number) < 0x80;
-  if (isUsual && bytes[2] !== raiseVersion) return undefined;
+  if (isCompact && bytes[2] !== raiseVersion) return undefined;
   try {
     const fields = Fields.of(new Source(bytes), "command");
     fields.integer("format");

@@ -1,4 +1,4 @@
-/** Fields that commands, messages and snapshots have in common. */
+/** Field codecs shared by commands, messages and snapshots. */
 import { compareText } from "../../base/order.ts";
 import type { LockMode, Metadata, ResourceRequest } from "../locks/commands.ts";
 import { type Settings, settingNames } from "../locks/settings.ts";
@@ -7,12 +7,12 @@ import { DecodeError } from "./entry.ts";
 import { allOf, type Fields } from "./fields.ts";
 import { added, flag, integer, maybe, record, type Shape, text } from "./shape.ts";
 
-/** Longest texts, in UTF-16 code units. */
+/** Maximum string lengths, in UTF-16 code units. */
 const idMax = 64;
 const ownerMax = 256;
 const latestMax = 128;
 const noteMax = 1_024;
-/** A realm is the name of a token, a space and a time. */
+/** A realm consists of a token name, a space and a timestamp. */
 const realmMax = 96;
 
 export const count = integer();
@@ -21,10 +21,13 @@ export const id = text(idMax);
 export const note = text(noteMax);
 /** The name of a lock or semaphore. */
 export const name = text(512, 1);
-/** The realm of a token. Absent for callers without a token or with the first one, and in all records before version 4. */
+/**
+ * A token's realm. Absent for anonymous callers, for the initial admin token, and in all records before
+ * version 4.
+ */
 export const realm = added(text(realmMax));
 
-/** The last entry that a snapshot covers. */
+/** The last log entry that a snapshot includes. */
 export const boundary = record<LogBoundary>({
   index: atLeastOne,
   term: atLeastOne,
@@ -32,29 +35,29 @@ export const boundary = record<LogBoundary>({
   chain: count,
 });
 
-/** Keys and values in one array. */
+/** Metadata as one flat array of alternating keys and values. */
 export const metadata: Shape<Metadata> = {
   write: (pairs, row) => void row.push(pairs.flat()),
   read: (fields, what) => readPairs(fields.list(what)),
 };
 
-/** Settings limit these texts further. */
-const longestText = 65_536;
-export const longText = text(longestText);
+/** Hard limit on string length. The settings impose lower limits. */
+const stringLengthMax = 65_536;
+export const longText = text(stringLengthMax);
 
-/** Keys sorted and distinct, as the proposer must have written them. */
+/** Reads key-value pairs. The proposer must have written the keys sorted and without duplicates. */
 function readPairs(fields: Fields): Metadata {
   let previous: string | undefined;
   return allOf(fields, () => {
-    const key = fields.text("metadata key", longestText);
+    const key = fields.text("metadata key", stringLengthMax);
     if (previous !== undefined && compareText(previous, key) >= 0)
       throw new DecodeError("metadata keys are not sorted");
     previous = key;
-    return [key, fields.text("metadata value", longestText)] as const;
+    return [key, fields.text("metadata value", stringLengthMax)] as const;
   });
 }
 
-/** The terms of a claim, one after the other. */
+/** A claim's terms, in encoding order. */
 export const terms = {
   lockDelayMs: maybe(count),
   maxHoldMs: maybe(atLeastOne),
@@ -62,7 +65,10 @@ export const terms = {
   metadata,
   cancelOnDisconnect: flag,
 };
-/** Terms that were added later. They stand at the end of the whole record, because older builds do not know them. */
+/**
+ * Terms added in later versions. They are encoded at the end of the record, because older builds do not know
+ * them.
+ */
 export const laterTerms = {
   minHoldMs: added(atLeastOne),
   beside: added(id),
@@ -71,35 +77,38 @@ export const laterTerms = {
   latestNumber: added(count),
 };
 
-/** The codes of what a claim asks for: a lock in one of these modes, or permits. */
+/** Resource codes: a lock in one of these modes, or semaphore permits. */
 const modeCodes = { exclusive: 0, shared: 1 } as const satisfies Record<LockMode, number>;
 const permitsCode = 2;
 const numberedCode = 3;
 const capacity = maybe(count);
 
-/** `mode, name` of a lock; `2, name, permits, capacity` of a semaphore, with a 3 for numbered permits. */
+/**
+ * A lock is encoded as `mode, name`, and a semaphore as `2, name, permits, capacity` (3 instead of 2 if it
+ * requests slots).
+ */
 export const resource: Shape<ResourceRequest> = {
   write(request, row) {
     if (request.kind === "lock") row.push(modeCodes[request.mode], request.name);
     else {
-      const { name: named, permits, capacity: asked, isNumbered } = request;
-      row.push(isNumbered === true ? numberedCode : permitsCode, named, permits, asked ?? null);
+      const { name: resourceName, permits, capacity: requestedCapacity, isNumbered } = request;
+      row.push(isNumbered === true ? numberedCode : permitsCode, resourceName, permits, requestedCapacity ?? null);
     }
   },
   read(fields) {
     const code = fields.integer("mode");
-    const named = name.read(fields, "name");
-    if (code === modeCodes.exclusive) return { kind: "lock", name: named, mode: "exclusive" };
-    if (code === modeCodes.shared) return { kind: "lock", name: named, mode: "shared" };
-    if (code !== permitsCode && code !== numberedCode) throw new DecodeError(`mode ${code} is unknown`);
+    const resourceName = name.read(fields, "name");
+    if (code === modeCodes.exclusive) return { kind: "lock", name: resourceName, mode: "exclusive" };
+    if (code === modeCodes.shared) return { kind: "lock", name: resourceName, mode: "shared" };
+    if (code !== permitsCode && code !== numberedCode) throw new DecodeError(`unknown mode ${code}`);
     const permits = atLeastOne.read(fields, "permits");
-    const asked = capacity.read(fields, "capacity");
-    const unnumbered = { kind: "semaphore", name: named, permits, capacity: asked } as const;
+    const requestedCapacity = capacity.read(fields, "capacity");
+    const unnumbered = { kind: "semaphore", name: resourceName, permits, capacity: requestedCapacity } as const;
     return code === permitsCode ? unnumbered : { ...unnumbered, isNumbered: true };
   },
 };
 
-/** The values alone, in the order of the table of settings. */
+/** Settings are encoded as values only, in the order of `settingNames`. */
 export const settings: Shape<Settings> = {
   write: (all, row) => void row.push(settingNames.map((each) => all[each])),
   read(fields, what) {

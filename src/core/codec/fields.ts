@@ -1,14 +1,15 @@
 /**
- * Reads the fields of a positional msgpack array, one after the other, each with its type and bound. Anything else is a DecodeError. Values
- * that nobody asks for are not built, because a start reads up to a million records of a snapshot this way. Every count is compared with
- * the bytes that are left. `shape.ts` says which fields there are.
+ * Sequential reader for positional msgpack arrays. Each field is read with its expected type and bound;
+ * anything else is a DecodeError. Only requested values are allocated, because startup reads up to a million
+ * snapshot records this way. Every count is checked against the remaining bytes. `shape.ts` defines the
+ * fields.
  */
 import { assert } from "../../base/assert.ts";
 import { DecodeError, safeInteger } from "./entry.ts";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** A row of msgpack values. Reads exactly the types that `shape.ts` writes. */
+/** A cursor over a sequence of msgpack values. Supports only the types that `shape.ts` writes. */
 export class Source {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -16,15 +17,15 @@ export class Source {
   #end: number;
 
   constructor(bytes: Uint8Array) {
-    // `bytes` may be a Buffer, whose `subarray` is slow, and each text needs one.
+    // `bytes` may be a Buffer, whose `subarray` is slow, and every string read calls it.
     this.#bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#end = bytes.length;
   }
 
-  /** Reads the values in `[start, end)` of the bytes from now on. So one source serves all records of a chunk. */
+  /** Restricts reading to `[start, end)`, so that one source can be reused for all records of a chunk. */
   moveTo(start: number, end: number): void {
-    assert(start <= end && end <= this.#bytes.length, "a source moves within its bytes", { start, end });
+    assert(start <= end && end <= this.#bytes.length, "the range must be within the source's bytes", { start, end });
     this.#at = start;
     this.#end = end;
   }
@@ -33,10 +34,10 @@ export class Source {
     return this.#at === this.#end;
   }
 
-  /** Moves over `length` bytes, and returns where they begin. */
+  /** Advances by `length` bytes and returns their start offset. */
   #skip(length: number): number {
     const start = this.#at;
-    if (length > this.#end - start) throw new DecodeError("msgpack ends in the middle of a value");
+    if (length > this.#end - start) throw new DecodeError("truncated msgpack value");
     this.#at = start + length;
     return start;
   }
@@ -45,14 +46,14 @@ export class Source {
     return this.#bytes[this.#skip(1)] as number;
   }
 
-  /** Skips the next value if it is null. True when it was. */
+  /** Consumes the next value and returns true if it is null. */
   takesNull(): boolean {
     const isNull = this.#at < this.#end && this.#bytes[this.#at] === 0xc0;
     if (isNull) this.#at++;
     return isNull;
   }
 
-  /** Looks ahead without moving: how many nulls come next, and whether an array follows them. */
+  /** Returns, without advancing, how many nulls come next and whether an array follows them. */
   peekPastNulls(): { readonly nulls: number; readonly isArray: boolean } {
     let at = this.#at;
     while (at < this.#end && this.#bytes[at] === 0xc0) at++;
@@ -60,7 +61,7 @@ export class Source {
     return { nulls: at - this.#at, isArray: (tag >= 0x90 && tag < 0xa0) || tag === 0xdc || tag === 0xdd };
   }
 
-  /** Undefined when the next value is no number. The methods below do the same for their types. */
+  /** Reads a number. Returns undefined if the next value has another type, as do the readers below. */
   number(): number | undefined {
     const tag = this.#tag();
     if (tag < 0x80) return tag;
@@ -78,7 +79,7 @@ export class Source {
         return this.#view.getInt16(this.#skip(2));
       case 0xd2:
         return this.#view.getInt32(this.#skip(4));
-      // A double, also for every integer beyond 32 bits. −0 is never written, so it is refused.
+      // A double, also used for integers beyond 32 bits. −0 is never written, so it is rejected.
       case 0xcb: {
         const value = this.#view.getFloat64(this.#skip(8));
         return Object.is(value, -0) ? undefined : value;
@@ -93,17 +94,17 @@ export class Source {
     return tag === 0xc3 ? true : tag === 0xc2 ? false : undefined;
   }
 
-  /** A text of at most `lengthMax` UTF-16 code units. */
+  /** Reads a string of at most `lengthMax` UTF-16 code units. */
   text(lengthMax: number): string | undefined {
     const bytes = this.#textBytes(this.#tag());
-    // A unit has at most three bytes.
+    // One UTF-16 code unit takes at most three bytes of UTF-8.
     if (bytes === undefined || bytes > 3 * lengthMax) return undefined;
     const start = this.#skip(bytes);
-    const text = textOf(this.#bytes.subarray(start, start + bytes));
+    const text = decodeString(this.#bytes.subarray(start, start + bytes));
     return text.length > lengthMax ? undefined : text;
   }
 
-  /** The result is a view, not a copy. */
+  /** Reads a byte string. Returns a view, not a copy. */
   bytes(): Uint8Array | undefined {
     const tag = this.#tag();
     const view = this.#view;
@@ -127,7 +128,10 @@ export class Source {
     return tag === 0xdb ? this.#view.getUint32(this.#skip(4)) : undefined;
   }
 
-  /** The number of values in the array that begins here. It is compared with the bytes left, because each value has at least one. */
+  /**
+   * Reads an array header and returns the element count. The count is checked against the remaining bytes,
+   * because each element takes at least one.
+   */
   items(): number | undefined {
     const tag = this.#tag();
     const items =
@@ -139,25 +143,26 @@ export class Source {
             ? this.#view.getUint32(this.#skip(4))
             : undefined;
     if (items !== undefined && items > this.#end - this.#at)
-      throw new DecodeError("msgpack array is longer than its bytes");
+      throw new DecodeError("msgpack array length exceeds the remaining bytes");
     return items;
   }
 }
 
-/** The text of UTF-8 bytes that the packer wrote. Throws DecodeError for anything else. */
-function textOf(bytes: Uint8Array): string {
+/** Decodes a UTF-8 string as the packer writes it. Throws DecodeError for anything else. */
+function decodeString(bytes: Uint8Array): string {
   try {
     return utf8.decode(bytes);
   } catch {
-    return textWithHalves(bytes);
+    return decodeWithLoneSurrogates(bytes);
   }
 }
 
 /**
- * A JavaScript string may contain half of a surrogate pair, and the packer writes it as if it were a character. The API refuses such
- * strings. If an entry contains one nevertheless, every member must read the same text from it, and none may stop.
+ * Decodes UTF-8 that contains lone surrogates, which the packer encodes like ordinary characters. The API
+ * rejects such strings, but if an entry contains one anyway, every member must decode it identically and none
+ * may crash.
  */
-function textWithHalves(bytes: Uint8Array): string {
+function decodeWithLoneSurrogates(bytes: Uint8Array): string {
   let text = "";
   for (let at = 0; at < bytes.length; ) {
     const lead = bytes[at++] as number;
@@ -165,16 +170,16 @@ function textWithHalves(bytes: Uint8Array): string {
     let point = more === 0 ? lead : lead & (0x3f >> more);
     for (let i = 0; i < more; i++) {
       const next = bytes[at++] ?? 0;
-      if ((next & 0xc0) !== 0x80) throw new DecodeError("a text is not UTF-8");
+      if ((next & 0xc0) !== 0x80) throw new DecodeError("string is not valid UTF-8");
       point = (point << 6) | (next & 0x3f);
     }
-    if (point > 0x10ffff) throw new DecodeError("a text is not UTF-8");
+    if (point > 0x10ffff) throw new DecodeError("string is not valid UTF-8");
     text += String.fromCodePoint(point);
   }
   return text;
 }
 
-/** Reads the fields of one array in their order. A field that is an array must be read to its end before the next one. */
+/** Reads the fields of one array in order. A nested array must be read completely before the next field. */
 export class Fields {
   readonly #source: Source;
   #left: number;
@@ -184,9 +189,11 @@ export class Fields {
     this.#left = items;
   }
 
-  /** The fields of the array that begins in `source`. Close it with `endAll` when the source must end there. */
+  /**
+   * Starts reading the array at the source's position. Finish with `endAll` if nothing may follow the array.
+   */
   static of(source: Source, what: string): Fields {
-    return new Fields(source, source.items() ?? refuse(what, "an array"));
+    return new Fields(source, source.items() ?? throwTypeMismatch(what, "an array"));
   }
 
   isAtEnd(): boolean {
@@ -194,13 +201,13 @@ export class Fields {
   }
 
   end(): void {
-    if (this.#left !== 0) throw new DecodeError("there are fields too many");
+    if (this.#left !== 0) throw new DecodeError("too many fields");
   }
 
-  /** Like `end`. Nothing may follow the array either. */
+  /** Like `end`, but also checks that no bytes follow the array. */
   endAll(): void {
     this.end();
-    if (!this.#source.isAtEnd) throw new DecodeError("there are bytes after the msgpack value");
+    if (!this.#source.isAtEnd) throw new DecodeError("trailing bytes after the msgpack value");
   }
 
   #next(what: string): Source {
@@ -210,30 +217,30 @@ export class Fields {
   }
 
   integer(what: string, minimum = 0): number {
-    const value = this.#next(what).number() ?? refuse(what, `an integer >= ${minimum}`);
+    const value = this.#next(what).number() ?? throwTypeMismatch(what, `an integer >= ${minimum}`);
     return safeInteger(value, what, minimum);
   }
 
-  /** `lengthMax` in UTF-16 code units. */
+  /** Reads a string. `lengthMax` is in UTF-16 code units. */
   text(what: string, lengthMax: number): string {
-    return this.#next(what).text(lengthMax) ?? refuse(what, "a short string");
+    return this.#next(what).text(lengthMax) ?? throwTypeMismatch(what, "a short string");
   }
 
   flag(what: string): boolean {
-    return this.#next(what).flag() ?? refuse(what, "a boolean");
+    return this.#next(what).flag() ?? throwTypeMismatch(what, "a boolean");
   }
 
   list(what: string): Fields {
     const source = this.#next(what);
-    return new Fields(source, source.items() ?? refuse(what, "an array"));
+    return new Fields(source, source.items() ?? throwTypeMismatch(what, "an array"));
   }
 
-  /** A view into the bytes of the source. */
+  /** Reads a byte string. Returns a view into the source. */
   bytes(what: string): Uint8Array {
-    return this.#next(what).bytes() ?? refuse(what, "bytes");
+    return this.#next(what).bytes() ?? throwTypeMismatch(what, "bytes");
   }
 
-  /** Skips the next field if it is null. True when it was. */
+  /** Consumes the next field and returns true if it is null. */
   takesNull(what: string): boolean {
     if (this.#left === 0) throw new DecodeError(`${what} is missing`);
     const isNull = this.#source.takesNull();
@@ -242,18 +249,18 @@ export class Fields {
   }
 }
 
-function refuse(what: string, expected: string): never {
+function throwTypeMismatch(what: string, expected: string): never {
   throw new DecodeError(`${what} is not ${expected}`);
 }
 
-const nothing: readonly never[] = [];
+const emptyList: readonly never[] = [];
 
 /**
- * Reads all items that are left in `list`. Most lists have one item or none, and a million of them are kept. An array that begins empty
- * would make room for seventeen items when it gets its first one.
+ * Reads all remaining items of `list`. Most lists have at most one item and a million may be retained, so
+ * this avoids pushing to an empty array, for which V8 would allocate 17 slots.
  */
 export function allOf<T>(list: Fields, read: (list: Fields) => T): readonly T[] {
-  if (list.isAtEnd()) return nothing;
+  if (list.isAtEnd()) return emptyList;
   const items = [read(list)];
   while (!list.isAtEnd()) items.push(read(list));
   return items;

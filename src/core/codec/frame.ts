@@ -1,38 +1,39 @@
 /**
- * Frames between members: they separate messages, and their checksum shows damage on the way.
+ * Framing for peer connections: frames delimit messages, and a checksum detects corruption in transit.
  *
  *   offset 0  u32  payload length, 1 … cap      offset 8  payload
  *          4  u32  CRC-32 of the payload        big-endian
  *
- * Pure. Holds at most one payload, and compares its length with the cap first. `message.ts` and `transport/` give payloads their meaning.
+ * Pure. The decoder buffers at most one payload and checks its length against the cap before allocating.
+ * `message.ts` and `transport/` interpret the payloads.
  */
 import { crc32 } from "../../base/hash.ts";
 import { DecodeError } from "./entry.ts";
 
 export const frameHeaderBytes = 8;
 /**
- * Default cap of a payload between members that know each other. The largest entry fits many times (`commandBytesMax`). Leaders of the first
- * releases could write entries of 40 MB, and a log may still have one.
+ * Default payload cap between authenticated members, many times the largest entry (`commandBytesMax`). Early
+ * releases could write entries of 40 MB, and a log may still contain one.
  */
 export const framePayloadBytesMax = 64 * 1024 * 1024;
-/** Cap of a payload before the handshake is done. */
+/** Payload cap until the handshake completes. */
 export const strangerPayloadBytesMax = 16 * 1024;
 
-/** CRC-32 (IEEE). Passed in where a faster one than `base/hash.ts` is at hand; both give the same number. */
+/** A CRC-32 (IEEE) function. Callers can inject a faster implementation than the one in `base/hash.ts`. */
 export type Checksum = (bytes: Uint8Array) => number;
 
 export interface FrameDecoder {
   /**
-   * Takes the next bytes of the stream and returns the payloads that are complete now, in order. A payload is a copy of its own: nobody
-   * writes to it afterwards. Throws DecodeError when the stream is no sequence of frames. The decoder cannot be used after that, because it
-   * does not know where the next frame begins.
+   * Consumes the next chunk of the stream and returns the payloads that it completes, in order. Each payload
+   * is a copy that is never modified afterwards. Throws DecodeError if the stream is malformed; the decoder
+   * is then unusable, because it cannot find the next frame boundary.
    */
   push(chunk: Uint8Array): Uint8Array[];
-  /** Sets the cap that holds from the next header on. */
+  /** Sets the payload cap, effective from the next header. */
   allow(payloadBytesMax: number): void;
 }
 
-/** One frame around `parts`, written one after the other as one payload. Their total must not be 0. */
+/** Encodes a frame whose payload is the concatenation of `parts`. The payload must not be empty. */
 export function encodeFrame(parts: readonly Uint8Array[], checksum: Checksum = crc32): Uint8Array {
   let payloadBytes = 0;
   for (const part of parts) payloadBytes += part.length;
@@ -57,7 +58,10 @@ class StreamDecoder implements FrameDecoder {
   readonly #header = new Uint8Array(frameHeaderBytes);
   readonly #headerView = new DataView(this.#header.buffer);
   #headerFilled = 0;
-  /** Present once the header is complete. Filled in place, so many small chunks cost no more than one large one. */
+  /**
+   * Allocated once the header is complete. Filled in place, so many small chunks cost no more than one large
+   * one.
+   */
   #payload: Uint8Array | undefined;
   #payloadFilled = 0;
   #payloadBytesMax: number;
@@ -99,7 +103,7 @@ class StreamDecoder implements FrameDecoder {
       const length = this.#headerView.getUint32(0);
       if (length === 0) this.#refuse("frame of length 0");
       if (length > this.#payloadBytesMax) {
-        this.#refuse(`frame of ${length} bytes, allowed are ${this.#payloadBytesMax}`);
+        this.#refuse(`frame of ${length} bytes exceeds the limit of ${this.#payloadBytesMax}`);
       }
       this.#payload = new Uint8Array(length);
       this.#payloadFilled = 0;
@@ -108,7 +112,7 @@ class StreamDecoder implements FrameDecoder {
   }
 
   #complete(payload: Uint8Array): Uint8Array {
-    if (this.#checksum(payload) !== this.#headerView.getUint32(4)) this.#refuse("frame has a wrong CRC");
+    if (this.#checksum(payload) !== this.#headerView.getUint32(4)) this.#refuse("frame CRC mismatch");
     this.#payload = undefined;
     this.#headerFilled = 0;
     return payload;

@@ -1,7 +1,7 @@
 /**
- * The records of a state's image as bytes: positional msgpack arrays `[kind, …fields]`, one for each record, in the order of
- * `locks/snapshot/image.ts`. A record that is not exactly of this shape is a DecodeError. `ImageReader` checks whether the records together
- * are a state. `snapshot.ts` adds lengths and checksums.
+ * Encoding of state image records: one positional msgpack array `[kind, …fields]` per record, in the order
+ * defined by `locks/snapshot/image.ts`. Any deviation from this shape is a DecodeError. `ImageReader` checks
+ * that the records form a valid state, and `snapshot.ts` adds lengths and checksums.
  */
 import type { ClaimTerms } from "../locks/commands.ts";
 import type {
@@ -48,12 +48,12 @@ import {
   word,
 } from "./shape.ts";
 
-const places = ["live", "unseen", "remembered"] as const satisfies readonly ClaimImage["place"][];
+const claimLocations = ["live", "unseen", "remembered"] as const satisfies readonly ClaimImage["place"][];
 const states = ["waiting", "held", "ended"] as const satisfies readonly Claim["state"][];
 
 const maybeCount = maybe(count);
 
-// ---- the parts of a claim ------------------------------------------------------------------------------------------
+// ---- claim fields -----------------------------------------------------------------------------------------
 
 const grant = maybe(array(record<Grant>({ fence: count, at: count, wallMs: count, revision: count })));
 
@@ -69,7 +69,7 @@ const blocker = record<Blocker>({
   name: added(name),
 });
 
-const refusal = record<Refusal>({
+const rejection = record<Refusal>({
   reason: word(["held", "queue-ahead", "lock-delay", "hand-back", "capacity", "deadlock"]),
   queueLength: count,
   availableAt: maybeCount,
@@ -107,28 +107,31 @@ const claimEnd = maybe(
       ]),
       at: count,
       revision: count,
-      refusal: maybe(array(refusal)),
+      refusal: maybe(array(rejection)),
       denial: maybe(array(denial)),
     }),
   ),
 );
 
-/** Without the later terms, which follow at the end of the record of the claim. */
+/** The claim's terms without `laterTerms`, which are encoded at the end of the claim record. */
 const firstTerms = record(
   terms as Shapes<ClaimTerms>,
   Object.fromEntries(Object.keys(laterTerms).map((key) => [key, undefined])),
 );
-/** Listed here and not taken from `laterTerms`: they are in the middle of a claim's record, where no field may be added. */
+/**
+ * Listed explicitly rather than taken from `laterTerms`: these fields are in the middle of a claim record,
+ * where no field may be added.
+ */
 const middleTerms = record<Pick<ClaimTerms, "minHoldMs" | "beside" | "latest" | "latestSince">>({
   minHoldMs: laterTerms.minHoldMs,
   beside: laterTerms.beside,
   latest: laterTerms.latest,
   latestSince: laterTerms.latestSince,
 });
-/** Only in the second layout of a claim's record (`hasSecondLayout`). */
+/** Present only in the second layout of a claim record (`hasSecondLayout`). */
 const secondLayoutTerms = record<Pick<ClaimTerms, "latestNumber">>({ latestNumber: laterTerms.latestNumber });
 
-// ---- the parts of other records ------------------------------------------------------------------------------------
+// ---- fields of other records ------------------------------------------------------------------------------
 
 const sessionEnd = maybe(
   array(
@@ -150,7 +153,7 @@ const claimed = record<ClaimedImage>({
   kept: count,
 });
 
-/** Two fields, both added later. */
+/** Encoded as two fields, both added in a later version. */
 const oldSecret: Shape<Token["oldSecret"]> = {
   write(secret, row) {
     added(count).write(secret?.untilWallMs, row);
@@ -162,21 +165,21 @@ const oldSecret: Shape<Token["oldSecret"]> = {
   },
 };
 
-/** A budget may be below 0. It is then written as 0. */
+/** A negative budget is encoded as 0. */
 const budget: Shape<number> = { ...count, write: (left, row) => void row.push(Math.max(0, left)) };
 
-/** In snapshots of formats 1 and 2, the record ends before the marks. */
+/** In snapshot formats 1 and 2, the claim record ends before the marks. */
 const marksOrNone: typeof marks = {
   ...marks,
   read: (fields, what) => (fields.isAtEnd() ? undefined : marks.read(fields, what)),
 };
 
 const ids = list(id);
-/** A field of the claim that follows behind its later terms (`lastFields`). */
-const atTheEnd: Shape<undefined> = { write: () => undefined, read: () => undefined };
+/** Placeholder for a claim field that is encoded after the later terms (`lastFields`). */
+const deferred: Shape<undefined> = { write: () => undefined, read: () => undefined };
 const slots = added(list(list(count)));
 
-// ---- records -------------------------------------------------------------------------------------------------------
+// ---- records ----------------------------------------------------------------------------------------------
 
 const records = new Kinds<ImageRecord>({
   head: {
@@ -210,7 +213,7 @@ const records = new Kinds<ImageRecord>({
     realm,
   },
   claim: {
-    place: word(places),
+    place: word(claimLocations),
     id,
     state: word(states),
     asked: list(array(resource)),
@@ -223,9 +226,9 @@ const records = new Kinds<ImageRecord>({
     grant,
     end: claimEnd,
     locks: marksOrNone,
-    slots: atTheEnd as Shape<ClaimImage["slots"]>,
-    turn: atTheEnd as Shape<ClaimImage["turn"]>,
-    revocation: atTheEnd as Shape<ClaimImage["revocation"]>,
+    slots: deferred as Shape<ClaimImage["slots"]>,
+    turn: deferred as Shape<ClaimImage["turn"]>,
+    revocation: deferred as Shape<ClaimImage["revocation"]>,
   },
   remembered: { claimIds: ids },
   holders: { name, claimIds: ids },
@@ -271,8 +274,8 @@ const lastFields = record<Pick<ClaimImage, "slots" | "turn" | "revocation">>({
 });
 
 /**
- * `version`: that of the lock machine, which tells what the oldest member can read. The bytes may share memory with others that were packed
- * before: copy what is to be kept.
+ * Encodes an image record. `version` is the lock machine version, which determines what the oldest member can
+ * read. The result may share the packer's buffer, so copy it to keep it.
  */
 export function encodeImageRecord(image: ImageRecord, version = notesVersion): Uint8Array {
   const row: Row = [];
@@ -286,7 +289,7 @@ export function encodeImageRecord(image: ImageRecord, version = notesVersion): U
   return packRow(row);
 }
 
-/** Throws DecodeError, and nothing else, for whatever bytes it is given, which must be one record. */
+/** Decodes exactly one record. Throws only DecodeError, whatever the input. */
 export function decodeImageRecord(source: Source): ImageRecord {
   const fields = Fields.of(source, "record");
   const image = anyRecord.read(fields, "kind");
@@ -301,12 +304,13 @@ export function decodeImageRecord(source: Source): ImageRecord {
 }
 
 /**
- * Two layouts of the end of a claim's record were released under one format number, and both occur below version 8:
+ * Two layouts for the end of a claim record were released under the same format number, and both occur below
+ * version 8:
  *
  *   first    slots (array)           turn (integer)   revocation (array)
  *   second   latestNumber (integer)  slots (array)    turn (integer)       revocation (array)
  *
- * They differ in the type at each position, so the first value that is not null decides.
+ * Their types differ at every position, so the first non-null value identifies the layout.
  */
 function hasSecondLayout(source: Source): boolean {
   const { nulls, isArray } = source.peekPastNulls();

@@ -1,8 +1,9 @@
 /**
- * Messages between members as bytes: positional msgpack arrays that begin with a type code. These are the messages of consensus, the bytes
- * of snapshots, and the hashes of states that members compare. Entries inside an append have the same bytes as on disk. Pure. Decoding
- * checks shapes, ranges, and those rules of `raft/types.ts` that concern a single message, so the core never gets a malformed one. Raft
- * Fig. 3.1 (the messages), §4.2.1 (pre-vote). A code is never used again for another meaning.
+ * Peer message encoding: positional msgpack arrays that begin with a type code. Covers Raft messages,
+ * snapshot transfer, and the state hashes that members compare. Entries in an append use their on-disk
+ * encoding. Pure. The decoder checks shapes, ranges, and the single-message invariants of `raft/types.ts`, so
+ * the Raft core never receives a malformed message. Raft Fig. 3.1 (the messages), §4.2.1 (pre-vote). Type
+ * codes are never reused.
  */
 import type { Echo, Entry, LeaderLostHint, LogIndex, Message } from "../raft/types.ts";
 import { atLeastOne, boundary, count } from "./common.ts";
@@ -10,13 +11,16 @@ import { DecodeError, decodeEntry, encodeEntry } from "./entry.ts";
 import { Fields, Source } from "./fields.ts";
 import { array, flag, list, maybe, packRow, record, type Shape, type Shapes, text } from "./shape.ts";
 
-/** Everything that goes from one member to another. */
+/** Any message that one member sends to another. */
 export type PeerMessage = Message | SnapshotTransfer | Tally;
 
-/** How a follower fetches the file of the snapshot that it was offered; `index` is the last entry that it covers. */
+/**
+ * Messages with which a follower fetches an offered snapshot file. `index` is the snapshot's last included
+ * index.
+ */
 type SnapshotTransfer = SnapshotRequest | SnapshotPart;
 
-/** Asks for the bytes of the file from `offset` on. */
+/** Requests the bytes of the snapshot file, starting at `offset`. */
 export interface SnapshotRequest {
   readonly kind: "snapshot-request";
   readonly index: LogIndex;
@@ -27,23 +31,28 @@ export interface SnapshotPart {
   readonly kind: "snapshot-part";
   readonly index: LogIndex;
   readonly offset: number;
-  /** Bytes of the whole file; 0 when this member has no such file. */
+  /** Size of the whole file in bytes, or 0 if the sender does not have it. */
   readonly total: number;
-  /** At most `snapshotPartBytesMax`; at least one, unless the file is not there or `offset` is at its end. */
+  /**
+   * At most `snapshotPartBytesMax` bytes. Empty only if the file does not exist or `offset` is at its end.
+   */
   readonly bytes: Uint8Array;
 }
 
-/** The hash of what one span of entries did at the sender (`node/divergence-check.ts`). `index` is the last entry of the span. */
+/**
+ * The sender's hash of the effects of a range of entries (`node/divergence-check.ts`). `index` is the last
+ * entry in the range.
+ */
 export interface Tally {
   readonly kind: "tally";
   readonly index: LogIndex;
   readonly hash: number;
 }
 
-/** A part is small, so that a heartbeat after it is not late on a slow link, and little has to be sent again. */
+/** Parts are small so that they do not delay heartbeats on a slow link, and are cheap to resend. */
 export const snapshotPartBytesMax = 128 * 1024;
 
-/** Longest member id that is accepted, in UTF-16 units. */
+/** Maximum length of a member ID, in UTF-16 code units. */
 const memberIdLengthMax = 128;
 
 const echo = record<Echo>({ round: count, sentTick: count });
@@ -59,18 +68,18 @@ const bytes: Shape<Uint8Array> = {
   read: (fields, what) => fields.bytes(what),
 };
 
-type Of<Kind extends PeerMessage["kind"]> = Extract<PeerMessage, { readonly kind: Kind }>;
-type Matched = Extract<Of<"append-response">["result"], { readonly kind: "matched" }>;
-type Mismatch = Extract<Of<"append-response">["result"], { readonly kind: "mismatch" }>;
+type MessageOf<Kind extends PeerMessage["kind"]> = Extract<PeerMessage, { readonly kind: Kind }>;
+type Matched = Extract<MessageOf<"append-response">["result"], { readonly kind: "matched" }>;
+type Mismatch = Extract<MessageOf<"append-response">["result"], { readonly kind: "mismatch" }>;
 
 function message<Kind extends PeerMessage["kind"]>(
   kind: Kind,
-  shapes: Shapes<Omit<Of<Kind>, "kind">>,
+  shapes: Shapes<Omit<MessageOf<Kind>, "kind">>,
 ): Shape<PeerMessage> {
   return record(shapes as unknown as Shapes<PeerMessage>, { kind });
 }
 
-/** A response to an append has two codes, one for each result. */
+/** An append response has two type codes, one per result kind. */
 function response<Result extends Matched | Mismatch>(
   kind: Result["kind"],
   result: Shapes<Omit<Result, "kind">>,
@@ -79,7 +88,7 @@ function response<Result extends Matched | Mismatch>(
   return message("append-response", { term: count, result: shape, echo });
 }
 
-/** The code of a message is its place in this list, and the first is 1. */
+/** A message's type code is its 1-based position in this table. */
 const shapes = {
   "pre-vote": message("pre-vote", {
     term: count,
@@ -113,9 +122,9 @@ const shapes = {
 };
 
 const names = Object.keys(shapes) as (keyof typeof shapes)[];
-const codes = new Map(names.map((name, place) => [name, place + 1]));
+const codes = new Map(names.map((name, index) => [name, index + 1]));
 
-/** The bytes may share memory with others that were encoded before: copy what is to be kept. */
+/** Encodes a message. The result may share the packer's buffer, so copy it to keep it. */
 export function encodeMessage(message: PeerMessage): Uint8Array {
   const name = message.kind === "append-response" ? message.result.kind : message.kind;
   const row = [codes.get(name)];
@@ -123,19 +132,22 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
   return packRow(row);
 }
 
-/** Throws DecodeError and nothing else. Data of entries and parts are views into `bytes`, which must not be written to again. */
+/**
+ * Decodes a message. Throws only DecodeError. Entry data and snapshot parts are views into `bytes`, which
+ * must not be modified afterwards.
+ */
 export function decodeMessage(bytes: Uint8Array): PeerMessage {
   const fields = Fields.of(new Source(bytes), "message");
   const name = names[fields.integer("type") - 1];
-  if (name === undefined) throw new DecodeError("message type is unknown");
+  if (name === undefined) throw new DecodeError("unknown message type");
   const message = shapes[name].read(fields, name);
   fields.endAll();
-  check(message);
+  checkMessage(message);
   return message;
 }
 
-/** Checks the rules that connect the fields of one message. */
-function check(message: PeerMessage): void {
+/** Checks the invariants that span several fields of a message. */
+function checkMessage(message: PeerMessage): void {
   switch (message.kind) {
     case "pre-vote":
     case "vote":
@@ -150,24 +162,27 @@ function check(message: PeerMessage): void {
   }
 }
 
-function checkTerm(term: number, what: string, ofMessage: number): void {
-  if (term > ofMessage) throw new DecodeError(`term ${term} ${what} in a message of term ${ofMessage}`);
+function checkTerm(term: number, what: string, messageTerm: number): void {
+  if (term > messageTerm) throw new DecodeError(`term ${term} ${what} exceeds the message's term ${messageTerm}`);
 }
 
-/** Entries are contiguous from prevLogIndex + 1; terms and times never fall; no term is above the sender's. */
-function checkEntries({ term, prevLogIndex, prevLogTerm, entries }: Of<"append">): void {
-  let before = { index: prevLogIndex, term: prevLogTerm, time: 0 };
+/**
+ * Checks that entries are contiguous from prevLogIndex + 1, that terms and times never decrease, and that no
+ * term exceeds the sender's.
+ */
+function checkEntries({ term, prevLogIndex, prevLogTerm, entries }: MessageOf<"append">): void {
+  let previous = { index: prevLogIndex, term: prevLogTerm, time: 0 };
   for (const each of entries) {
-    if (each.index !== before.index + 1) throw new DecodeError(`entry ${each.index} follows ${before.index}`);
-    if (each.term < before.term) throw new DecodeError(`term falls to ${each.term} at entry ${each.index}`);
-    if (each.time < before.time) throw new DecodeError(`time falls at entry ${each.index}`);
-    before = each;
+    if (each.index !== previous.index + 1) throw new DecodeError(`entry ${each.index} follows ${previous.index}`);
+    if (each.term < previous.term) throw new DecodeError(`term decreases to ${each.term} at entry ${each.index}`);
+    if (each.time < previous.time) throw new DecodeError(`time decreases at entry ${each.index}`);
+    previous = each;
   }
-  checkTerm(before.term, "of the last entry", term);
+  checkTerm(previous.term, "of the last entry", term);
 }
 
 function checkPart({ offset, total, bytes }: SnapshotPart): void {
-  if (bytes.length > snapshotPartBytesMax) throw new DecodeError("a part of a snapshot is too large");
+  if (bytes.length > snapshotPartBytesMax) throw new DecodeError("snapshot part is too large");
   if (bytes.length > 0 && offset + bytes.length > total)
-    throw new DecodeError("a part of a snapshot goes beyond its end");
+    throw new DecodeError("snapshot part extends past the end of the file");
 }

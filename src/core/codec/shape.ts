@@ -1,38 +1,42 @@
 /**
- * Shapes: what a record looks like as bytes. Each field stands here once, with its type and its bound, and the same line writes and reads
- * it. A record is a row of msgpack values without names, in the order in which its fields stand in its shape.
+ * Shapes: declarative codecs for records. Each field is declared once, with its type and bound, and that
+ * declaration drives both encoding and decoding. A record is encoded as a row of unnamed msgpack values, in
+ * declaration order.
  */
 import { Packr } from "msgpackr/pack";
 import { assert } from "../../base/assert.ts";
 import { DecodeError } from "./entry.ts";
 import { allOf, type Fields } from "./fields.ts";
 
-/** The values of msgpack that our formats use. */
-type Plain = null | boolean | number | string | Uint8Array | readonly Plain[];
+/** The msgpack value types that Holdfast's formats use. */
+type PackedValue = null | boolean | number | string | Uint8Array | readonly PackedValue[];
 
 const packr = new Packr({ useRecords: false });
 
-/** `undefined` stands for a field that is left out, because no field after it is set. */
-export type Row = (Plain | undefined)[];
+/**
+ * A row of values to encode. `undefined` marks a trailing field that is omitted because no later field is
+ * set.
+ */
+export type Row = (PackedValue | undefined)[];
 
 export interface Shape<T> {
   readonly write: (value: T, row: Row) => void;
-  /** Throws DecodeError. `what` names the field there. */
+  /** Reads a value or throws DecodeError. `what` names the field in the error message. */
   readonly read: (fields: Fields, what: string) => T;
 }
 
-/** The bytes of a row. They may share memory with others that were packed before: copy what is to be kept. */
+/** Packs a row. The result may share the packer's buffer, so copy it to keep it. */
 export function packRow(row: Row): Uint8Array {
-  return packr.pack(whole(row));
+  return packr.pack(trimRow(row));
 }
 
-/** The row without the fields that are left out at its end. */
-function whole(row: Row): readonly Plain[] {
+/** Drops the omitted fields from the end of a row. */
+function trimRow(row: Row): readonly PackedValue[] {
   while (row.length > 0 && row.at(-1) === undefined) row.pop();
-  return row as Plain[];
+  return row as PackedValue[];
 }
 
-// ---- one value -----------------------------------------------------------------------------------------------------
+// ---- single values ----------------------------------------------------------------------------------------
 
 export function integer(minimum = 0): Shape<number> {
   return {
@@ -41,7 +45,7 @@ export function integer(minimum = 0): Shape<number> {
   };
 }
 
-/** `lengthMax` in UTF-16 code units. */
+/** A string. `lengthMax` is in UTF-16 code units. */
 export function text(lengthMax: number, lengthMin = 0): Shape<string> {
   return {
     write: (value, row) => void row.push(value),
@@ -58,20 +62,20 @@ export const flag: Shape<boolean> = {
   read: (fields, what) => fields.flag(what),
 };
 
-/** One of these words, as its place in the list. So new words come at the end, and none is ever removed. */
+/** An enum, encoded as the value's index in the list. Append new values at the end, and never remove one. */
 export function word<T extends string>(words: readonly T[]): Shape<T> {
   return {
     write: (value, row) => void row.push(words.indexOf(value)),
     read(fields, what) {
       const code = fields.integer(what);
       const value = words[code];
-      if (value === undefined) throw new DecodeError(`${what} ${code} is unknown`);
+      if (value === undefined) throw new DecodeError(`unknown ${what} ${code}`);
       return value;
     },
   };
 }
 
-/** Null in place of undefined. */
+/** An optional field. `undefined` is encoded as null. */
 export function maybe<T>({ write, read }: Shape<T>): Shape<T | undefined> {
   return {
     write: (value, row) => (value === undefined ? void row.push(null) : write(value, row)),
@@ -80,8 +84,8 @@ export function maybe<T>({ write, read }: Shape<T>): Shape<T | undefined> {
 }
 
 /**
- * A field that a later build has added at the end of a record. Older builds refuse fields that they do not know, so it is written only when
- * it or a later field is set.
+ * An optional field that a later release appended to a record. Older builds reject unknown fields, so it is
+ * written only if it or a later field is set.
  */
 export function added<T>(shape: Shape<T>): Shape<T | undefined> {
   const { read } = maybe(shape);
@@ -95,47 +99,50 @@ export function added<T>(shape: Shape<T>): Shape<T | undefined> {
   };
 }
 
-// ---- several values ------------------------------------------------------------------------------------------------
+// ---- composite values -------------------------------------------------------------------------------------
 
-/** An array of its own for the values of one shape. */
+/** Wraps the values of a shape in a nested array. */
 export function array<T>({ write, read }: Shape<T>): Shape<T> {
   return {
     write(value, row) {
-      const own: Row = [];
-      write(value, own);
-      row.push(whole(own));
+      const nested: Row = [];
+      write(value, nested);
+      row.push(trimRow(nested));
     },
     read(fields, what) {
-      const own = fields.list(what);
-      const value = read(own, what);
-      own.end();
+      const nested = fields.list(what);
+      const value = read(nested, what);
+      nested.end();
       return value;
     },
   };
 }
 
-/** All items in one flat array. */
+/** A list whose items are flattened into one array. */
 export function list<T>({ write, read }: Shape<T>): Shape<readonly T[]> {
   return {
     write(items, row) {
-      const own: Row = [];
-      for (const item of items) write(item, own);
-      row.push(whole(own));
+      const nested: Row = [];
+      for (const item of items) write(item, nested);
+      row.push(trimRow(nested));
     },
-    read: (fields, what) => allOf(fields.list(what), (own) => read(own, what)),
+    read: (fields, what) => allOf(fields.list(what), (nested) => read(nested, what)),
   };
 }
 
 export type Shapes<T> = { readonly [Key in keyof T]-?: Shape<T[Key]> };
 
-/** The fields of an object, one after the other. `constants` are fields that are the same in every such object, and not in the bytes. */
+/**
+ * An object, encoded as its fields in order. `constants` are fields that have the same value in every object
+ * and are not encoded.
+ */
 export function record<T extends object>(
   shapes: Shapes<T>,
   constants: Readonly<Record<string, unknown>> = {},
 ): Shape<T> {
   const keys = Object.keys(shapes);
   const all = Object.values<Shape<unknown>>(shapes as Record<string, Shape<unknown>>);
-  // A copy of this has all its fields from the start: an engine makes and reads such objects faster.
+  // Copies of this template have all their fields from the start, which V8 allocates and reads faster.
   const blank = { ...constants, ...Object.fromEntries(keys.map((key) => [key, undefined])) };
   return {
     write(value, row) {
@@ -153,29 +160,32 @@ export function record<T extends object>(
   };
 }
 
-// ---- records of several kinds --------------------------------------------------------------------------------------
+// ---- tagged unions ----------------------------------------------------------------------------------------
 
-interface OfKind {
+interface Tagged {
   readonly kind: string;
 }
 
-/** The shape of each kind, without `kind` itself. */
-export type KindShapes<T extends OfKind> = { readonly [One in T as One["kind"]]: Shapes<Omit<One, "kind">> };
+/** The field shapes of each kind, excluding `kind` itself. */
+export type KindShapes<T extends Tagged> = { readonly [One in T as One["kind"]]: Shapes<Omit<One, "kind">> };
 
-/** Records that are told apart by their kind. The code of a kind is its place in the table, so new kinds come at the end. */
-export class Kinds<T extends OfKind> {
+/**
+ * Codec for a union discriminated by `kind`. A kind's code is its position in the table, so append new kinds
+ * at the end.
+ */
+export class Kinds<T extends Tagged> {
   readonly #records: readonly Shape<T>[];
   readonly #codes: ReadonlyMap<string, number>;
   readonly #first: number;
 
-  /** `first`: the code of the first kind. */
+  /** `first` is the code of the first kind. */
   constructor(
     shapes: KindShapes<T>,
     { first = 0, constants = {} }: { readonly first?: number; readonly constants?: object } = {},
   ) {
     const all = Object.entries<object>(shapes);
     this.#first = first;
-    this.#codes = new Map(all.map(([kind], place) => [kind, place]));
+    this.#codes = new Map(all.map(([kind], index) => [kind, index]));
     this.#records = all.map(([kind, fields]) => record(fields as Shapes<T>, { kind, ...constants }));
   }
 
@@ -184,26 +194,26 @@ export class Kinds<T extends OfKind> {
   }
 
   #placeOf(kind: string): number {
-    const place = this.#codes.get(kind);
-    assert(place !== undefined, "every kind has a shape", { kind });
-    return place;
+    const index = this.#codes.get(kind);
+    assert(index !== undefined, "every kind must have a shape", { kind });
+    return index;
   }
 
-  /** Writes the fields, without the code. */
+  /** Writes the fields, without the kind's code. */
   write(value: T, row: Row): void {
     (this.#records[this.#placeOf(value.kind)] as Shape<T>).write(value, row);
   }
 
-  /** Reads the fields that follow the code. */
+  /** Reads the fields that follow the kind's code. */
   read(code: number, fields: Fields, what: string): T {
     const found = this.#records[code - this.#first];
-    if (found === undefined) throw new DecodeError(`${what} ${code} is unknown`);
+    if (found === undefined) throw new DecodeError(`unknown ${what} ${code}`);
     return found.read(fields, what);
   }
 }
 
-/** The code of the kind, then its fields. */
-export function oneOf<T extends OfKind>(kinds: Kinds<T>): Shape<T> {
+/** A union, encoded as the kind's code followed by its fields. */
+export function oneOf<T extends Tagged>(kinds: Kinds<T>): Shape<T> {
   return {
     write(value, row) {
       row.push(kinds.codeOf(value.kind));

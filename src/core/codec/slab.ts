@@ -1,16 +1,19 @@
 /**
- * Keeps many small byte arrays in a few large ones. Each separate array would be an allocation outside of the heap and another object for
- * the garbage collector, and a log has hundreds of thousands of them.
+ * Slab allocator that carves small byte arrays out of large ones. A log has hundreds of thousands of them,
+ * and each would otherwise be a separate off-heap allocation.
  */
 
-/** Anything larger than a quarter of this gets an array of its own, because a slice that is kept keeps the whole slab. */
+/**
+ * Allocations larger than a quarter of a slab get their own array, because any live slice keeps its whole
+ * slab alive.
+ */
 const slabBytes = 16 * 1024;
 
 export class Slab {
   #bytes = new Uint8Array(0);
   #used = 0;
 
-  /** An array of zeros that nobody else uses. */
+  /** Allocates a zero-filled array. */
   take(length: number): Uint8Array {
     if (length > slabBytes / 4) return new Uint8Array(length);
     if (this.#used + length > this.#bytes.length) {

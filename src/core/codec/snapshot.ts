@@ -1,13 +1,14 @@
 /**
- * A snapshot as bytes (Raft §5): the place in the log that it covers, the records of the state, and a trailer that proves that no record is
- * missing. It is written and read in pieces, so neither side ever has all of it in memory.
+ * Snapshot encoding (Raft §5): the last included log entry, the state records, and a trailer that proves that
+ * no record is missing. Snapshots are streamed, so neither writer nor reader holds a whole one in memory.
  *
  *   file   = header chunk, record chunks, trailer chunk
- *   chunk  = u32 payload length │ u8 kind │ payload │ u32 sum
+ *   chunk  = u32 payload length │ u8 kind │ payload │ u32 checksum
  *   header, trailer: a positional msgpack array;   records: ( u32 length │ record )…
  *
- * Little-endian. The sum is the CRC-32 of all bytes of the file up to it, without the sums: no chunk can be lost, doubled
- * or moved without being noticed at the next one. Pure: files, fsync and names are the storage's.
+ * Little-endian. Each checksum is the CRC-32 of all preceding bytes of the file, excluding checksums, so a
+ * lost, duplicated or reordered chunk is detected at the next one. Pure: the storage layer handles files,
+ * fsync and naming.
  */
 import { assert } from "../../base/assert.ts";
 import { crc32 } from "../../base/hash.ts";
@@ -25,27 +26,30 @@ import { allOf, Fields, Source } from "./fields.ts";
 import { decodeImageRecord, encodeImageRecord } from "./image.ts";
 import { packRow, type Row, text } from "./shape.ts";
 
-/** Format 1 had a list of voters in place of the configuration, and formats 1 and 2 had a record for each lock. Both can still be read. */
+/**
+ * Format 1 stored a voter list instead of the configuration, and formats 1 and 2 stored a record for every
+ * lock. Both are still readable.
+ */
 const snapshotFormat = 3;
 
-/** A snapshot has the state after all entries up to `last`. */
+/** Header of a snapshot, which contains the state after applying all entries up to `last`. */
 export interface SnapshotHeader {
   readonly clusterId: string;
-  /** The last entry that it covers. */
+  /** The last entry that the snapshot includes. */
   readonly last: LogBoundary;
-  /** The configuration after that entry, and the index of the entry that holds it (S2). */
+  /** The configuration as of `last`, and the index of the entry that contains it (S2). */
   readonly configuration: ConfigurationAt;
 }
 
 export interface SnapshotTrailer {
   readonly records: number;
-  /** Hash of the state that was written (`locks/snapshot/hash.ts`). */
+  /** Hash of the snapshotted state (`locks/snapshot/hash.ts`). */
   readonly stateHash: string;
 }
 
-/** The result of a decoder's `end`. */
+/** The result of `SnapshotDecoder.end`. */
 export interface SnapshotEnd extends SnapshotTrailer {
-  /** True for formats 1 and 2: the hash is `stateHashByName`. */
+  /** True for formats 1 and 2, whose hash is computed by `stateHashByName`. */
   readonly isHashedByName: boolean;
 }
 
@@ -54,16 +58,19 @@ const kinds = ["header", "records", "trailer"] as const;
 type ChunkKind = (typeof kinds)[number];
 
 const chunkHeadBytes = 5;
-const sumBytes = 4;
+const checksumBytes = 4;
 const lengthBytes = 4;
-/** A chunk is closed when its payload has this many bytes. */
+/** A chunk is flushed once its payload reaches this size. */
 const payloadTarget = 64 * 1024;
-/** A chunk with one large record may be larger than `payloadTarget`, but never larger than this. */
+/** Hard limit on a chunk's payload. One large record can push a chunk past `payloadTarget`. */
 const payloadMax = 8 * 1024 * 1024;
 
-// ---- to bytes ------------------------------------------------------------------------------------------------------
+// ---- encoding ---------------------------------------------------------------------------------------------
 
-/** Call `begin`, `add` for each record, `end`; write what they return one after the other. */
+/**
+ * Streaming snapshot encoder. Call `begin`, then `add` for each record, then `end`, and write the returned
+ * chunks in order.
+ */
 export class SnapshotEncoder {
   #sum = 0;
   #records = 0;
@@ -71,7 +78,10 @@ export class SnapshotEncoder {
   #pendingBytes = 0;
   #version = 1;
 
-  /** `version`: the version of the lock machine that applies the next entries. */
+  /**
+   * Returns the header chunk. `version` is the lock machine version that applies to the entries after the
+   * snapshot.
+   */
   begin({ clusterId, last, configuration }: SnapshotHeader, version = 1): Uint8Array {
     this.#version = version;
     const row: Row = [magic, snapshotFormat, version, clusterId];
@@ -80,9 +90,9 @@ export class SnapshotEncoder {
     return this.#chunk("header", packRow(row));
   }
 
-  /** Returns a chunk to write when one is full. */
+  /** Adds a record. Returns a chunk to write once one is full. */
   add(record: ImageRecord): Uint8Array | undefined {
-    // The packer's buffer is used again for the next record.
+    // Copy, because the packer reuses its buffer for the next record.
     const bytes = encodeImageRecord(record, this.#version).slice();
     this.#pending.push(bytes);
     this.#pendingBytes += lengthBytes + bytes.length;
@@ -110,40 +120,44 @@ export class SnapshotEncoder {
   }
 
   #chunk(kind: ChunkKind, payload: Uint8Array): Uint8Array {
-    assert(payload.length <= payloadMax, "a chunk of a snapshot is bounded", { kind, bytes: payload.length });
-    const chunk = new Uint8Array(chunkHeadBytes + payload.length + sumBytes);
+    assert(payload.length <= payloadMax, "a snapshot chunk must not exceed the size limit", { kind, bytes: payload.length });
+    const chunk = new Uint8Array(chunkHeadBytes + payload.length + checksumBytes);
     const view = new DataView(chunk.buffer);
     view.setUint32(0, payload.length, true);
     view.setUint8(4, kinds.indexOf(kind));
     chunk.set(payload, chunkHeadBytes);
-    this.#sum = crc32(chunk, 0, chunk.length - sumBytes, this.#sum);
-    view.setUint32(chunk.length - sumBytes, this.#sum, true);
+    this.#sum = crc32(chunk, 0, chunk.length - checksumBytes, this.#sum);
+    view.setUint32(chunk.length - checksumBytes, this.#sum, true);
     return chunk;
   }
 }
 
-// ---- from bytes ----------------------------------------------------------------------------------------------------
+// ---- decoding ---------------------------------------------------------------------------------------------
 
 export interface SnapshotSink {
-  /** Called before any record. Throws when this version of the lock machine is unknown: the records may have another shape. */
+  /**
+   * Called before any record. Throws if the lock machine version is unknown, because its records may have a
+   * different layout.
+   */
   header(header: SnapshotHeader, version: number): void;
-  /** Gets the records in their order. The sink checks whether they make a state. */
+  /** Receives the records in order. The sink checks that they form a valid state. */
   record(record: ImageRecord): void;
 }
 
 /**
- * Continues a CRC-32 (IEEE) over `bytes`. `before` is the CRC of all earlier bytes. All implementations give the
- * same number; some are faster.
+ * Continues a CRC-32 (IEEE) over `bytes`. `previous` is the CRC of all preceding bytes. Callers can inject a
+ * faster implementation.
  */
-export type RunningChecksum = (bytes: Uint8Array, before: number) => number;
+export type RunningChecksum = (bytes: Uint8Array, previous: number) => number;
 
 /**
- * Takes the file in pieces of any size, and passes each chunk on once its sum is proved. After a DecodeError it cannot be used any more.
+ * Streaming snapshot decoder. Accepts the file in pieces of any size, and passes each chunk to the sink after
+ * verifying its checksum. Unusable after a DecodeError.
  */
 export class SnapshotDecoder {
   readonly #sink: SnapshotSink;
   readonly #checksum: RunningChecksum;
-  /** Bytes that do not make a whole chunk yet. */
+  /** Buffered bytes of an incomplete chunk. */
   #rest: Uint8Array = new Uint8Array(0);
   #sum = 0;
   #records = 0;
@@ -153,7 +167,7 @@ export class SnapshotDecoder {
 
   constructor(
     sink: SnapshotSink,
-    checksum: RunningChecksum = (bytes, before) => crc32(bytes, 0, bytes.length, before),
+    checksum: RunningChecksum = (bytes, previous) => crc32(bytes, 0, bytes.length, previous),
   ) {
     this.#sink = sink;
     this.#checksum = checksum;
@@ -162,47 +176,47 @@ export class SnapshotDecoder {
   add(piece: Uint8Array): void {
     let at = 0;
     if (this.#rest.length > 0) {
-      // Copies only the missing part of the unfinished chunk, because a piece has many chunks.
-      const head = joined(this.#rest, piece.subarray(0, chunkHeadBytes));
+      // Copy only the bytes that complete the buffered chunk, because a piece can contain many chunks.
+      const head = concat(this.#rest, piece.subarray(0, chunkHeadBytes));
       const wanted = head.length < chunkHeadBytes ? head.length : chunkBytesAt(head, 0);
       at = Math.min(piece.length, wanted - this.#rest.length);
-      const first = joined(this.#rest, piece.subarray(0, at));
+      const first = concat(this.#rest, piece.subarray(0, at));
       if (this.#chunkAt(first, 0) === 0) {
         this.#rest = first;
         return;
       }
     }
     for (let next = this.#chunkAt(piece, at); next > 0; next = this.#chunkAt(piece, at)) at += next;
-    // This must be a copy, because the caller may use its memory again. The `slice` of a Buffer would not be one.
+    // Copy, because the caller may reuse its buffer. `Buffer.slice` would not copy.
     this.#rest = new Uint8Array(piece.subarray(at));
   }
 
-  /** Throws DecodeError when anything is missing. */
+  /** Finishes decoding. Throws DecodeError if the snapshot is incomplete. */
   end(): SnapshotEnd {
     if (this.#trailer === undefined) throw new DecodeError("snapshot ends before its trailer");
-    if (this.#rest.length > 0) throw new DecodeError("bytes after the snapshot's trailer");
+    if (this.#rest.length > 0) throw new DecodeError("unexpected bytes after the snapshot trailer");
     return { ...this.#trailer, isHashedByName: this.#format < 3 };
   }
 
-  /** Reads the chunk at `at` and returns its length; 0 when it is not all there. */
+  /** Reads the chunk at offset `at` and returns its length, or 0 if the chunk is incomplete. */
   #chunkAt(bytes: Uint8Array, at: number): number {
     const left = bytes.length - at;
     if (left < chunkHeadBytes) return 0;
     const length = chunkBytesAt(bytes, at);
     if (left < length) return 0;
     const view = new DataView(bytes.buffer, bytes.byteOffset + at, length);
-    this.#sum = this.#checksum(bytes.subarray(at, at + length - sumBytes), this.#sum);
-    if (view.getUint32(length - sumBytes, true) !== this.#sum)
-      throw new DecodeError("snapshot has a wrong sum");
-    const payload = bytes.subarray(at + chunkHeadBytes, at + length - sumBytes);
+    this.#sum = this.#checksum(bytes.subarray(at, at + length - checksumBytes), this.#sum);
+    if (view.getUint32(length - checksumBytes, true) !== this.#sum)
+      throw new DecodeError("snapshot checksum mismatch");
+    const payload = bytes.subarray(at + chunkHeadBytes, at + length - checksumBytes);
     this.#take(kinds[view.getUint8(4)], payload);
     return length;
   }
 
   #take(kind: ChunkKind | undefined, payload: Uint8Array): void {
-    if (this.#trailer !== undefined) throw new DecodeError("a chunk after the snapshot's trailer");
+    if (this.#trailer !== undefined) throw new DecodeError("unexpected chunk after the snapshot trailer");
     if ((kind === "header") === this.#isBegun)
-      throw new DecodeError("a snapshot has one header, at its beginning");
+      throw new DecodeError("a snapshot must begin with exactly one header");
     switch (kind) {
       case "header":
         this.#isBegun = true;
@@ -214,10 +228,10 @@ export class SnapshotDecoder {
       case "trailer":
         this.#trailer = readTrailer(payload);
         if (this.#trailer.records !== this.#records)
-          throw new DecodeError(`snapshot of ${this.#records} records counts ${this.#trailer.records}`);
+          throw new DecodeError(`snapshot has ${this.#records} records, but its trailer counts ${this.#trailer.records}`);
         return;
       default:
-        throw new DecodeError("snapshot chunk of an unknown kind");
+        throw new DecodeError("unknown snapshot chunk kind");
     }
   }
 
@@ -232,20 +246,20 @@ export class SnapshotDecoder {
     const source = new Source(payload);
     let at = 0;
     while (at < payload.length) {
-      if (payload.length - at < lengthBytes) throw new DecodeError("snapshot record without a length");
+      if (payload.length - at < lengthBytes) throw new DecodeError("truncated snapshot record length");
       const length = view.getUint32(at, true);
       at += lengthBytes;
       if (length > payload.length - at) throw new DecodeError("snapshot record is longer than its chunk");
       this.#records++;
       source.moveTo(at, at + length);
-      this.#sink.record(decodeIntact(source, this.#records));
+      this.#sink.record(decodeVerified(source, this.#records));
       at += length;
     }
   }
 }
 
-/** Decodes a record whose checksum was right. If that fails, the bytes are as their writer meant them: a format problem, not damage. */
-function decodeIntact(source: Source, number: number): ImageRecord {
+/** Decodes a record whose checksum is valid. A failure here means an unknown format, not corruption. */
+function decodeVerified(source: Source, number: number): ImageRecord {
   try {
     return decodeImageRecord(source);
   } catch (error) {
@@ -256,15 +270,15 @@ function decodeIntact(source: Source, number: number): ImageRecord {
   }
 }
 
-/** The length of the chunk that begins at `at`. */
+/** Returns the length of the chunk that begins at offset `at`. */
 function chunkBytesAt(bytes: Uint8Array, at: number): number {
   const payloadBytes = new DataView(bytes.buffer, bytes.byteOffset + at, chunkHeadBytes).getUint32(0, true);
   if (payloadBytes > payloadMax)
     throw new DecodeError(`snapshot chunk of ${payloadBytes} bytes is too large`);
-  return chunkHeadBytes + payloadBytes + sumBytes;
+  return chunkHeadBytes + payloadBytes + checksumBytes;
 }
 
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+function concat(first: Uint8Array, second: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(first.length + second.length);
   bytes.set(first);
   bytes.set(second, first.length);
@@ -279,17 +293,17 @@ function readHeader(payload: Uint8Array): {
   readonly header: SnapshotHeader;
 } {
   const fields = Fields.of(new Source(payload), "snapshot header");
-  if (shortText.read(fields, "magic") !== magic) throw new DecodeError("this is no snapshot");
+  if (shortText.read(fields, "magic") !== magic) throw new DecodeError("not a snapshot file");
   const format = fields.integer("snapshot format", 1);
   if (format > snapshotFormat)
-    throw new NewerFormatError(`a snapshot has format ${format}, known is ${snapshotFormat}`);
-  const version = fields.integer("version of the lock machine", 1);
+    throw new NewerFormatError(`unknown snapshot format ${format}, expected at most ${snapshotFormat}`);
+  const version = fields.integer("lock machine version", 1);
   const clusterId = shortText.read(fields, "cluster id");
   const last = boundary.read(fields, "last entry");
   const members = fields.list("members");
-  const configuration = format === 1 ? readFounders(members) : readMembers(members);
+  const configuration = format === 1 ? readInitialMembers(members) : readMembers(members);
   fields.endAll();
-  if (configuration.index > last.index) throw new DecodeError("its configuration is newer than itself");
+  if (configuration.index > last.index) throw new DecodeError("snapshot configuration index is greater than its last included index");
   return { format, version, header: { clusterId, last, configuration } };
 }
 
@@ -298,15 +312,18 @@ function readMembers(fields: Fields): ConfigurationAt {
   const configuration = readConfiguration(fields.bytes("configuration"));
   fields.end();
   if (typeof configuration === "string")
-    throw new DecodeError(`a snapshot's configuration is none: ${configuration}`);
+    throw new DecodeError(`invalid snapshot configuration: ${configuration}`);
   return { index, configuration };
 }
 
-/** Reads the voters of format 1. They were the founders, because members could not change then. */
-function readFounders(fields: Fields): ConfigurationAt {
+/**
+ * Reads the voter list of format 1. These are the initial members, because membership changes did not exist
+ * yet.
+ */
+function readInitialMembers(fields: Fields): ConfigurationAt {
   const voters = allOf(fields, (all) => shortText.read(all, "voter"));
-  if (voters.length === 0 || voters.length > votersMax) throw new DecodeError("a snapshot names its voters");
-  if (new Set(voters).size !== voters.length) throw new DecodeError("a voter is named twice");
+  if (voters.length === 0 || voters.length > votersMax) throw new DecodeError("invalid number of voters in the snapshot");
+  if (new Set(voters).size !== voters.length) throw new DecodeError("duplicate voter in the snapshot");
   return { index: 0, configuration: createConfiguration(voters) };
 }
 
@@ -315,6 +332,6 @@ function readTrailer(payload: Uint8Array): SnapshotTrailer {
   const records = fields.integer("records");
   const stateHash = shortText.read(fields, "state hash");
   fields.endAll();
-  if (!/^[0-9a-f]{14}$/.test(stateHash)) throw new DecodeError("a state hash has 14 hex digits");
+  if (!/^[0-9a-f]{14}$/.test(stateHash)) throw new DecodeError("state hash must be 14 hex digits");
   return { records, stateHash };
 }

@@ -1,7 +1,7 @@
 /**
- * Barriers: an unclean end leaves a lock-delay behind (Chubby §2.4), and some of these ends also a hand-back. Until both are over nobody is
- * granted the resources of the ended hold, because its holder may still act on them (I8). The barrier of a shared hold keeps only exclusive
- * claims out. SEMANTICS §4, §5.
+ * Barriers: a hold that ends uncleanly leaves a lock-delay (Chubby §2.4), and in some cases also a hand-back.
+ * Until both have elapsed, the hold's resources are not granted again, because the old holder may still act
+ * on them (I8). The barrier of a shared hold blocks only exclusive claims. SEMANTICS §4, §5.
  */
 import { assert, present } from "../../base/assert.ts";
 import { moreNames } from "./memory-usage.ts";
@@ -22,18 +22,19 @@ import type {
 import { freeSlots } from "./slots.ts";
 import { barrierClaimsVersion } from "./versions.ts";
 
-/** The cluster time at which a barrier ends: both its lock-delay and its hand-back are over. */
+/** Returns the cluster time at which both the barrier's lock-delay and its hand-back have elapsed. */
 export function barrierEnd({ delayUntil, handBackUntil }: Barrier): number {
   return Math.max(delayUntil, handBackUntil);
 }
 
-/** Resources without a barrier share this set. */
+/** Empty set shared by all resources without a barrier. */
 export const noBarriers: Barriers = new Set();
 
 /**
- * Raises a barrier after an unclean end, or after a hold that ended before its min-hold was over. False if its time is over already.
- * `delayUntil` is the cluster time at which both the lock-delay and the min-hold are over. `handBackUntil` is the time until which the
- * session may believe in the hold that was taken from it, and 0 without a hand-back.
+ * Raises a barrier after an unclean end, or after a hold that ended before its min-hold elapsed. Returns
+ * false if the barrier would already have expired. `delayUntil` is the cluster time at which both the
+ * lock-delay and the min-hold have elapsed. `handBackUntil` is the time until which the client may still
+ * consider the hold valid, or 0 if there is no hand-back.
  */
 export function raiseBarrier(
   state: LockState,
@@ -41,7 +42,7 @@ export function raiseBarrier(
   resources: readonly ClaimedResource[],
   { delayUntil, handBackUntil }: Pick<Barrier, "delayUntil" | "handBackUntil">,
 ): boolean {
-  const { fence } = present(claim.grant, "the grant of a hold");
+  const { fence } = present(claim.grant, "grant of a held claim");
   const { id: claimId, session } = claim;
   const { realm } = session;
   const isClaimStored = state.version >= barrierClaimsVersion && session.isOneHolder && handBackUntil > 0;
@@ -60,35 +61,38 @@ export function raiseBarrier(
   return isNeeded;
 }
 
-/** Adds a barrier, as the newest one of its resources. */
+/** Adds a barrier to the state, as the newest one on each of its resources. */
 export function keepBarrier(state: LockState, barrier: Barrier): void {
   const { fence, resources } = barrier;
   state.barriers.set(fence, barrier);
   countIn(state, barrier.realm, "claims", 1);
   state.textLength += moreNames(resources.map(({ resource }) => resource));
   for (const claimed of resources) {
-    ownBarriers(claimed.resource).add(barrier);
+    mutableBarriers(claimed.resource).add(barrier);
     if (claimed.mode === "permits") claimed.resource.cooling += claimed.kept;
   }
   state.deadlines.add({ at: barrierEnd(barrier), kind: "barrier", id: String(fence) });
 }
 
-/** A set of barriers that the caller may change. A resource that has the shared empty set gets one of its own. */
-function ownBarriers(resource: Resource): Set<Barrier> {
+/**
+ * Returns the resource's barrier set for modification, first replacing the shared empty set with a private
+ * one.
+ */
+function mutableBarriers(resource: Resource): Set<Barrier> {
   if (resource.barriers === noBarriers) resource.barriers = new Set();
   resource.barriers.byEnd = undefined;
   return resource.barriers as Barriers & Set<Barrier>;
 }
 
-/** Removes a barrier whose time is over. */
+/** Removes an expired barrier. */
 export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touched): void {
-  assert(barrierEnd(barrier) <= state.now, "a barrier stays until its end (I8)", { fence: barrier.fence });
+  assert(barrierEnd(barrier) <= state.now, "a barrier must not be removed before it expires (I8)", { fence: barrier.fence });
   state.barriers.delete(barrier.fence);
   countIn(state, barrier.realm, "claims", -1);
   state.textLength -= moreNames(barrier.resources.map(({ resource }) => resource));
   for (const claimed of barrier.resources) {
     const { resource } = claimed;
-    ownBarriers(resource).delete(barrier);
+    mutableBarriers(resource).delete(barrier);
     if (resource.barriers.size === 0) resource.barriers = noBarriers;
     if (claimed.mode === "permits") claimed.resource.cooling -= claimed.kept;
     freeSlots(claimed);
@@ -98,9 +102,9 @@ export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touche
   }
 }
 
-/** Ends the hand-back of a hold, because its session knows of the end. Only the lock-delay is left. */
+/** Ends a hold's hand-back once its session has acknowledged the end. The lock-delay remains. */
 export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touched): void {
-  const { fence } = present(grant, "the grant of a hold");
+  const { fence } = present(grant, "grant of a held claim");
   const barrier = state.barriers.get(fence);
   if (barrier === undefined) return;
   barrier.handBackUntil = 0;
@@ -110,8 +114,9 @@ export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touc
 }
 
 /**
- * The mode of the ended holds that left barriers on this lock. Undefined without a barrier. All are of one mode: while an exclusive hold's
- * barrier stands, nothing is granted, so no other hold can end; and an exclusive claim is granted only when there is no barrier.
+ * Returns the mode of the ended holds that left barriers on this lock, or undefined if there are none. They
+ * all have the same mode: nothing is granted during an exclusive hold's barrier, so no other hold can end,
+ * and an exclusive claim is granted only when there is no barrier.
  */
 export function barrierMode(lock: Lock): Lock["mode"] {
   for (const { resources } of lock.barriers) {
@@ -122,8 +127,8 @@ export function barrierMode(lock: Lock): Lock["mode"] {
 }
 
 /**
- * Why barriers keep a claim out, and until when. `availableAt` is the cluster time at which enough of them are over for the lock, or for
- * `permits` of the semaphore.
+ * Returns why barriers block a claim, and until when. `availableAt` is the cluster time at which enough
+ * barriers have expired to free the lock, or `permits` permits of the semaphore.
  */
 export function barrierBlock(
   resource: Resource,
@@ -131,7 +136,7 @@ export function barrierBlock(
 ): { readonly reason: BlockReason; readonly availableAt: number } {
   const { barriers } = resource;
   barriers.byEnd ??= [...barriers].sort((a, b) => barrierEnd(a) - barrierEnd(b) || a.fence - b.fence);
-  let last = present(barriers.byEnd.at(-1), "a barrier");
+  let last = present(barriers.byEnd.at(-1), "barrier");
   if (resource.kind === "semaphore") {
     let free = freePermits(resource);
     for (const barrier of barriers.byEnd) {
@@ -145,7 +150,10 @@ export function barrierBlock(
   return { reason, availableAt: barrierEnd(last) };
 }
 
-/** The ended hold whose barrier closes this resource for longest. Undefined without a barrier, or when that claim is forgotten. */
+/**
+ * Returns the ended hold whose barrier blocks this resource the longest. Returns undefined if there is no
+ * barrier or the claim has been forgotten.
+ */
 export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: Resource): Claim | undefined {
   let last: Barrier | undefined;
   for (const barrier of barriers)
@@ -154,15 +162,15 @@ export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: 
   const { fence, claimId } = last;
   if (claimId !== undefined) {
     const claim = claims.get(claimId);
-    // A later claim may have the same id.
+    // A later claim may have reused the ID.
     return claim?.grant?.fence === fence ? claim : undefined;
   }
-  // A claim whose end the session has not acknowledged yet is still among the busy claims, and not among the remembered ones.
+  // Until its session acknowledges the end, a claim is still in the busy set rather than the remembered set.
   for (const claim of claims.busy()) if (claim.grant?.fence === fence) return claim;
   return remembered.withFence(fence);
 }
 
-/** May be negative after a decrease of the capacity. */
+/** Returns the number of free permits, which can be negative after the capacity was reduced. */
 export function freePermits({ capacity, held, cooling }: Semaphore): number {
   return capacity - held - cooling;
 }

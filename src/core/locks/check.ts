@@ -1,12 +1,12 @@
 /**
- * Tells whether a grant is still current. A protected resource asks for this before it accepts a request that comes with a sequencer. The
- * answer holds for the revision of the given state. Nothing here changes the state. SEMANTICS §6.
+ * Checks whether a grant is still current. A protected resource runs this check before accepting a request
+ * that carries a sequencer. The result is valid as of the given state's revision. Read-only. SEMANTICS §6.
  */
 import type { ResourceRequest } from "./commands.ts";
 import { isLost } from "./endings.ts";
 import type { Claim, ClaimedResource, ReadableState, Resource } from "./records.ts";
 
-/** The fields of a sequencer. Together they name one grant. */
+/** The fields of a sequencer, which together identify one grant. */
 export interface GrantAsked {
   readonly clusterId: string;
   readonly name: string;
@@ -17,29 +17,34 @@ export interface GrantAsked {
 
 export type GrantStatus = "current" | "superseded" | "released" | "expired" | "unknown";
 
-/** Any status but `current` means no. `currentFence` is the fence of the newest grant of that name that is held now. */
+/**
+ * Returns the status of a grant. Any status other than `current` means that it is not valid. `currentFence`
+ * is the fencing token of the newest grant currently held on that name.
+ */
 export function checkGrant(
   state: ReadableState,
-  asked: GrantAsked,
+  identity: GrantAsked,
 ): { readonly status: GrantStatus; readonly currentFence: number | undefined } {
-  if (asked.clusterId !== state.clusterId) return { status: "unknown", currentFence: undefined };
-  const resource = state.resources.get(asked.name);
+  if (identity.clusterId !== state.clusterId) return { status: "unknown", currentFence: undefined };
+  const resource = state.resources.get(identity.name);
   const currentFence = resource === undefined ? undefined : newestFence(resource);
-  const claim = state.claims.get(asked.claimId);
-  const isKnown = claim !== undefined && isThatGrant(claim, asked);
+  const claim = state.claims.get(identity.claimId);
+  const isKnown = claim !== undefined && matchesGrant(claim, identity);
   if (isKnown && claim.state === "held") return { status: "current", currentFence };
-  if (resource !== undefined && isSuperseded(resource, asked)) return { status: "superseded", currentFence };
+  if (resource !== undefined && isSuperseded(resource, identity)) return { status: "superseded", currentFence };
   if (!isKnown) return { status: "unknown", currentFence };
   return { status: isLost(claim) ? "expired" : "released", currentFence };
 }
 
-function isThatGrant(claim: Claim, { fence, name, mode }: GrantAsked): boolean {
-  const isAsked = (asked: ResourceRequest): boolean =>
-    asked.name === name && mode === (asked.kind === "lock" ? asked.mode : "permits");
-  return claim.grant?.fence === fence && claim.asked.some(isAsked);
+function matchesGrant(claim: Claim, { fence, name, mode }: GrantAsked): boolean {
+  const isRequested = (request: ResourceRequest): boolean =>
+    request.name === name && mode === (request.kind === "lock" ? request.mode : "permits");
+  return claim.grant?.fence === fence && claim.asked.some(isRequested);
 }
 
-/** True when the lock has a later grant that excludes this one. Permits of a semaphore never exclude each other. */
+/**
+ * Returns true if the lock has a later grant that conflicts with this one. Semaphore permits never conflict.
+ */
 function isSuperseded(resource: Resource, { mode, fence }: GrantAsked): boolean {
   if (resource.kind !== "lock" || mode === "permits") return false;
   return resource.exclusiveMark > fence || (mode === "exclusive" && resource.sharedMark > fence);

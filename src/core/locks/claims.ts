@@ -1,6 +1,6 @@
 /**
- * Claims: acquire, release, shrink, cancel. A claim has one id from queue to release. A repeated call has the same answer and no second
- * effect (SEMANTICS §3: no ghost grants).
+ * Claim commands: acquire, release, shrink and cancel. A claim keeps one ID from queueing to release, and
+ * every command is idempotent (SEMANTICS §3: no ghost grants).
  */
 import { present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
@@ -40,56 +40,68 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
   const session = findSession(state, command.sessionId);
   if ("kind" in session) return session;
   const known = state.table.claim(command.claimId);
-  if (known !== undefined) return answerAgain(state, known, command);
-  const conflict = conflictOfName(state, session, command.claimId);
+  if (known !== undefined) return handleRetry(state, known, command);
+  const conflict = claimIdConflict(state, session, command.claimId);
   if (conflict !== undefined) return conflict;
-  const loss = session.unseenEnds.length === 0 ? undefined : lossAmong(session, command.resources);
-  if (loss !== undefined && isNamed(state, session.id)) return lost(loss);
+  const loss = session.unseenEnds.length === 0 ? undefined : unacknowledgedLoss(session, command.resources);
+  if (loss !== undefined && isNamed(state, session.id)) return lostOutcome(loss);
   const denial = session.isOneHolder
     ? heldByName(state, session, command)
     : ownerConflict(state, session, command);
   if (denial !== undefined) return deny(state, session, command, denial);
   const quota = quotaAfterSweep(state, () => quotaFor(state, session));
-  return quota ?? claimAnew(state, session, command, touched);
+  return quota ?? acquireNew(state, session, command, touched);
 }
 
-/** Another program may have lost it under the same name. Whoever wants it next must learn that, and acknowledge it (SEMANTICS §9). */
-function lossAmong({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
+/**
+ * Returns an unacknowledged lost hold on any of the wanted resources. Another process of the same named
+ * holder may have lost it, and the next one to request it must be notified and acknowledge the loss
+ * (SEMANTICS §9).
+ */
+function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
   return unseenEnds.find(({ asked }) => asked.some(({ name }) => wanted.some((one) => one.name === name)));
 }
 
 /**
- * Refuses two kinds of unknown ids `<ref>_<n>`. With the session's own ref, an n up to the highest forgotten one counts as used before. An id
- * with the ref of another session is reserved for that session.
+ * Rejects two kinds of unknown claim IDs of the form `<ref>_<n>`. With the session's own ref, any n up to the
+ * highest forgotten one counts as already used. An ID with another session's ref is reserved for that
+ * session.
  */
-function conflictOfName(state: LockState, session: Session, claimId: string): Outcome | undefined {
+function claimIdConflict(state: LockState, session: Session, claimId: string): Outcome | undefined {
   const ordinal = ordinalOf(session.ref, claimId);
   if (ordinal !== undefined && ordinal <= session.forgottenUpTo)
     return { kind: "claim-conflict", forgotten: true };
   const ref = claimId.slice(0, Math.max(0, claimId.lastIndexOf("_")));
-  const isOthers =
+  const isForeign =
     ref !== session.ref && state.sessionsByRef.has(ref) && ordinalOf(ref, claimId) !== undefined;
-  return isOthers ? { kind: "claim-conflict", forgotten: false } : undefined;
+  return isForeign ? { kind: "claim-conflict", forgotten: false } : undefined;
 }
 
-/** The id is known: the same claim gets the same answer, anything else is a conflict. */
-function answerAgain(state: LockState, claim: Claim, command: AcquireCommand): Outcome {
+/**
+ * Handles an acquire with a known claim ID: a retry gets the same outcome, and any other request is a
+ * conflict.
+ */
+function handleRetry(state: LockState, claim: Claim, command: AcquireCommand): Outcome {
   if (claim.session.id !== command.sessionId || !isSameRequest(claim, command))
     return { kind: "claim-conflict", forgotten: false };
   const { end } = claim;
-  if (end?.denial !== undefined) return denied(state, end.denial) ?? { kind: "claim-ended", claim };
-  if (end === undefined || wasRefused(claim)) return { kind: "claim", claim };
-  return isLost(claim) ? lost(claim) : { kind: "claim-ended", claim };
+  if (end?.denial !== undefined) return denialOutcome(state, end.denial) ?? { kind: "claim-ended", claim };
+  if (end === undefined || wasRejected(claim)) return { kind: "claim", claim };
+  return isLost(claim) ? lostOutcome(claim) : { kind: "claim-ended", claim };
 }
 
-const refusals: readonly ClaimEndReason[] = ["refused", "wait-timeout", "exceeds-capacity", "superseded"];
+const rejectionReasons: readonly ClaimEndReason[] = ["refused", "wait-timeout", "exceeds-capacity", "superseded"];
 
-/** True when the acquire itself ended without a hold: the same acquire then gets the same refusal. */
-function wasRefused({ end }: Claim): boolean {
-  return end !== undefined && refusals.includes(end.reason);
+/**
+ * Returns true if the claim was rejected without ever being granted. A retry then gets the same rejection.
+ */
+function wasRejected({ end }: Claim): boolean {
+  return end !== undefined && rejectionReasons.includes(end.reason);
 }
 
-/** A claim that was cancelled before its acquire arrived has no recorded request, so it matches every acquire. */
+/**
+ * A claim that was canceled before its acquire arrived has no recorded request, so it matches any acquire.
+ */
 function isSameRequest(claim: Claim, command: AcquireCommand): boolean {
   if (claim.asked.length === 0) return true;
   return (
@@ -100,17 +112,21 @@ function isSameRequest(claim: Claim, command: AcquireCommand): boolean {
 }
 
 /**
- * The capacity may differ: it describes the semaphore, and not the part of it that the claim gets. So may the blanks around a name, because
- * the lock of that spelling may be gone since.
+ * Compares two resource requests. Ignores the capacity, which describes the semaphore rather than the claim's
+ * share of it. Also ignores whitespace around a name, because the lock with the untrimmed name may no longer
+ * exist.
  */
-function isSameResource(first: ResourceRequest, again: ResourceRequest | undefined): boolean {
-  if (again === undefined || trimName(first.name) !== trimName(again.name)) return false;
+function isSameResource(first: ResourceRequest, second: ResourceRequest | undefined): boolean {
+  if (second === undefined || trimName(first.name) !== trimName(second.name)) return false;
   return first.kind === "lock"
-    ? again.kind === "lock" && first.mode === again.mode
-    : again.kind === "semaphore" && first.permits === again.permits && first.isNumbered === again.isNumbered;
+    ? second.kind === "lock" && first.mode === second.mode
+    : second.kind === "semaphore" && first.permits === second.permits && first.isNumbered === second.isNumbered;
 }
 
-/** Barriers and unacknowledged ends count like the holds that they were, because they take the same memory. */
+/**
+ * Checks the claim quotas. Barriers and unacknowledged ends count as claims, because they use the same memory
+ * as a hold.
+ */
 function quotaFor(state: LockState, session: Session): Outcome | undefined {
   const { claimsPerSession } = present(state.settings, "settings");
   if (session.claims.size + session.unseenEnds.length >= claimsPerSession)
@@ -118,20 +134,20 @@ function quotaFor(state: LockState, session: Session): Outcome | undefined {
   return claimsQuota(state, 1) ?? shareQuota(state, session.realm, "claims");
 }
 
-function claimAnew(state: LockState, session: Session, command: AcquireCommand, touched: Touched): Outcome {
+function acquireNew(state: LockState, session: Session, command: AcquireCommand, touched: Touched): Outcome {
   const { waitersPerName, waitMsMax } = present(state.settings, "settings");
   const resources: ClaimedResource[] = [];
   for (const request of command.resources) {
-    const claimed = claimedBy(state, request);
+    const claimed = resolveRequest(state, request);
     if ("kind" in claimed) return deny(state, session, command, claimed);
     resources.push(claimed);
-    // A record that was made for this claim is dropped again if the claim neither holds nor waits.
+    // Ensures that a resource record created for this claim is dropped if the claim neither holds nor waits.
     touched.add(claimed.resource);
   }
   const terms = termsOf(isBesideHold(state, session, command) ? command : { ...command, beside: undefined });
   const claim = newClaim(state, session, { id: command.claimId, asked: command.resources, resources, terms });
-  const refusal = refusalFor(claim);
-  const wouldWait = refusal !== undefined && command.waitMs > 0;
+  const rejection = refusalFor(claim);
+  const wouldWait = rejection !== undefined && command.waitMs > 0;
   const rival = wouldWait ? rivalOf(claim) : undefined;
   if (
     wouldWait &&
@@ -144,17 +160,20 @@ function claimAnew(state: LockState, session: Session, command: AcquireCommand, 
     wouldWait && isNewest && state.version >= deadlocksVersion ? deadlockOf(state, claim, rival) : undefined;
   const waits = wouldWait && deadlock === undefined;
   if (waits) claim.waitDeadline = state.now + Math.min(command.waitMs, waitMsMax);
-  enqueue(state, claim, waits && isNewest && rival ? takePlace(state, rival, claim, touched) : undefined);
-  if (refusal === undefined) {
+  enqueue(state, claim, waits && isNewest && rival ? supersede(state, rival, claim, touched) : undefined);
+  if (rejection === undefined) {
     if (maybeGrant(state, claim)) endServed(state, claim, touched);
   } else if (!waits)
-    endClaim(state, claim, { reason: "refused", at: state.now, refusal: deadlock ?? refusal }, touched);
+    endClaim(state, claim, { reason: "refused", at: state.now, refusal: deadlock ?? rejection }, touched);
   else if (!isNewest)
     endClaim(state, claim, { reason: "superseded", at: state.now, refusal: replacedBy(rival) }, touched);
   return { kind: "claim", claim };
 }
 
-/** The waiting claim that wants the same things, and has the same `latest`. Only the newer one of both may wait. */
+/**
+ * Returns the waiting claim with the same resources and the same `latest` key. Only the newer of the two may
+ * keep waiting.
+ */
 function rivalOf({ resources, terms }: Claim): Claim | undefined {
   const [first] = resources;
   if (terms.latest === undefined || first === undefined) return undefined;
@@ -168,15 +187,18 @@ function rivalOf({ resources, terms }: Claim): Claim | undefined {
   return undefined;
 }
 
-/** By their numbers if both have one, else by the time of the wish. */
+/**
+ * Compares by `latestNumber` if both claims have one and they differ, and otherwise by the revision of the
+ * original request.
+ */
 function isNewer(claim: Claim, rival: Claim): boolean {
   const { latestNumber: number } = claim.terms;
   const { latestNumber: other } = rival.terms;
   if (number !== undefined && other !== undefined && number !== other) return number > other;
-  return ageOf(rival) < ageOf(claim);
+  return requestRevisionOf(rival) < requestRevisionOf(claim);
 }
 
-function ageOf({ terms, enqueuedRevision }: Claim): number {
+function requestRevisionOf({ terms, enqueuedRevision }: Claim): number {
   return Math.min(terms.latestSince ?? Infinity, enqueuedRevision);
 }
 
@@ -185,8 +207,11 @@ function isSamePart(claimed: ClaimedResource, other: ClaimedResource | undefined
   return other?.mode === "permits" && claimed.permits === other.permits;
 }
 
-/** Ends the older claim, and gives its place to the newer one. Returns the claim behind that place in each queue of the newer one. */
-function takePlace(
+/**
+ * Ends the older claim and gives its queue position to the newer one. Returns, for each of the newer claim's
+ * queues, the claim behind that position.
+ */
+function supersede(
   state: LockState,
   older: Claim,
   newer: Claim,
@@ -198,15 +223,18 @@ function takePlace(
   return behind;
 }
 
-/** Also true for a command that names no hold. */
+/** Returns true if `beside` is absent or identifies a hold of this session. */
 function isBesideHold(state: LockState, session: Session, { beside }: AcquireCommand): boolean {
   if (beside === undefined) return true;
   const hold = state.table.claim(beside);
   return hold?.state === "held" && hold.session === session;
 }
 
-/** The resource that a request names, with the part that the claim would have; or a denial. Makes the resource when there is none. */
-function claimedBy(state: LockState, request: ResourceRequest): ClaimedResource | ResourceDenial {
+/**
+ * Resolves a request to its resource and the part that the claim would hold, or returns a denial. Creates the
+ * resource if it does not exist.
+ */
+function resolveRequest(state: LockState, request: ResourceRequest): ClaimedResource | ResourceDenial {
   const { name } = request;
   endDueIn(state, state.table.resource(name));
   const known = state.table.resource(name);
@@ -226,13 +254,14 @@ function claimedBy(state: LockState, request: ResourceRequest): ClaimedResource 
   return { resource, mode: "permits", permits, kept: permits, slots };
 }
 
-function lost(claim: Claim): Outcome {
-  return { kind: "claim-lost", claim, reason: present(claim.end, "the end of a lost claim").reason };
+function lostOutcome(claim: Claim): Outcome {
+  return { kind: "claim-lost", claim, reason: present(claim.end, "end of a lost claim").reason };
 }
 
 /**
- * Ends the caller's own claim, held or waiting. The command names a claim and not a lock, so a late repetition cannot free a newer hold
- * (etcd #22082). An unknown id is remembered as cancelled, so that an acquire still under way grants nothing.
+ * Ends the caller's own claim, held or waiting. The command identifies a claim rather than a lock, so a
+ * delayed retry cannot release a newer hold (etcd #22082). An unknown ID is remembered as canceled, so that
+ * an in-flight acquire cannot be granted.
  */
 export function release(state: LockState, command: ReleaseCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);
@@ -241,16 +270,16 @@ export function release(state: LockState, command: ReleaseCommand, touched: Touc
   if (claim !== undefined && claim.session.id !== command.sessionId) return { kind: "not-holder" };
   if (claim === undefined) {
     if ("kind" in session) return session;
-    const conflict = conflictOfName(state, session, command.claimId);
+    const conflict = claimIdConflict(state, session, command.claimId);
     return conflict ?? { kind: "released", claim: recordEnded(state, session, command.claimId) };
   }
-  if (claim.state === "ended") return isLost(claim) ? lost(claim) : { kind: "released", claim };
+  if (claim.state === "ended") return isLost(claim) ? lostOutcome(claim) : { kind: "released", claim };
   const reason = claim.state === "held" ? "released" : "cancelled";
   endClaim(state, claim, { reason, at: state.now }, touched);
   return { kind: "released", claim };
 }
 
-/** The live claim that a session wants to change, or a refusal. */
+/** Returns the session's live claim, or the outcome that rejects the command. */
 export function ownLiveClaim(
   state: LockState,
   { sessionId, claimId }: Pick<ShrinkCommand, "sessionId" | "claimId">,
@@ -260,11 +289,11 @@ export function ownLiveClaim(
   const claim = state.table.claim(claimId);
   if (claim === undefined) return "kind" in session ? session : { kind: "claim-unknown" };
   if (claim.session.id !== sessionId) return { kind: "not-holder" };
-  if (claim.state === "ended") return isLost(claim) ? lost(claim) : { kind: "claim-ended", claim };
+  if (claim.state === "ended") return isLost(claim) ? lostOutcome(claim) : { kind: "claim-ended", claim };
   return claim;
 }
 
-/** Keeps `permits` of a hold and gives the others back. Repeating the command changes nothing (SEMANTICS §5). */
+/** Reduces a hold to `permits` permits and releases the rest. Idempotent (SEMANTICS §5). */
 export function shrink(state: LockState, command: ShrinkCommand, touched: Touched): Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
@@ -288,21 +317,29 @@ export function shrink(state: LockState, command: ShrinkCommand, touched: Touche
   return { kind: "shrunk", claim };
 }
 
-/** Remembers the refused claim: the same acquire may arrive again later, and must not be granted then (SEMANTICS §3). */
+/**
+ * Denies an acquire and remembers the claim, so that a delayed duplicate cannot be granted later
+ * (SEMANTICS §3).
+ */
 function deny(state: LockState, session: Session, command: AcquireCommand, denial: Denial): Outcome {
   recordEnded(state, session, command.claimId, { command, denial });
-  return present(denied(state, denial), "the claim that is in the way");
+  return present(denialOutcome(state, denial), "blocking claim");
 }
 
-/** The outcome of a denial. Undefined when the claim that it names does not hold or wait any more. */
-function denied(state: LockState, denial: Denial): Outcome | undefined {
+/**
+ * Converts a denial to an outcome. Returns undefined if the claim that it refers to no longer holds or waits.
+ */
+function denialOutcome(state: LockState, denial: Denial): Outcome | undefined {
   if (denial.kind !== "already-held" && denial.kind !== "already-waiting") return denial;
   const claim = state.table.claim(denial.claimId);
-  const isStill = claim?.state === (denial.kind === "already-held" ? "held" : "waiting");
-  return claim !== undefined && isStill ? { kind: denial.kind, claim } : undefined;
+  const isCurrent = claim?.state === (denial.kind === "already-held" ? "held" : "waiting");
+  return claim !== undefined && isCurrent ? { kind: denial.kind, claim } : undefined;
 }
 
-/** Remembers a claim that never waited or held: it was denied, or cancelled before its acquire came. */
+/**
+ * Remembers a claim that never waited or held, because it was denied or was canceled before its acquire
+ * arrived.
+ */
 function recordEnded(
   state: LockState,
   session: Session,
@@ -322,13 +359,15 @@ function recordEnded(
   return claim;
 }
 
-/** Creates a claim that this entry brings. Its state is `waiting`, or `ended` when `facts` has an end. */
+/**
+ * Creates a claim at the current revision. Its state is `waiting`, or `ended` if `fields` includes an end.
+ */
 export function newClaim(
   { revision, now }: LockState,
   session: Session,
-  facts: Pick<Claim, "id" | "asked" | "terms"> & Partial<Pick<Claim, "resources" | "end">>,
+  fields: Pick<Claim, "id" | "asked" | "terms"> & Partial<Pick<Claim, "resources" | "end">>,
 ): Claim {
-  const { id, asked, terms, resources = [], end } = facts;
+  const { id, asked, terms, resources = [], end } = fields;
   const state = end === undefined ? "waiting" : "ended";
   const dates = { turn: undefined, enqueuedRevision: revision, enqueuedAt: now, revision } as const;
   return createClaim(
@@ -348,14 +387,17 @@ export function newClaim(
   );
 }
 
-/** Ends a claim for which no client listens any more, by the leader's own command. A claim that has changed since is left alone. */
+/**
+ * Cancels a claim whose client has disconnected. Proposed by the leader. Does nothing if the claim has
+ * changed since.
+ */
 export function cancel(state: LockState, command: CancelCommand, touched: Touched): Outcome {
   const claim = state.table.claim(command.claimId);
-  const isMeant =
+  const isUnchanged =
     command.fence === undefined
       ? claim?.state === "waiting"
       : claim?.state === "held" && claim.grant?.fence === command.fence;
-  if (claim === undefined || !isMeant) return { kind: "done" };
+  if (claim === undefined || !isUnchanged) return { kind: "done" };
   const isUnheard = command.fence !== undefined;
   endClaim(state, claim, { reason: "cancelled", at: state.now, isUnheard }, touched);
   return { kind: "done" };

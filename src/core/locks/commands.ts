@@ -1,11 +1,12 @@
 /**
- * The commands of the lock machine. Plain data, made by the proposer: every default is resolved, and every random id and wall-clock time is
- * in it, so that applying it reads nothing else (SEMANTICS rules 7, 8).
+ * Commands of the lock machine. They are plain data built by the proposer, with all defaults, random IDs and
+ * wall-clock times resolved, so that applying one is deterministic (SEMANTICS rules 7, 8).
  */
 import type { SettingName, Settings } from "./settings.ts";
 
 /**
- * Pairs of key and value, sorted by key: the texts for people on sessions and claims, the grants of a token, or the value of a Redis key.
+ * Key-value pairs, sorted by key. Used for session and claim metadata, token grants, and the value of a Redis
+ * key.
  */
 export type Metadata = readonly (readonly [string, string])[];
 
@@ -15,7 +16,7 @@ export function isSameMetadata(a: Metadata, b: Metadata): boolean {
 
 export type LockMode = "exclusive" | "shared";
 
-/** One thing that a claim asks for. */
+/** One resource that a claim requests. */
 export type ResourceRequest = LockRequest | SemaphoreRequest;
 
 export interface LockRequest {
@@ -27,15 +28,15 @@ export interface LockRequest {
 export interface SemaphoreRequest {
   readonly kind: "semaphore";
   readonly name: string;
-  /** At least 1. They are granted together or not at all. */
+  /** At least 1. Permits are granted all at once or not at all. */
   readonly permits: number;
-  /** The capacity of a semaphore that this request creates. An existing one must have the same. */
+  /** Capacity with which to create the semaphore. An existing semaphore must have the same capacity. */
   readonly capacity: number | undefined;
-  /** True: the claim is told the numbers of its permits. Undefined before `slotsVersion`. */
+  /** True if the claim requests slot numbers for its permits. Undefined before `slotsVersion`. */
   readonly isNumbered?: true | undefined;
 }
 
-/** A command without the wall-clock time that its proposer adds. */
+/** A command before its proposer adds the wall-clock time. */
 export type Unstamped =
   | FoundCommand
   | AdvanceTimeCommand
@@ -62,13 +63,13 @@ export type Unstamped =
 export type Command = Unstamped & Stamped;
 
 interface Stamped {
-  /** The proposer's wall clock, Unix milliseconds. Shown to people, decides nothing. */
+  /** The proposer's wall clock, in Unix milliseconds. Informational only. */
   readonly wallMs: number;
 }
 
 /**
- * Proposed by the first leader of a cluster. It takes effect once, before any other command. In a restored cluster it keeps the settings,
- * and it never lowers the fence counter.
+ * Bootstraps the state. Proposed by the cluster's first leader and applied once, before any other command. In
+ * a restored cluster it keeps the settings and never lowers the fencing token counter.
  */
 export interface FoundCommand {
   readonly kind: "found";
@@ -77,7 +78,7 @@ export interface FoundCommand {
   readonly settings: Settings;
 }
 
-/** Lets cluster time pass, so that due deadlines are handled. */
+/** Advances cluster time, so that due deadlines are processed. */
 interface AdvanceTimeCommand {
   readonly kind: "advance-time";
 }
@@ -85,13 +86,16 @@ interface AdvanceTimeCommand {
 export interface OpenSessionCommand {
   readonly kind: "open-session";
   readonly sessionId: string;
-  /** 16 hex digits of the id's cryptographic hash: how others see the session. */
+  /** Public identifier of the session: 16 hex digits of a cryptographic hash of its ID. */
   readonly sessionRef: string;
   readonly ttlMs: number;
   readonly lockDelayMs: number | undefined;
   readonly label: string;
   readonly metadata: Metadata;
-  /** The realm of the token that opens it (`realmOf`). Undefined for the first token, without a token, and before `sharesVersion`. */
+  /**
+   * Realm of the token that opens the session (`realmOf`). Undefined for the initial admin token, for
+   * anonymous callers, and before `sharesVersion`.
+   */
   readonly realm?: string | undefined;
 }
 
@@ -103,27 +107,34 @@ interface KeepAliveCommand {
 
 export interface KeepAliveItem {
   readonly sessionId: string;
-  /** Revision of the newest keepalive or create answer whose `ended` list the client has acted on; 0 is none. */
+  /**
+   * Revision of the latest keepalive or open response whose `ended` list the client has handled, or 0 if
+   * none.
+   */
   readonly seen: number;
 }
 
 export interface CloseSessionCommand {
   readonly kind: "close-session";
   readonly sessionId: string;
-  /** For the session of a name, which may begin anew: when it began, so that a late copy of this command ends no later one. */
+  /**
+   * For a named holder, whose session ID can be reused: the session's creation time, so that a delayed
+   * duplicate of this command cannot close a later session.
+   */
   readonly createdWallMs?: number | undefined;
 }
 
 /**
- * An operator ends a session of somebody else, named by its ref. With `kill-gone-session` the operator also vouches that the client is
- * gone, so that the locks do not wait for its lease. It may follow a `kill-session` of the same session.
+ * An operator ends another client's session, identified by its ref. With `kill-gone-session`, the operator
+ * also asserts that the client has stopped, so its locks do not wait for the lease to expire. It may follow a
+ * `kill-session` for the same session.
  */
-export type KillCommand = SessionKilled<"kill-session"> | SessionKilled<"kill-gone-session">;
+export type KillCommand = KillCommandOf<"kill-session"> | KillCommandOf<"kill-gone-session">;
 
-interface SessionKilled<Kind> {
+interface KillCommandOf<Kind> {
   readonly kind: Kind;
   readonly sessionRef: string;
-  /** The operator's reason, for people. */
+  /** The operator's human-readable reason. */
   readonly note: string;
 }
 
@@ -131,52 +142,55 @@ interface SessionKilled<Kind> {
 export interface RevokeCommand {
   readonly kind: "revoke";
   readonly claimId: string;
-  /** A hold ends after this time. */
+  /** Grace period before a hold ends. */
   readonly inMs: number;
-  /** The operator's reason, for people. */
+  /** The operator's human-readable reason. */
   readonly note: string;
-  /** The operator vouches that nobody works under the hold any more. */
+  /** The operator asserts that the holder has stopped working. */
   readonly isGone: boolean;
 }
 
-/** The most resources that one claim may have. */
+/** Maximum number of resources in one claim. */
 export const resourcesMax = 64;
 
-/** How a claim is asked for, besides its resources. */
+/** The options of a claim, apart from its resources. */
 export interface ClaimTerms {
   readonly lockDelayMs: number | undefined;
-  /** Hard limit of the hold, from its grant; at least 1. */
+  /** Maximum duration of the hold, measured from the grant. At least 1. */
   readonly maxHoldMs: number | undefined;
   /**
-   * The least time for which the lock or the permits stay closed after the grant, whenever and however the hold ends. Undefined before
-   * `minHoldVersion`.
+   * Minimum time after the grant during which the lock or permits stay unavailable, regardless of when and
+   * how the hold ends. Undefined before `minHoldVersion`.
    */
   readonly minHoldMs: number | undefined;
   /**
-   * The id of a hold that the session has. Locks that the session has in shared mode are then joined past the queue (`isJoined`). Undefined
-   * before `severalVersion`.
+   * ID of a claim that the session holds. Locks that the session already holds in shared mode are then joined
+   * without queuing (`isJoined`). Undefined before `severalVersion`.
    */
   readonly beside?: string | undefined;
   /**
-   * Claims with the same text here, for the same things, replace each other: only the newest waits on, in the place of the one before it.
-   * Undefined before `latestVersion`.
+   * Coalescing key. Among claims for the same resources with the same key, only the newest keeps waiting, and
+   * it inherits the queue position. Undefined before `latestVersion`.
    */
   readonly latest?: string | undefined;
-  /** For a claim that is made anew because the first one lost its place: the revision of that one, which tells how new the wish is. */
+  /**
+   * For a claim resubmitted after losing its queue position: the revision of the original claim, which
+   * determines its age.
+   */
   readonly latestSince?: number | undefined;
   /**
-   * How new the claim is, as the number of a build. Of two claims with the same `latest`, the one with the higher number waits on, whoever
-   * asked last. Undefined before `notesVersion`.
+   * Ranks claims with the same `latest` key, for example by build number. The highest keeps waiting,
+   * regardless of arrival order. Undefined before `notesVersion`.
    */
   readonly latestNumber?: number | undefined;
-  /** The thread of control that asks. Without an owner, every claim counts as a thread of its own. */
+  /** The requesting thread or task. Without an owner, each claim counts as its own thread. */
   readonly owner: string | undefined;
   readonly metadata: Metadata;
-  /** True: cancel the claim when its client goes away while it waits. */
+  /** Whether to cancel the claim if its client disconnects while it is waiting. */
   readonly cancelOnDisconnect: boolean;
 }
 
-/** A new record with the given terms. The claim does not ask for the others. */
+/** Returns a complete set of terms, with omitted ones unset. */
 export function termsOf(given: Partial<ClaimTerms>): ClaimTerms {
   const { lockDelayMs, maxHoldMs, minHoldMs, beside, latest, latestSince, latestNumber, owner } = given;
   const { metadata = [], cancelOnDisconnect = false } = given;
@@ -203,7 +217,7 @@ export interface AcquireCommand extends ClaimTerms {
   readonly kind: "acquire";
   readonly sessionId: string;
   readonly claimId: string;
-  /** At least one, and each name once. They are granted together. Only one before `severalVersion`. */
+  /** At least one resource, with distinct names, granted atomically. Exactly one before `severalVersion`. */
   readonly resources: readonly ResourceRequest[];
   /** 0 is a try-lock. */
   readonly waitMs: number;
@@ -215,54 +229,66 @@ export interface ReleaseCommand {
   readonly claimId: string;
 }
 
-/** Gives back some of a held claim's permits. */
+/** Releases some of a held claim's permits. */
 export interface ShrinkCommand {
   readonly kind: "shrink";
   readonly sessionId: string;
   readonly claimId: string;
-  /** The permits that the claim keeps, at least 1. */
+  /** Number of permits to keep. At least 1. */
   readonly permits: number;
 }
 
-/** Writes the note of a lock that the claim holds alone (`lock-notes.ts`). */
+/** Writes the note of a lock that the claim holds exclusively (`lock-notes.ts`). */
 export interface WriteNoteCommand {
   readonly kind: "write-note";
   readonly sessionId: string;
   readonly claimId: string;
-  /** The lock. Undefined for a claim that has only one. */
+  /** Lock name. May be undefined if the claim has only one lock. */
   readonly name: string | undefined;
-  /** Empty: the lock has no note any more. */
+  /** An empty string removes the note. */
   readonly text: string;
-  /** Nothing is written if the claim has changed after this revision, so that a late copy of an earlier write changes nothing. */
+  /**
+   * Rejects the write if the claim changed after this revision, so that a delayed duplicate cannot overwrite
+   * a newer note.
+   */
   readonly seen: number | undefined;
-  /** The memory budget of all notes, which the leader derives from its heap. This and the next two are undefined before `onceVersion`. */
+  /**
+   * Memory budget for all notes, which the leader derives from its heap size. This field, `isKey` and
+   * `replaces` are undefined before `onceVersion`.
+   */
   readonly bytesMax?: number | undefined;
-  /** True: also remember the text as a `--once` key that has succeeded. */
+  /** Whether to also record the note as the key of a completed `--once` job. */
   readonly isKey?: boolean | undefined;
-  /** Compare-and-set: nothing is written unless the note is this text. */
+  /** Compare-and-set: write only if the current note equals this string. */
   readonly replaces?: string | undefined;
 }
 
-/** Before a job that must run once: checks whether it is done, and otherwise reserves space for its record until the hold ends. */
+/**
+ * Precedes a run-once job: checks whether the job is already done, and otherwise reserves space for its note
+ * until the hold ends.
+ */
 export interface ReserveNoteCommand extends Pick<WriteNoteCommand, "sessionId" | "claimId" | "name"> {
   readonly kind: "reserve-note";
   /** The note that the job will write. Not empty. */
   readonly text: string;
-  /** True: it will be written as a key, and the job is also done if an earlier key equals it. */
+  /**
+   * Whether the note will be written as a key. If so, the job also counts as done if an earlier key equals
+   * it.
+   */
   readonly isKey: boolean;
   readonly bytesMax: number | undefined;
 }
 
-/** An operator removes notes with their keys, even if their locks are held. */
+/** An operator removes notes and their keys, even if their locks are held. */
 export interface RemoveNotesCommand {
   readonly kind: "remove-notes";
-  /** `wallMs`: when the note was written, as the leader saw it. */
+  /** `wallMs` is the note's write time as the leader read it. */
   readonly notes: readonly { readonly name: string; readonly wallMs: number }[];
 }
 
 /**
- * The leader's own command when the client of a claim has gone away. Without a fence it ends only a waiting claim. With a fence it ends the
- * hold of that grant, of which no client was told.
+ * Proposed by the leader when a claim's client has disconnected. Without `fence`, it ends only a waiting
+ * claim. With `fence`, it ends the hold of that grant, which was never reported to a client.
  */
 export interface CancelCommand {
   readonly kind: "cancel";
@@ -270,11 +296,11 @@ export interface CancelCommand {
   readonly fence: number | undefined;
 }
 
-/** Makes a semaphore that stays until it is deleted, or gives it another capacity. */
+/** Creates a semaphore that persists until it is deleted, or changes its capacity. */
 export interface SetSemaphoreCommand {
   readonly kind: "set-semaphore";
   readonly name: string;
-  /** 0 grants nothing. */
+  /** 0 blocks all grants. */
   readonly capacity: number;
 }
 
@@ -283,7 +309,7 @@ export interface DeleteSemaphoreCommand {
   readonly name: string;
 }
 
-/** New values of some settings; the others stay. */
+/** Updates the listed settings and leaves the others unchanged. */
 export interface SetSettingsCommand {
   readonly kind: "set-settings";
   readonly changes: readonly (readonly [SettingName, number])[];
@@ -292,19 +318,24 @@ export interface SetSettingsCommand {
 export interface SetTokenCommand {
   readonly kind: "set-token";
   readonly name: string;
-  /** SHA-256 of the secret that the token gets if it is new, as hexadecimal digits. */
+  /** Hex SHA-256 of the secret to assign if the token is new. */
   readonly hash: string;
-  /** True: a token that exists already also gets the new secret, in place of its old one. */
+  /** Whether an existing token's secret is also replaced with the new one. */
   readonly isNewSecret: boolean;
   readonly grants: Metadata;
-  /** Each node compares it with its own wall clock when a request comes. Cluster time is not used. */
+  /**
+   * Expiry time. Each node compares it with its own wall clock on every request; cluster time is not used.
+   */
   readonly expiresWallMs: number | undefined;
-  /** The most live sessions and claims that it may have. Undefined before `sharesVersion`, and for the default (`limitsOf`). */
+  /**
+   * Limits on the token's live sessions and claims. Undefined for the default (`limitsOf`) and before
+   * `sharesVersion`.
+   */
   readonly sessionsMax?: number | undefined;
   readonly claimsMax?: number | undefined;
   /**
-   * The previous secret is accepted too until this time of each node's wall clock. Undefined before `sharesVersion`, and when the previous
-   * secret ends at once.
+   * The previous secret stays valid until this time on each node's wall clock. Undefined if it is invalidated
+   * immediately, and before `sharesVersion`.
    */
   readonly oldSecretUntilWallMs?: number | undefined;
 }
@@ -315,33 +346,37 @@ interface DeleteTokenCommand {
 }
 
 /**
- * Carries out requests of Redis clients, many in one entry. The leader has already computed the results from the locks that the command
- * names. If one of these locks has changed since, the command changes nothing.
+ * Applies a batch of Redis requests in one entry. The leader has already computed the results from the listed
+ * locks. If any of those locks has changed since, the command has no effect.
  */
 export interface ChangeKeysCommand {
   readonly kind: "change-keys";
-  /** Each name once. */
+  /** Names are distinct. */
   readonly keys: readonly KeyFate[];
 }
 
 export interface KeyFate {
-  /** The name of the lock. */
+  /** Lock name. */
   readonly name: string;
-  /** The revision of the lock when the leader looked; 0 when there was none. */
+  /** The lock's revision when the leader read it, or 0 if the lock did not exist. */
   readonly seen: number;
   /**
-   * `new`: a new hold with a new fence, which replaces the old hold if there is one. `changed`: the same hold with another value or lease.
+   * `new`: a new hold with a new fencing token, replacing any existing hold. `changed`: the same hold with a
+   * different value or lease.
    */
   readonly fate: "same" | "freed" | "changed" | "new";
   /** Empty when `fate` is `same` or `freed`. */
   readonly value: Metadata;
-  /** Counts from the time of the entry. Undefined: no lease. `kept`: a changed hold keeps its lease. */
+  /**
+   * Lease duration from the entry's time, or undefined for no lease. `kept` leaves a changed hold's lease as
+   * is.
+   */
   readonly leaseMs: number | "kept" | undefined;
 }
 
 /**
- * The leader's own command when every member knows this version of the machine. The version applies from the next entry on, and is never
- * lowered.
+ * Proposed by the leader once every member supports this lock machine version. Takes effect from the next
+ * entry; the version is never lowered.
  */
 interface RaiseVersionCommand {
   readonly kind: "raise-version";

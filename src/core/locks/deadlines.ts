@@ -1,13 +1,13 @@
 /**
- * The order in which deadlines come due, by time, kind and id, is the same on every replica (SEMANTICS rule 4). This binary heap of marks
- * gives that order. A mark is only a reminder: the deadline in the record may have moved since, so renewing a session costs nothing here.
- * Marks are never part of the state hash.
- * Invariant: every deadline has a mark that is not later than itself. So while the first mark is not due, no deadline is.
+ * A binary heap of deadline marks, ordered by time, kind and ID, so that deadlines fire in the same order on
+ * every replica (SEMANTICS rule 4). A mark is only a hint: the deadline in the record may have moved since,
+ * so renewing a session does not touch the heap. Marks are never part of the state hash. Invariant: every
+ * deadline has a mark at or before it, so no deadline is due while the first mark is not.
  */
 import { compareText } from "../../base/order.ts";
 import { Heap } from "./heap.ts";
 
-/** Deadlines of the same time are handled in this order of kinds. */
+/** Deadlines with the same time are processed in this order of kinds. */
 type DeadlineKind = "session" | "max-hold" | "barrier" | "wait";
 
 const rank: Readonly<Record<DeadlineKind, number>> = { session: 0, "max-hold": 1, barrier: 2, wait: 3 };
@@ -15,7 +15,7 @@ const rank: Readonly<Record<DeadlineKind, number>> = { session: 0, "max-hold": 1
 export interface Mark {
   readonly at: number;
   readonly kind: DeadlineKind;
-  /** Session id, claim id, or the fence of the hold that left a barrier. */
+  /** A session ID, a claim ID, or the fencing token of the hold that left a barrier. */
   readonly id: string;
 }
 
@@ -24,7 +24,10 @@ export class DeadlineQueue extends Heap<Mark> {
     super((a, b) => a.at - b.at || rank[a.kind] - rank[b.kind] || compareText(a.id, b.id));
   }
 
-  /** True while there may be deadlines that are due and not handled yet: the sweep is under way, or the work budget has cut it short. */
+  /**
+   * Returns true if due deadlines may still be unprocessed, because a sweep is in progress or ran out of work
+   * budget.
+   */
   isBehind(now: number): boolean {
     const first = this.first();
     return first !== undefined && first.at <= now;

@@ -1,9 +1,11 @@
 /**
- * Deadlocks. An owner that waits gives nothing back meanwhile (`owners.ts`). So a wait is refused when it would never end, although everybody
- * who does not wait gives back what he has. Only new waits are looked at, and nobody loses a hold. SEMANTICS §3 (`owner`).
+ * Deadlock detection. An owner releases nothing while it waits (`owners.ts`), so a wait is rejected if it
+ * could never end even after every non-waiting owner released its holds. Only new waits are checked, and no
+ * hold is ever revoked. SEMANTICS §3 (`owner`).
  *
- * The search uses only claims that wait, and the holders and queues of what they wait for. Other holds of their owners may be packed on one
- * member and not on another, so members that looked at them could decide differently.
+ * The search visits only waiting claims and the holders and queues of the resources they wait for. Their
+ * owners' other holds may be packed on one member and not on another, so visiting those could make members
+ * diverge.
  */
 import { isWaitOf, ownerOf, servedBy, serves } from "./owners.ts";
 import {
@@ -18,34 +20,42 @@ import {
 } from "./records.ts";
 import { blockerOf, isExclusive, isJoined, standingOf } from "./resources.ts";
 
-/** The search gives up when it has looked at this many claims. The wait then begins, and ends with its deadline. */
-const looksMax = 20_000;
-/** For a name, whose programs may wait for thousands of things: each look takes longer. */
-const looksMaxOfName = 5_000;
-/** A refusal names at most this many claims of a circle. */
-const circleMax = 16;
+/** The search gives up after visiting this many claims. The claim then waits until its deadline as usual. */
+const visitsMax = 20_000;
+/**
+ * Lower limit for a named holder, whose processes may wait for thousands of resources, which makes each visit
+ * slower.
+ */
+const namedHolderVisitsMax = 5_000;
+/** A rejection lists at most this many claims of a wait-for cycle. */
+const cycleMax = 16;
 
 /**
- * The refusal of a new claim whose wait would close a circle. `rival`: the waiting claim whose place it would take. `blockedBy` is the
- * circle: each has what the one before waits for, and the last is a hold of the new claim's own owner.
+ * Returns the rejection for a new claim whose wait would complete a wait-for cycle. `rival` is the waiting
+ * claim that it would supersede. `blockedBy` lists the cycle: each claim holds what the previous one waits
+ * for, and the last is a hold of the new claim's own owner.
  */
 export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): Refusal | undefined {
   if (!isOwnerWaitedFor(claim)) return undefined;
-  const search = new Search(state, claim, rival);
+  const search = new DeadlockSearch(state, claim, rival);
   const resources = search.reach();
-  // Two others may already wait for each other, after an operator has taken permits from a semaphore. The new claim has no part in that.
+  // Other owners may already be deadlocked because an operator reduced a semaphore's capacity. That is not
+  // caused by the new claim.
   if (resources === undefined || search.isStuck(resources, false)) return undefined;
-  const circle = search.isStuck(resources, true) ? search.circle() : undefined;
-  if (circle === undefined) return undefined;
-  const isLong = circle.length > circleMax;
-  const blockedBy = isLong ? [...circle.slice(0, circleMax - 1), ...circle.slice(-1)] : circle;
+  const cycle = search.isStuck(resources, true) ? search.findCycle() : undefined;
+  if (cycle === undefined) return undefined;
+  const isLong = cycle.length > cycleMax;
+  const blockedBy = isLong ? [...cycle.slice(0, cycleMax - 1), ...cycle.slice(-1)] : cycle;
   const queueLength = claim.resources[0]?.resource.queue.size ?? 0;
   return { reason: "deadlock", blockedBy, queueLength, availableAt: undefined };
 }
 
-/** True when somebody, perhaps the new claim itself, wants what its owner holds. Without that there is no circle. */
+/**
+ * Returns true if any claim, including the new one, wants a resource that this claim's owner holds. Otherwise
+ * there can be no cycle.
+ */
 function isOwnerWaitedFor(claim: Claim): boolean {
-  // The name may get what it waits for, and keep that because of this claim.
+  // The named holder may be granted what it is waiting for, and then keep it because of this claim.
   if (claim.session.isOneHolder) return claim.session.owners.size > 0;
   for (const hold of ownerOf(claim)?.holds ?? [])
     for (const { resource } of hold.resources)
@@ -53,35 +63,38 @@ function isOwnerWaitedFor(claim: Claim): boolean {
   return false;
 }
 
-const none: readonly Claim[] = [];
+const noClaims: readonly Claim[] = [];
 
-/** The part of a resource that owners have who are stuck. */
-interface Kept {
+/** The part of a resource that is held by stuck owners. */
+interface StuckHolds {
   readonly holds: readonly Claim[];
   readonly isExclusive: boolean;
   readonly permits: number;
 }
 
-/** How the search came to a claim: `blocker` keeps the claim `from` out of `name`. */
-interface Step {
+/** An edge of the wait-for graph: `blocker` blocks the claim `from` on the resource `name`. */
+interface WaitEdge {
   readonly blocker: Claim;
   readonly name: string;
   readonly from: Claim;
 }
 
-class Search {
+class DeadlockSearch {
   readonly #state: LockState;
   readonly #claim: Claim;
   readonly #rival: Claim | undefined;
-  /** The claims that wait and that nobody can help, as far as is known. */
+  /** Waiting claims not yet shown to be grantable. */
   readonly #stuck = new Set<Claim>();
-  /** Claims of names that could get what they wait for, and would keep it for as long as other programs of the name wait. */
+  /**
+   * Grantable claims of named holders. Once granted, they stay held for as long as the named holder's other
+   * processes wait.
+   */
   readonly #got = new Map<Resource, Claim[]>();
-  /** The waits of each owner that was met. */
+  /** The waiting claims of each owner visited so far. */
   readonly #waits = new Map<Owner, readonly Claim[]>();
-  /** For waits of one owner: how many of the first ones are not stuck. */
+  /** For each owner's list of waits, the length of the prefix known not to be stuck. */
   readonly #free = new Map<readonly Claim[], number>();
-  /** False: as if the owner of the new claim gave back all that it has. */
+  /** If false, the search assumes that the new claim's owner releases all its holds. */
   #isOwnKept = true;
   #looksLeft: number;
 
@@ -89,13 +102,16 @@ class Search {
     this.#state = state;
     this.#claim = claim;
     this.#rival = rival;
-    this.#looksLeft = claim.session.isOneHolder ? looksMaxOfName : looksMax;
+    this.#looksLeft = claim.session.isOneHolder ? namedHolderVisitsMax : visitsMax;
   }
 
-  /** All that the claim would wait for, directly or through others. Undefined when its own owner has nothing of it: then there is no circle. */
+  /**
+   * Returns all resources that the claim would wait for, directly or transitively. Returns undefined if its
+   * own owner holds none of them, in which case there is no cycle.
+   */
   reach(): ReadonlySet<Resource> | undefined {
     const reached = new Set(this.#claim.resources.map(({ resource }) => resource));
-    /** The waiters whose resources are among them. A claim of several things waits in many queues. */
+    /** Waiters whose resources are already in `reached`. A multi-resource claim waits in several queues. */
     const known = new Set<Claim>();
     const addAllOf = (waiting: Claim | undefined): void => {
       if (waiting === undefined || known.has(waiting)) return;
@@ -106,11 +122,11 @@ class Search {
     const follow = (holder: Claim): void => {
       const waits = this.#waitsOf(holder);
       if (followed.size === followed.add(waits).size) return;
-      // One for the holder is counted already.
+      // One visit was already counted for the holder.
       this.#looksLeft -= Math.max(0, waits.length - 1);
       if (this.#looksLeft >= 0) for (const waiting of waits) addAllOf(waiting);
     };
-    // `reached` grows while this loop runs.
+    // `reached` grows during this loop.
     for (const resource of reached) {
       for (const holder of resource.holders) {
         if (--this.#looksLeft < 0) return undefined;
@@ -120,19 +136,19 @@ class Search {
       for (const waiting of resource.queue) {
         if (--this.#looksLeft < 0) return undefined;
         addAllOf(waiting);
-        // A name keeps what this claim gets for as long as another one of it waits.
+        // A named holder keeps what this claim is granted for as long as any of its other claims waits.
         if (waiting.session.isOneHolder) follow(waiting);
       }
     }
     return known.has(this.#claim) ? reached : undefined;
   }
 
-  /** The claims that must go on before the owner of this claim gives it back. */
+  /** Returns the waiting claims that must be granted before this claim's owner releases it. */
   #waitsOf(claim: Claim): readonly Claim[] {
     const isOwn = isWaitOf(this.#claim, claim);
-    if (isOwn && !this.#isOwnKept) return none;
+    if (isOwn && !this.#isOwnKept) return noClaims;
     const owner = ownerOf(claim);
-    if (owner === undefined) return isOwn ? [this.#claim] : none;
+    if (owner === undefined) return isOwn ? [this.#claim] : noClaims;
     const known = this.#waits.get(owner);
     if (known !== undefined) return known;
     const waits = [...owner.waits].filter((waiting) => waiting !== this.#rival && !this.#isDue(waiting));
@@ -141,12 +157,12 @@ class Search {
     return waits;
   }
 
-  /** True when the owner of this claim has to wait for somebody who is stuck. */
+  /** Returns true if this claim's owner has a wait that is stuck. */
   #isKept(claim: Claim): boolean {
     const waits = this.#waitsOf(claim);
     let free = this.#free.get(waits) ?? 0;
     while (free < waits.length && !this.#stuck.has(waits[free] as Claim)) free++;
-    // Nobody who is free gets stuck again.
+    // A claim that is unstuck never becomes stuck again.
     if (waits.length > 1) this.#free.set(waits, free);
     return free < waits.length;
   }
@@ -155,7 +171,10 @@ class Search {
     return Math.min(waiting.session.expiresAt, ownDeadline(waiting)) <= this.#state.now;
   }
 
-  /** Strikes out whoever can go on once others have, until nobody is left to strike out. True when the new claim is left. */
+  /**
+   * Reduces the wait-for graph: repeatedly removes claims that can be granted once others have been, until
+   * none can be removed. Returns true if the new claim remains.
+   */
   isStuck(resources: ReadonlySet<Resource>, isOwnKept: boolean): boolean {
     this.#isOwnKept = isOwnKept;
     this.#stuck.clear();
@@ -165,15 +184,15 @@ class Search {
       for (const waiting of this.#queueOf(resource)) if (!this.#isDue(waiting)) this.#stuck.add(waiting);
     for (let before = Infinity; this.#stuck.size < before; ) {
       before = this.#stuck.size;
-      /** In how many of its queues a claim may go. */
-      const ways = new Map<Claim, number>();
-      for (const resource of resources) this.#strikeOut(resource, ways);
+      /** For each claim, the number of its queues in which it is grantable. */
+      const grantableCounts = new Map<Claim, number>();
+      for (const resource of resources) this.#strikeOut(resource, grantableCounts);
       if (!this.#stuck.has(this.#claim) || this.#looksLeft < 0) return false;
     }
     return true;
   }
 
-  #strikeOut(resource: Resource, ways: Map<Claim, number>): void {
+  #strikeOut(resource: Resource, grantableCounts: Map<Claim, number>): void {
     let kept = this.#keptOf(resource);
     let isAnyoneAhead = false;
     let isExclusiveAhead = false;
@@ -183,8 +202,8 @@ class Search {
       const isBehind =
         claimed.mode === "shared" ? isExclusiveAhead && !isJoined(claimed.resource, waiting) : isAnyoneAhead;
       if (!isBehind && fits(claimed, kept)) {
-        const known = (ways.get(waiting) ?? 0) + 1;
-        ways.set(waiting, known);
+        const known = (grantableCounts.get(waiting) ?? 0) + 1;
+        grantableCounts.set(waiting, known);
         if (known === waiting.resources.length) {
           this.#stuck.delete(waiting);
           if (waiting.session.isOneHolder) {
@@ -199,7 +218,10 @@ class Search {
     }
   }
 
-  /** The name has what this claim got. Others of it that wait for the same go on, too. */
+  /**
+   * Treats the claim as held by its named holder, which also unblocks that holder's other claims for the same
+   * resources.
+   */
   #keepForName(claim: Claim): void {
     for (const { resource } of claim.resources) {
       const got = this.#got.get(resource) ?? [];
@@ -210,7 +232,7 @@ class Search {
     if (serves(claim, this.#claim)) this.#stuck.delete(this.#claim);
   }
 
-  /** The queue as it would be with the new claim in it. */
+  /** Yields the queue as it would be with the new claim in it. */
   *#queueOf(resource: Resource): Generator<Claim, void, undefined> {
     let isMissing = standingOf(this.#claim, resource) !== undefined;
     for (const waiting of resource.queue) {
@@ -224,7 +246,7 @@ class Search {
     if (isMissing) yield this.#claim;
   }
 
-  #keptOf(resource: Resource): Kept {
+  #keptOf(resource: Resource): StuckHolds {
     const holds: Claim[] = [];
     let permits = 0;
     let isExclusive = false;
@@ -243,26 +265,26 @@ class Search {
     return { holds, permits, isExclusive };
   }
 
-  /** The shortest way from the new claim back to its owner, through claims that are stuck. */
-  circle(): readonly Blocker[] | undefined {
-    const steps = new Map<Claim, Step>();
+  /** Returns the shortest path from the new claim back to its owner through stuck claims. */
+  findCycle(): readonly Blocker[] | undefined {
+    const edges = new Map<Claim, WaitEdge>();
     const reached = new Set([this.#claim]);
-    // `reached` grows while this loop runs.
+    // `reached` grows during this loop.
     for (const from of reached)
-      for (const step of this.#blockersOf(from)) {
+      for (const edge of this.#blockersOf(from)) {
         if (this.#looksLeft < 0) return undefined;
-        const { blocker } = step;
+        const { blocker } = edge;
         for (const next of this.#stuck.has(blocker) ? [blocker] : this.#waitsOf(blocker)) {
-          if (next === this.#claim) return this.#wayTo(step, steps);
+          if (next === this.#claim) return this.#wayTo(edge, edges);
           if (!this.#stuck.has(next) || reached.has(next)) continue;
           reached.add(next);
-          steps.set(next, step);
+          edges.set(next, edge);
         }
       }
     return undefined;
   }
 
-  *#blockersOf(from: Claim): Generator<Step, void, undefined> {
+  *#blockersOf(from: Claim): Generator<WaitEdge, void, undefined> {
     for (const claimed of from.resources) {
       const { resource } = claimed;
       const { name } = resource;
@@ -277,16 +299,18 @@ class Search {
     }
   }
 
-  #wayTo(last: Step, steps: ReadonlyMap<Claim, Step>): readonly Blocker[] {
-    const way: Blocker[] = [];
-    for (let step: Step | undefined = last; step !== undefined; step = steps.get(step.from))
-      way.unshift({ ...blockerOf(step.blocker), name: step.name });
-    return way;
+  #wayTo(last: WaitEdge, edges: ReadonlyMap<Claim, WaitEdge>): readonly Blocker[] {
+    const path: Blocker[] = [];
+    for (let edge: WaitEdge | undefined = last; edge !== undefined; edge = edges.get(edge.from))
+      path.unshift({ ...blockerOf(edge.blocker), name: edge.name });
+    return path;
   }
 }
 
-/** True when a waiting claim could be granted its part, once all has been given back but this. */
-function fits(claimed: ClaimedResource, kept: Kept): boolean {
+/**
+ * Returns true if a waiting claim's part could be granted once everything except `kept` has been released.
+ */
+function fits(claimed: ClaimedResource, kept: StuckHolds): boolean {
   if (claimed.mode === "permits") return claimed.resource.capacity - kept.permits >= claimed.permits;
   return claimed.mode === "shared" ? !kept.isExclusive : kept.holds.length === 0;
 }

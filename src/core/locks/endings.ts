@@ -1,7 +1,7 @@
 /**
- * The ends of sessions and claims, and how they are remembered. Every end goes through this file, once. Grants nothing: the freed resources
- * go into a set, and the caller grants them when everything that ends in this step has ended.
- * SEMANTICS §1 rules 4 and 6, §3 (no ghost grants), §4 (lock-delay, hand-back).
+ * Ends sessions and claims, and remembers ended claims. Every end passes through this file exactly once. It
+ * grants nothing: freed resources are collected in a set, and the caller grants them after everything that
+ * ends in this step has ended. SEMANTICS §1 rules 4 and 6, §3 (no ghost grants), §4 (lock-delay, hand-back).
  */
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
@@ -27,19 +27,19 @@ import { dropRevoked } from "./revoked.ts";
 import { freeSlots } from "./slots.ts";
 import { namesVersion } from "./versions.ts";
 
-const nothing: readonly ClaimedResource[] = [];
+const noResources: readonly ClaimedResource[] = [];
 
 /**
- * For each resource of a newly remembered claim, the session and the cluster forget at most this many old claims. So a lowered limit is
- * reached in steps.
+ * Maximum number of old claims that the session and the cluster each forget per resource of a newly
+ * remembered claim. A lowered limit is therefore reached gradually.
  */
-const forgottenAtOnce = 8;
+const forgetBatchMax = 8;
 
 /**
- * The barriers that each end leaves. `delay`: a lock-delay. `hand-back`: a lock-delay, and a wait until the holder acknowledges the end or its
- * lease is over.
+ * The barrier that each end reason leaves. `delay`: a lock-delay. `hand-back`: a lock-delay, plus a wait
+ * until the holder acknowledges the end or its lease expires.
  */
-const afterwards: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-back">> = {
+const barrierAfter: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-back">> = {
   refused: "nothing",
   released: "nothing",
   cancelled: "nothing",
@@ -51,13 +51,14 @@ const afterwards: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-ba
   "session-expired": "delay",
   "session-killed": "hand-back",
   "max-hold": "hand-back",
-  // A Redis client counts its lease from when it sent the request, so it has stopped before the cluster ends the hold.
+  // A Redis client counts its lease from when it sent the request, so it stops before the cluster ends the
+  // hold.
   "lease-over": "nothing",
 };
 
-// ---- what is due ---------------------------------------------------------------------------------------------------
+// ---- due deadlines ----------------------------------------------------------------------------------------
 
-/** The cluster time at which the claim's min-hold is over. 0 when it asked for none. */
+/** Returns the cluster time at which the claim's min-hold ends, or 0 if it has none. */
 function minHoldEnd({ grant, terms: { minHoldMs } }: Claim): number {
   return grant === undefined || minHoldMs === undefined ? 0 : grant.at + minHoldMs;
 }
@@ -66,12 +67,12 @@ function lockDelayOf({ settings }: LockState, { session, terms }: Claim): number
   return terms.lockDelayMs ?? session.lockDelayMs ?? present(settings, "settings").lockDelayMs;
 }
 
-/** Ends a claim if it or its session is due, by the deadline that comes first. */
+/** Ends a claim if its own deadline or its session's is due, using the earlier of the two. */
 export function endClaimIfDue(state: LockState, claim: Claim, touched: Touched): void {
   const { session } = claim;
-  const own = ownDeadline(claim);
-  if (claim.state !== "ended" && session.expiresAt <= own) endSessionIfDue(state, session, touched);
-  if (claim.state !== "ended" && own <= state.now) endByOwnDeadline(state, claim, own, touched);
+  const deadline = ownDeadline(claim);
+  if (claim.state !== "ended" && session.expiresAt <= deadline) endSessionIfDue(state, session, touched);
+  if (claim.state !== "ended" && deadline <= state.now) endByOwnDeadline(state, claim, deadline, touched);
 }
 
 function endByOwnDeadline(state: LockState, claim: Claim, at: number, touched: Touched): void {
@@ -82,25 +83,28 @@ function endByOwnDeadline(state: LockState, claim: Claim, at: number, touched: T
   endClaim(state, claim, { reason: "wait-timeout", at, refusal: refusalFor(claim) }, touched);
 }
 
-/** Ends those claims of a live session whose own deadline is not after `until`. `until` is a cluster time that has been reached. */
+/**
+ * Ends the claims of a live session whose own deadline is at or before `until`, which must not be in the
+ * future.
+ */
 export function endDueClaimsOf(state: LockState, session: Session, until: number, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
   for (const claim of session.claims.busy()) {
-    const own = ownDeadline(claim);
-    if (own <= until) endByOwnDeadline(state, claim, own, touched);
+    const deadline = ownDeadline(claim);
+    if (deadline <= until) endByOwnDeadline(state, claim, deadline, touched);
   }
 }
 
 /**
- * Does nothing before the session is due. Extends a due session by the grace after a fail-over, as far as its budget goes, or expires it. Grace counts from the start of the term.
- * The end of an expired session is dated at its deadline, however late this runs. So the session does not die in an election, and elections
- * do not keep it alive for ever (SEMANTICS rules 4 and 6). Its claims that were due before it end first, so their hand-back lasts for the
- * old lease only.
+ * Expires a due session, unless failover grace extends it. Grace counts from the start of the term and is
+ * limited by the session's budget, so an election does not expire the session and repeated elections do not
+ * keep it alive forever (SEMANTICS rules 4 and 6). The expiry is dated at the deadline, however late this
+ * runs. Claims that were due before the session end first, so that their hand-back covers only the old lease.
  */
 export function endSessionIfDue(state: LockState, session: Session, touched: Touched): void {
   if (session.expiresAt > state.now) return;
   const { electionTimeoutMaxMs } = present(state.settings, "settings");
-  assert(session.end === undefined, "a session ends once");
+  assert(session.end === undefined, "a session must end only once");
   const target = state.termStart + Math.min(session.ttlMs, 3 * electionTimeoutMaxMs);
   const extension = Math.min(target - session.expiresAt, session.graceLeftMs);
   if (extension > 0) {
@@ -115,27 +119,30 @@ export function endSessionIfDue(state: LockState, session: Session, touched: Tou
   endSession(state, session, { reason: "expired", at: session.expiresAt, note: "" }, touched);
 }
 
-/** True for the session of a name. Everybody who says that name uses it (SEMANTICS §9). */
+/**
+ * Returns true for the session of a named holder, which is shared by every client that passes the same name
+ * (SEMANTICS §9).
+ */
 export function isNamed({ version }: LockState, sessionId: string): boolean {
   return version >= namesVersion && /^as\.([0-9a-f]{40}|[A-Za-z0-9+/]{43}=)$/.test(sessionId);
 }
 
-// ---- ends ----------------------------------------------------------------------------------------------------------
+// ---- ending sessions and claims ---------------------------------------------------------------------------
 
 /**
- * Ends a live session and its claims, the oldest first. `at` is the cluster time of the end. Claims that were due earlier end by their own
- * deadline.
+ * Ends a live session and its claims, oldest first. `at` is the cluster time of the end. Claims that were due
+ * earlier end at their own deadline.
  */
 export function endSession(
   state: LockState,
   session: Session,
-  how: { readonly reason: SessionEndReason; readonly at: number; readonly note: string },
+  details: { readonly reason: SessionEndReason; readonly at: number; readonly note: string },
   touched: Touched,
 ): void {
-  const { reason, at, note } = how;
+  const { reason, at, note } = details;
   session.end = { reason, at, wallMs: state.wallMs, revision: state.revision, note };
   let isLost = session.unseenEnds.length > 0;
-  // A session that has ended is not told of earlier ends any more.
+  // An ended session is no longer notified of its claims' earlier ends.
   for (const claim of session.unseenEnds) rememberEnded(state, claim);
   session.unseenEnds = [];
   state.sessions.delete(session.id);
@@ -145,10 +152,10 @@ export function endSession(
   state.ended.add(session);
   countTtl(state, session.ttlMs, -1);
   for (const claim of state.table.claimsOf(session)) {
-    const own = ownDeadline(claim);
+    const deadline = ownDeadline(claim);
     isLost ||= claim.state === "held";
-    // If both deadlines are equal, that of the session comes first.
-    if (own < at) endByOwnDeadline(state, claim, own, touched);
+    // On a tie, the session's deadline takes precedence.
+    if (deadline < at) endByOwnDeadline(state, claim, deadline, touched);
     else endClaim(state, claim, { reason: `session-${reason}`, at }, touched);
   }
   if (isLost && reason !== "closed" && isNamed(state, session.id))
@@ -156,37 +163,43 @@ export function endSession(
   state.budgetLeft--;
 }
 
-/** Adds `more`, which may be negative, to the number of live sessions with this ttl. */
-export function countTtl({ ttlCounts }: LockState, ttlMs: number, more: number): void {
-  const count = (ttlCounts.get(ttlMs) ?? 0) + more;
-  assert(count >= 0, "a ttl is counted for each live session that has it", { ttlMs });
+/** Adds `delta` to the number of live sessions with this TTL. */
+export function countTtl({ ttlCounts }: LockState, ttlMs: number, delta: number): void {
+  const count = (ttlCounts.get(ttlMs) ?? 0) + delta;
+  assert(count >= 0, "the session count for a TTL must not be negative", { ttlMs });
   if (count === 0) ttlCounts.delete(ttlMs);
   else ttlCounts.set(ttlMs, count);
 }
 
-/** Ends a live claim, and adds its resources to `touched`. `at` is the cluster time of the end: that of the deadline, if one caused it. */
+/**
+ * Ends a live claim and adds its resources to `touched`. `at` is the cluster time of the end, which is the
+ * deadline if one caused it.
+ */
 export function endClaim(
   state: LockState,
   claim: Claim,
-  how: {
+  details: {
     readonly reason: ClaimEndReason;
     readonly at: number;
-    /** Why it was not granted. */
+    /** Why the claim was not granted. */
     readonly refusal?: Refusal | undefined;
-    /** The hold under which whoever waited for it goes on. */
+    /** Refers to the existing hold that the waiter should use instead. */
     readonly denial?: Denial | undefined;
-    /** True for a hold of which its client never heard. The session is told of the end, although no barrier is left. */
+    /**
+     * True if the grant was never reported to the client. The session is notified of the end, although no
+     * barrier is raised.
+     */
     readonly isUnheard?: boolean;
   },
   touched: Touched,
 ): void {
-  assert(claim.state !== "ended", "a claim ends once (I4)", { claim: claim.id });
+  assert(claim.state !== "ended", "a claim must end only once (I4)", { claim: claim.id });
   const { session } = claim;
   const wasHeld = claim.state === "held";
   unfileClaim(state, claim);
   for (const claimed of claim.resources) {
     const removed = wasHeld ? leaveHolders(claim, claimed) : leaveQueue(claim, claimed);
-    assert(removed, "a live claim is in its queue or among the holders", { claim: claim.id });
+    assert(removed, "a live claim must be a waiter or a holder of its resources", { claim: claim.id });
     claimed.resource.revision = state.revision;
     touched.add(claimed.resource);
     state.eased.add(claimed.resource);
@@ -195,58 +208,59 @@ export function endClaim(
   claim.state = "ended";
   claim.turn = undefined;
   claim.revision = state.revision;
-  const refusal = remembered(state, how.refusal);
-  claim.end = { reason: how.reason, at: how.at, revision: state.revision, refusal, denial: how.denial };
+  const rejection = remembered(state, details.refusal);
+  claim.end = { reason: details.reason, at: details.at, revision: state.revision, refusal: rejection, denial: details.denial };
   state.table.end(claim);
   state.budgetLeft--;
   state.changes.push({ claim, state: "ended" });
   const { resources } = claim;
-  // The resources go on changing. An ended claim keeps only what it asked for.
-  claim.resources = nothing;
+  // The resources keep changing, so an ended claim retains only its original request.
+  claim.resources = noResources;
   if (wasHeld) endReservations(state, resources);
   if (claim.revocation !== undefined) dropRevoked(state, claim);
-  const isVouched = wasHeld && how.reason === "revoked" && claim.revocation?.isGone === true;
-  const leaves = !wasHeld ? "nothing" : isVouched ? "delay" : afterwards[how.reason];
-  const isHandedBack = leaves === "hand-back";
-  // A client that never heard of its hold has done nothing under it.
-  const isShort = wasHeld && how.isUnheard !== true && minHoldEnd(claim) > state.now;
-  let isKeptBack = false;
-  if (leaves !== "nothing" || isShort) {
-    const delayMs = leaves === "nothing" ? 0 : lockDelayOf(state, claim);
-    const delayUntil = Math.max(how.at + delayMs, isShort ? minHoldEnd(claim) : 0);
+  const isHolderGone = wasHeld && details.reason === "revoked" && claim.revocation?.isGone === true;
+  const barrierKind = !wasHeld ? "nothing" : isHolderGone ? "delay" : barrierAfter[details.reason];
+  const isHandedBack = barrierKind === "hand-back";
+  // A client that never learned of its hold has done no work under it.
+  const isWithinMinHold = wasHeld && details.isUnheard !== true && minHoldEnd(claim) > state.now;
+  let hasBarrier = false;
+  if (barrierKind !== "nothing" || isWithinMinHold) {
+    const delayMs = barrierKind === "nothing" ? 0 : lockDelayOf(state, claim);
+    const delayUntil = Math.max(details.at + delayMs, isWithinMinHold ? minHoldEnd(claim) : 0);
     const handBackUntil = isHandedBack ? session.expiresAt : 0;
-    isKeptBack = raiseBarrier(state, claim, resources, { delayUntil, handBackUntil });
+    hasBarrier = raiseBarrier(state, claim, resources, { delayUntil, handBackUntil });
   }
-  if (!isKeptBack) for (const claimed of resources) freeSlots(claimed);
-  // A request for a key has no claim id, so it cannot be repeated, and the claim need not be remembered.
+  if (!hasBarrier) for (const claimed of resources) freeSlots(claimed);
+  // A Redis request has no claim ID and cannot be retried, so the claim need not be remembered.
   if (isKey(claim)) return state.table.drop(claim);
-  // A live session is told of the end until the session acknowledges it. An ended session is told only of its own end.
-  const isToTell = isHandedBack || isVouched || how.isUnheard === true;
-  if (isToTell && session.end === undefined) session.unseenEnds.push(claim);
+  // A live session is notified of the end until it acknowledges it. An ended session is notified only of its
+  // own end.
+  const mustNotify = isHandedBack || isHolderGone || details.isUnheard === true;
+  if (mustNotify && session.end === undefined) session.unseenEnds.push(claim);
   else rememberEnded(state, claim);
 }
 
-// ---- what is remembered --------------------------------------------------------------------------------------------
+// ---- remembered claims ------------------------------------------------------------------------------------
 
-/** Keeps an ended claim under its id, and forgets the oldest ones beyond the bounds. */
+/** Remembers an ended claim by its ID, and forgets the oldest ones beyond the limits. */
 export function rememberEnded(state: LockState, claim: Claim): void {
   const { rememberedClaims, rememberedClaimsPerSession } = present(state.settings, "settings");
   const { session } = claim;
   claim.revocation = undefined;
   state.table.remember(claim);
-  const count = forgottenAtOnce * Math.max(1, claim.asked.length);
-  // An ended session keeps the claims that it had at its end. Only the limit for all sessions together applies to them.
+  const count = forgetBatchMax * Math.max(1, claim.asked.length);
+  // An ended session keeps the claims that it had when it ended. Only the cluster-wide limit applies to them.
   if (session.end === undefined) forgetBeyond(state, rememberedClaimsPerSession, count, session);
   forgetBeyond(state, rememberedClaims, count);
 }
 
 /**
- * Forgets the oldest ended claims of a session, or of all, while there are more than `max`; at most `count`. For ids of the form
- * `<ref>_<n>` it keeps the highest n, so that none is used twice.
+ * Forgets up to `count` of the oldest ended claims, of one session or of all sessions, while more than `max`
+ * remain. For IDs of the form `<ref>_<n>`, records the highest n so that no ID is reused.
  */
-export function forgetBeyond(state: LockState, max: number, count: number, of?: Session): void {
+export function forgetBeyond(state: LockState, max: number, count: number, onlySession?: Session): void {
   for (let i = 0; i < count; i++) {
-    const forgotten = state.table.forgetOldest(max, of);
+    const forgotten = state.table.forgetOldest(max, onlySession);
     if (forgotten === undefined) return;
     const { session, id, revision } = forgotten;
     session.forgottenRevision = Math.max(session.forgottenRevision, revision);
@@ -255,14 +269,17 @@ export function forgetBeyond(state: LockState, max: number, count: number, of?: 
   }
 }
 
-/** The n of an id `<ref>_<n>` with this ref. Undefined for every other id. */
+/** Returns n for a claim ID of the form `<ref>_<n>` with this ref, or undefined for any other ID. */
 export function ordinalOf(ref: string, claimId: string): number | undefined {
   if (!claimId.startsWith(`${ref}_`)) return undefined;
   const digits = claimId.slice(ref.length + 1);
   return /^[1-9][0-9]{0,14}$/.test(digits) ? Number(digits) : undefined;
 }
 
-/** True for a hold that the client did not end itself. The client may have worked unprotected, and must be told. */
+/**
+ * Returns true for a hold that its client did not end itself. The client may have worked unprotected and must
+ * be notified.
+ */
 export function isLost({ grant, end }: Claim): boolean {
-  return grant !== undefined && end !== undefined && afterwards[end.reason] !== "nothing";
+  return grant !== undefined && end !== undefined && barrierAfter[end.reason] !== "nothing";
 }

@@ -1,13 +1,13 @@
 /**
- * Ends what is due: sessions, claims and barriers whose time is over. This is the one place that does so, so the rules of commands need not
- * look at the time. SEMANTICS rule 4.
+ * Expires sessions, claims and barriers whose deadline has passed. All expiry is driven from here, so command
+ * handlers need not check the time. SEMANTICS rule 4.
  *
- *   entry ──▶ sweep            all that is due, in order, within the work budget of the entry
- *         ──▶ endDueBefore     what the budget has left over of the things that the command is about
+ *   entry ──▶ sweep            everything due, in order, within the entry's work budget
+ *         ──▶ endDueBefore     anything still due that the command refers to
  *         ──▶ the command
  *
- * So the budget can delay the notice of an end, but changes no decision. There is one exception: a claim may time out because the sweep has
- * not yet ended the hold that it waits for, although that hold is due.
+ * The budget can therefore delay the notification of an end, but does not change any decision. One exception:
+ * a claim may time out while it waits for a hold that is due but that the sweep has not reached yet.
  */
 import { present } from "../../base/assert.ts";
 import { barrierEnd, lowerBarrier } from "./barriers.ts";
@@ -18,12 +18,12 @@ import { grantWhatIsFree } from "./grants.ts";
 import type { Outcome } from "./outcomes.ts";
 import { keysSessionId, type LockState, ownDeadline, type Resource, type Touched } from "./records.ts";
 
-/** Ends what is due in order while the budget lasts. */
+/** Processes due deadlines in order until the work budget is spent. */
 export function sweep(state: LockState): void {
   for (;;) {
     const mark = state.deadlines.first();
     if (mark === undefined || mark.at > state.now || state.budgetLeft <= 0) return;
-    if (!isStanding(state, mark)) continue;
+    if (!validateFirstMark(state, mark)) continue;
     state.deadlines.takeFirst();
     const touched = new Set<Resource>();
     endMarked(state, mark, touched);
@@ -32,31 +32,34 @@ export function sweep(state: LockState): void {
 }
 
 function endMarked(state: LockState, { kind, id }: Mark, touched: Touched): void {
-  if (kind === "session") endSessionIfDue(state, present(state.sessions.get(id), "a due session"), touched);
+  if (kind === "session") endSessionIfDue(state, present(state.sessions.get(id), "due session"), touched);
   else if (kind === "barrier")
-    lowerBarrier(state, present(state.barriers.get(Number(id)), "a due barrier"), touched);
-  else endClaimIfDue(state, present(state.table.claim(id), "a due claim"), touched);
+    lowerBarrier(state, present(state.barriers.get(Number(id)), "due barrier"), touched);
+  else endClaimIfDue(state, present(state.table.claim(id), "due claim"), touched);
 }
 
-/** Ends everything that is due, whatever the budget was. */
+/** Processes all due deadlines, ignoring the work budget. */
 export function sweepAll(state: LockState): void {
-  // The budget is part of snapshots, so all members set it alike, also those that have no due mark.
+  // The budget is part of snapshots, so every member must set it, even one with no due mark.
   state.budgetLeft = Number.MAX_SAFE_INTEGER;
   sweep(state);
 }
 
-/** The refusal that `quota` gives when nothing that is due counts towards the limit any more. */
+/**
+ * Runs a quota check. If it fails, expires everything due and checks again, so that due objects do not count
+ * toward the limit.
+ */
 export function quotaAfterSweep(state: LockState, quota: () => Outcome | undefined): Outcome | undefined {
   if (quota() === undefined) return undefined;
   sweepAll(state);
   return quota();
 }
 
-// ---- what a command is about ---------------------------------------------------------------------------------------
+// ---- expiry of what a command refers to -------------------------------------------------------------------
 
 /**
- * Ends what is due of the session, claim or name that the command is about. An acquire and a change of keys may be refused before they look
- * at their names, so these end what is due there themselves (`endDueIn`).
+ * Processes the due deadlines of the session, claim or resource that the command refers to. `acquire` and
+ * `change-keys` may be rejected before they read their resources, so they call `endDueIn` themselves.
  */
 export function endDueBefore(state: LockState, command: Command, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
@@ -83,7 +86,7 @@ export function endDueBefore(state: LockState, command: Command, touched: Touche
   }
 }
 
-/** Ends the session if it is due, or else those of its claims that are. */
+/** Ends the session if it is due, or otherwise its due claims. */
 export function endDueOf(state: LockState, sessionId: string, touched: Touched): void {
   const session = state.sessions.get(sessionId);
   if (session === undefined) return;
@@ -91,7 +94,10 @@ export function endDueOf(state: LockState, sessionId: string, touched: Touched):
   if (session.end === undefined) endDueClaimsOf(state, session, state.now, touched);
 }
 
-/** Also ends what is due in the resources of the session's claims. Some of these claims may be granted. */
+/**
+ * Like `endDueOf`, but also processes due deadlines on the resources of the session's claims, which may grant
+ * some of those claims.
+ */
 export function endDueAround(state: LockState, sessionId: string | undefined, touched: Touched): void {
   if (sessionId === undefined || sessionId === keysSessionId) return;
   endDueOf(state, sessionId, touched);
@@ -101,33 +107,37 @@ export function endDueAround(state: LockState, sessionId: string | undefined, to
       if (known.size < known.add(resource).size) endDueIn(state, resource);
 }
 
-/** Ends what is due in the resource, and grants what is free then. */
+/** Processes the due deadlines on a resource, then grants whatever became available. */
 export function endDueIn(state: LockState, resource: Resource | undefined): void {
   if (resource === undefined || !state.deadlines.isBehind(state.now)) return;
   const touched = new Set([resource]);
-  // A claim that waits here may wait for other resources too, and would not be here any more if what is due in these had ended.
-  const near = new Set([resource]);
+  // Also visit the other resources of multi-resource waiters: expiry there could have removed the waiter from
+  // this queue.
+  const related = new Set([resource]);
   const { settled } = state;
-  for (const one of near) {
-    // No time passes within an entry, so nothing comes due again.
-    if (settled.has(one)) continue;
-    settled.add(one);
-    for (const barrier of one.barriers)
+  for (const current of related) {
+    // Time does not advance within an entry, so nothing becomes due again.
+    if (settled.has(current)) continue;
+    settled.add(current);
+    for (const barrier of current.barriers)
       if (barrierEnd(barrier) <= state.now) lowerBarrier(state, barrier, touched);
-    for (const waiter of one.queue) {
+    for (const waiter of current.queue) {
       if (settled.has(waiter)) continue;
       settled.add(waiter);
       endClaimIfDue(state, waiter, touched);
-      for (const { resource: other } of waiter.resources) near.add(other);
+      for (const { resource: other } of waiter.resources) related.add(other);
     }
-    for (const holder of one.holders) endClaimIfDue(state, holder, touched);
+    for (const holder of current.holders) endClaimIfDue(state, holder, touched);
   }
   grantWhatIsFree(state, touched);
 }
 
-// ---- marks ---------------------------------------------------------------------------------------------------------
+// ---- deadline marks ---------------------------------------------------------------------------------------
 
-/** The present deadline of the session, claim or barrier that a mark names. Undefined when it is gone. */
+/**
+ * Returns the current deadline of the session, claim or barrier that a mark refers to, or undefined if that
+ * no longer exists.
+ */
 function deadlineOf(state: LockState, { kind, id }: Mark): number | undefined {
   if (kind === "session") return state.sessions.get(id)?.expiresAt;
   if (kind === "barrier") {
@@ -138,8 +148,11 @@ function deadlineOf(state: LockState, { kind, id }: Mark): number | undefined {
   return claim && ownDeadline(claim);
 }
 
-/** True when the deadline of the first mark has not moved. Else removes the mark, or moves it to the deadline of its session. */
-function isStanding(state: LockState, first: Mark): boolean {
+/**
+ * Returns true if the first mark still matches its deadline. Otherwise removes the mark, or for a session
+ * moves it to the new deadline.
+ */
+function validateFirstMark(state: LockState, first: Mark): boolean {
   const at = deadlineOf(state, first);
   if (at === first.at) return true;
   state.deadlines.takeFirst();
@@ -147,22 +160,25 @@ function isStanding(state: LockState, first: Mark): boolean {
   return false;
 }
 
-/** Removes old marks when there are many more than live things: a claim that is granted leaves the mark of its wait behind. */
+/**
+ * Removes stale marks once they far outnumber the live objects. For example, a granted claim leaves the mark
+ * of its wait deadline behind.
+ */
 export function dropStaleMarks(state: LockState): void {
   const live = state.sessions.size + state.waitingCount + state.heldCount + state.barriers.size;
   if (state.deadlines.size <= 1024 + 2 * live) return;
   const seen = new Set<string>();
   state.deadlines.keepOnly((mark) => {
     const at = deadlineOf(state, mark);
-    // A session may have two marks after it was extended. The earlier one is enough.
+    // An extended session may have two marks. The earlier one is enough.
     return mark.kind === "session" ? at !== undefined && seen.size < seen.add(mark.id).size : at === mark.at;
   });
 }
 
-/** When the next deadline is due, in cluster time; undefined when nobody depends on time. */
+/** Returns the cluster time of the next deadline, or undefined if there is none. */
 export function nextDeadline(state: LockState): number | undefined {
   for (;;) {
     const mark = state.deadlines.first();
-    if (mark === undefined || isStanding(state, mark)) return mark?.at;
+    if (mark === undefined || validateFirstMark(state, mark)) return mark?.at;
   }
 }

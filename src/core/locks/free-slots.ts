@@ -1,7 +1,7 @@
-/** The free numbers of a semaphore. They follow from its holds and barriers, so snapshots leave them out. */
+/** The free slot numbers of a semaphore. Derived from its holds and barriers, so snapshots omit them. */
 import { Heap } from "./heap.ts";
 
-/** The numbers from `from` on, up to `to` but without it. */
+/** The half-open range [from, to) of free slots. */
 interface Gap {
   readonly from: number;
   readonly to: number;
@@ -19,7 +19,7 @@ export class FreeSlots {
     this.#gaps.add({ from, to: Infinity });
   }
 
-  /** The lowest ones, in order. */
+  /** Removes and returns the lowest `count` free slots, in ascending order. */
   take(count: number): readonly number[] {
     const slots: number[] = [];
     while (slots.length < count) {

@@ -1,6 +1,7 @@
 /**
- * Grants. The sweep may have stopped before it ended all that is due. So the walk along a queue ends what is due there: nothing is granted to
- * a due session or wait, nor through a barrier. SEMANTICS §1 rule 4, §3–5.
+ * Grants waiting claims. The sweep may have stopped before processing all due deadlines, so scanning a queue
+ * first ends its due claims: nothing is granted to an expired session, to a timed-out wait, or through a
+ * barrier. SEMANTICS §1 rule 4, §3–5.
  */
 import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";
@@ -22,17 +23,17 @@ import { dropIfIdle, isGrantable, joinHolders, joinQueue, leaveQueue } from "./r
 import { numberPermits } from "./slots.ts";
 import { allQueuesVersion } from "./versions.ts";
 
-/** Adds a new claim at the end of every queue that it names, or before the given claims. */
+/** Adds a new claim to the queue of each of its resources, at the tail or before the given claims. */
 export function enqueue(state: LockState, claim: Claim, before: readonly (Claim | undefined)[] = []): void {
   const isNew = claim.state === "waiting" && state.table.add(claim);
-  assert(isNew, "a new claim must wait, and have an id of its own", { claim: claim.id });
+  assert(isNew, "a new claim must be waiting and have a unique ID", { claim: claim.id });
   fileClaim(state, claim);
   let at = 0;
   for (const claimed of claim.resources) {
     joinQueue(claim, claimed, before[at++]);
     claimed.resource.revision = state.revision;
   }
-  // Where others were passed, this one was not looked at yet.
+  // The claim may have been inserted among skipped waiters without ever having been checked.
   if (before.length > 0) wake(state, claim);
   state.changes.push({ claim, state: "waiting" });
 }
@@ -40,19 +41,19 @@ export function enqueue(state: LockState, claim: Claim, before: readonly (Claim 
 /** Grants the claim if every queue, holder and barrier allows it. */
 export function maybeGrant(state: LockState, claim: Claim): boolean {
   if (claim.state !== "waiting" || !isGrantable(claim)) return false;
-  assert(claim.session.end === undefined, "a grant to an ended session (I5)", { claim: claim.id });
-  assert(claim.session.expiresAt > state.now, "a grant to a session that is due (I5)", { claim: claim.id });
-  assert(ownDeadline(claim) > state.now, "a grant to a wait that is due", { claim: claim.id });
+  assert(claim.session.end === undefined, "cannot grant to an ended session (I5)", { claim: claim.id });
+  assert(claim.session.expiresAt > state.now, "cannot grant to a session that is due to expire (I5)", { claim: claim.id });
+  assert(ownDeadline(claim) > state.now, "cannot grant to a claim whose wait deadline has passed", { claim: claim.id });
   state.fence++;
-  assert(Number.isSafeInteger(state.fence), "the fence counter is exhausted");
+  assert(Number.isSafeInteger(state.fence), "the fencing token counter is exhausted");
   for (const claimed of claim.resources) {
     leaveQueue(claim, claimed);
-    checkRoom(claimed);
+    assertNoConflict(claimed);
     joinHolders(claim, claimed);
     numberPermits(claimed);
     if (claimed.mode === "exclusive") claimed.resource.exclusiveMark = state.fence;
     else if (claimed.mode === "shared") claimed.resource.sharedMark = state.fence;
-    // The next claim in the queue may have the permits that are left. A lock that was taken lets in nobody new.
+    // The next waiter may fit in the remaining permits. Granting a lock never unblocks another waiter.
     else state.eased.add(claimed.resource);
     claimed.resource.revision = state.revision;
   }
@@ -68,8 +69,8 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
 }
 
 /**
- * Ends the waits of a name for what it has by this new hold: whoever asked goes on under that hold. True when there were any, and others may
- * be next now.
+ * Ends a named holder's waiting claims that this new hold satisfies; their clients continue under the hold.
+ * Returns true if any ended, in which case other waiters may have become grantable.
  */
 export function endServed(state: LockState, hold: Claim, touched: Touched): boolean {
   const denial = { kind: "already-held", claimId: hold.id } as const;
@@ -80,8 +81,10 @@ export function endServed(state: LockState, hold: Claim, touched: Touched): bool
   return served.size > 0;
 }
 
-/** Asserts that no holder and no barrier excludes this claim. It does not use the rules that decided the grant. */
-function checkRoom(claimed: ClaimedResource): void {
+/**
+ * Asserts that no holder or barrier conflicts with this grant, independently of the logic that decided it.
+ */
+function assertNoConflict(claimed: ClaimedResource): void {
   const { name } = claimed.resource;
   if (claimed.mode === "permits") {
     assert(
@@ -94,24 +97,31 @@ function checkRoom(claimed: ClaimedResource): void {
   const { holders, mode, barriers } = claimed.resource;
   const isExclusive = claimed.mode === "exclusive";
   const isExcluded = isExclusive ? holders.size > 0 : mode === "exclusive";
-  const isKeptBack = isExclusive ? barriers.size > 0 : barrierMode(claimed.resource) === "exclusive";
-  assert(!isExcluded, "holds that exclude each other (I1)", { name });
-  assert(!isKeptBack, "a grant through a barrier (I8)", { name });
+  const isBarred = isExclusive ? barriers.size > 0 : barrierMode(claimed.resource) === "exclusive";
+  assert(!isExcluded, "conflicting holds on one lock (I1)", { name });
+  assert(!isBarred, "cannot grant through a barrier (I8)", { name });
 }
 
-/** Grants the touched resources, to the oldest waiting claims first. Ends due waiters before that, and drops idle resources. */
+/**
+ * Grants the touched resources to their waiters, oldest first. Ends due waiters beforehand and drops idle
+ * resources afterwards.
+ */
 export function grantWhatIsFree(state: LockState, touched: Touched): void {
-  do endDueProspects(state, touched);
+  do endDueCandidates(state, touched);
   while (!grantUntilDue(state, touched));
   sleepAgain(state);
   for (const resource of touched) dropIfIdle(state, resource);
 }
 
-/** Grants until nothing is left to grant. False when a claim of several resources, or one behind it, is next although it is due. */
+/**
+ * Grants until nothing more is grantable. Returns false if the caller must run another round, because the
+ * next claim (a multi-resource claim or one behind it) is due, or because a grant ended other waits of a
+ * named holder.
+ */
 function grantUntilDue(state: LockState, touched: Touched): boolean {
   const isBehind = state.deadlines.isBehind(state.now);
   let isAnyDue = false;
-  // Each grant leaves less for the others. So it is enough to walk once through each queue.
+  // A grant only reduces what is available, so one pass over each queue is enough.
   const queues = new Map<Resource, Iterator<Claim>>();
   const next = new Heap<Claim>((a, b) => turnOf(a) - turnOf(b));
   const addNextOf = (resource: Resource): void => {
@@ -123,7 +133,8 @@ function grantUntilDue(state: LockState, touched: Touched): boolean {
     next.add(claim);
     if (!isBehind || Math.min(claim.session.expiresAt, ownDeadline(claim)) > state.now) return;
     isAnyDue = true;
-    // In earlier versions, the claims that could go in the other queues stayed until somebody else came for the same.
+    // Earlier versions left grantable claims in the other queues waiting until another command touched the
+    // same resource.
     if (state.version < allQueuesVersion) touched.add(resource);
   };
   touched.forEach(addNextOf);
@@ -135,22 +146,23 @@ function grantUntilDue(state: LockState, touched: Touched): boolean {
   ) {
     if (!maybeGrant(state, claim)) continue;
     isAnyServed = endServed(state, claim, touched);
-    // The claim after a granted one may be next: another shared claim, or one for which the remaining permits are enough.
+    // The claim behind a granted one may now be grantable: another shared claim, or one that fits in the
+    // remaining permits.
     for (const { resource } of claim.resources)
       if (isAnyServed) touched.add(resource);
       else addNextOf(resource);
   }
   const isDone = !isAnyDue && !isAnyServed;
-  // The grants of this round may have let a claim go in each of these queues.
+  // This round's grants may have unblocked a claim in any of these queues.
   if (!isDone && state.version >= allQueuesVersion)
     for (const resource of queues.keys()) touched.add(resource);
   return isDone;
 }
 
-/** Ends the claims that could be granted now but are due, until there is no such claim. */
-function endDueProspects(state: LockState, touched: Touched): void {
+/** Repeatedly ends claims that are grantable but due, until none remain. */
+function endDueCandidates(state: LockState, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
-  // An end may free a resource that was looked at before, so the search begins anew until nothing ends.
+  // Ending a claim may free a resource that was already scanned, so repeat until nothing changes.
   let changes: number;
   do {
     changes = state.changes.length;

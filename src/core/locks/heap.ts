@@ -1,4 +1,4 @@
-/** A binary heap: gives its items in the order of `compare`, the first in constant time. Items that compare equal have no fixed order. */
+/** A binary min-heap ordered by `compare`. The order of items that compare equal is unspecified. */
 export class Heap<T> {
   readonly #items: T[] = [];
   readonly #compare: (a: T, b: T) => number;
@@ -17,15 +17,15 @@ export class Heap<T> {
 
   add(item: T): void {
     const items = this.#items;
-    let at = items.length;
+    let index = items.length;
     items.push(item);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
       if (this.#compare(items[parent] as T, item) <= 0) break;
-      items[at] = items[parent] as T;
-      at = parent;
+      items[index] = items[parent] as T;
+      index = parent;
     }
-    items[at] = item;
+    items[index] = item;
   }
 
   takeFirst(): T | undefined {
@@ -33,23 +33,23 @@ export class Heap<T> {
     const first = items[0];
     const last = items.pop();
     if (first === undefined || last === undefined || items.length === 0) return first;
-    let at = 0;
+    let index = 0;
     for (;;) {
-      let child = 2 * at + 1;
+      let child = 2 * index + 1;
       if (child >= items.length) break;
       if (child + 1 < items.length && this.#compare(items[child + 1] as T, items[child] as T) < 0) child++;
       if (this.#compare(last, items[child] as T) <= 0) break;
-      items[at] = items[child] as T;
-      at = child;
+      items[index] = items[child] as T;
+      index = child;
     }
-    items[at] = last;
+    items[index] = last;
     return first;
   }
 
-  /** Drops the items for which `isNeeded` is false. Calls it in the order of `compare`. */
+  /** Removes the items for which `isNeeded` returns false. Calls it in `compare` order. */
   keepOnly(isNeeded: (item: T) => boolean): void {
     const kept = this.#items.sort(this.#compare).filter(isNeeded);
-    // A sorted array is a heap.
+    // A sorted array is a valid heap.
     this.#items.length = 0;
     for (const item of kept) this.#items.push(item);
   }

@@ -1,6 +1,6 @@
 /**
- * Keeps the indexes and sums of live claims up to date: owners, deadlines, counts, the shares of tokens, and the length of all texts. They
- * follow from the claims, so snapshots leave them out.
+ * Maintains the indexes and counters of live claims: owners, deadlines, counts, per-token usage and total
+ * string length. All are derived from the claims, so snapshots omit them.
  */
 
 import { claimTextLength } from "./memory-usage.ts";
@@ -8,24 +8,24 @@ import { noteOwner, noteOwnerEnd } from "./owners.ts";
 import { countIn } from "./quotas.ts";
 import { type Claim, type LockState, ownDeadline } from "./records.ts";
 
-/** Call it when a claim has begun to wait or to hold, and when its terms have changed. */
+/** Adds a claim to the indexes. Call after it starts waiting or holding, and after its terms change. */
 export function fileClaim(state: LockState, claim: Claim): void {
   noteOwner(claim);
   markDeadline(state, claim);
   count(state, claim, 1);
 }
 
-/** Call it before a live claim changes or ends. */
+/** Removes a claim from the indexes. Call before a live claim changes or ends. */
 export function unfileClaim(state: LockState, claim: Claim): void {
   noteOwnerEnd(claim);
   count(state, claim, -1);
 }
 
-function count(state: LockState, { state: standing, session, terms, asked }: Claim, more: 1 | -1): void {
-  if (standing === "waiting") state.waitingCount += more;
-  else state.heldCount += more;
-  countIn(state, session.realm, "claims", more);
-  state.textLength += more * claimTextLength(terms, asked);
+function count(state: LockState, { state: claimState, session, terms, asked }: Claim, delta: 1 | -1): void {
+  if (claimState === "waiting") state.waitingCount += delta;
+  else state.heldCount += delta;
+  countIn(state, session.realm, "claims", delta);
+  state.textLength += delta * claimTextLength(terms, asked);
 }
 
 /** Adds a mark for the claim's own deadline, if it has one. */

@@ -1,6 +1,7 @@
 /**
- * The note of a lock: a small text that only the exclusive holder can write. It stays when the hold ends, and the next holder gets it with
- * its grant. A job that must run once reserves the note first, so that recording its success cannot be rejected. SEMANTICS §4.
+ * Lock notes: a short string that only the exclusive holder can write. The note outlives the hold, and the
+ * next holder receives it with its grant. A run-once job reserves the note first, so that recording its
+ * success cannot be rejected. SEMANTICS §4.
  */
 import { present } from "../../base/assert.ts";
 import { ownLiveClaim } from "./claims.ts";
@@ -24,9 +25,9 @@ export function writeNote(state: LockState, command: WriteNoteCommand): Outcome 
     if (replaces !== undefined && replaces !== known.text) return { kind: "note-changed", claim };
     if (seen !== undefined && claim.revision > seen) return { kind: "note-conflict", claim };
   }
-  const next = written(state, target, command);
+  const next = noteAfterWrite(state, target, command);
   if (isSameText && next.keys === known.keys && command.isKey !== true) {
-    // Another write with the same `seen` may still be on its way, and must not come after this one.
+    // Advance the revision, so that an in-flight write with the same `seen` cannot be applied after this one.
     if (seen !== undefined && claim.revision <= seen) claim.revision = state.revision;
     return { kind: "noted", claim };
   }
@@ -39,15 +40,16 @@ export function writeNote(state: LockState, command: WriteNoteCommand): Outcome 
   return { kind: "noted", claim };
 }
 
-/** The record after a write. */
-function written(state: LockState, { claim, known }: Target, { text, isKey }: WriteNoteCommand): LockNote {
+/** Returns the note record that results from a write. */
+function noteAfterWrite(state: LockState, { claim, known }: Target, { text, isKey }: WriteNoteCommand): LockNote {
   const isReserved = known.reserved !== undefined;
-  // A running job that clears its progress must not forget the keys. No removal changes who pays, so that none can exceed a limit.
+  // A running job that clears its progress must keep the keys. A removal never changes which token is
+  // charged, so it cannot exceed a quota.
   if (text === "") return { ...erased(known), keys: isReserved ? known.keys : undefined };
   return {
     ...known,
     text,
-    fence: present(claim.grant, "the grant of a hold").fence,
+    fence: present(claim.grant, "grant of a held claim").fence,
     wallMs: state.wallMs,
     realm: claim.session.realm,
     keys: isKey === true ? withKey(known.keys, text) : known.keys,
@@ -55,7 +57,10 @@ function written(state: LockState, { claim, known }: Target, { text, isKey }: Wr
   };
 }
 
-/** Reports whether the work is done. If not, makes sure that `text` can be written for as long as the hold lasts. Idempotent. */
+/**
+ * Reports whether the work is already done. If not, guarantees that `text` can be written for as long as the
+ * hold lasts. Idempotent.
+ */
 export function reserveNote(state: LockState, command: ReserveNoteCommand): Outcome {
   const target = targetOf(state, command);
   if ("kind" in target) return target;
@@ -63,7 +68,7 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   const { text, isKey } = command;
   if (text === known.text || (isKey && hasKey(known.keys, text)))
     return { kind: "note-reserved", claim, isDone: true };
-  // A client of release 0.2.0 records its key as a plain note, which this job is about to replace.
+  // A release 0.2.0 client records its key as a plain note, which this job is about to overwrite.
   const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
   const next = {
     ...known,
@@ -77,7 +82,7 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   return { kind: "note-reserved", claim, isDone: false };
 }
 
-/** An operator's removal. A note that was written since the leader selected it stays. */
+/** Removes notes at an operator's request. Skips any note that was rewritten after the leader selected it. */
 export function removeNotes(state: LockState, { notes }: RemoveNotesCommand): Outcome {
   let count = 0;
   for (const { name, wallMs } of notes) {
@@ -92,11 +97,14 @@ export function removeNotes(state: LockState, { notes }: RemoveNotesCommand): Ou
 interface Target {
   readonly claim: Claim;
   readonly lock: Lock;
-  /** The stored record, or an empty one. */
+  /** The stored note record, or an empty one. */
   readonly known: LockNote;
 }
 
-/** The lock that the claim holds exclusively: that of the command's name, or its only one. */
+/**
+ * Resolves the lock that the command refers to, by name or as the claim's only lock. The claim must hold it
+ * exclusively.
+ */
 function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteCommand): Target | Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
@@ -112,7 +120,10 @@ function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteComma
   return { claim, lock, known };
 }
 
-/** The rejection of this record. It costs only what it adds to the stored one, so a write that adds nothing always succeeds. */
+/**
+ * Returns the quota rejection for storing this record, if any. Only growth over the stored record is charged,
+ * so a write that adds nothing always succeeds.
+ */
 function quotaFor(state: LockState, next: LockNote, bytesMax = Infinity): Outcome | undefined {
   return quotaAfterSweep(state, () => {
     const { name, realm } = next;
@@ -125,16 +136,16 @@ function quotaFor(state: LockState, next: LockNote, bytesMax = Infinity): Outcom
   });
 }
 
-/** All notes together may take `bytesMax`, and those of one token half of it. */
+/** Checks the memory budget: `bytesMax` for all notes, and half of that for one token's notes. */
 function bytesQuota(state: LockState, next: LockNote, bytesMax: number): Outcome | undefined {
   const { name, realm } = next;
   const known = state.notes.get(name);
-  const more = noteBytes(next) - (known === undefined ? 0 : noteBytes(known));
-  if (more > 0 && state.noteBytes + more > bytesMax)
+  const addedBytes = noteBytes(next) - (known === undefined ? 0 : noteBytes(known));
+  if (addedBytes > 0 && state.noteBytes + addedBytes > bytesMax)
     return { kind: "quota", limit: "noteBytes", max: bytesMax };
   if (realm === undefined) return undefined;
-  const moreOfToken = known?.realm === realm ? more : noteBytes(next);
+  const addedTokenBytes = known?.realm === realm ? addedBytes : noteBytes(next);
   const max = Math.floor(bytesMax / 2);
-  const isOver = moreOfToken > 0 && (state.shares.get(realm)?.noteBytes ?? 0) + moreOfToken > max;
+  const isOver = addedTokenBytes > 0 && (state.shares.get(realm)?.noteBytes ?? 0) + addedTokenBytes > max;
   return isOver ? { kind: "quota", limit: "noteBytes", max, token: tokenNameIn(realm) } : undefined;
 }

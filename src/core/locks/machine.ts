@@ -1,15 +1,15 @@
 /**
- * The replicated state machine: what applying one entry does. The table of contents of this folder.
+ * The replicated state machine, and the entry point of this folder. Applying an entry has four steps:
  *
- *   entry ──▶ 1 cluster time      now = the stamp of the entry, which is never lower than the last one
- *             2 due deadlines     in the order (deadline, kind, id), each with its grants, within the work budget;
- *                                 then those that are left over of what the command is about (`expiry.ts`)
- *             3 the command       a session's, a claim's, a semaphore's, a token's, of keys, or of settings and time
+ *   entry ──▶ 1 cluster time      now = the entry's timestamp, which never decreases
+ *             2 due deadlines     in (deadline, kind, id) order, each with its grants, within the work
+ *                                 budget; then any left over that the command refers to (`expiry.ts`)
+ *             3 the command       on a session, claim, semaphore, token, Redis keys, settings or time
  *             4 grants            of whatever the command freed
  *         ──▶ outcome, changed claims
  *
- * Pure and deterministic: the same entries give the byte-identical state on every replica (SEMANTICS rules 4, 7, I12).
- * It reads no clock, no randomness and no configuration; whatever it needs is in the entry or in the state.
+ * Pure and deterministic: the same entries produce byte-identical state on every replica (SEMANTICS rules 4,
+ * 7, I12). It reads no clock, randomness or configuration, only the entry and the state.
  */
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { compareText } from "../../base/order.ts";
@@ -38,28 +38,33 @@ import { deleteToken, setToken } from "./tokens.ts";
 import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
- * The newest version of these rules. A change of what an entry does must raise it, and keep the old way for as long as `state.version` is
- * lower (docs/decisions/0007-versions.md).
+ * The newest lock machine version. Any change to the effect of an entry must raise it, and must keep the old
+ * behavior while `state.version` is lower (docs/decisions/0007-versions.md).
  */
 export const newestVersion = 9;
 
-/** The data is of a later release of Holdfast. It is not damaged, and this build must leave it as it is. */
+/**
+ * The data was written by a newer release of Holdfast. It is not corrupt, and this build must not modify it.
+ */
 export class NewerVersionError extends Error {
   override readonly name = "OutgrownError";
 }
 
-/** Throws OutgrownError for a version of the machine that is not known. */
+/** Throws NewerVersionError if this build does not support the lock machine version. */
 export function checkVersion(version: number, known: number): void {
   if (version <= known) return;
   throw new NewerVersionError(
-    `its cluster runs version ${version} of the lock machine, and this build knows ${known}`,
+    `the cluster runs lock machine version ${version}, but this build supports only up to ${known}`,
   );
 }
 
-/** A log entry, for the machine. `command` is absent for the empty entry that opens a term, and for a configuration of the members. */
+/**
+ * A log entry as the lock machine sees it. `command` is absent for the no-op entry that starts a term and for
+ * configuration entries.
+ */
 export interface AppliedEntry {
   readonly index: number;
-  /** Cluster time stamp, milliseconds. */
+  /** The entry's timestamp, in milliseconds of cluster time. */
   readonly time: number;
   readonly command: Command | undefined;
   readonly isConfiguration?: boolean;
@@ -67,51 +72,52 @@ export interface AppliedEntry {
 
 export interface Applied {
   readonly outcome: Outcome;
-  /** Claims that changed, in order; valid until the next apply. */
+  /** The claims that changed, in order. Valid until the next `apply`. */
   readonly changes: readonly ClaimChange[];
 }
 
 /**
- * Applies the next entry. Throws when the entry is out of order or an invariant is broken. Throws OutgrownError, and leaves the state as it
- * was, for an entry that raises the machine to a version above `known`.
+ * Applies the next entry. Throws if the entry is out of order or an invariant is violated. If the entry
+ * raises the version above `known`, throws NewerVersionError and leaves the state unchanged.
  */
 export function apply(state: LockState, entry: AppliedEntry, known = newestVersion): Applied {
   const { index, time, command } = entry;
   const { revision, now } = state;
   if (command?.kind === "raise-version") checkVersion(command.version, known);
-  assert(index === revision + 1, "entries apply in order, each once", { index, revision });
-  assert(time >= now, "cluster time never runs back", { time, now });
-  assert(command !== undefined || time === now, "no time passes in a term's first entry");
+  assert(index === revision + 1, "entries must be applied in order, exactly once", { index, revision });
+  assert(time >= now, "cluster time must not decrease", { time, now });
+  assert(command !== undefined || time === now, "an entry without a command must not advance cluster time");
   state.table.tidy(revision);
   state.revision = index;
   state.now = time;
   state.changes = [];
   state.settled.clear();
-  // Before version 3 a change of the members gave sessions grace, as a new leader does (rule 6).
-  const isIdle = entry.isConfiguration === true && state.version >= 3;
-  const outcome = isIdle ? ({ kind: "done" } as const) : applyCommand(state, command);
+  // Before version 3, a membership change gave sessions the same grace as a new leader does (rule 6).
+  const isNoop = entry.isConfiguration === true && state.version >= 3;
+  const outcome = isNoop ? ({ kind: "done" } as const) : applyCommand(state, command);
   return { outcome, changes: state.changes };
 }
 
 function applyCommand(state: LockState, command: Command | undefined): Outcome {
   if (command === undefined) {
-    // The entry opens a term, and grace counts from it. It repeats the last stamp, so no time passes here. Deadlines that
-    // the work budget left over were due in the term before, so they are handled first and get no grace from this one.
+    // This no-op starts a term, and failover grace counts from it. It repeats the previous timestamp, so no
+    // time passes. Deadlines left over by the work budget were due in the previous term, so they are
+    // processed first and get no grace.
     if (state.settings !== undefined) sweepAll(state);
     state.termStart = state.now;
     return { kind: "done" };
   }
   state.wallMs = command.wallMs;
-  if (command.kind === "found") return found(state, command);
+  if (command.kind === "found") return bootstrap(state, command);
   if (state.settings === undefined) return { kind: "not-founded" };
   state.budgetLeft = state.settings.sweepBudget;
   sweep(state);
   pruneTombstones(state);
   dropStaleMarks(state);
   const touched = new Set<Resource>();
-  const meant = withMeantNames(state, command);
-  endDueBefore(state, meant, touched);
-  const outcome = execute(state, meant, touched);
+  const resolved = withMeantNames(state, command);
+  endDueBefore(state, resolved, touched);
+  const outcome = execute(state, resolved, touched);
   grantWhatIsFree(state, touched);
   return outcome;
 }
@@ -165,14 +171,15 @@ function execute(state: LockState, command: Exclude<Command, FoundCommand>, touc
 }
 
 /**
- * True once the `found` command of this cluster's first leader has applied. A restored state has the settings of its backup, but still
- * needs that command, which brings the new cluster's id and raises the fences (SEMANTICS §6).
+ * Returns true once this cluster's `found` command has been applied. A restored state already has its
+ * backup's settings, but still needs that command to set the new cluster ID and raise the fencing token
+ * counter (SEMANTICS §6).
  */
-export function isFounded({ settings, clusterId }: Readonly<LockState>, ofCluster: string): boolean {
-  return settings !== undefined && clusterId === ofCluster;
+export function isFounded({ settings, clusterId }: Readonly<LockState>, expectedClusterId: string): boolean {
+  return settings !== undefined && clusterId === expectedClusterId;
 }
 
-function found(state: LockState, command: FoundCommand): Outcome {
+function bootstrap(state: LockState, command: FoundCommand): Outcome {
   if (isFounded(state, command.clusterId)) return { kind: "done" };
   state.settings ??= command.settings;
   state.clusterId = command.clusterId;
@@ -181,32 +188,35 @@ function found(state: LockState, command: FoundCommand): Outcome {
 }
 
 function raiseVersion(state: LockState, version: number, touched: Touched): Outcome {
-  // Earlier versions may have left claims waiting that could go.
+  // Earlier versions may have left grantable claims waiting.
   if (state.version < allQueuesVersion && version >= allQueuesVersion)
-    for (const resource of awaitedOf(state)) touched.add(resource);
+    for (const resource of resourcesWithWaiters(state)) touched.add(resource);
   if (state.version < trimmedNamesVersion && version >= trimmedNamesVersion) trimNoteNames(state);
-  // Two leaders may have proposed a version, the older leader a lower one.
+  // Two leaders may each have proposed a version, and the later entry may carry the lower one.
   state.version = Math.max(state.version, version);
   if (state.version >= oneHolderVersion) makeOneHolders(state);
   return { kind: "done" };
 }
 
-/** The resources with waiting claims, in an order that is the same on all members. */
-function awaitedOf({ resources }: LockState): readonly Resource[] {
+/** Returns the resources that have waiters, in an order that is the same on all members. */
+function resourcesWithWaiters({ resources }: LockState): readonly Resource[] {
   const awaited = [...resources.busy()].filter(({ queue }) => queue.size > 0);
   return awaited.sort((a, b) => compareText(a.name, b.name));
 }
 
-/** Makes all of the changes or none. They count from the next entry on. Grants under the old settings stay. */
+/** Applies the changes atomically, effective from the next entry. Existing grants are unaffected. */
 function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome {
   const settings = { ...present(state.settings, "settings"), ...Object.fromEntries(changes) };
-  const faults = settingFaults(settings, state.version);
-  if (faults.length > 0) return { kind: "settings-refused", faults };
+  const errors = settingFaults(settings, state.version);
+  if (errors.length > 0) return { kind: "settings-refused", faults: errors };
   state.settings = settings;
   return { kind: "settings", settings };
 }
 
-/** The longest time between two logged stamps while somebody depends on cluster time (SEMANTICS rule 5). */
+/**
+ * Returns the maximum interval between logged timestamps while any deadline depends on cluster time
+ * (SEMANTICS rule 5).
+ */
 export function timeLogIntervalMs(state: LockState): number {
   let shortest = Infinity;
   for (const ttlMs of state.ttlCounts.keys()) shortest = Math.min(shortest, ttlMs);

@@ -1,47 +1,57 @@
 /**
- * The texts that clients give to sessions and claims: labels, owners, metadata with the values of keys, and names. Most of the memory of a
- * large state may be texts. So the state counts them, and an ended claim keeps no metadata.
+ * Accounts for client-supplied strings: labels, owners, metadata (including Redis values) and names. These
+ * can dominate the memory of a large state, so the state tracks their total length and ended claims drop
+ * their metadata.
  */
 import type { ClaimTerms, Metadata, Unstamped } from "./commands.ts";
 import { keysLengthMax } from "./once-keys.ts";
 import type { Claim, LockNote, LockState, Refusal, Resource, Session } from "./records.ts";
 import { sharesVersion } from "./versions.ts";
 
-const nothing: Metadata = [];
+const noMetadata: Metadata = [];
 
-/** In UTF-16 code units. */
+/** Returns the length of a session's strings, in UTF-16 code units. */
 export function sessionTextLength({ label, metadata }: Pick<Session, "label" | "metadata">): number {
   return label.length + lengthOf(metadata);
 }
 
-/** In UTF-16 code units. `asked`: the resources that it asks for. */
+/** Returns the length of a claim's strings, in UTF-16 code units. */
 export function claimTextLength(
   { owner = "", metadata }: Pick<ClaimTerms, "owner" | "metadata">,
-  asked: readonly Named[] = [],
+  requests: readonly Named[] = [],
 ): number {
-  return owner.length + lengthOf(metadata) + moreNames(asked);
+  return owner.length + lengthOf(metadata) + moreNames(requests);
 }
 
 type Named = Pick<Resource, "name">;
 
-/** About the memory for the record of a lock, in UTF-16 code units. */
+/** Approximate memory for a lock's record, in UTF-16 code units. */
 const recordLength = 256;
 
-/** The settings limit the number of claims. So one claim with many names must count for more, and all names but the first are texts. */
+/**
+ * Returns the cost of all resources but the first. The settings limit only the number of claims, so a
+ * multi-resource claim's additional resources are charged as string length.
+ */
 export function moreNames(resources: readonly Named[]): number {
   let length = 0;
   for (let i = 1; i < resources.length; i++) length += recordLength + (resources[i] as Named).name.length;
   return length;
 }
 
-/** The approximate memory of a note, counting one byte per UTF-16 code unit. A reserved note counts as the largest that it may become. */
+/**
+ * Returns the approximate memory of a note, at one byte per UTF-16 code unit. A reserved note counts at its
+ * maximum size.
+ */
 export function noteBytes({ name, text, keys = "", reserved }: LockNote): number {
   const content =
     reserved === undefined ? text.length + keys.length : Math.max(text.length, reserved) + keysLengthMax;
   return recordLength + name.length + content;
 }
 
-/** The texts that a command adds to the state, if it does all that it asks for. Notes have a budget of their own. */
+/**
+ * Returns the string length that a command adds to the state if it fully succeeds. Notes have a separate
+ * budget.
+ */
 export function commandTextLength(command: Unstamped): number {
   switch (command.kind) {
     case "open-session":
@@ -55,11 +65,11 @@ export function commandTextLength(command: Unstamped): number {
   }
 }
 
-/** About the bytes that a hold takes in memory, and a claim that waits. */
+/** Approximate memory of a held claim and of a waiting claim. */
 const holdBytes = 256;
 const waiterBytes = 1_024;
 
-/** About the bytes that all live claims take in memory, without their texts. */
+/** Returns the approximate memory of all live claims, excluding their strings. */
 export function claimBytes({
   heldCount,
   waitingCount,
@@ -73,20 +83,23 @@ function lengthOf(metadata: Metadata): number {
   return length;
 }
 
-/** Removes the metadata of a claim that ends, because nobody is shown it any more. Before version 4, ended claims kept it. */
+/**
+ * Drops the metadata of an ending claim, because it is never shown again. Before version 4, ended claims kept
+ * it.
+ */
 export function dropMetadata({ version }: LockState, claim: Claim): void {
   if (version < sharesVersion || claim.terms.metadata.length === 0) return;
-  claim.terms = { ...claim.terms, metadata: nothing };
+  claim.terms = { ...claim.terms, metadata: noMetadata };
 }
 
 /**
- * A refusal as it is remembered: without the metadata of the claims in the way. An answer takes the metadata from these claims, as long as
- * they live.
+ * Strips the blockers' metadata from a rejection before it is stored. Responses read the metadata from the
+ * blocking claims while those are live.
  */
-export function remembered({ version }: LockState, refusal: Refusal | undefined): Refusal | undefined {
-  if (version < sharesVersion || refusal === undefined) return refusal;
-  const blockedBy = refusal.blockedBy.map((blocker) =>
-    blocker.metadata.length === 0 ? blocker : { ...blocker, metadata: nothing },
+export function remembered({ version }: LockState, rejection: Refusal | undefined): Refusal | undefined {
+  if (version < sharesVersion || rejection === undefined) return rejection;
+  const blockedBy = rejection.blockedBy.map((blocker) =>
+    blocker.metadata.length === 0 ? blocker : { ...blocker, metadata: noMetadata },
   );
-  return { ...refusal, blockedBy };
+  return { ...rejection, blockedBy };
 }

@@ -1,11 +1,12 @@
 /**
- * Finds the waiting claims that may go. Thousands of claims of several things may wait in one queue, all of which could share that lock, and
- * wait for another thing. Each of them is passed once, and stays out of sight until a thing that kept it out lets it in. So an entry does
- * not look at those that wait for something else.
+ * Finds the waiting claims that can be granted next. Thousands of multi-resource claims may wait in one
+ * queue, each able to share that lock but blocked on another resource. Each is skipped once, and is not
+ * checked again until a resource that blocked it becomes available, so an entry does not rescan them.
  *
- *   queue of a lock = passed waiters │ firstUnpassed …
+ *   queue of a lock = skipped waiters │ firstUnpassed …
  *
- * A lock never closes to a waiter that it was passed for: nobody can get the lock alone before it. SEMANTICS §3, §7.
+ * A lock never becomes unavailable to a waiter that it has skipped, because no later claim can acquire it
+ * exclusively first. SEMANTICS §3, §7.
  */
 import { freePermits } from "./barriers.ts";
 import {
@@ -19,28 +20,34 @@ import {
 } from "./records.ts";
 import { isClear, isExclusive, isGrantable, passFirst, standingOf } from "./resources.ts";
 
-/** The oldest waiting claim that may be granted now, if there is one. `queue`: goes on behind the claims that it has given before. */
+/**
+ * Returns the oldest waiting claim that can be granted now, if any. Resumes from the current position of the
+ * `queue` iterator.
+ */
 export function nextGrantable(resource: Resource, queue: Iterator<Claim>): Claim | undefined {
   for (let next = queue.next(); next.done !== true; next = queue.next()) {
     if (isGrantable(next.value)) return next.value;
-    if (!pass(next.value, resource)) return undefined;
+    if (!maybeSkip(next.value, resource)) return undefined;
   }
   return undefined;
 }
 
-/** The waiting claims that could be granted together now, in order. Some may be due: the caller ends these. */
+/**
+ * Yields, in order, the waiting claims that could be granted together now. Some may be due; the caller ends
+ * those.
+ */
 export function* prospects(state: LockState, resource: Resource): Generator<Claim, void, undefined> {
   let free = resource.kind === "semaphore" ? freePermits(resource) : 0;
   for (const claim of waitersIn(state, resource)) {
     if (claim.resources.length > 1 && !isGrantable(claim)) {
-      if (pass(claim, resource)) continue;
+      if (maybeSkip(claim, resource)) continue;
       return;
     }
     const claimed = standingOf(claim, resource) as ClaimedResource;
     if (claimed.mode === "permits") {
       if (free < claimed.permits) return;
       yield claim;
-      // The caller may have ended the claim. Then the next one may have its permits.
+      // If the caller ended the claim, its permits are available to the next one.
       if (claim.state === "waiting") free -= claimed.permits;
     } else {
       if (!isClear(claimed)) return;
@@ -50,11 +57,11 @@ export function* prospects(state: LockState, resource: Resource): Generator<Clai
   }
 }
 
-/** The waiters of a resource in order, without those that were passed and still cannot go. */
+/** Returns a resource's waiters in order, omitting those that were skipped and are still blocked. */
 export function waitersIn(state: LockState, resource: Resource): Iterable<Claim> {
-  // Only claims of several things are passed, and only by locks.
-  const isWhole = resource.kind === "semaphore" || resource.severalWaiters === 0;
-  return isWhole ? resource.queue : unpassedIn(state, resource);
+  // Only locks skip waiters, and only multi-resource ones.
+  const hasNoSkipped = resource.kind === "semaphore" || resource.severalWaiters === 0;
+  return hasNoSkipped ? resource.queue : unpassedIn(state, resource);
 }
 
 function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, undefined> {
@@ -66,37 +73,37 @@ function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, u
 }
 
 /**
- * True when claims after this one may be granted before it, although it cannot go: it wants to share the lock, and waits for another
- * resource.
+ * Skips a blocked claim if later claims may overtake it, because it wants this lock in shared mode and is
+ * blocked on another resource. Returns true if it was skipped.
  */
-function pass(claim: Claim, resource: Resource): boolean {
+function maybeSkip(claim: Claim, resource: Resource): boolean {
   const claimed = standingOf(claim, resource);
   if (claimed?.mode !== "shared" || !isClear(claimed)) return false;
   passFirst(claimed.resource, claim);
   return true;
 }
 
-// ---- those that were passed ----------------------------------------------------------------------------------------
+// ---- skipped waiters --------------------------------------------------------------------------------------
 
-/** Lets all locks look at a waiter again. */
+/** Marks a skipped waiter to be checked again by all its locks. */
 export function wake({ awake }: LockState, claim: Claim): void {
   const turn = turnOf(claim);
-  const place = placeAfter(awake, turn);
-  if (awake[place - 1]?.claim !== claim) awake.splice(place, 0, { turn, claim });
+  const index = indexAfter(awake, turn);
+  if (awake[index - 1]?.claim !== claim) awake.splice(index, 0, { turn, claim });
 }
 
-/** Wakes the claims of several things that may go because of the eased resources. */
+/** Wakes the multi-resource claims that became grantable because of the resources in `state.eased`. */
 function wakeEased(state: LockState): void {
   for (const resource of state.eased) {
     if (resource.severalWaiters === 0) continue;
-    for (const claim of letIn(resource))
+    for (const claim of unblockedWaiters(resource))
       if (claim.resources.length > 1 && isGrantable(claim)) wake(state, claim);
   }
   state.eased.clear();
 }
 
-/** The waiters for whom there is room in this resource, without those that it let in before. */
-function* letIn(resource: Resource): Generator<Claim, void, undefined> {
+/** Yields the waiters that this resource no longer blocks, excluding those that it has already skipped. */
+function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined> {
   const first = resource.queue.first();
   if (first === undefined) return;
   if (resource.kind === "semaphore" || isExclusive(first, resource)) return yield first;
@@ -107,21 +114,21 @@ function* letIn(resource: Resource): Generator<Claim, void, undefined> {
   }
 }
 
-/** The next waiter that was passed in this lock and is awake, with a later turn than `after`. */
+/** Returns this lock's next skipped waiter that is awake and whose turn is later than `after`. */
 function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): Awake | undefined {
   wakeEased(state);
   const { awake } = state;
   const end = firstUnpassed === undefined ? Infinity : turnOf(firstUnpassed);
-  for (let place = placeAfter(awake, after); place < awake.length; place++) {
-    const next = awake[place] as Awake;
+  for (let index = indexAfter(awake, after); index < awake.length; index++) {
+    const next = awake[index] as Awake;
     if (next.turn >= end) return undefined;
     if (queue.has(next.claim)) return next;
   }
   return undefined;
 }
 
-/** The place of the first one with a later turn. */
-function placeAfter(awake: readonly Awake[], turn: number): number {
+/** Returns the index of the first entry with a later turn (binary search). */
+function indexAfter(awake: readonly Awake[], turn: number): number {
   let from = 0;
   let to = awake.length;
   while (from < to) {
@@ -132,7 +139,10 @@ function placeAfter(awake: readonly Awake[], turn: number): number {
   return from;
 }
 
-/** Call it when everything that may go was granted. An entry that has begun may still have others to grant. */
+/**
+ * Removes the claims that are no longer grantable from the awake list. Call after a round of grants; the
+ * current entry may still have others to grant.
+ */
 export function sleepAgain(state: LockState): void {
   wakeEased(state);
   if (state.awake.length === 0) return;

@@ -1,16 +1,22 @@
-/** Where the notes of locks are kept. Every change goes through this file, which keeps the counts of the cluster and the tokens right. */
+/**
+ * Storage for lock notes. Every change goes through this file, which keeps the cluster and per-token usage
+ * counters up to date.
+ */
 import { trimName } from "../../base/trim-name.ts";
 import { noteBytes } from "./memory-usage.ts";
 import { countIn } from "./quotas.ts";
 import type { ClaimedResource, LockNote, LockState, ReadableState } from "./records.ts";
 import { trimmedNamesVersion } from "./versions.ts";
 
-/** The name under which the note of a lock is kept. A lock from before version 7 may still have whitespace around its name. */
+/**
+ * Returns the name under which a lock's note is stored. A lock created before version 7 may still have
+ * whitespace around its name.
+ */
 export function noteNameOf({ version }: ReadableState, lock: string): string {
   return version < trimmedNamesVersion ? lock : trimName(lock);
 }
 
-/** The note as clients see it. Undefined if its record has no text. */
+/** Returns the note as clients see it, or undefined if it is absent or empty. */
 export function visibleNote(state: ReadableState, lock: string): LockNote | undefined {
   if (state.notes.size === 0) return undefined;
   const note = state.notes.get(noteNameOf(state, lock));
@@ -21,7 +27,7 @@ export function isBlank({ text, keys }: LockNote): boolean {
   return text === "" && keys === undefined;
 }
 
-/** Replaces the record of the same name. A record with nothing in it is deleted. */
+/** Stores a note record, replacing the one with the same name. An empty record is deleted. */
 export function storeNote(state: LockState, note: LockNote): void {
   const known = state.notes.get(note.name);
   if (known !== undefined) count(state, known, -1);
@@ -30,12 +36,14 @@ export function storeNote(state: LockState, note: LockNote): void {
   count(state, note, 1);
 }
 
-/** The record without its text and keys. A reservation stays, because a running job relies on it. */
+/**
+ * Returns the record without its text and keys. A reservation is kept, because a running job relies on it.
+ */
 export function erased(note: LockNote): LockNote {
   return { ...note, text: "", keys: undefined, isProgress: undefined };
 }
 
-/** Called when a hold of these resources ends. */
+/** Releases the note reservations on these resources when their hold ends. */
 export function endReservations(state: LockState, resources: readonly ClaimedResource[]): void {
   if (state.notes.size === 0) return;
   for (const { resource, mode } of resources) {
@@ -44,7 +52,10 @@ export function endReservations(state: LockState, resources: readonly ClaimedRes
   }
 }
 
-/** Moves each note to its trimmed name, where the next holder looks for it. Of two notes for one name, the later one stays. */
+/**
+ * Moves each note to its trimmed name, where the next holder will read it. If two notes collide, the later
+ * one wins.
+ */
 export function trimNoteNames(state: LockState): void {
   const untrimmed = [...state.notes.values()].filter(({ name }) => trimName(name) !== name);
   for (const note of untrimmed) {

@@ -1,6 +1,6 @@
 /**
- * Finds the holds and waits that have lasted longest, so that people can find stuck clients. Each lock or semaphore gives only its first
- * holder and its first waiter. The longest come first.
+ * Finds the longest holds and waits, to help operators locate stuck clients. Each resource contributes only
+ * its first holder and its first waiter. Results are sorted longest first.
  */
 import { TopK } from "../../base/top-k.ts";
 import { barrierEnd } from "./barriers.ts";
@@ -15,25 +15,28 @@ import {
 
 export function oldestHolds({ claims, idleHolds }: ReadableState, wanted: Wanted): readonly Claim[] {
   const found = new TopK<Claim>(wanted.count);
-  look(claims.busy(), "held", wanted, found);
+  collect(claims.busy(), "held", wanted, found);
   for (const claim of idleHolds.oldest(wanted)) found.add(sinceOf(claim), claim);
   return found.items();
 }
 
 export function oldestWaits({ claims }: ReadableState, wanted: Wanted): readonly Claim[] {
   const found = new TopK<Claim>(wanted.count);
-  look(claims.busy(), "waiting", wanted, found);
+  collect(claims.busy(), "waiting", wanted, found);
   return found.items();
 }
 
-/** Resources that nobody holds and that are closed, because their last holder may still act. */
+/**
+ * Returns the resources that are not held but are unavailable, because their previous holder may still be
+ * active.
+ */
 export function closedResources(
   { barriers, claims, now }: ReadableState,
   { count, isWanted }: Wanted,
 ): readonly Resource[] {
   const found = new Set<Resource>();
   for (const barrier of barriers.values()) {
-    if (barrierEnd(barrier) <= now || isGivenBack(barrier, claims)) continue;
+    if (barrierEnd(barrier) <= now || wasReleased(barrier, claims)) continue;
     for (const { resource } of barrier.resources)
       if (resource.holders.size === 0 && isWanted(resource.name)) found.add(resource);
     if (found.size >= count) break;
@@ -41,13 +44,16 @@ export function closedResources(
   return [...found].slice(0, count);
 }
 
-/** True when the holder has given it back, and only its own wish (`minHoldMs`) keeps it closed. False where the claim is not known. */
-function isGivenBack({ claimId, fence }: Barrier, claims: ReadableState["claims"]): boolean {
+/**
+ * Returns true if the holder released the claim, so that only its `minHoldMs` keeps the resource unavailable.
+ * Returns false if the claim is unknown.
+ */
+function wasReleased({ claimId, fence }: Barrier, claims: ReadableState["claims"]): boolean {
   const { grant, end } = (claimId !== undefined && claims.get(claimId)) || {};
   return grant?.fence === fence && (end?.reason === "released" || end?.reason === "session-closed");
 }
 
-function look(
+function collect(
   claims: Iterable<Claim>,
   state: Claim["state"],
   { isWanted }: Wanted,
@@ -59,7 +65,7 @@ function look(
   }
 }
 
-/** True when the claim is the first holder of one of its wanted resources, or the first in its queue. */
+/** Returns true if the claim is the first holder or first waiter of a resource that matches the filter. */
 function isFirst(claim: Claim, isWanted: Wanted["isWanted"]): boolean {
   return claim.resources.some(({ resource }) => {
     const { holders, queue, name } = resource;
@@ -67,7 +73,7 @@ function isFirst(claim: Claim, isWanted: Wanted["isWanted"]): boolean {
   });
 }
 
-/** Cluster time at which it was granted, or began to wait. */
+/** Returns the cluster time at which the claim was granted, or else enqueued. */
 export function sinceOf({ grant, enqueuedAt }: Claim): number {
   return grant?.at ?? enqueuedAt;
 }

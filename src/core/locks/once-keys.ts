@@ -1,6 +1,7 @@
 /**
- * The `--once` keys that have succeeded under one lock. A key may have 4 KB, so each is kept as a 53-bit hash, and all of them as one string,
- * the newest last. A new key is mistaken for an old one with a probability of 400 in 2^53.
+ * The keys of the completed `--once` jobs of one lock. A key can be 4 KB, so each is stored as a 53-bit hash,
+ * concatenated into one string with the newest last. A new key collides with a stored one with a probability
+ * of 400 in 2^53.
  */
 import { createHasher, hashHex } from "../../base/hash.ts";
 
@@ -13,7 +14,7 @@ export function hasKey(keys: string | undefined, key: string): boolean {
   return hashesIn(keys).includes(hashOf(key));
 }
 
-/** Makes `key` the newest key, and forgets the oldest one beyond the limit. */
+/** Adds `key` as the newest key, evicting the oldest one if the limit is exceeded. */
 export function withKey(keys: string | undefined, key: string): string {
   const hash = hashOf(key);
   return [...hashesIn(keys).filter((other) => other !== hash), hash].slice(-keysMax).join("");

@@ -1,93 +1,94 @@
 /**
- * A first-in-first-out set: add at the end or before another item, take the first, remove any, each in constant time. The order is the same
- * on every replica and after every restore. Most locks have one holder and no waiter, so one item is kept without a table.
+ * A FIFO set with constant-time append, insert-before, peek and removal. The order is the same on every
+ * replica and after every restore. Most locks have one holder and no waiters, so a single item is stored
+ * without a table.
  */
 import { assert } from "../../base/assert.ts";
 import { LinkedList, type ListNode } from "../../base/linked-list.ts";
 import { Ranks } from "./queue-positions.ts";
 
-/** The chain has the order. */
+/** `list` holds the order, and `nodes` finds an item's list node. */
 interface Table<T> {
-  readonly links: Map<T, ListNode<T>>;
-  readonly chain: LinkedList<T>;
-  /** Made when somebody asks for a position. */
+  readonly nodes: Map<T, ListNode<T>>;
+  readonly list: LinkedList<T>;
+  /** Built lazily, on the first position query. */
   ranks: Ranks<T> | undefined;
 }
 
 export class OrderedSet<T extends object> implements Iterable<T> {
-  /** The one item while there is no table. */
+  /** The single item, while there is no table. */
   #only: T | undefined;
-  /** Made for the second item, and kept until the set is empty. */
+  /** Created for the second item and kept until the set is empty. */
   #table: Table<T> | undefined;
 
   get size(): number {
-    return this.#table?.links.size ?? (this.#only === undefined ? 0 : 1);
+    return this.#table?.nodes.size ?? (this.#only === undefined ? 0 : 1);
   }
 
   has(item: T): boolean {
-    return this.#table?.links.has(item) ?? this.#only === item;
+    return this.#table?.nodes.has(item) ?? this.#only === item;
   }
 
   first(): T | undefined {
-    return this.#table === undefined ? this.#only : this.#table.chain.oldest;
+    return this.#table === undefined ? this.#only : this.#table.list.oldest;
   }
 
-  /** Adds it at the end, or right before another one that is there. */
+  /** Appends the item, or inserts it immediately before an existing one. */
   add(item: T, before?: T): void {
-    assert(!this.has(item) && (before === undefined || this.has(before)), "an item is added once");
+    assert(!this.has(item) && (before === undefined || this.has(before)), "the item must be new, and its successor must be in the set");
     if (this.size === 0) {
       this.#only = item;
       return;
     }
     this.#table ??= this.#tableOfOne(this.#only as T);
-    const { links, chain, ranks } = this.#table;
-    links.set(item, chain.add(item, before && links.get(before)));
+    const { nodes, list, ranks } = this.#table;
+    nodes.set(item, list.add(item, before && nodes.get(before)));
     if (ranks === undefined) return;
     if (before === undefined && ranks.isDense) ranks.add(item);
     else if (before === undefined || !ranks.addBefore(item, before)) this.#table.ranks = undefined;
   }
 
-  /** The item behind this one. */
+  /** Returns the item that follows this one. */
   after(item: T): T | undefined {
-    return this.#table?.links.get(item)?.newer?.item;
+    return this.#table?.nodes.get(item)?.newer?.item;
   }
 
   #tableOfOne(item: T): Table<T> {
-    const chain = new LinkedList<T>();
+    const list = new LinkedList<T>();
     this.#only = undefined;
-    return { links: new Map([[item, chain.add(item)]]), chain, ranks: undefined };
+    return { nodes: new Map([[item, list.add(item)]]), list, ranks: undefined };
   }
 
-  /** False when it was not there. Items may be removed during an iteration. */
+  /** Returns false if the item was not in the set. Safe to call during iteration. */
   remove(item: T): boolean {
     if (!this.has(item)) return false;
-    const link = this.#table?.links.get(item);
-    if (link !== undefined) this.#table?.chain.remove(link, true);
-    this.#table?.links.delete(item);
+    const node = this.#table?.nodes.get(item);
+    if (node !== undefined) this.#table?.list.remove(node, true);
+    this.#table?.nodes.delete(item);
     this.#table?.ranks?.remove(item);
-    if (this.#table?.links.size === 0) this.#table = undefined;
+    if (this.#table?.nodes.size === 0) this.#table = undefined;
     this.#only = undefined;
     return true;
   }
 
-  /** 1 for the first item. Undefined when it is not there. */
+  /** Returns the item's 1-based position, or undefined if it is not in the set. */
   position(item: T): number | undefined {
     if (!this.has(item)) return undefined;
     const table = this.#table;
-    if (table === undefined || table.chain.oldest === item) return 1;
-    if (table.ranks?.isDense !== true) table.ranks = new Ranks(table.chain);
+    if (table === undefined || table.list.oldest === item) return 1;
+    if (table.ranks?.isDense !== true) table.ranks = new Ranks(table.list);
     return table.ranks.of(item);
   }
 
-  /** Like an iteration, but begins with this item, which must be there. */
+  /** Iterates from this item, which must be in the set. */
   from(item: T): Iterable<T> {
-    assert(this.has(item), "an iteration begins with an item of the set");
-    return this.#table === undefined ? [item] : this.#table.chain.from(this.#table.links.get(item));
+    assert(this.has(item), "iteration must start at an item in the set");
+    return this.#table === undefined ? [item] : this.#table.list.from(this.#table.nodes.get(item));
   }
 
-  /** Gives the items in order. During an iteration, items may be removed but not added. */
+  /** Iterates in order. During iteration, items may be removed but not added. */
   [Symbol.iterator](): Iterator<T> {
-    if (this.#table !== undefined) return this.#table.chain[Symbol.iterator]();
+    if (this.#table !== undefined) return this.#table.list[Symbol.iterator]();
     return (this.#only === undefined ? [] : [this.#only]).values();
   }
 }

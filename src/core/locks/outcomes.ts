@@ -1,75 +1,79 @@
 /**
- * The outcome of an applied entry, for its proposer. Expected refusals are values here, never errors thrown. The records in an outcome are
- * the machine's own: read them in the same turn, before the next entry applies.
+ * The outcome of an applied entry, returned to its proposer. Expected rejections are values, never
+ * exceptions. An outcome refers to the machine's mutable records, so read it synchronously, before the next
+ * entry is applied.
  */
 import type { Claim, ClaimEndReason, ResourceDenial, Semaphore, Session, Token } from "./records.ts";
 import type { SettingFault, Settings } from "./settings.ts";
 
 export type Outcome =
-  /** The command needs no answer: time, the first command, a cancel, a version. */
+  /** The command has no result: `advance-time`, `found`, `cancel` or `raise-version`. */
   | { readonly kind: "done" }
-  /** No command is accepted before the cluster was founded. */
+  /** No other command is accepted before the cluster is bootstrapped. */
   | { readonly kind: "not-founded" }
   | { readonly kind: "session"; readonly session: Session; readonly created: boolean }
   | { readonly kind: "keep-alive"; readonly items: readonly KeepAliveOutcome[] }
   | { readonly kind: "session-closed"; readonly session: Session }
-  /** The session was created with other parameters, or another session has its ref. */
+  /** The session exists with different parameters, or another session has the same ref. */
   | { readonly kind: "session-conflict" }
   | SessionEnded
   | SessionUnknown
-  /** The claim is held, waits, or has ended with a refusal or a time-out. */
+  /** The claim is held, is waiting, or has ended with a rejection or a timeout. */
   | { readonly kind: "claim"; readonly claim: Claim }
-  /** The id stands for another claim, or for one too old to be remembered. */
+  /** The ID belongs to a different claim, or to one too old to be remembered. */
   | { readonly kind: "claim-conflict"; readonly forgotten: boolean }
-  /** The claim has ended without a lost hold: it was released or cancelled, for example. */
+  /** The claim ended without losing a hold, for example by release or cancellation. */
   | { readonly kind: "claim-ended"; readonly claim: Claim }
-  /** The claim was held, and the hold ended without a request of the client. */
+  /** The claim was held, and the hold ended without the client requesting it. */
   | { readonly kind: "claim-lost"; readonly claim: Claim; readonly reason: ClaimEndReason }
-  /** The claim has ended, by this release or before. */
+  /** The claim has ended, either through this release or earlier. */
   | { readonly kind: "released"; readonly claim: Claim }
-  /** There is no claim of this id, or it was forgotten. */
+  /** No claim has this ID, or the claim has been forgotten. */
   | { readonly kind: "claim-unknown" }
-  /** The owner has this lock already, in a mode that covers the one asked for. */
+  /** The owner already holds this lock in a mode that covers the requested one. */
   | { readonly kind: "already-held"; readonly claim: Claim }
-  /** The owner waits for something already: a thread of control waits for one thing at a time. */
+  /** The owner already has a waiting claim, and a thread can wait for only one at a time. */
   | { readonly kind: "already-waiting"; readonly claim: Claim }
-  /** A hold that an operator ends, now or later, or a wait that he has ended. */
+  /** An operator has revoked the claim: a wait ends immediately, a hold now or after a grace period. */
   | { readonly kind: "revoked"; readonly claim: Claim }
-  /** The held claim with the permits that it keeps. */
+  /** The held claim, with its remaining permits. */
   | { readonly kind: "shrunk"; readonly claim: Claim }
-  /** The claim waits, names no semaphore, or has fewer permits than it should keep. */
+  /** The claim is waiting, is not for a single semaphore, or holds fewer permits than it should keep. */
   | { readonly kind: "not-shrinkable"; readonly claim: Claim }
-  /** The note is as the claim wants it. */
+  /** The note now has the requested text. */
   | { readonly kind: "noted"; readonly claim: Claim }
-  /** The claim has changed since the caller looked. Nothing was written. */
+  /** The claim changed after the revision in `seen`. Nothing was written. */
   | { readonly kind: "note-conflict"; readonly claim: Claim }
-  /** The note is not the one that the write was to replace. Nothing was written. */
+  /** The current note does not match `replaces`. Nothing was written. */
   | { readonly kind: "note-changed"; readonly claim: Claim }
-  /** If the work is done already, nothing was reserved. */
+  /** If `isDone`, the work was already recorded and nothing was reserved. */
   | { readonly kind: "note-reserved"; readonly claim: Claim; readonly isDone: boolean }
   | { readonly kind: "notes-removed"; readonly count: number }
-  /** The claim does not hold such a lock alone, or it has several and the command names none. */
+  /** The claim does not hold the lock exclusively, or it holds several and the command did not select one. */
   | { readonly kind: "not-writable"; readonly claim: Claim }
   | ResourceDenial
   | { readonly kind: "semaphore"; readonly semaphore: Semaphore; readonly created: boolean }
   | { readonly kind: "semaphore-deleted"; readonly name: string }
   /** The semaphore has holders or waiters. */
   | { readonly kind: "in-use"; readonly semaphore: Semaphore }
-  /** The session was killed, now or earlier. `vouched` is the note of an operator who vouched that the client is gone. */
+  /**
+   * The session was killed, now or earlier. `vouched` is the reason given by an operator who asserted that
+   * the client has stopped.
+   */
   | { readonly kind: "session-killed"; readonly session: Session; readonly vouched?: string }
   | { readonly kind: "token"; readonly token: Token; readonly created: boolean }
-  /** Another token, of this name, has the same secret. */
+  /** The token called `name` already has the same secret. */
   | { readonly kind: "token-conflict"; readonly name: string }
   | { readonly kind: "token-deleted"; readonly name: string }
   | { readonly kind: "token-unknown"; readonly name: string }
   | { readonly kind: "keys-changed" }
-  /** One of the locks was not as the leader had seen it. Nothing was changed. */
+  /** One of the locks changed after the leader read it. Nothing was applied. */
   | { readonly kind: "keys-moved" }
   | { readonly kind: "settings"; readonly settings: Settings }
   | { readonly kind: "settings-refused"; readonly faults: readonly SettingFault[] }
   /** The claim belongs to another session. */
   | { readonly kind: "not-holder" }
-  /** `token`: the token whose own limit it is. Undefined for a limit of the whole cluster. */
+  /** `token` names the token whose limit was reached. Undefined for a cluster-wide limit. */
   | { readonly kind: "quota"; readonly limit: string; readonly max: number; readonly token?: string };
 
 export type SessionEnded = { readonly kind: "session-ended"; readonly session: Session };
@@ -77,7 +81,7 @@ export type SessionUnknown = { readonly kind: "session-unknown" };
 
 export type KeepAliveOutcome =
   | { readonly kind: "renewed"; readonly session: Session; readonly unseenEnds: readonly Claim[] }
-  /** `seen` names an answer that this session never got. Nothing was renewed. */
+  /** `seen` is newer than any response that this session received. Nothing was renewed. */
   | { readonly kind: "seen-ahead"; readonly lastRenewal: number }
   | SessionEnded
   | SessionUnknown;

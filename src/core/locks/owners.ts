@@ -1,25 +1,30 @@
 /**
- * Owners. A claim gives back nothing while its owner waits, so whoever waits for it waits for the owner, too.
+ * Claim owners. An owner releases nothing while it waits, so waiting for one of its holds also means waiting
+ * for whatever the owner waits for.
  *
- * In most sessions an owner is a thread of control. One that asks again for a lock it holds would wait for itself, and one that waits cannot
- * ask for anything, so both are refused at once. SEMANTICS §3 (`owner`).
+ * In most sessions, an owner is a thread. A thread that requests a lock it already holds would wait for
+ * itself, and a blocked thread cannot make another request, so both are rejected immediately. SEMANTICS §3
+ * (`owner`).
  *
- * A name is one owner of all that its programs have, and they wait side by side. Only permits that one of them took for itself, under an
- * `owner`, belong to that one. SEMANTICS §9.
+ * A named holder is the single owner of everything its processes hold, and those processes can wait
+ * concurrently. The exception is permits that a process acquired under its own `owner`, which belong to that
+ * process. SEMANTICS §9.
  *
- * This index of owners follows from the claims, and is never part of the state hash.
+ * The owner index is derived from the claims and is never part of the state hash.
  */
 import { assert } from "../../base/assert.ts";
 import type { AcquireCommand, ResourceRequest } from "./commands.ts";
 import type { Claim, Denial, LockState, Owner, Session } from "./records.ts";
 import { holdsIn } from "./resources.ts";
 
-/** No claim names such an owner. */
-const wholeName = "";
+/** Index key of the named holder as a whole. A claim's `owner` is never empty. */
+const namedHolderKey = "";
 
-/** The owner that holds the claim, or would hold it. Undefined for an owner of its own. */
+/**
+ * Returns the owner that holds the claim or would hold it. Returns undefined if the claim is its own owner.
+ */
 export function ownerOf({ session, terms, asked }: Claim): Owner | undefined {
-  return session.owners.get(keyOf(session, terms.owner, asked) ?? wholeName);
+  return session.owners.get(keyOf(session, terms.owner, asked) ?? namedHolderKey);
 }
 
 function keyOf(
@@ -28,26 +33,29 @@ function keyOf(
   asked: readonly ResourceRequest[],
 ): string | undefined {
   if (!isOneHolder) return owner;
-  return owner !== undefined && asked.every(({ kind }) => kind === "semaphore") ? owner : wholeName;
+  return owner !== undefined && asked.every(({ kind }) => kind === "semaphore") ? owner : namedHolderKey;
 }
 
-/** All owners who go on only when this claim no longer waits. */
+/** Returns the keys of all owners that are blocked while this claim waits. */
 function keysOfWait({ session, terms: { owner } }: Claim): readonly string[] {
   const own = owner === undefined ? [] : [owner];
-  return session.isOneHolder ? [...own, wholeName] : own;
+  return session.isOneHolder ? [...own, namedHolderKey] : own;
 }
 
-/** True when the owner of the hold gives it back only after that wait. */
+/** Returns true if the hold's owner will not release it until `waiting` stops waiting. */
 export function isWaitOf(waiting: Claim, { session, terms, asked }: Claim): boolean {
   const key = keyOf(session, terms.owner, asked);
   return waiting.session === session && key !== undefined && keysOfWait(waiting).includes(key);
 }
 
-/** Why the owner may not ask for these resources now. It may have several claims for permits of one semaphore. */
-export function ownerConflict(state: LockState, session: Session, asked: AcquireCommand): Denial | undefined {
-  const { owner: name, resources } = asked;
+/**
+ * Returns why the owner may not request these resources now, if there is a conflict. An owner may have
+ * several claims on one semaphore.
+ */
+export function ownerConflict(state: LockState, session: Session, command: AcquireCommand): Denial | undefined {
+  const { owner: name, resources } = command;
   if (name === undefined) return undefined;
-  // Looking a lock up unpacks its hold, and only then is the hold in the index. So the table comes first.
+  // Look up the locks first: a lookup unpacks the lock's hold, which only then appears in the owner index.
   const wanted = resources.map((request) => state.table.resource(request.name));
   const owner = session.owners.get(name);
   if (owner === undefined) return undefined;
@@ -63,24 +71,24 @@ export function ownerConflict(state: LockState, session: Session, asked: Acquire
   return undefined;
 }
 
-/** Files a claim that has begun to wait or to hold. */
+/** Adds a claim that has started waiting or holding to the owner index. */
 export function noteOwner(claim: Claim): void {
   const { session, state, terms, asked } = claim;
   if (state === "held") {
     const key = keyOf(session, terms.owner, asked);
-    if (key !== undefined) fileUnder(session, key).holds.add(claim);
+    if (key !== undefined) ensureOwner(session, key).holds.add(claim);
     return;
   }
   for (const key of keysOfWait(claim)) {
-    const { waits } = fileUnder(session, key);
-    assert(session.isOneHolder || waits.size === 0, "an owner waits for one thing at a time", {
+    const { waits } = ensureOwner(session, key);
+    assert(session.isOneHolder || waits.size === 0, "an owner must have at most one waiting claim", {
       claim: claim.id,
     });
     waits.add(claim);
   }
 }
 
-/** Removes a claim from the index. Call it while the claim still waits or holds. */
+/** Removes a claim from the owner index. Call while the claim is still waiting or held. */
 export function noteOwnerEnd(claim: Claim): void {
   const { session, terms, asked, state } = claim;
   if (state === "waiting") for (const key of keysOfWait(claim)) remove(session, key, "waits", claim);
@@ -88,7 +96,7 @@ export function noteOwnerEnd(claim: Claim): void {
   if (key !== undefined) remove(session, key, "holds", claim);
 }
 
-function fileUnder({ owners }: Session, key: string): Owner {
+function ensureOwner({ owners }: Session, key: string): Owner {
   const owner: Owner = owners.get(key) ?? { waits: new Set(), holds: new Set() };
   owners.set(key, owner);
   return owner;
@@ -101,49 +109,53 @@ function remove({ owners }: Session, key: string, kind: keyof Owner, claim: Clai
   if (owner.waits.size + owner.holds.size === 0) owners.delete(key);
 }
 
-// ---- names ---------------------------------------------------------------------------------------------------------
+// ---- named holders ----------------------------------------------------------------------------------------
 
-/** The oldest claim for which the owner of a hold waits. `owner`: as the hold names it. */
+/** Returns the oldest waiting claim of a hold's owner. `owner` is the hold's `owner` term. */
 export function waitOf({ owners, isOneHolder }: Session, owner: string | undefined): Claim | undefined {
-  const found = owners.get(owner ?? wholeName) ?? (isOneHolder ? owners.get(wholeName) : undefined);
+  const found = owners.get(owner ?? namedHolderKey) ?? (isOneHolder ? owners.get(namedHolderKey) : undefined);
   const [first] = found?.waits ?? [];
   return first;
 }
 
-/** What a name has already is not asked for again. The claim is the one by which it has all of this, or else some of it. */
+/**
+ * Denies a request for resources that the named holder already holds. The denial refers to the hold that
+ * covers the whole request, or else to one that covers part of it.
+ */
 export function heldByName(
   state: LockState,
   session: Session,
   { resources: asked }: AcquireCommand,
 ): Denial | undefined {
-  let some: Claim | undefined;
+  let partial: Claim | undefined;
   for (const request of asked) {
     const resource = state.table.resource(request.name);
     if (resource === undefined) continue;
     for (const hold of holdsIn(resource, session)) {
-      if (!isOfName(hold) || !hasPart(hold, request)) continue;
+      if (!isSharedByNamedHolder(hold) || !hasPart(hold, request)) continue;
       if (covers(hold, asked)) return { kind: "already-held", claimId: hold.id };
-      // Whoever is sent to a claim that names all of this takes it for all of this.
-      if (asked.some(({ name }) => hold.asked.every((had) => had.name !== name))) some ??= hold;
+      // Skip a hold that lists every requested name: the client would assume that it covers the whole
+      // request.
+      if (asked.some(({ name }) => hold.asked.every((had) => had.name !== name))) partial ??= hold;
     }
   }
-  return some && { kind: "already-held", claimId: some.id };
+  return partial && { kind: "already-held", claimId: partial.id };
 }
 
-/** True when all programs of the name have what this claim has. */
-function isOfName({ session, terms, asked }: Claim): boolean {
-  return session.isOneHolder && keyOf(session, terms.owner, asked) === wholeName;
+/** Returns true if the claim is shared by all processes of its named holder. */
+function isSharedByNamedHolder({ session, terms, asked }: Claim): boolean {
+  return session.isOneHolder && keyOf(session, terms.owner, asked) === namedHolderKey;
 }
 
-/** True when whoever waits for all of this has it by this claim of the same name. */
+/** Returns true if `claim` satisfies the whole request of another claim of the same named holder. */
 export function serves(claim: Claim, { session, asked }: Claim): boolean {
-  return session === claim.session && isOfName(claim) && covers(claim, asked);
+  return session === claim.session && isSharedByNamedHolder(claim) && covers(claim, asked);
 }
 
-/** The waits of a name that such a claim of it serves. */
+/** Returns the named holder's waiting claims that this claim satisfies. */
 export function servedBy(claim: Claim): ReadonlySet<Claim> {
   const served = new Set<Claim>();
-  const waits = claim.session.owners.get(wholeName)?.waits;
+  const waits = claim.session.owners.get(namedHolderKey)?.waits;
   if (!claim.session.isOneHolder || waits === undefined) return served;
   for (const { resource } of claim.resources) {
     if (resource.namedWaiters === 0) continue;

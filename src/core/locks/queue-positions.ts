@@ -1,22 +1,22 @@
 /**
- * Places in a queue, from 1 on, each found in logarithmic time. Every item has a slot, and a binary indexed tree counts the slots in use: node
- * i has the count of the last (i & -i) slots up to i.
+ * Computes 1-based queue positions in logarithmic time. Every item has a slot, and a Fenwick tree counts the
+ * occupied slots: node i covers the (i & -i) slots that end at i.
  */
 export class Ranks<T> {
   readonly #slots = new Map<T, number>();
-  /** Node 0 is not used. */
+  /** Node 0 is unused. */
   readonly #counts: number[] = [0];
 
   constructor(items: Iterable<T>) {
     for (const item of items) this.add(item);
   }
 
-  /** False when most slots are free: a new tree would be smaller. */
+  /** False if most slots are free, so that rebuilding would shrink the tree. */
   get isDense(): boolean {
     return this.#counts.length <= 64 + 2 * this.#slots.size;
   }
 
-  /** Adds an item at the end. */
+  /** Appends an item. */
   add(item: T): void {
     const slot = this.#counts.length;
     this.#slots.set(item, slot);
@@ -26,7 +26,10 @@ export class Ranks<T> {
     this.#counts.push(count);
   }
 
-  /** Adds an item right before another one. False, and nothing has changed, when there is no free slot. */
+  /**
+   * Inserts an item immediately before `next`. Returns false and changes nothing if there is no free slot
+   * there.
+   */
   addBefore(item: T, next: T): boolean {
     const slot = (this.#slots.get(next) ?? 0) - 1;
     if (slot < 1 || this.#countTo(slot) > this.#countTo(slot - 1)) return false;
@@ -42,7 +45,7 @@ export class Ranks<T> {
     this.#change(slot, -1);
   }
 
-  /** 0 when it is not there. */
+  /** Returns the item's position, or 0 if it is absent. */
   of(item: T): number {
     return this.#countTo(this.#slots.get(item) ?? 0);
   }

@@ -1,6 +1,7 @@
 /**
- * The shares of the tokens: how many sessions and claims each has, and whether it may have more. The counts change with the records, so an
- * entry never walks a list for them. Sessions of the first token and of callers without one belong to no share.
+ * Per-token usage and quotas for sessions, claims and notes. The counters are updated along with the records,
+ * so no entry has to scan for them. Sessions of the initial admin token and of anonymous callers are not
+ * counted against any token.
  */
 import { assert, present } from "../../base/assert.ts";
 import { noteBytes } from "./memory-usage.ts";
@@ -8,56 +9,66 @@ import type { Outcome } from "./outcomes.ts";
 import { type LockState, realmOf, type Share, type Token, tokenNameIn } from "./records.ts";
 import { limitsOf } from "./settings.ts";
 
-/** Adds `more`, which may be negative, to what a token has. */
+/** Adds `delta` to one of a token's usage counters. */
 export function countIn(
   state: LockState,
   realm: string | undefined,
-  what: "sessions" | "claims" | "noteBytes",
-  more: number,
+  counter: "sessions" | "claims" | "noteBytes",
+  delta: number,
 ): void {
   if (realm === undefined) return;
-  let share = state.shares.get(realm);
-  if (share === undefined) {
-    share = { realm, sessions: 0, claims: 0, noteBytes: 0 };
-    state.shares.set(realm, share);
+  let usage = state.shares.get(realm);
+  if (usage === undefined) {
+    usage = { realm, sessions: 0, claims: 0, noteBytes: 0 };
+    state.shares.set(realm, usage);
   }
-  share[what] += more;
-  assert(share[what] >= 0, "a token cannot have less than nothing", { realm, what });
-  if (share.sessions + share.claims + share.noteBytes === 0) state.shares.delete(realm);
+  usage[counter] += delta;
+  assert(usage[counter] >= 0, "a token's usage must not be negative", { realm, what: counter });
+  if (usage.sessions + usage.claims + usage.noteBytes === 0) state.shares.delete(realm);
 }
 
-/** The token of this realm. Undefined when it was deleted, even if there is a later one of its name. */
+/**
+ * Returns the token of this realm, or undefined if it was deleted, even if a later token has the same name.
+ */
 export function tokenOfRealm({ tokens }: Pick<LockState, "tokens">, realm: string): Token | undefined {
   const token = tokens.get(tokenNameIn(realm));
   return token !== undefined && realmOf(token) === realm ? token : undefined;
 }
 
-/** The refusal of one more session or claim. Undefined when the token may have it. */
+/**
+ * Returns the quota rejection for one more session or claim, or undefined if the token is below its limit.
+ */
 export function shareQuota(
   state: LockState,
   realm: string | undefined,
-  what: "sessions" | "claims",
+  counter: "sessions" | "claims",
 ): Extract<Outcome, { kind: "quota" }> | undefined {
   if (realm === undefined) return undefined;
-  const max = limitsOf(present(state.settings, "settings"), tokenOfRealm(state, realm))[what];
-  if ((state.shares.get(realm)?.[what] ?? 0) < max) return undefined;
-  return { kind: "quota", limit: `${what}Max`, max, token: tokenNameIn(realm) };
+  const max = limitsOf(present(state.settings, "settings"), tokenOfRealm(state, realm))[counter];
+  if ((state.shares.get(realm)?.[counter] ?? 0) < max) return undefined;
+  return { kind: "quota", limit: `${counter}Max`, max, token: tokenNameIn(realm) };
 }
 
-/** The refusal of `more` claims for the whole cluster. Barriers and notes count like claims, because they take the same memory. */
-export function claimsQuota(state: LockState, more: number): Extract<Outcome, { kind: "quota" }> | undefined {
+/**
+ * Returns the cluster-wide quota rejection for `added` more claims, if any. Barriers and notes count as
+ * claims, because they use as much memory.
+ */
+export function claimsQuota(state: LockState, added: number): Extract<Outcome, { kind: "quota" }> | undefined {
   const { claims: max } = present(state.settings, "settings");
   const count = state.heldCount + state.waitingCount + state.barriers.size + state.notes.size;
-  return count + more > max ? { kind: "quota", limit: "claims", max } : undefined;
+  return count + added > max ? { kind: "quota", limit: "claims", max } : undefined;
 }
 
-/** Throws InvariantError unless the shares are what the sessions, claims, barriers and notes say. Linear in all but the claims. */
+/**
+ * Throws InvariantError unless the usage counters match the sessions, claims, barriers and notes. Linear in
+ * the number of sessions, barriers and notes.
+ */
 export function checkShares({ sessions, barriers, notes, shares }: LockState): void {
   const counted = new Map<string, Omit<Share, "realm">>();
-  const add = (realm: string | undefined, what: keyof Omit<Share, "realm">, more: number): void => {
+  const add = (realm: string | undefined, counter: keyof Omit<Share, "realm">, delta: number): void => {
     if (realm === undefined) return;
-    const share = counted.get(realm) ?? { sessions: 0, claims: 0, noteBytes: 0 };
-    counted.set(realm, { ...share, [what]: share[what] + more });
+    const usage = counted.get(realm) ?? { sessions: 0, claims: 0, noteBytes: 0 };
+    counted.set(realm, { ...usage, [counter]: usage[counter] + delta });
   };
   for (const { realm, claims } of sessions.values()) {
     add(realm, "sessions", 1);
@@ -65,10 +76,10 @@ export function checkShares({ sessions, barriers, notes, shares }: LockState): v
   }
   for (const { realm } of [...barriers.values(), ...notes.values()]) add(realm, "claims", 1);
   for (const note of notes.values()) add(note.realm, "noteBytes", noteBytes(note));
-  assert(counted.size === shares.size, "every token that has something, and no other, has a share");
+  assert(counted.size === shares.size, "exactly the tokens in use must have usage counters");
   for (const [realm, { sessions, claims, noteBytes: bytes }] of counted) {
-    const share = shares.get(realm);
-    const isRight = share?.sessions === sessions && share.claims === claims && share.noteBytes === bytes;
-    assert(isRight, "the counts of a token are wrong", { realm });
+    const usage = shares.get(realm);
+    const isConsistent = usage?.sessions === sessions && usage.claims === claims && usage.noteBytes === bytes;
+    assert(isConsistent, "wrong usage counters for a token", { realm });
   }
 }

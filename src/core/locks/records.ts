@@ -1,6 +1,6 @@
 /**
- * The state of the lock machine: sessions, claims, locks. These are the only mutable records of this folder, and only `machine.ts` and the
- * files that it calls change them. Everything is reachable from `LockState`, and nothing else is state.
+ * The state of the lock machine: sessions, claims and resources. These are the only mutable records in this
+ * folder, and only `machine.ts` and its callees modify them. All state is reachable from `LockState`.
  */
 
 import type { ClaimTerms, LockMode, Metadata, ResourceRequest } from "./commands.ts";
@@ -9,10 +9,10 @@ import type { FreeSlots } from "./free-slots.ts";
 import type { OrderedSet } from "./ordered-set.ts";
 import type { Settings } from "./settings.ts";
 
-/** All ends but `closed` are unclean: the holds leave a lock-delay behind. */
+/** Every reason except `closed` is unclean: the session's holds leave a lock-delay. */
 export type SessionEndReason = "expired" | "closed" | "killed";
 
-/** A claim ends once (I4). */
+/** Why a claim ended. A claim ends only once (I4). */
 export type ClaimEndReason =
   | "refused"
   | "released"
@@ -27,61 +27,76 @@ export type ClaimEndReason =
   | "revoked"
   | "exceeds-capacity";
 
-/** Why a claim is not granted now. */
+/** Why a claim cannot be granted now. */
 export type BlockReason = "held" | "queue-ahead" | "lock-delay" | "hand-back" | "capacity" | "deadlock";
 
 export interface Session {
   readonly id: string;
   readonly ref: string;
-  /** This and the next five change only when the session of a name begins anew. */
+  /**
+   * This field and the next five change only for a named holder, when its session is reopened or its TTL is
+   * extended.
+   */
   ttlMs: number;
   askedTtlMs: number;
   lockDelayMs: number | undefined;
   label: string;
   metadata: Metadata;
   createdWallMs: number;
-  /** The realm of the token that opened it (`realmOf`). Undefined as in `OpenSessionCommand`. */
+  /** Realm of the token that opened the session (`realmOf`). Undefined as in `OpenSessionCommand`. */
   readonly realm: string | undefined;
-  /** Cluster time at which the session is due. It only moves to later, except that `kill-gone-session` sets it to the present. */
+  /**
+   * Cluster time at which the session expires. It only increases, except that `kill-gone-session` sets it to
+   * the current time.
+   */
   expiresAt: number;
-  /** Milliseconds that grace after fail-overs may still add. A keepalive refills them (SEMANTICS rule 6). */
+  /** Remaining budget for failover grace. A keepalive refills it (SEMANTICS rule 6). */
   graceLeftMs: number;
-  /** Revision of the last create or keepalive answer. Invariant: seen <= lastRenewal. */
+  /** Revision of the last open or keepalive response. Invariant: seen <= lastRenewal. */
   lastRenewal: number;
   seen: number;
   readonly claims: SessionClaims;
-  /** The owners of the busy claims (`SessionClaims.busy`), by a key that `owners.ts` gives. */
+  /** Owners of the busy claims (`SessionClaims.busy`), keyed as in `owners.ts`. */
   readonly owners: Map<string, Owner>;
-  /** True for the session of a name, from version 7 of the machine on. */
+  /** True for a named holder's session, from lock machine version 7 on. */
   isOneHolder: boolean;
   /**
-   * Holds that ended without a request of the session, the oldest end first. An end that the session has acknowledged moves to the remembered
-   * claims.
+   * Holds that ended without the session requesting it, oldest end first. Once the session acknowledges an
+   * end, the claim moves to the remembered claims.
    */
   unseenEnds: Claim[];
-  /** Highest revision of a forgotten claim. A client that polls from a lower revision has missed an end. */
+  /** Highest revision of any forgotten claim. A client that polls from a lower revision has missed an end. */
   forgottenRevision: number;
-  /** Highest n of a forgotten claim `<ref>_<n>`. An unknown id with this n or a lower one counts as used before. */
+  /**
+   * Highest n of any forgotten claim `<ref>_<n>`. An unknown ID with this or a lower n counts as already
+   * used.
+   */
   forgottenUpTo: number;
   end: SessionEnd | undefined;
 }
 
-/** A session without its claims. */
+/** A session's own fields, without its claims and derived indexes. */
 export interface SessionFacts extends Omit<Session, "claims" | "owners" | "isOneHolder" | "unseenEnds"> {}
 
 export interface SessionEnd {
   readonly reason: SessionEndReason;
-  /** The cluster time of the deadline if the session expired, else of the entry. */
+  /** Cluster time of the deadline if the session expired, and otherwise of the entry. */
   readonly at: number;
   readonly wallMs: number;
   readonly revision: number;
-  /** The operator's reason for a kill. Else empty. */
+  /** The operator's reason for a kill, and otherwise empty. */
   readonly note: string;
-  /** Set when the end took holds from a name, and whether somebody who says that name has acknowledged it. */
+  /**
+   * Set if a named holder lost holds when its session ended. Becomes `told` once one of its clients has
+   * acknowledged the loss.
+   */
   readonly lost?: "untold" | "told" | undefined;
 }
 
-/** A holder that gives back nothing while it waits (`owners.ts`). It follows from the claims, so snapshots leave it out. */
+/**
+ * A thread or named holder, which releases nothing while it waits (`owners.ts`). Derived from the claims, so
+ * snapshots omit it.
+ */
 export interface Owner {
   readonly waits: Set<Claim>;
   readonly holds: Set<Claim>;
@@ -90,46 +105,52 @@ export interface Owner {
 export interface Claim {
   readonly id: string;
   readonly session: Session;
-  /** The resources that it asked for. None for an id that was cancelled before its acquire came. */
+  /** The requested resources. Empty for a claim that was canceled before its acquire arrived. */
   readonly asked: readonly ResourceRequest[];
-  /** The same resources as records, in the same order. Empty once the claim has ended. */
+  /** The resource records for `asked`, in the same order. Empty once the claim has ended. */
   resources: readonly ClaimedResource[];
-  /** Set by the acquire. Only a key gets other terms while it is held (`keys.ts`). */
+  /** Set by the acquire. Only a Redis key's terms change while it is held (`keys.ts`). */
   terms: ClaimTerms;
-  /** The place in its queues, if it got that of an older claim: the revision of the claim that came there first. Only while it waits. */
+  /**
+   * Queue position inherited from a superseded claim, as the revision of the claim that first had it. Set
+   * only while waiting.
+   */
   turn: number | undefined;
   /** Revision and cluster time of the acquire. */
   readonly enqueuedRevision: number;
   readonly enqueuedAt: number;
-  /** Cluster time; undefined for a claim that never waited. Set before the claim joins a queue. */
+  /**
+   * Cluster time at which the wait times out, or undefined if the claim never waited. Set before the claim is
+   * enqueued.
+   */
   waitDeadline: number | undefined;
   state: "waiting" | "held" | "ended";
   /** Revision of the last change. */
   revision: number;
   grant: Grant | undefined;
   end: ClaimEnd | undefined;
-  /** Set while an operator ends the hold, until the session knows that it has ended. */
+  /** Set from an operator's revoke until the session has acknowledged the end. */
   revocation: Revocation | undefined;
 }
 
 export interface Revocation {
-  /** The cluster time at which the hold ends, if it does not end before. */
+  /** Cluster time at which the hold ends, unless it ends earlier. */
   readonly until: number;
   /** The operator's reason. */
   readonly note: string;
-  /** True: the operator vouches that there is no holder any more, so that no hand-back is needed. */
+  /** True if the operator asserts that the holder has stopped, so no hand-back is needed. */
   readonly isGone: boolean;
 }
 
 /**
- * Orders the live claims of a session, the oldest first. An entry brings one claim, or several keys: those are held at once, each with a
- * higher fence than the one before.
+ * Orders a session's live claims, oldest first. An entry creates either one claim or several Redis keys;
+ * those are granted immediately, with increasing fencing tokens.
  */
 export function compareAge(a: Claim, b: Claim): number {
   return a.enqueuedRevision - b.enqueuedRevision || (a.grant?.fence ?? 0) - (b.grant?.fence ?? 0);
 }
 
-/** The cluster time at which a claim's own wait or hold is over. Infinity when it has no limit. */
+/** Returns the cluster time at which the claim's wait or hold times out, or Infinity if it has no limit. */
 export function ownDeadline({ state, waitDeadline, grant, terms, revocation }: Claim): number {
   if (state === "waiting") return waitDeadline ?? Infinity;
   if (state !== "held" || grant === undefined) return Infinity;
@@ -137,30 +158,36 @@ export function ownDeadline({ state, waitDeadline, grant, terms, revocation }: C
   return revocation === undefined ? maxHoldEnd : Math.min(maxHoldEnd, revocation.until);
 }
 
-/** Orders waiting claims: whoever has the lower number is ahead. */
+/** Returns the claim's queue ordering key. A lower value is further ahead. */
 export function turnOf({ turn, enqueuedRevision }: Claim): number {
   return turn ?? enqueuedRevision;
 }
 
-/** Id and ref of the session of all keys. No request can name it: ids are longer, and refs are hexadecimal. */
+/**
+ * ID and ref of the session that holds all Redis keys. No request can refer to it, because session IDs are
+ * longer and refs are hexadecimal.
+ */
 export const keysSessionId = "_keys";
 
-/** The number of live sessions that clients have opened. */
+/** Returns the number of live sessions opened by clients. */
 export function countSessions({ sessions }: ReadableState): number {
   return sessions.size - (sessions.has(keysSessionId) ? 1 : 0);
 }
 
-/** True for a lock that is held for a client of Redis (`keys.ts`). */
+/** Returns true if the claim represents a Redis key (`keys.ts`). */
 export function isKey({ session }: Claim): boolean {
   return session.id === keysSessionId;
 }
 
-/** True for a sorted set of Redis clients. Its members come and go, so how long it has been there says nothing about any of them. */
+/**
+ * Returns true if the claim represents a Redis sorted set. Its members change over time, so its age says
+ * nothing about any of them.
+ */
 export function isSortedSet({ session, terms }: Pick<Claim, "session" | "terms">): boolean {
   return session.id === keysSessionId && terms.metadata[0]?.[0] === "members";
 }
 
-/** A claim without the records that it points to. */
+/** A claim's own fields, without references to other records. */
 export interface ClaimFacts extends Omit<Claim, "session" | "resources"> {}
 
 export interface Grant {
@@ -174,35 +201,40 @@ export interface ClaimEnd {
   readonly reason: ClaimEndReason;
   readonly at: number;
   readonly revision: number;
-  /** Why the claim was never granted. It is kept, so that the same acquire gets the same answer. */
+  /** Why the claim was never granted. Stored so that a retry gets the same response. */
   readonly refusal: Refusal | undefined;
-  /** Why the claim never came into any queue. */
+  /** Why the claim was never enqueued. */
   readonly denial?: Denial | undefined;
 }
 
-/** Why an acquire was refused before it could wait or hold. It names other claims by id, because they may be gone when the refusal is repeated. */
+/**
+ * Why an acquire was rejected before it could wait or hold. Refers to other claims by ID, because they may no
+ * longer exist when the acquire is retried.
+ */
 export type Denial =
   | { readonly kind: "already-held"; readonly claimId: string }
   | { readonly kind: "already-waiting"; readonly claimId: string }
   | ResourceDenial;
 
-/** Why a request does not fit the resource that it names. */
+/** Why a request is incompatible with its resource. */
 export type ResourceDenial =
-  /** The name is that of a resource of the other kind. */
+  /** The name belongs to a resource of the other kind. */
   | { readonly kind: "kind-mismatch"; readonly name: string; readonly is: Resource["kind"] }
   | { readonly kind: "semaphore-unknown"; readonly name: string }
-  /** The request wants more permits than the capacity, so it could never be granted. */
+  /** The request exceeds the capacity, so it could never be granted. */
   | { readonly kind: "exceeds-capacity"; readonly permits: number; readonly capacity: number }
   | { readonly kind: "capacity-conflict"; readonly name: string; readonly capacity: number };
 
-/** Why a claim is not granted, with copies of the claims in the way, because those go on changing. */
+/**
+ * Why a claim is not granted. Contains copies of the blocking claims, because the originals keep changing.
+ */
 export interface Refusal {
   readonly reason: BlockReason;
   readonly blockedBy: readonly Blocker[];
   readonly queueLength: number;
-  /** The resource that is not free. Undefined for a claim that asks for one only. */
+  /** The unavailable resource. Undefined for a single-resource claim. */
   readonly name?: string | undefined;
-  /** Cluster time at which enough barriers are over for this claim. */
+  /** Cluster time at which enough barriers will have expired for this claim. */
   readonly availableAt: number | undefined;
 }
 
@@ -213,11 +245,14 @@ export interface Blocker {
   readonly owner: string | undefined;
   readonly heldAt: number | undefined;
   readonly metadata: Metadata;
-  /** What it has or waits for. Set in a circle, where each has something else. */
+  /**
+   * The resource that the blocker holds or waits for. Set in a wait-for cycle, where it differs between
+   * blockers.
+   */
   readonly name?: string | undefined;
 }
 
-/** A resource, and the part of it that a claim has or wants. */
+/** A resource, and the part of it that a claim holds or requests. */
 export type ClaimedResource = ClaimedLock | ClaimedPermits;
 
 interface ClaimedLock {
@@ -228,167 +263,211 @@ interface ClaimedLock {
 export interface ClaimedPermits {
   readonly resource: Semaphore;
   readonly mode: "permits";
-  /** Permits that were asked for, at least 1. */
+  /** Number of permits requested, at least 1. */
   readonly permits: number;
-  /** Permits that the claim still has: 1 <= kept <= permits. */
+  /** Number of permits that the claim still holds: 1 <= kept <= permits. */
   kept: number;
-  /** The numbers of these permits, in order; none while the claim waits. Undefined for a claim that did not ask for them. */
+  /**
+   * Slot numbers of the permits, ascending. Empty while the claim waits, and undefined if it did not request
+   * slots.
+   */
   slots: readonly number[] | undefined;
 }
 
-/** A name has a resource while it is held, waited for, or kept back by a barrier, and while a semaphore is set for it. */
+/**
+ * A resource exists while it has a holder, waiter or barrier. A persistent semaphore exists until it is
+ * deleted.
+ */
 export type Resource = Lock | Semaphore;
 
-/** Resources that an entry has changed. Nothing is granted from them until everything that ends in the same step has ended. */
+/**
+ * Resources that an entry has changed. Grants on them are deferred until everything that ends in the same
+ * step has ended.
+ */
 export type Touched = Set<Resource>;
 
 interface ResourceState {
   readonly name: string;
   readonly holders: OrderedSet<Claim>;
   readonly queue: OrderedSet<Claim>;
-  /** The claims in the queue that wait for more than this resource. */
+  /** Number of multi-resource claims in the queue. */
   severalWaiters: number;
-  /** The claims in the queue that are of a name. Other programs of that name may wait for other resources. */
+  /**
+   * Number of queued claims that belong to named holders, whose other processes may wait for other resources.
+   */
   namedWaiters: number;
-  /** Its holders by session, in order. Undefined until somebody asks for them (`holdsIn`). */
+  /** Holders by session, in grant order. Built lazily by `holdsIn`. */
   holdersOf: Map<Session, OrderedSet<Claim>> | undefined;
-  /** The barriers of ended holds, in the order of the ends of these holds. */
+  /** Barriers left by ended holds, in the order in which the holds ended. */
   barriers: Barriers;
   revision: number;
 }
 
-/** Idle locks are deleted. I1: one exclusive holder, or shared ones only. */
+/** A lock, deleted when idle. I1: it has either one exclusive holder or only shared holders. */
 export interface Lock extends ResourceState {
   readonly kind: "lock";
-  /** The mode of its holders. Undefined when there are none. */
+  /** Mode of the current holders, or undefined if there are none. */
   mode: LockMode | undefined;
-  /** Exclusive claims in its queue. */
+  /** Number of exclusive claims in the queue. */
   exclusiveWaiters: number;
-  /** The first of them, once somebody has looked for it. */
+  /** The first exclusive waiter, cached lazily. */
   firstExclusive: Claim | undefined;
-  /** The first waiter that was not passed (`next-claims.ts`). Undefined when there is none. */
+  /** The first waiter that has not been skipped (`next-claims.ts`), if any. */
   firstUnpassed: Claim | undefined;
-  /** The highest fence granted in each mode since the lock was last idle; 0 is none. */
+  /** Highest fencing token granted in each mode since the lock was last idle, or 0 if none. */
   exclusiveMark: number;
   sharedMark: number;
 }
 
-/** A waiter with the number of its turn, which it loses when it no longer waits. */
+/** A waiter and its queue ordering key, which is copied because the claim loses it when it stops waiting. */
 export interface Awake {
   readonly turn: number;
   readonly claim: Claim;
 }
 
-/** The facts of a lock that cannot be computed from its claims. */
+/** The fields of a lock that cannot be derived from its claims. */
 export type LockMarks = Pick<Lock, "revision" | "exclusiveMark" | "sharedMark">;
 
-/** Deleted when idle, unless it was set. I2: held + cooling <= capacity, except after a decrease. */
+/**
+ * A semaphore, deleted when idle unless `isSet`. I2: held + cooling <= capacity, except after the capacity
+ * was reduced.
+ */
 export interface Semaphore extends ResourceState {
   readonly kind: "semaphore";
   capacity: number;
-  /** True when an operator has set the capacity. Then the semaphore stays until it is deleted. */
+  /** True if an operator has set the capacity. The semaphore then persists until it is deleted. */
   isSet: boolean;
-  /** Permits of its holders. */
+  /** Permits held by live claims. */
   held: number;
-  /** Permits of its barriers. */
+  /** Permits withheld by barriers. */
   cooling: number;
-  /** Undefined until somebody asks for numbers. */
+  /** Built lazily, when a claim first requests slots. */
   freeSlots: FreeSlots | undefined;
 }
 
-/** Left by an unclean end: the resources are not granted until both times have passed, because the holder may still act on its hold. */
+/**
+ * Left by a hold that ended uncleanly. Its resources are not granted until both times have passed, because
+ * the old holder may still act on them.
+ */
 export interface Barrier {
-  /** Fence of the hold that ended. */
+  /** Fencing token of the ended hold. */
   readonly fence: number;
   readonly resources: readonly ClaimedResource[];
-  /** Cluster time at which the lock-delay is over (Chubby §2.4). */
+  /** Cluster time at which the lock-delay ends (Chubby §2.4). */
   readonly delayUntil: number;
-  /** Cluster time at which the session's lease, as it stood at the end, is over. 0 without a hand-back, and once the end is acknowledged. */
+  /**
+   * The session's lease expiry as of when the hold ended, in cluster time. 0 if there is no hand-back or the
+   * end has been acknowledged.
+   */
   handBackUntil: number;
-  /** The realm of the session that had the hold. */
+  /** Realm of the session that held the resources. */
   readonly realm: string | undefined;
-  /** The claim that had the hold, and its session, to find them quickly. Images keep them only if `isClaimStored`. */
+  /** The ended claim and its session, for fast lookup. Images include them only if `isClaimStored`. */
   readonly claimId?: string;
   readonly session?: Session;
-  /** True for the hand-back of a named holder. Decided when the barrier is raised, so that all members write the same image. */
+  /**
+   * True for a named holder's hand-back. Fixed when the barrier is raised, so that all members write the same
+   * image.
+   */
   readonly isClaimStored?: boolean;
 }
 
 export interface Barriers extends ReadonlySet<Barrier> {
-  /** The same barriers, sorted by the time at which each is over. Cached, because thousands of refusals may need it. */
+  /** The same barriers, sorted by expiry time. Cached, because thousands of rejections may need it. */
   byEnd?: readonly Barrier[] | undefined;
 }
 
-/** A change of a claim. Clients that wait for the claim are told. */
+/** A state change of a claim, used to notify the clients that are polling it. */
 export interface ClaimChange {
   readonly claim: Claim;
   readonly state: Claim["state"];
-  /** Present when an operator takes the hold back: its holder has so much time left. */
+  /** Present if an operator revoked the hold: the remaining grace period. */
   readonly leftMs?: number;
-  /** Present when the holder has written the note of this lock. */
+  /** Present if the holder wrote this lock's note. */
   readonly noted?: { readonly name: string; readonly text: string };
 }
 
 /**
- * The claims and resources, for the rules to find and change. A record that it gives is valid until the entry has applied. The table
- * decides how a million of them fit into memory.
+ * Mutable access to claims and resources, for command handlers. A returned record is valid until the current
+ * entry has been applied. The implementation decides how to fit a million of them in memory.
  */
 export interface Table {
-  /** A claim that is live, remembered, or ended and not acknowledged. */
+  /** Returns a claim that is live, remembered, or ended but unacknowledged. */
   claim(id: string): Claim | undefined;
   resource(name: string): Resource | undefined;
-  /** Adds a claim, to its session as well, or a resource. False, and nothing has changed, when its id or name is taken. */
+  /**
+   * Adds a resource, or adds a claim to the table and its session. Returns false if the name or ID already
+   * exists.
+   */
   add(record: Claim | Resource): boolean;
-  /** Removes a resource that is idle, or a claim that need not be remembered. */
+  /** Removes an idle resource, or a claim that need not be remembered. */
   drop(record: Claim | Resource): void;
   createSessionClaims(): SessionClaims;
-  /** All live claims of a session, the oldest first, each as a record that may change. */
+  /** Returns all live claims of a session as mutable records, oldest first. */
   claimsOf(session: Session): readonly Claim[];
-  /** Takes an ended claim from the live ones of its session. It is still found by its id. */
+  /** Removes an ended claim from its session's live claims. It can still be found by ID. */
   end(claim: Claim): void;
-  /** Keeps an ended claim as the newest of its session and of all. It never changes again. */
+  /**
+   * Appends an ended claim to the remembered claims of its session and of the cluster. It is immutable from
+   * then on.
+   */
   remember(claim: Claim): void;
   /**
-   * Forgets the remembered claim that ended first, of one session or of all, when there are more than `max`. A claim of several resources
-   * counts once for each.
+   * Forgets the oldest remembered claim, of one session or of all sessions, if there are more than `max`. A
+   * multi-resource claim counts once per resource.
    */
   forgetOldest(max: number, session?: Session): Forgotten | undefined;
-  /** Saves memory. Call it between two entries, when no record is in use. `revision` is that of the last applied entry. */
+  /**
+   * Compacts memory. Call between entries, when no record is in use. `revision` is the index of the last
+   * applied entry.
+   */
   tidy(revision: number): void;
 }
 
 export interface Forgotten extends Pick<Claim, "id" | "session" | "revision"> {}
 
-/** Claims or resources, to be read. Reading changes nothing. Some records are copies, which do not change later. */
+/**
+ * Read-only view of claims or resources. Some records are returned as copies, which do not reflect later
+ * changes.
+ */
 export interface Records<V> {
   readonly size: number;
   get(key: string): V | undefined;
-  /** The records that are not copies. Among them are all claims that wait or have a deadline of their own, and all semaphores. */
+  /**
+   * Returns the unpacked records, which are not copies. They include all semaphores and all claims that wait
+   * or have their own deadline.
+   */
   busy(): Iterable<V>;
-  /** In no particular order. Leaves out a key for which `isWanted` is false, and does not copy its record. */
+  /**
+   * Returns all records in no particular order. Keys for which `isWanted` is false are skipped without
+   * copying their records.
+   */
   values(isWanted?: (key: string) => boolean): Iterable<V>;
 }
 
-/** The claims of one session, to be read. */
+/** Read-only view of one session's claims. */
 export interface SessionClaims {
-  /** The number of live ones. */
+  /** Number of live claims. */
   readonly size: number;
-  /** The busy ones, as in `Records`, the oldest first. */
+  /** Returns the unpacked claims (see `Records.busy`), oldest first. */
   busy(): readonly Claim[];
-  /** Live claims that changed after a revision, the oldest first. Nothing may change them meanwhile. */
+  /**
+   * Returns the live claims that changed after a revision, oldest first. They must not be modified during
+   * iteration.
+   */
   values(since?: number): Iterable<Claim>;
-  /** Remembered claims that ended after a revision, the oldest end first. */
+  /** Returns the remembered claims that ended after a revision, oldest end first. */
   ended(since?: number): Iterable<Claim>;
 }
 
 interface Remembered {
   readonly size: number;
   ids(): Iterable<string>;
-  /** The claim that had this fence. */
+  /** Returns the claim that was granted with this fencing token. */
   withFence(fence: number): Claim | undefined;
 }
 
-/** Selects at most `count` claims, of resources whose names are wanted. */
+/** Selects at most `count` claims whose resource names pass `isWanted`. */
 export interface Wanted {
   readonly count: number;
   readonly isWanted: (name: string) => boolean;
@@ -396,155 +475,176 @@ export interface Wanted {
 
 export interface Token {
   readonly name: string;
-  /** SHA-256 of the secret, as hexadecimal digits. No two tokens have the same. */
+  /** Hex SHA-256 of the secret. Unique among tokens. */
   readonly hash: string;
-  /** Each pair is a name, a prefix that ends with `/`, or `*` for all names; and the role that the token has there. */
+  /** Pairs of a name pattern (a name, a prefix ending in `/`, or `*`) and the token's role on it. */
   readonly grants: Metadata;
   readonly expiresWallMs: number | undefined;
-  /** Its own limits, as in `SetTokenCommand`. */
+  /** Per-token limits, as in `SetTokenCommand`. */
   readonly sessionsMax?: number | undefined;
   readonly claimsMax?: number | undefined;
-  /** The previous secret. Programs that have it may use it until `untilWallMs`. */
+  /** The previous secret, which clients may keep using until `untilWallMs`. */
   readonly oldSecret?: { readonly hash: string; readonly untilWallMs: number } | undefined;
   readonly createdWallMs: number;
   readonly revision: number;
 }
 
-/** The realm tells a token from later ones of the same name, because it includes the time at which the token was made. */
+/**
+ * Returns the token's realm. It includes the creation time, which distinguishes the token from later ones
+ * with the same name.
+ */
 export function realmOf({ name, createdWallMs }: Pick<Token, "name" | "createdWallMs">): string {
   return `${name} ${createdWallMs}`;
 }
 
-/** The name in a realm. Names of tokens have no spaces. */
+/** Returns the token name in a realm. Token names contain no spaces. */
 export function tokenNameIn(realm: string): string {
   return realm.slice(0, realm.indexOf(" "));
 }
 
-/** The number of sessions and claims that one token has. */
+/** Usage counters of one token. */
 export interface Share {
   readonly realm: string;
-  /** Live sessions. */
+  /** Number of live sessions. */
   sessions: number;
-  /** Their live claims, the barriers of ended ones, and the notes of locks, as the setting `claims` counts them. */
+  /** Number of live claims, barriers and notes, counted as for the `claims` setting. */
   claims: number;
-  /** The approximate memory of the notes that it wrote last (`noteBytes`). */
+  /** Approximate memory of the notes that the token wrote last (`noteBytes`). */
   noteBytes: number;
 }
 
-/** A small text that stays with a lock when nobody holds it (`lock-notes.ts`). */
+/** A short string attached to a lock, which persists while the lock is not held (`lock-notes.ts`). */
 export interface LockNote {
-  /** The name of the lock. */
+  /** Lock name. */
   readonly name: string;
-  /** Empty in a record that exists only for its `keys` or its reservation. */
+  /** Empty if the record exists only for its `keys` or its reservation. */
   readonly text: string;
-  /** Fence of the hold that wrote it. */
+  /** Fencing token of the hold that wrote the note. */
   readonly fence: number;
   readonly wallMs: number;
-  /** The realm of the session that wrote or reserved it last. Its token pays for the note. */
+  /** Realm of the session that last wrote or reserved the note. Its token is charged for it. */
   readonly realm: string | undefined;
-  /** The `--once` keys that have succeeded (`once-keys.ts`). Undefined if there are none. */
+  /** Keys of the completed `--once` jobs (`once-keys.ts`), or undefined if there are none. */
   readonly keys?: string | undefined;
-  /** Until the current hold ends: the length of a text that can be written, as a key too, whatever the limits are by then. */
+  /**
+   * Reserved length: until the current hold ends, a note of this length can be written, including as a key,
+   * regardless of quotas.
+   */
   readonly reserved?: number | undefined;
-  /** True if the text was written under a reservation and not as a key: it reports progress, and is not remembered as a key. */
+  /**
+   * True if the note was written under a reservation and not as a key. It then reports progress and is never
+   * recorded as a key.
+   */
   readonly isProgress?: boolean | undefined;
 }
 
 export interface LockState {
-  /** The version of the rules by which entries apply. All members agree on it, also those that know later ones (`newestVersion`). */
+  /**
+   * The lock machine version under which entries are applied. All members agree on it, even those that
+   * support later versions (`newestVersion`).
+   */
   version: number;
-  /** Undefined until the `found` command has applied. */
+  /** Undefined until the `found` command has been applied. */
   settings: Settings | undefined;
   clusterId: string;
-  /** The last fence given out. */
+  /** The last fencing token issued. */
   fence: number;
-  /** Cluster time, milliseconds. */
+  /** Cluster time, in milliseconds. */
   now: number;
-  /** Cluster time of the entry that opened the term. Grace counts from there. Before version 3, a configuration also set it. */
+  /**
+   * Cluster time of the entry that started the term, from which failover grace counts. Before version 3, a
+   * configuration entry also set it.
+   */
   termStart: number;
   wallMs: number;
   /** Index of the last applied entry. */
   revision: number;
   readonly sessions: Map<string, Session>;
-  /** Ended sessions, by id. */
+  /** Ended sessions, by ID. */
   readonly tombstones: Map<string, Session>;
-  /** The same sessions in the order of their ends. */
+  /** The ended sessions, in the order in which they ended. */
   readonly ended: OrderedSet<Session>;
   /** Live and ended sessions by ref. */
   readonly sessionsByRef: Map<string, Session>;
-  /** All claims, locks and semaphores, for the entry that applies. Other code reads `claims` and `resources`. */
+  /**
+   * Mutable access to all claims and resources, for the entry being applied. Other code reads `claims` and
+   * `resources`.
+   */
   readonly table: Table;
-  /** Live and remembered claims, by id. */
+  /** Live and remembered claims, by ID. */
   readonly claims: Records<Claim>;
-  /** Packed holds, which were left alone for a while. They are given as copies. */
+  /** Holds that were packed after being idle. Returned as copies. */
   readonly idleHolds: { oldest(wanted: Wanted): readonly Claim[] };
-  /** Locks and semaphores share one space of names. */
+  /** Locks and semaphores, which share one namespace. */
   readonly resources: Records<Resource>;
-  /** How many ended claims are remembered, and their ids, the oldest end first. */
+  /** The count and IDs of the remembered claims, oldest end first. */
   readonly remembered: Remembered;
-  /** Resources that may let more waiters in than at the last look (`next-claims.ts`). Empty between entries. */
+  /**
+   * Resources that may have unblocked waiters since they were last checked (`next-claims.ts`). Empty between
+   * entries.
+   */
   readonly eased: Set<Resource>;
-  /** Waiters that were passed and must be looked at again, in the order of their turns. Empty between entries. */
+  /** Skipped waiters that must be checked again, in queue order. Empty between entries. */
   awake: Awake[];
-  /** Resources in which this entry has handled everything that was due, and their waiters. */
+  /** Resources and waiters whose due deadlines the current entry has already processed. */
   readonly settled: Set<Resource | Claim>;
-  /** The holds that operators have begun to end, by session (`revoked.ts`). */
+  /** Revoked holds in their grace period, by session (`revoked.ts`). */
   readonly revoked: Map<Session, Set<Claim>>;
-  /** By the fence of the hold that ended. */
+  /** Barriers, by the fencing token of the ended hold. */
   readonly barriers: Map<number, Barrier>;
-  /** By the name of the lock, in the order in which the locks got notes. */
+  /** Notes by lock name, in the order in which they were created. */
   readonly notes: Map<string, LockNote>;
-  /** By name. Replaced as a whole when one of them changes. */
+  /** Tokens by name. The map is replaced whenever a token changes. */
   tokens: ReadonlyMap<string, Token>;
   /**
-   * By realm. They follow from the sessions, claims, barriers and notes, so snapshots leave them out. A token without any of these is not in
-   * it.
+   * Token usage by realm; tokens with no usage are absent. Derived from the sessions, claims, barriers and
+   * notes, so snapshots omit it.
    */
   readonly shares: Map<string, Share>;
   semaphoreCount: number;
-  /** The number of semaphores that stay until they are deleted. */
+  /** Number of persistent semaphores. */
   setSemaphores: number;
   readonly deadlines: DeadlineQueue;
-  /** The number of live sessions for each ttl. The shortest ttl decides how often time is logged. */
+  /** Number of live sessions per TTL. The shortest TTL determines how often cluster time is logged. */
   readonly ttlCounts: Map<number, number>;
   heldCount: number;
   waitingCount: number;
   /**
-   * The length of all texts (`memory-usage.ts`) of live sessions and live claims, in UTF-16 code units. It follows from the records, so snapshots
-   * leave it out.
+   * Total length of the strings of live sessions and claims, in UTF-16 code units (`memory-usage.ts`).
+   * Derived from the records, so snapshots omit it.
    */
   textLength: number;
-  /** The approximate memory of all notes (`noteBytes`). It follows from the notes, so snapshots leave it out. */
+  /** Approximate memory of all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */
   noteBytes: number;
-  /** The changes of claims by the last entry. */
+  /** The claim changes made by the last entry. */
   changes: ClaimChange[];
-  /** How many claims the due deadlines of this entry may still touch. */
+  /** Remaining work budget: how many more claims the current entry's due deadlines may affect. */
   budgetLeft: number;
 }
 
-/** The state without its table, for readers: they cannot change it. */
+/** Read-only view of the state, without the mutable table. */
 export type ReadableState = Readonly<Omit<LockState, "table">>;
 
-/** Every record of a claim is made here: an engine reads records of one shape faster. */
+/** Creates a claim record. All claims are created here so that they share one hidden class in V8. */
 export function createClaim(
   session: Session,
-  facts: ClaimFacts,
+  fields: ClaimFacts,
   resources: readonly ClaimedResource[],
 ): Claim {
   return {
-    id: facts.id,
+    id: fields.id,
     session,
-    asked: facts.asked,
+    asked: fields.asked,
     resources,
-    terms: facts.terms,
-    turn: facts.turn,
-    enqueuedRevision: facts.enqueuedRevision,
-    enqueuedAt: facts.enqueuedAt,
-    waitDeadline: facts.waitDeadline,
-    state: facts.state,
-    revision: facts.revision,
-    grant: facts.grant,
-    end: facts.end,
-    revocation: facts.revocation,
+    terms: fields.terms,
+    turn: fields.turn,
+    enqueuedRevision: fields.enqueuedRevision,
+    enqueuedAt: fields.enqueuedAt,
+    waitDeadline: fields.waitDeadline,
+    state: fields.state,
+    revision: fields.revision,
+    grant: fields.grant,
+    end: fields.end,
+    revocation: fields.revocation,
   };
 }

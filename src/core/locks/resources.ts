@@ -1,6 +1,7 @@
 /**
- * Locks and semaphores: their queues and holders, and the rules that decide which claim is next. First come, first served: no newcomer
- * passes the queue, and a shared claim passes only shared ones. SEMANTICS §3–5.
+ * Locks and semaphores: their queues, their holders, and the rules that decide which claim is granted next.
+ * Queues are FIFO: a new claim never overtakes the queue, and a shared claim overtakes only other shared
+ * claims. SEMANTICS §3–5.
  */
 import { present } from "../../base/assert.ts";
 import { barrierBlock, barrierMode, freePermits, noBarriers } from "./barriers.ts";
@@ -20,10 +21,10 @@ import {
   turnOf,
 } from "./records.ts";
 
-/** A refusal names at most this many claims in the way. */
+/** Maximum number of blocking claims listed in a rejection. */
 const blockersMax = 8;
-/** The search for them looks at this many waiting claims at most. */
-const blockersLooked = 100;
+/** Maximum number of waiters scanned to find the blocking claims. */
+const blockersScanMax = 100;
 
 export function createSemaphore(state: LockState, name: string, capacity: number): Semaphore {
   const semaphore: Semaphore = {
@@ -53,7 +54,7 @@ export function createLock(state: LockState, name: string): Lock {
   return lock;
 }
 
-/** A new record of a lock without a holder. It is in no table yet. */
+/** Creates a lock record without holders, and does not add it to the table. */
 export function lockRecord(name: string, { revision, exclusiveMark, sharedMark }: LockMarks): Lock {
   return {
     kind: "lock",
@@ -74,7 +75,7 @@ export function lockRecord(name: string, { revision, exclusiveMark, sharedMark }
   };
 }
 
-/** True when the claim holds only locks, and these have no other holder, no waiter and no barrier. */
+/** Returns true if the claim holds only locks that have no other holder, no waiter and no barrier. */
 export function isAlone({ resources, state }: Claim): boolean {
   if (state !== "held") return false;
   for (const { resource } of resources) {
@@ -84,26 +85,32 @@ export function isAlone({ resources, state }: Claim): boolean {
   return true;
 }
 
-/** True for a lock whose holder `isAlone`. Hashes and snapshots include such a lock in the record of the claim. */
+/**
+ * Returns true for a lock whose holder satisfies `isUncontendedHold`. Hashes and snapshots embed such a lock
+ * in its holder's record.
+ */
 export function isWithHolder(resource: Resource): boolean {
   const holder = resource.holders.first();
   return holder !== undefined && isAlone(holder);
 }
 
 /**
- * Deletes an idle resource. Its later fences are still higher, because one counter gives the fences of all names. A set semaphore
- * stays.
+ * Deletes a resource if it is idle, unless it is a persistent semaphore. Fencing tokens for the name still
+ * increase afterwards, because all names share one counter.
  */
 export function dropIfIdle(state: LockState, resource: Resource): void {
   const isUsed = resource.holders.size > 0 || resource.queue.size > 0 || resource.barriers.size > 0;
   if (isUsed || (resource.kind === "semaphore" && resource.isSet)) return;
-  // The name may have another record by now.
+  // The name may already refer to a new record.
   if (state.table.resource(resource.name) !== resource) return;
   state.table.drop(resource);
   if (resource.kind === "semaphore") state.semaphoreCount--;
 }
 
-/** The part of the resource that a claim has or wants. Undefined when the claim does not name it. */
+/**
+ * Returns the part of the resource that the claim holds or requests, or undefined if the claim does not
+ * include it.
+ */
 export function standingOf(claim: Claim, resource: Resource): ClaimedResource | undefined {
   return claim.resources.find((claimed) => claimed.resource === resource);
 }
@@ -112,9 +119,9 @@ export function isExclusive(claim: Claim, resource: Resource): boolean {
   return standingOf(claim, resource)?.mode === "exclusive";
 }
 
-// ---- places --------------------------------------------------------------------------------------------------------
+// ---- queues and holders -----------------------------------------------------------------------------------
 
-/** At the end, or right before another waiting claim. */
+/** Adds a claim to the resource's queue, at the tail or immediately before another waiter. */
 export function joinQueue(claim: Claim, claimed: ClaimedResource, before?: Claim): void {
   claimed.resource.queue.add(claim, before);
   if (claim.resources.length > 1) claimed.resource.severalWaiters++;
@@ -126,7 +133,7 @@ export function joinQueue(claim: Claim, claimed: ClaimedResource, before?: Claim
   if (before !== undefined) claimed.resource.firstExclusive = undefined;
 }
 
-/** False when it was not there. */
+/** Removes a claim from the resource's queue. Returns false if it was not queued. */
 export function leaveQueue(claim: Claim, claimed: ClaimedResource): boolean {
   if (claim.resources.length > 1) claimed.resource.severalWaiters--;
   if (claim.session.isOneHolder) claimed.resource.namedWaiters--;
@@ -138,7 +145,7 @@ export function leaveQueue(claim: Claim, claimed: ClaimedResource): boolean {
   return claimed.resource.queue.remove(claim);
 }
 
-/** Lets the first waiter that was not passed be the one behind this claim, if it is this claim. */
+/** Advances `firstUnpassed` to the next waiter if it points at this claim. */
 export function passFirst(lock: Lock, claim: Claim): void {
   if (lock.firstUnpassed === claim) lock.firstUnpassed = lock.queue.after(claim);
 }
@@ -146,47 +153,47 @@ export function passFirst(lock: Lock, claim: Claim): void {
 export function joinHolders(claim: Claim, claimed: ClaimedResource): void {
   const { holders, holdersOf } = claimed.resource;
   holders.add(claim);
-  if (holdersOf !== undefined) fileHolder(holdersOf, claim);
+  if (holdersOf !== undefined) indexHolder(holdersOf, claim);
   if (claimed.mode === "permits") claimed.resource.held += claimed.kept;
   else claimed.resource.mode = claimed.mode;
 }
 
-/** False when it was not there. */
+/** Removes a claim from the resource's holders. Returns false if it was not a holder. */
 export function leaveHolders(claim: Claim, claimed: ClaimedResource): boolean {
   const { holders, holdersOf } = claimed.resource;
   const removed = holders.remove(claim);
-  const own = holdersOf?.get(claim.session);
-  own?.remove(claim);
-  if (own?.size === 0) holdersOf?.delete(claim.session);
+  const sessionHolds = holdersOf?.get(claim.session);
+  sessionHolds?.remove(claim);
+  if (sessionHolds?.size === 0) holdersOf?.delete(claim.session);
   if (claimed.mode === "permits") claimed.resource.held -= claimed.kept;
   else if (holders.size === 0) claimed.resource.mode = undefined;
   return removed;
 }
 
-/** The claims by which a session holds the resource, in the order of their grants. */
+/** Returns a session's holds on the resource, in grant order. */
 export function holdsIn(resource: Resource, session: Session): Iterable<Claim> {
   if (resource.holders.size < 2) return [...resource.holders].filter((holder) => holder.session === session);
   if (resource.holdersOf === undefined) {
     resource.holdersOf = new Map();
-    for (const holder of resource.holders) fileHolder(resource.holdersOf, holder);
+    for (const holder of resource.holders) indexHolder(resource.holdersOf, holder);
   }
   return resource.holdersOf.get(session) ?? [];
 }
 
-function fileHolder(holdersOf: Map<Session, OrderedSet<Claim>>, claim: Claim): void {
-  const own = holdersOf.get(claim.session) ?? new OrderedSet();
-  own.add(claim);
-  holdersOf.set(claim.session, own);
+function indexHolder(holdersOf: Map<Session, OrderedSet<Claim>>, claim: Claim): void {
+  const sessionHolds = holdersOf.get(claim.session) ?? new OrderedSet();
+  sessionHolds.add(claim);
+  holdersOf.set(claim.session, sessionHolds);
 }
 
-// ---- who may go ----------------------------------------------------------------------------------------------------
+// ---- grant rules ------------------------------------------------------------------------------------------
 
-/** True when the waiting claim may be granted now in every queue that it stands in. */
+/** Returns true if the waiting claim can be granted now in every queue that it is in. */
 export function isGrantable(claim: Claim): boolean {
   return claim.resources.every((claimed) => isClear(claimed) && !isAnyoneAhead(claimed, claim));
 }
 
-/** True when the holders and barriers allow the claim. */
+/** Returns true if no holder or barrier conflicts with the claim. */
 export function isClear(claimed: ClaimedResource): boolean {
   if (claimed.mode === "permits") return freePermits(claimed.resource) >= claimed.permits;
   const { resource: lock, mode } = claimed;
@@ -194,7 +201,10 @@ export function isClear(claimed: ClaimedResource): boolean {
   return lock.mode !== "exclusive" && barrierMode(lock) !== "exclusive";
 }
 
-/** True when an earlier claim of the queue must not be passed. The claim itself may be in the queue or not yet. */
+/**
+ * Returns true if the queue has an earlier claim that this one must not overtake. The claim itself need not
+ * be queued yet.
+ */
 function isAnyoneAhead(claimed: ClaimedResource, claim: Claim): boolean {
   if (claimed.mode !== "shared") {
     const first = claimed.resource.queue.first();
@@ -206,19 +216,20 @@ function isAnyoneAhead(claimed: ClaimedResource, claim: Claim): boolean {
 }
 
 function firstExclusive(lock: Lock): Claim {
-  // All that were passed want to share the lock.
+  // Skipped waiters are all shared, so start after them.
   if (lock.firstExclusive === undefined)
-    for (const claim of lock.queue.from(present(lock.firstUnpassed, "a waiter that was not passed"))) {
+    for (const claim of lock.queue.from(present(lock.firstUnpassed, "waiter that was not skipped"))) {
       if (!isExclusive(claim, lock)) continue;
       lock.firstExclusive = claim;
       break;
     }
-  return present(lock.firstExclusive, "an exclusive waiter");
+  return present(lock.firstExclusive, "exclusive waiter");
 }
 
 /**
- * True when the claim was made beside a hold, and its session has shared this lock since before that. Those who are ahead in the queue wait
- * for this very session: if the claim waited for them, nobody could go on. The answer can become false while the claim waits, never true.
+ * Returns true if the claim has `beside` set and its session has held this lock in shared mode since before
+ * the claim. The waiters ahead are blocked by this same session, so queuing behind them would deadlock. While
+ * the claim waits, the result can change to false but never to true.
  */
 export function isJoined(lock: Lock, { session, terms, enqueuedRevision }: Claim): boolean {
   if (terms.beside === undefined || lock.mode !== "shared") return false;
@@ -227,33 +238,36 @@ export function isJoined(lock: Lock, { session, terms, enqueuedRevision }: Claim
   return false;
 }
 
-// ---- refusals ------------------------------------------------------------------------------------------------------
+// ---- rejections -------------------------------------------------------------------------------------------
 
-/** Why a claim that waits, or is new, is not granted now: the refusal for the first resource that it cannot have. Undefined when it can go. */
+/**
+ * Returns why a waiting or new claim cannot be granted now, based on its first unavailable resource. Returns
+ * undefined if it is grantable.
+ */
 export function refusalFor(claim: Claim): Refusal | undefined {
   for (const claimed of claim.resources) {
-    const refusal = refusalIn(claimed, claim);
-    if (refusal !== undefined) return refusal;
+    const rejection = refusalIn(claimed, claim);
+    if (rejection !== undefined) return rejection;
   }
   return undefined;
 }
 
-/** Why the claim cannot have this one of its resources. */
+/** Returns why the claim cannot be granted this particular resource, or undefined if it can. */
 export function refusalIn(claimed: ClaimedResource, claim: Claim): Refusal | undefined {
   const block = blockOf(claimed, claim);
   if (block === undefined) return undefined;
   const blockedBy: Blocker[] = [];
-  for (const other of inTheWay(claimed, block.reason, claim)) {
+  for (const other of blockingClaims(claimed, block.reason, claim)) {
     if (blockedBy.length === blockersMax) break;
     blockedBy.push(blockerOf(other));
   }
   const { reason, availableAt } = block;
   const { name, queue } = claimed.resource;
-  const facts = { reason, blockedBy, queueLength: queue.size, availableAt };
-  return claim.resources.length === 1 ? facts : { ...facts, name };
+  const fields = { reason, blockedBy, queueLength: queue.size, availableAt };
+  return claim.resources.length === 1 ? fields : { ...fields, name };
 }
 
-/** The refusal of a claim whose place a newer one has taken. */
+/** Returns the rejection for a claim that was superseded by a newer one. */
 export function replacedBy(newer: Claim): Refusal {
   const queueLength = newer.resources[0]?.resource.queue.size ?? 0;
   return { reason: "queue-ahead", blockedBy: [blockerOf(newer)], queueLength, availableAt: undefined };
@@ -276,17 +290,17 @@ function blockOf(
     return isHeld ? { reason: "held", availableAt: undefined } : barrierBlock(resource, 1);
   }
   const permits = claimed.mode === "permits" ? claimed.permits : 0;
-  const isKeptBack = resource.barriers.size > 0 && freePermits(resource) + resource.cooling >= permits;
-  return isKeptBack ? barrierBlock(resource, permits) : { reason: "capacity", availableAt: undefined };
+  const isBarred = resource.barriers.size > 0 && freePermits(resource) + resource.cooling >= permits;
+  return isBarred ? barrierBlock(resource, permits) : { reason: "capacity", availableAt: undefined };
 }
 
-/** The claims that are in the way for this reason. */
-function* inTheWay({ resource, mode }: ClaimedResource, reason: BlockReason, waiter: Claim): Iterable<Claim> {
+/** Yields the claims that block the waiter for the given reason. */
+function* blockingClaims({ resource, mode }: ClaimedResource, reason: BlockReason, waiter: Claim): Iterable<Claim> {
   if (reason === "held" || reason === "capacity") yield* resource.holders;
   if (reason !== "queue-ahead") return;
-  let looked = 0;
+  let scanned = 0;
   for (const claim of resource.queue) {
-    if (claim === waiter || ++looked > blockersLooked) return;
+    if (claim === waiter || ++scanned > blockersScanMax) return;
     if (mode !== "shared" || isExclusive(claim, resource)) yield claim;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Taking one hold back. An operator sets an end to it, and the holder is told with every renewal, so that it can stop in time. The other
- * holds of its session stay. SEMANTICS §8.
+ * Revokes a single claim. An operator sets a deadline for the hold, and every renewal notifies the holder so
+ * that it can stop in time. The session's other holds are unaffected. SEMANTICS §8.
  */
 import { acknowledgeEnd } from "./barriers.ts";
 import type { RevokeCommand } from "./commands.ts";
@@ -11,11 +11,14 @@ import type { Outcome } from "./outcomes.ts";
 import { isKey, type LockState, type Touched } from "./records.ts";
 import { addRevoked } from "./revoked.ts";
 
-/** The same command again may set an earlier end, and vouch that the holder is gone, also after the end. */
+/**
+ * Revokes a claim. A repeated command can move the deadline earlier, or assert that the holder has stopped,
+ * even after the hold has ended.
+ */
 export function revoke(state: LockState, command: RevokeCommand, touched: Touched): Outcome {
   const { claimId, inMs, note, isGone } = command;
   const claim = state.table.claim(claimId);
-  // A key of a Redis client is no claim that others know.
+  // Redis keys are not exposed as claims.
   if (claim === undefined || isKey(claim)) return { kind: "claim-unknown" };
   endDueAround(state, claim.session.id, touched);
   if (claim.state === "ended") {

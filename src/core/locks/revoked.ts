@@ -1,4 +1,7 @@
-/** The holds that operators have begun to end, by session: each renewal tells its session of them. They follow from the claims. */
+/**
+ * Index of revoked holds in their grace period, by session, so that each renewal can report them. Derived
+ * from the claims.
+ */
 import type { Claim, LockState } from "./records.ts";
 
 export function addRevoked({ revoked }: LockState, claim: Claim): void {

@@ -1,6 +1,6 @@
 /**
- * The semaphores of operators: making, resizing, deleting. The capacity is part of the state, so that no two clients disagree about it.
- * A smaller capacity takes no permits from their holders. SEMANTICS §5.
+ * Operator commands to create, resize and delete semaphores. The capacity is replicated state, so clients
+ * cannot disagree about it. Reducing it never revokes held permits. SEMANTICS §5.
  */
 import { present } from "../../base/assert.ts";
 import type { DeleteSemaphoreCommand, SetSemaphoreCommand } from "./commands.ts";
@@ -10,8 +10,9 @@ import type { LockState, Touched } from "./records.ts";
 import { createSemaphore, refusalIn, standingOf } from "./resources.ts";
 
 /**
- * Gives the semaphore this capacity. It stays until it is deleted. New permits go to the head of the queue in the same step. Waiters that
- * want more than the capacity are refused. While more permits are held than the new capacity, the number of free permits is negative.
+ * Sets the semaphore's capacity and makes it persistent. Added permits are granted to the head of the queue
+ * in the same step. Waiters that request more than the new capacity are rejected. While more permits are held
+ * than the capacity allows, the free count is negative.
  */
 export function setSemaphore(state: LockState, command: SetSemaphoreCommand, touched: Touched): Outcome {
   const { semaphores } = present(state.settings, "settings");
@@ -27,17 +28,20 @@ export function setSemaphore(state: LockState, command: SetSemaphoreCommand, tou
   semaphore.isSet = true;
   semaphore.capacity = capacity;
   for (const claim of semaphore.queue) {
-    const claimed = present(standingOf(claim, semaphore), "a waiter's standing");
+    const claimed = present(standingOf(claim, semaphore), "waiter's part of the semaphore");
     if (claimed.mode !== "permits" || claimed.permits <= capacity) continue;
-    const refusal = refusalIn(claimed, claim);
-    endClaim(state, claim, { reason: "exceeds-capacity", at: state.now, refusal }, touched);
+    const rejection = refusalIn(claimed, claim);
+    endClaim(state, claim, { reason: "exceeds-capacity", at: state.now, refusal: rejection }, touched);
   }
   touched.add(semaphore);
   state.eased.add(semaphore);
   return { kind: "semaphore", semaphore, created: known === undefined };
 }
 
-/** While a barrier keeps back some of its permits, the semaphore stays, as if an acquire had made it. */
+/**
+ * Deletes a semaphore. While a barrier withholds some of its permits, it remains as if an acquire had created
+ * it.
+ */
 export function deleteSemaphore(
   state: LockState,
   { name }: DeleteSemaphoreCommand,

@@ -1,6 +1,7 @@
 /**
- * Sessions: opening, renewing, closing, killing, and forgetting ended ones. All of it happens when an entry applies, so a deposed leader
- * can neither renew nor expire anything (etcd #12528, #15247). SEMANTICS §1 rules 3–6, §2.
+ * Session lifecycle: open, renew, close, kill, and prune ended sessions. All of it happens when an entry is
+ * applied, so a deposed leader can neither renew nor expire a session (etcd #12528, #15247). SEMANTICS §1
+ * rules 3–6, §2.
  */
 import { present } from "../../base/assert.ts";
 import { acknowledgeEnd } from "./barriers.ts";
@@ -29,44 +30,44 @@ import {
 import { grantedTtlMs } from "./settings.ts";
 import { oneHolderVersion } from "./versions.ts";
 
-/** One entry removes at most this many tombstones because of their age. */
-const prunedAtOnce = 8;
+/** Maximum number of expired tombstones that one entry removes. */
+const pruneBatchMax = 8;
 
-type Found = Session | SessionEnded | SessionUnknown;
+type SessionLookup = Session | SessionEnded | SessionUnknown;
 
-/** The live session of this id, or why there is none. */
-export function findSession(state: LockState, sessionId: string): Found {
+/** Returns the live session with this ID, or an outcome that explains why there is none. */
+export function findSession(state: LockState, sessionId: string): SessionLookup {
   const session = state.sessions.get(sessionId);
   if (session !== undefined) return session;
   const ended = state.tombstones.get(sessionId);
   return ended === undefined ? { kind: "session-unknown" } : { kind: "session-ended", session: ended };
 }
 
-/** Opens a session; the same call again renews it like a keepalive and returns it. */
+/** Opens a session. A retry renews the session like a keepalive and returns it. */
 export function openSession(state: LockState, command: OpenSessionCommand, touched: Touched): Outcome {
   const settings = present(state.settings, "settings");
   const found = findSession(state, command.sessionId);
-  const isOfName = isNamed(state, command.sessionId);
+  const isNamedHolder = isNamed(state, command.sessionId);
   let former: Session | undefined;
   if (!("kind" in found)) {
     const isUsed = found.claims.size + found.unseenEnds.length > 0;
-    if (!isOfName || isUsed) {
-      if (!isOfName && !isSameBody(found, command)) return { kind: "session-conflict" };
-      if (found.isOneHolder) lengthen(state, found, command.ttlMs);
+    if (!isNamedHolder || isUsed) {
+      if (!isNamedHolder && !hasSameOptions(found, command)) return { kind: "session-conflict" };
+      if (found.isOneHolder) extendTtl(state, found, command.ttlMs);
       renew(state, found);
       return { kind: "session", session: found, created: false };
     }
     endSession(state, found, { reason: "closed", at: state.now, note: "" }, touched);
     former = found;
   } else if (found.kind === "session-ended") {
-    if (!isOfName || found.session.end?.lost === "untold") return found;
+    if (!isNamedHolder || found.session.end?.lost === "untold") return found;
     former = found.session;
   } else if (state.sessionsByRef.has(command.sessionRef)) return { kind: "session-conflict" };
   const full = { kind: "quota", limit: "sessions", max: settings.sessions } as const;
-  const refusal = quotaAfterSweep(state, () => (state.sessions.size < full.max ? undefined : full));
-  if (refusal !== undefined) return refusal;
+  const rejection = quotaAfterSweep(state, () => (state.sessions.size < full.max ? undefined : full));
+  if (rejection !== undefined) return rejection;
   const { realm } = command;
-  // The token was deleted after this request had passed the check of tokens. Nobody could reach the new session.
+  // The token was deleted after this request was authenticated, so no client could use the new session.
   if (realm !== undefined && tokenOfRealm(state, realm) === undefined)
     return { kind: "token-unknown", name: tokenNameIn(realm) };
   const quota = quotaAfterSweep(state, () => shareQuota(state, realm, "sessions"));
@@ -98,8 +99,8 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
 }
 
 /**
- * Begins an ended session anew. It still remembers its claims, so a late copy of a request grants nothing. Somebody else may rely on a lease
- * that it had before its end, so it does not expire sooner.
+ * Reopens an ended session. It still remembers its claims, so a delayed duplicate of a request grants
+ * nothing. Another client may rely on the previous lease, so the expiry never moves earlier.
  */
 function reopen(
   state: LockState,
@@ -111,24 +112,24 @@ function reopen(
   const { expiresAt, createdWallMs } = session;
   Object.assign(session, fresh, {
     expiresAt: Math.max(expiresAt, fresh.expiresAt),
-    // No two lives begin at the same time, so that this time names one of them.
+    // Keep creation times unique, so that one identifies a single lifetime of the session.
     createdWallMs: Math.max(createdWallMs + 1, state.wallMs),
   });
-  beginLife(state, session);
+  activate(state, session);
   return session;
 }
 
-/** The longest ttl that anybody has asked for under this name counts. */
-function lengthen(state: LockState, session: Session, askedTtlMs: number): void {
-  const ttlMs = grantedTtlMs(present(state.settings, "settings"), askedTtlMs);
+/** Raises a named holder's TTL to the longest that any of its clients has requested. */
+function extendTtl(state: LockState, session: Session, requestedTtlMs: number): void {
+  const ttlMs = grantedTtlMs(present(state.settings, "settings"), requestedTtlMs);
   if (ttlMs <= session.ttlMs) return;
   countTtl(state, session.ttlMs, -1);
   countTtl(state, ttlMs, 1);
   session.ttlMs = ttlMs;
-  session.askedTtlMs = askedTtlMs;
+  session.askedTtlMs = requestedTtlMs;
 }
 
-/** Makes each name one holder. Called when the version has risen. */
+/** Migrates each named holder's session to single-owner semantics. Called after the version is raised. */
 export function makeOneHolders(state: LockState): void {
   for (const session of state.sessionsByRef.values()) {
     if (session.isOneHolder || !isOneHolder(state, session.id)) continue;
@@ -145,26 +146,26 @@ function isOneHolder(state: LockState, sessionId: string): boolean {
   return state.version >= oneHolderVersion && isNamed(state, sessionId);
 }
 
-/** Adds a session without claims. Every record of a session is made here: an engine reads records of one shape faster. */
-export function fileSession(state: LockState, facts: SessionFacts): Session {
-  const { id, ref, ttlMs, expiresAt, end } = facts;
+/** Adds a session without claims. All sessions are created here so that they share one hidden class in V8. */
+export function fileSession(state: LockState, fields: SessionFacts): Session {
+  const { id, ref, ttlMs, expiresAt, end } = fields;
   const session: Session = {
     id,
     ref,
     ttlMs,
-    askedTtlMs: facts.askedTtlMs,
-    lockDelayMs: facts.lockDelayMs,
-    label: facts.label,
-    metadata: facts.metadata,
-    createdWallMs: facts.createdWallMs,
-    // All sessions of a token share one text.
-    realm: state.shares.get(facts.realm ?? "")?.realm ?? facts.realm,
+    askedTtlMs: fields.askedTtlMs,
+    lockDelayMs: fields.lockDelayMs,
+    label: fields.label,
+    metadata: fields.metadata,
+    createdWallMs: fields.createdWallMs,
+    // Intern the realm string, so that all sessions of a token share it.
+    realm: state.shares.get(fields.realm ?? "")?.realm ?? fields.realm,
     expiresAt,
-    graceLeftMs: facts.graceLeftMs,
-    lastRenewal: facts.lastRenewal,
-    seen: facts.seen,
-    forgottenRevision: facts.forgottenRevision,
-    forgottenUpTo: facts.forgottenUpTo,
+    graceLeftMs: fields.graceLeftMs,
+    lastRenewal: fields.lastRenewal,
+    seen: fields.seen,
+    forgottenRevision: fields.forgottenRevision,
+    forgottenUpTo: fields.forgottenUpTo,
     end,
     claims: state.table.createSessionClaims(),
     owners: new Map(),
@@ -175,11 +176,11 @@ export function fileSession(state: LockState, facts: SessionFacts): Session {
   if (end !== undefined) {
     state.tombstones.set(id, session);
     state.ended.add(session);
-  } else beginLife(state, session);
+  } else activate(state, session);
   return session;
 }
 
-function beginLife(state: LockState, session: Session): void {
+function activate(state: LockState, session: Session): void {
   const { id, realm, ttlMs, expiresAt } = session;
   state.sessions.set(id, session);
   countIn(state, realm, "sessions", 1);
@@ -188,7 +189,7 @@ function beginLife(state: LockState, session: Session): void {
   state.deadlines.add({ at: expiresAt, kind: "session", id });
 }
 
-function isSameBody(session: Session, command: OpenSessionCommand): boolean {
+function hasSameOptions(session: Session, command: OpenSessionCommand): boolean {
   return (
     session.askedTtlMs === command.ttlMs &&
     session.lockDelayMs === command.lockDelayMs &&
@@ -206,7 +207,8 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
     session.seen = item.seen;
     for (const claim of session.unseenEnds) {
       if (claim.revision > item.seen) continue;
-      // Other programs of a name may still work under a hold that was taken back. They know a max-hold, but not this end.
+      // Other processes of a named holder may still be working under a revoked hold. They all know a max-hold
+      // deadline, but not this end.
       const isKnownToAll = claim.end?.reason !== "revoked" || !isNamed(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
       rememberEnded(state, claim);
@@ -217,14 +219,14 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
   return { kind: "renewed", session, unseenEnds: session.unseenEnds };
 }
 
-/** Gives the session a full ttl from now, never less than it had, and a full budget for grace. */
+/** Extends the lease to a full TTL from now, never shortening it, and refills the grace budget. */
 function renew(state: LockState, session: Session): void {
   session.expiresAt = Math.max(session.expiresAt, state.now + session.ttlMs);
   session.graceLeftMs = session.ttlMs;
   session.lastRenewal = state.revision;
 }
 
-/** Ends a session cleanly: nothing is delayed. The same call again has the same answer. */
+/** Closes a session cleanly, without lock-delays. Idempotent. */
 export function closeSession(state: LockState, command: CloseSessionCommand, touched: Touched): Outcome {
   const { sessionId, createdWallMs } = command;
   const session = findSession(state, sessionId);
@@ -240,16 +242,19 @@ export function closeSession(state: LockState, command: CloseSessionCommand, tou
   if (session.kind === "session-unknown") return session;
   const { session: ended } = session;
   const { end } = ended;
-  const isOfName = isNamed(state, sessionId);
-  if (isOfName) acknowledgeAll(state, ended, [], touched);
-  if (end?.reason === "closed" || (isOfName && end?.lost === undefined))
+  const isNamedHolder = isNamed(state, sessionId);
+  if (isNamedHolder) acknowledgeAll(state, ended, [], touched);
+  if (end?.reason === "closed" || (isNamedHolder && end?.lost === undefined))
     return { kind: "session-closed", session: ended };
-  // Whoever closes it learns of the loss, and the name may be used again.
+  // Closing reports the loss to the caller, so the named holder can be used again.
   if (end?.lost === "untold") ended.end = { ...end, lost: "told" };
   return session;
 }
 
-/** Whoever closes the session of a name says that nobody works under it any more. */
+/**
+ * Acknowledges all ends. By closing a named holder's session, the caller asserts that none of its processes
+ * is still working.
+ */
 function acknowledgeAll(
   state: LockState,
   session: Session,
@@ -262,10 +267,10 @@ function acknowledgeAll(
 }
 
 /**
- * An operator ends a session. The end is unclean, and the holder may believe in its locks until its lease is over (hand-back), unless the
- * operator vouches that there is no holder any more. Killing it again gives the same answer. If the session had expired or was closed, the
- * answer says so. The session of all keys cannot be killed, not even when a cluster is restored: keys end by their leases or by their
- * clients, as in a restored Redis.
+ * Kills a session at an operator's request. The end is unclean: the holder may consider its locks valid until
+ * its lease expires (hand-back), unless the operator asserts that it has stopped. Idempotent. If the session
+ * already expired or was closed, the outcome reports that. The session of the Redis keys cannot be killed,
+ * even during a restore: as in a restored Redis, keys end only when they expire or a client deletes them.
  */
 export function killSession(state: LockState, command: KillCommand, touched: Touched): Outcome {
   const known = state.sessionsByRef.get(command.sessionRef);
@@ -276,7 +281,7 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
   const vouched = command.kind === "kill-gone-session" ? { vouched: command.note } : {};
   if (!("kind" in found)) {
     if (command.kind === "kill-gone-session") {
-      // The client is gone, so neither its holds nor those that were taken from it before need a hand-back.
+      // The client has stopped, so neither its current holds nor those that it lost earlier need a hand-back.
       found.expiresAt = state.now;
       for (const claim of found.unseenEnds) acknowledgeEnd(state, claim, touched);
       endHandBacks(state, found, touched);
@@ -288,14 +293,14 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
   if (found.kind !== "session-ended" || end?.reason !== "killed") return found;
   const { session } = found;
   if (command.kind === "kill-gone-session") {
-    // The barriers of a forgotten hold cannot be found any more.
+    // The barriers of a forgotten hold can no longer be found.
     if (session.forgottenRevision >= end.revision) return { kind: "session-unknown" };
     endHandBacks(state, session, touched);
   }
   return { kind: "session-killed", session, ...vouched };
 }
 
-/** Ends the hand-backs of the holds that the session had when it ended, or earlier if it belongs to a name. */
+/** Ends the hand-backs of the holds that ended with the session or, for a named holder, earlier. */
 function endHandBacks(state: LockState, { claims }: Session, touched: Touched): void {
   for (const claim of claims.ended()) {
     const { handBackUntil = 0 } = state.barriers.get(claim.grant?.fence ?? 0) ?? {};
@@ -303,14 +308,14 @@ function endHandBacks(state: LockState, { claims }: Session, touched: Touched): 
   }
 }
 
-/** Forgets sessions that ended long ago, and the oldest ones when there are too many. */
+/** Removes tombstones that have expired, and the oldest ones when there are too many. */
 export function pruneTombstones(state: LockState): void {
   const { tombstoneMs, tombstones, sweepBudget } = present(state.settings, "settings");
   for (let pruned = 0; ; pruned++) {
     const session = state.ended.first();
     if (session === undefined) return;
-    const isOld = present(session.end, "the end of an ended session").at + tombstoneMs <= state.now;
-    const max = state.tombstones.size > tombstones ? sweepBudget : isOld ? prunedAtOnce : 0;
+    const isOld = present(session.end, "end of an ended session").at + tombstoneMs <= state.now;
+    const max = state.tombstones.size > tombstones ? sweepBudget : isOld ? pruneBatchMax : 0;
     if (pruned >= max) return;
     state.ended.remove(session);
     state.tombstones.delete(session.id);

@@ -1,11 +1,11 @@
 /**
- * Numbered permits: a claim may ask to be told which permits of a semaphore it has. It gets the lowest numbers that no other hold and no
- * barrier has, so they are always below the capacity. SEMANTICS §5.
+ * Slots: a claim can request a number for each of its semaphore permits. It gets the lowest numbers not used
+ * by another hold or barrier, so they are always below the capacity. SEMANTICS §5.
  */
 import { FreeSlots } from "./free-slots.ts";
 import type { ClaimedPermits, ClaimedResource, Semaphore } from "./records.ts";
 
-/** Of all holds and barriers. */
+/** Returns the slots in use by the semaphore's holds and barriers. */
 export function slotsOf(semaphore: Semaphore): readonly number[] {
   return [...semaphore.holders, ...semaphore.barriers].flatMap(({ resources }) =>
     resources.flatMap((claimed) =>
@@ -14,7 +14,7 @@ export function slotsOf(semaphore: Semaphore): readonly number[] {
   );
 }
 
-/** Gives numbers to the permits of a new hold, if it asked for them. */
+/** Assigns slots to the permits of a new hold, if it requested them. */
 export function numberPermits(claimed: ClaimedResource): void {
   if (claimed.mode !== "permits" || claimed.slots === undefined) return;
   const { resource, kept } = claimed;
@@ -22,12 +22,12 @@ export function numberPermits(claimed: ClaimedResource): void {
   claimed.slots = resource.freeSlots.take(kept);
 }
 
-/** Gives back the numbers of permits that nobody has any more: all but the lowest `kept`. */
+/** Frees all slots but the lowest `kept`. */
 export function freeSlots(claimed: ClaimedResource, kept = 0): void {
-  if (claimed.mode === "permits" && claimed.slots !== undefined) giveBack(claimed, claimed.slots, kept);
+  if (claimed.mode === "permits" && claimed.slots !== undefined) returnSlots(claimed, claimed.slots, kept);
 }
 
-function giveBack(claimed: ClaimedPermits, slots: readonly number[], kept: number): void {
+function returnSlots(claimed: ClaimedPermits, slots: readonly number[], kept: number): void {
   claimed.resource.freeSlots?.add(slots.slice(kept));
   claimed.slots = slots.slice(0, kept);
 }

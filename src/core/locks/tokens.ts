@@ -1,7 +1,7 @@
 /**
- * Tokens: what their holders may do. The machine only keeps them, the same on every replica. The node checks each request against them
- * before it proposes the request (door/identify.ts). If replicas checked the entries, two releases with different rules would come to different
- * states.
+ * Access tokens and their permissions. The lock machine only stores them. A node authorizes each request
+ * before proposing it. If replicas authorized the entries instead, two releases with different rules would
+ * diverge.
  */
 import type { SetTokenCommand } from "./commands.ts";
 import type { Outcome } from "./outcomes.ts";
@@ -9,7 +9,7 @@ import type { LockState } from "./records.ts";
 
 const tokensMax = 1_000;
 
-/** Makes a token, or gives it other grants. It keeps its secret, unless the command brings a new one on purpose. */
+/** Creates or updates a token. An existing token keeps its secret unless `isNewSecret` is set. */
 export function setToken(state: LockState, command: SetTokenCommand): Outcome {
   const { name, grants, expiresWallMs, sessionsMax, claimsMax } = command;
   const known = state.tokens.get(name);
@@ -39,8 +39,8 @@ export function setToken(state: LockState, command: SetTokenCommand): Outcome {
 
 export function deleteToken(state: LockState, name: string): Outcome {
   if (!state.tokens.has(name)) return { kind: "token-unknown", name };
-  const left = new Map(state.tokens);
-  left.delete(name);
-  state.tokens = left;
+  const remaining = new Map(state.tokens);
+  remaining.delete(name);
+  state.tokens = remaining;
   return { kind: "token-deleted", name };
 }

@@ -1,55 +1,58 @@
 /**
- * What each version of the lock machine brought. The leader raises the version when all members know the newer one
- * (docs/decisions/0007-versions.md).
+ * The lock machine version that introduced each feature. The leader raises the version once all members
+ * support the newer one (docs/decisions/0007-versions.md).
  */
 
-/** The first version of the machine that has `kill-gone-session`. */
+/** First version with `kill-gone-session`. */
 export const killGoneVersion = 2;
 
-/** The first version of the machine that knows `minHoldMs`. */
+/** First version with `minHoldMs`. */
 export const minHoldVersion = 3;
 
-/** The first version of the machine that has tokens. */
+/** First version with access tokens. */
 export const tokensVersion = 3;
 
-/** The first version of the machine that has keys. */
+/** First version with Redis keys. */
 export const keysVersion = 3;
 
-/** The first version of the machine that knows which token has opened a session, and that limits the share of each token. */
+/** First version that records which token opened a session and enforces per-token quotas. */
 export const sharesVersion = 4;
 
-/** The first version of the machine that has `revoke`. */
+/** First version with `revoke`. */
 export const revokeVersion = 5;
 
-/** The first version of the machine that grants several resources together. */
+/** First version with atomic multi-resource claims. */
 export const severalVersion = 5;
 
-/** The first version of the machine in which a session may belong to a name. */
+/** First version with named holders. */
 export const namesVersion = 5;
 
-/** The first version of the machine in which a newer claim may replace an older one that waits. */
+/** First version in which a newer claim can supersede a waiting one (`latest`). */
 export const latestVersion = 5;
 
-/** The first version of the machine that numbers permits. */
+/** First version with slot numbers for permits. */
 export const slotsVersion = 5;
 
-/** The first version of the machine that refuses a wait that would never end. */
+/** First version with deadlock detection. */
 export const deadlocksVersion = 5;
 
-/** The first version of the machine that goes on in all queues when the next claim of one of them is due. */
+/** First version that keeps granting in all queues when the next claim in one of them is due. */
 export const allQueuesVersion = 6;
 
-/** The first version of the machine in which a name is one holder, and its programs wait side by side. It also reads `nightly ` as `nightly`. */
+/**
+ * First version in which a named holder is a single owner whose processes can wait concurrently. It also
+ * trims names, so `nightly ` means `nightly`.
+ */
 export const oneHolderVersion = 7;
 
-/** The first version of the machine in which locks have notes, and a claim may say how new it is by a number. */
+/** First version with lock notes and `latestNumber`. */
 export const notesVersion = 8;
 
-/** The first version of the machine in which no new Redis key or note has a name with whitespace around a segment. */
+/** First version in which no new Redis key or note has whitespace around a segment of its name. */
 export const trimmedNamesVersion = 9;
 
-/** The first version of the machine whose snapshots name the claim behind a named holder's hand-back. */
+/** First version whose snapshots record the claim behind a named holder's hand-back. */
 export const barrierClaimsVersion = 9;
 
-/** The first version of the machine that remembers `--once` keys, reserves space for notes, and lets operators remove them. */
+/** First version that records `--once` keys, reserves space for notes, and lets operators remove notes. */
 export const onceVersion = 9;

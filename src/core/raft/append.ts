@@ -1,6 +1,7 @@
 /**
- * The follower's side of replication. The numbered rules are those of AppendEntries (Raft Fig. 3.1, receiver implementation).
- * Rule 1, to refuse a leader of an older term, holds for all messages of a leader and stands in `step` (`raft.ts`).
+ * The follower's side of log replication. The numbered rules are those of AppendEntries (Raft Fig. 3.1,
+ * receiver implementation). Rule 1, rejecting a leader with a stale term, applies to all leader messages and
+ * is implemented in `step` (`raft.ts`).
  */
 import { assert } from "../../base/assert.ts";
 import { advanceCommit } from "./commit.ts";
@@ -10,17 +11,18 @@ import { noteAppended, noteConfigurationsTruncated } from "./membership.ts";
 import { type RaftState, send, trace } from "./state.ts";
 import type { AppendRequest, Echo, Entry, Heartbeat, LogIndex, MemberId, Term } from "./types.ts";
 
-/** The caller has made this member a follower of `from` in this term. */
+/** Handles AppendEntries. The caller has already made this member a follower of `from` in this term. */
 export function handleAppend(state: RaftState, from: MemberId, request: AppendRequest): void {
   const { prevLogIndex, entries, echo } = request;
   const term = state.currentTerm;
   if (prevLogIndex < state.log.boundary.index) {
-    // The append is late: those entries were committed and compacted. Committed entries match the log of every leader.
+    // A stale append: its entries are already committed and compacted. Committed entries match every leader's
+    // log.
     return sendMatched(state, from, state.commitIndex, echo);
   }
-  // Rule 2: refuse when the log has no entry of prevLogTerm at prevLogIndex.
+  // Rule 2: reject if the log has no entry at prevLogIndex whose term matches prevLogTerm.
   if (termAt(state.log, prevLogIndex) !== request.prevLogTerm) {
-    // The hint is the last index at which the two logs can agree.
+    // The hint is the last index at which the two logs could match.
     const hintIndex = lastIndexWithin(state.log, prevLogIndex, request.prevLogTerm);
     const hintTerm = termAt(state.log, hintIndex) as Term;
     send(state, from, {
@@ -31,24 +33,24 @@ export function handleAppend(state: RaftState, from: MemberId, request: AppendRe
     });
     return;
   }
-  assert(chainAt(state.log, prevLogIndex) === request.prevLogChain, "the logs differ below an agreed entry", {
+  assert(chainAt(state.log, prevLogIndex) === request.prevLogChain, "the logs diverge before a matching entry", {
     prevLogIndex,
     from,
   });
   // Rules 3 and 4.
   for (const entry of entries) acceptEntry(state, entry);
   const matchIndex = prevLogIndex + entries.length;
-  // Rule 5: leaderCommit says nothing about entries after matchIndex, which may come from another leader (L3).
+  // Rule 5: leaderCommit does not cover entries after matchIndex, which may come from another leader (L3).
   advanceCommit(state, Math.min(request.leaderCommit, matchIndex));
   sendMatched(state, from, matchIndex, echo);
 }
 
 function acceptEntry(state: RaftState, entry: Entry): void {
-  const heldTerm = termAt(state.log, entry.index);
-  if (heldTerm === entry.term) return;
-  // Rule 3: delete an entry of another term and all entries after it. Without such a conflict nothing is deleted (L2).
-  if (heldTerm !== undefined) {
-    assert(entry.index > state.commitIndex, "a committed entry would be truncated", {
+  const existingTerm = termAt(state.log, entry.index);
+  if (existingTerm === entry.term) return;
+  // Rule 3: delete a conflicting entry and all that follow it. Nothing is deleted without a conflict (L2).
+  if (existingTerm !== undefined) {
+    assert(entry.index > state.commitIndex, "a committed entry must not be truncated", {
       index: entry.index,
       commitIndex: state.commitIndex,
     });
@@ -57,7 +59,7 @@ function acceptEntry(state: RaftState, entry: Entry): void {
     noteTruncated(state, entry.index);
     noteConfigurationsTruncated(state, entry.index);
   }
-  // Rule 4: append the entries that the log does not have.
+  // Rule 4: append any entries not already in the log.
   appendVerified(state.log, entry);
   noteUnwritten(state, entry.index);
   noteAppended(state, entry);
@@ -66,14 +68,18 @@ function acceptEntry(state: RaftState, entry: Entry): void {
   }
 }
 
-/** Tells the leader that the two logs match up to `matchIndex`. The message leaves once that part is durable here. */
+/**
+ * Acknowledges that the logs match up to `matchIndex`. The response is held back until those entries are
+ * durable.
+ */
 export function sendMatched(state: RaftState, to: MemberId, matchIndex: LogIndex, echo: Echo): void {
   const result = { kind: "matched", matchIndex } as const;
   send(state, to, { kind: "append-response", term: state.currentTerm, result, echo });
 }
 
 export function handleHeartbeat(state: RaftState, from: MemberId, heartbeat: Heartbeat): void {
-  // The leader names only entries that this member has acknowledged. If one is missing, the disk has lost it (L12).
+  // A heartbeat commits only entries that this member has acknowledged. If one is missing, the disk has lost
+  // it (L12).
   assert(
     heartbeat.leaderCommit <= lastIndex(state.log),
     "a heartbeat must not commit entries that this log lacks (L12)",

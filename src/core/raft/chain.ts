@@ -1,38 +1,38 @@
 /**
- * The chain hash: one number that identifies a whole prefix of the log.
- * Two logs with the same chain at an index hold the same entries up to it. So one comparison finds any earlier difference,
- * lost entry or flipped bit (invariant 12); LevelDB can lose synced entries without an error.
+ * The chain hash: one number that identifies an entire log prefix. Two logs with the same chain hash at an
+ * index contain the same entries up to it, so one comparison detects any earlier divergence, lost entry or
+ * flipped bit (invariant 12). LevelDB can silently lose synced entries.
  */
 import { createHasher } from "../../base/hash.ts";
 import type { Entry, EntryKind, LogBoundary, LogIndex } from "./types.ts";
 
-/** The chain before the first entry. */
+/** The chain hash before the first entry. */
 export const chainStart = 0;
 
-/** The boundary of a log that was never compacted. */
+/** The boundary of a log that has never been compacted. */
 export const emptyBoundary: LogBoundary = { index: 0, term: 0, time: 0, chain: chainStart };
 
-/** The part of the log that is kept, however its entries are stored. */
-interface HeldLog {
+/** The retained part of a log, independent of how its entries are stored. */
+interface RetainedLog {
   readonly boundary: LogBoundary;
   readonly entries: { at(position: number): LogBoundary | undefined };
 }
 
-/** The entry at `index`, or the boundary if that is its index; undefined outside the part of the log that is kept. */
-export function heldAt({ boundary, entries }: HeldLog, index: LogIndex): LogBoundary | undefined {
+/** Returns the entry or the boundary at `index`, or undefined if the index is outside the retained log. */
+export function heldAt({ boundary, entries }: RetainedLog, index: LogIndex): LogBoundary | undefined {
   if (index <= boundary.index) return index === boundary.index ? boundary : undefined;
   return entries.at(index - boundary.index - 1);
 }
 
-/** True when both identify the same prefix of the same log. */
+/** Returns true if both identify the same prefix of the same log. */
 export function isSamePlace(a: LogBoundary | undefined, b: LogBoundary): boolean {
   return a?.index === b.index && a.term === b.term && a.time === b.time && a.chain === b.chain;
 }
 
-/** The chain hashes an entry's kind as its position in this list, so the order must never change. */
+/** An entry's kind is hashed as its index in this list, so the order must never change. */
 export const entryKinds: readonly EntryKind[] = ["noop", "command", "configuration"];
 
-/** The chain at `entry`, computed from the chain at the entry before it: 0 to 2^53 − 1. */
+/** Returns the chain hash at `entry` (0 to 2^53 − 1), given the chain hash at the previous entry. */
 export function chainOf(previousChain: number, entry: Omit<Entry, "chain">): number {
   return createHasher(previousChain)
     .uint(entry.index)

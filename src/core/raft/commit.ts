@@ -1,6 +1,7 @@
 /**
- * The commit rule (Raft §3.6.2): an entry of the current term is committed once a majority has it on disk, and all entries
- * before it are committed with it. Entries of older terms are never committed by counting (L1).
+ * The commit rule (Raft §3.6.2): an entry from the current term is committed once a majority has stored it
+ * durably, and all preceding entries are committed with it. Entries from previous terms are never committed
+ * by counting replicas (L1).
  */
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
@@ -10,7 +11,10 @@ import { noteMajorityProgress, progressOf } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, trace } from "./state.ts";
 import type { LogIndex, Term } from "./types.ts";
 
-/** Called when a follower or the leader's own disk has acknowledged entries, and when the configuration changes. */
+/**
+ * Advances commitIndex if a quorum has replicated more entries. Called when a follower or the leader's own
+ * disk acknowledges entries, and when the configuration changes.
+ */
 export function maybeCommit(state: LeaderState): void {
   noteMajorityProgress(state);
   const reached = quorumReached(state.configuration, (voter) => progressOf(state, voter).matchIndex);
@@ -19,7 +23,8 @@ export function maybeCommit(state: LeaderState): void {
 }
 
 /**
- * The leader writes its log while it sends it, and counts itself only once the entries are durable (Raft §10.2.1; R7).
+ * Advances the leader's own matchIndex. The leader writes its log in parallel with replicating it, and counts
+ * itself only once the entries are durable (Raft §10.2.1; R7).
  */
 export function handleOwnDurable(state: LeaderState): void {
   const own = progressOf(state, state.config.self);
@@ -28,7 +33,7 @@ export function handleOwnDurable(state: LeaderState): void {
   maybeCommit(state);
 }
 
-/** Raises the commit index to `index`, on any member. A lower index changes nothing. */
+/** Raises commitIndex to `index`, in any role. A lower index is ignored. */
 export function advanceCommit(state: RaftState, index: LogIndex): void {
   if (index <= state.commitIndex) return;
   assert(index <= lastIndex(state.log), "the commit index must not be beyond the end of the log", { index });

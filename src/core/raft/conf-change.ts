@@ -1,13 +1,13 @@
 /**
- * Changes of the members, one at a time (Raft §4.3). New voters first receive the log as learners (§4.2.1). Next, in a
- * joint configuration, every decision needs a majority of the old voters and a majority of the new ones. Then the new
- * voters count alone. Each step is an entry that must be committed before the next. The log alone determines the next step,
- * so any leader can continue.
+ * Membership changes by joint consensus, one at a time (Raft §4.3). New voters first catch up as learners
+ * (§4.2.1). In the joint configuration, every decision then needs separate majorities of the old and the new
+ * voters. Finally, the new voters take over. Each step is an entry that must be committed before the next.
+ * The log alone determines the next step, so any leader can resume a change.
  *
- *   stable ─request─▶ learners catch up ─all ready─▶ joint ─committed─▶ stable ─committed─▶ removed members are told
+ *   stable ─request─▶ learners catch up ─all ready─▶ joint ─committed─▶ stable ─committed─▶ notify removed
  *      └──────────────── no new voters ────────────────┘
  *
- * Only a request starts a change: a member that has failed stays a member (M12).
+ * Only a request starts a change: a failed member is never removed automatically (M12).
  */
 import {
   createConfiguration,
@@ -35,52 +35,55 @@ import { bestTarget } from "./transfer.ts";
 import type { Addresses, ChangeRefusal, ChangeResult, Configuration, LogIndex, MemberId } from "./types.ts";
 
 /**
- * Begins a change that makes `wished` the voters. `expected` is the index of the configuration
- * that the caller knows: of two concurrent requests, one is refused. While learners catch up, a
- * new request replaces the old one, and a request for the current voters cancels it. `addresses`
- * replaces the known addresses of all members, also when the voters stay the same.
+ * Starts a membership change to `targetVoters`. `expected` is the configuration index that the caller knows,
+ * so one of two concurrent requests is rejected. While learners are catching up, a new request replaces the
+ * previous one, and a request for the current voters cancels it. `addresses` replaces the known addresses of
+ * all members, even if the voters do not change.
  */
 export function changeMembers(
   state: RaftState,
-  wished: readonly MemberId[],
+  targetVoters: readonly MemberId[],
   expected: LogIndex,
   addresses: Addresses | undefined = state.configuration.addresses,
 ): ChangeResult {
   if (!isLeading(state)) return { kind: "not-leader", leader: state.leader };
-  const reason = changeRefusal(state, wished, expected, addresses);
+  const reason = changeRefusal(state, targetVoters, expected, addresses);
   if (reason !== undefined) return { kind: "refused", reason };
   const { configuration } = state;
-  const isCancelled = isSameSet(configuration.voters, wished);
+  const isCancelled = isSameSet(configuration.voters, targetVoters);
   const next = isCancelled
     ? createConfiguration(configuration.voters, addresses)
-    : learnersOf({ ...configuration, wished }).length > 0
-      ? withWish(configuration, wished, addresses)
-      : jointOf(configuration, wished, addresses);
+    : learnersOf({ ...configuration, wished: targetVoters }).length > 0
+      ? withWish(configuration, targetVoters, addresses)
+      : jointOf(configuration, targetVoters, addresses);
   appendConfiguration(state, next);
   return { kind: "accepted", index: lastIndex(state.log), term: state.currentTerm };
 }
 
-/** Why the leader refuses this change now; undefined if it would begin. Changes nothing. */
+/**
+ * Returns why the leader would reject this change now, or undefined if it would start it. Has no side
+ * effects.
+ */
 export function changeRefusal(
   state: RaftState,
-  wished: readonly MemberId[],
+  targetVoters: readonly MemberId[],
   expected: LogIndex,
   addresses: Addresses | undefined = state.configuration.addresses,
 ): ChangeRefusal | undefined {
   const { configuration } = state;
-  if (wished.length === 0) return "nobody";
-  if (!isListOfIds(wished) || (addresses !== undefined && !isAddresses(addresses))) return "no-id";
-  if (wished.length > votersMax) return "too-many";
-  if (new Set(wished).size !== wished.length) return "twice";
+  if (targetVoters.length === 0) return "nobody";
+  if (!isListOfIds(targetVoters) || (addresses !== undefined && !isAddresses(addresses))) return "no-id";
+  if (targetVoters.length > votersMax) return "too-many";
+  if (new Set(targetVoters).size !== targetVoters.length) return "twice";
   if (newestConfiguration(state).index !== expected) return "stale";
   if (!isConfigurationCommitted(state) || isJoint(configuration)) return "changing";
   if (!isLeading(state) || !mayChange(state) || proposalCapacity(state) === 0) return "not-ready";
-  // A leader that does not vote any more only hands over.
+  // A leader that is no longer a voter may only transfer leadership.
   if (!isVoter(configuration, state.config.self)) return "not-ready";
-  const asked = configuration.wished.length > 0 ? configuration.wished : configuration.voters;
-  if (isSameSet(asked, wished) && isSameAddresses(configuration, addresses)) return "unchanged";
-  const isShrinking = learnersOf({ ...configuration, wished }).length === 0;
-  if (isShrinking && !canReachQuorum(state, wished)) return "no-quorum";
+  const currentTarget = configuration.wished.length > 0 ? configuration.wished : configuration.voters;
+  if (isSameSet(currentTarget, targetVoters) && isSameAddresses(configuration, addresses)) return "unchanged";
+  const isShrinking = learnersOf({ ...configuration, wished: targetVoters }).length === 0;
+  if (isShrinking && !canReachQuorum(state, targetVoters)) return "no-quorum";
   return undefined;
 }
 
@@ -89,9 +92,9 @@ function isSameSet(a: readonly MemberId[], b: readonly MemberId[]): boolean {
 }
 
 /**
- * True when an entry of this term is committed (M1), the newest configuration is committed, and no transfer is
- * under way. A full log stops a request, but not the later steps of a change: the next step may be what lets the waiting
- * entries commit.
+ * Returns true if an entry of this term is committed (M1), the latest configuration is committed, and no
+ * leadership transfer is in progress. A full log blocks a new request but not the later steps of a change,
+ * because the next step may be what lets the pending entries commit.
  */
 function mayChange(state: LeaderState): boolean {
   return (
@@ -101,7 +104,10 @@ function mayChange(state: LeaderState): boolean {
   );
 }
 
-/** True when a majority of `voters` has answered a message that left within the last election timeout (M9). */
+/**
+ * Returns true if a majority of `voters` has acknowledged a message sent within the last election timeout
+ * (M9).
+ */
 function canReachQuorum(state: LeaderState, voters: readonly MemberId[]): boolean {
   const { ticks, config } = state;
   const sent = quorumReached(createConfiguration(voters), (voter) =>
@@ -112,7 +118,7 @@ function canReachQuorum(state: LeaderState, voters: readonly MemberId[]): boolea
 
 function appendConfiguration(state: LeaderState, configuration: Configuration): void {
   const before = replicasWithout(state.configuration, state.config.self);
-  // A configuration repeats the cluster time of the entry before it, as the first entry of a term does.
+  // Like the no-op that starts a term, a configuration entry repeats the previous entry's cluster time.
   appendOwn(state, {
     time: lastTime(state.log),
     kind: "configuration",
@@ -122,21 +128,24 @@ function appendConfiguration(state: LeaderState, configuration: Configuration): 
   for (const member of before) if (!isNamed(configuration, member)) departing.set(member, state.ticks);
   for (const member of departing.keys()) {
     if (!isNamed(configuration, member)) continue;
-    // The new configuration names this member again. Its process may have ended since it was removed, so the old progress
-    // must not make it count as reachable.
+    // The new configuration re-adds this member. Its process may have stopped since it was removed, so its
+    // old progress must not make it count as reachable.
     departing.delete(member);
     progress.delete(member);
   }
   handleReconfigured(state);
 }
 
-/** Takes the next step of a change when its condition is met. Called before each output of a leader. */
+/**
+ * Takes the next step of a membership change once its condition is met. Called before each output of a
+ * leader.
+ */
 export function maybeAdvanceChange(state: LeaderState): void {
   const { configuration } = state;
-  const isAtRest = !isJoint(configuration) && configuration.wished.length === 0;
-  if (isAtRest && isVoter(configuration, state.config.self)) return;
-  if (isAtRest) return maybeRetire(state);
-  noteCatchingUp(state);
+  const isStable = !isJoint(configuration) && configuration.wished.length === 0;
+  if (isStable && isVoter(configuration, state.config.self)) return;
+  if (isStable) return maybeStepDownIfRemoved(state);
+  trackCatchUp(state);
   if (!mayChange(state)) return;
   if (isJoint(configuration)) {
     appendConfiguration(state, createConfiguration(configuration.voters, configuration.addresses));
@@ -148,16 +157,16 @@ export function maybeAdvanceChange(state: LeaderState): void {
 }
 
 /**
- * Rounds of catching up (Raft §4.2.1). A round ends when the learner has all entries
- * that the log held when the round began. After a round of at most one election timeout
- * the learner may vote: commits will wait for it no longer than for an election (M8).
+ * Tracks catch-up rounds (Raft §4.2.1). A round ends when the learner has all entries that were in the log
+ * when the round began. After a round that lasts at most one election timeout, the learner may become a
+ * voter: it will not delay commits for longer than an election would (M8).
  */
-function noteCatchingUp(state: LeaderState): void {
+function trackCatchUp(state: LeaderState): void {
   const { ticks, config } = state;
   for (const learner of learnersOf(state.configuration)) {
     const progress = progressOf(state, learner);
     const { catchUp, matchIndex } = progress;
-    // The leader can be a learner itself when an older configuration elected it (Raft §4.2.2).
+    // The leader can itself be a learner if an older configuration elected it (Raft §4.2.2).
     const isPresent = learner === config.self || isReachable(state, progress);
     const isInTime = isPresent && catchUp !== undefined && ticks - catchUp.sinceTick <= config.electionTicks;
     if (!isInTime) progress.isCaughtUp = false;
@@ -168,10 +177,10 @@ function noteCatchingUp(state: LeaderState): void {
 }
 
 /**
- * Steps down once a committed configuration does not name this leader. The most up-to-date voter
- * campaigns at once, unless a transfer has told another one to.
+ * Steps down once a committed configuration excludes this leader. Sends TimeoutNow to the most up-to-date
+ * voter, unless a leadership transfer has already sent one.
  */
-function maybeRetire(state: LeaderState): void {
+function maybeStepDownIfRemoved(state: LeaderState): void {
   const { currentTerm, leading } = state;
   if (!isConfigurationCommitted(state)) return;
   const target = leading.transfer?.sent === true ? undefined : bestTarget(state);
@@ -181,17 +190,17 @@ function maybeRetire(state: LeaderState): void {
 }
 
 /**
- * Called at each tick. A removed member still gets the log for one election timeout. After that it gets nothing more once
- * it is silent, or once it has the committed entry that removed it. A silent member learns of its removal from others when
- * it returns.
+ * Stops replicating to removed members. Called on every tick. A removed member keeps receiving the log for
+ * one election timeout, and after that until it is unreachable or has the committed entry that removed it. An
+ * unreachable member learns of its removal from its peers when it returns.
  */
 export function dropDeparted(state: LeaderState): void {
   const { index } = newestConfiguration(state);
   for (const [member, sinceTick] of state.leading.departing) {
     const progress = progressOf(state, member);
-    const isTold = progress.matchIndex >= index && isConfigurationCommitted(state);
-    const isNew = state.ticks - sinceTick <= state.config.electionTicks;
-    if (isNew || (isReachable(state, progress) && !isTold)) continue;
+    const isNotified = progress.matchIndex >= index && isConfigurationCommitted(state);
+    const isRecent = state.ticks - sinceTick <= state.config.electionTicks;
+    if (isRecent || (isReachable(state, progress) && !isNotified)) continue;
     state.leading.departing.delete(member);
     state.leading.progress.delete(member);
   }

@@ -1,39 +1,45 @@
 /**
- * Keeps track of the durable state, the write job under way, and the messages that wait for a write. There is one job at a time; everything
- * that changes while it runs goes into the next one (group commit). A job carries the messages that depend on it, so the host cannot send
- * them early (Raft §3.8; E1, L7, L8, R7).
+ * Tracks the durable state, the in-flight write job, and the messages that wait for a write. Only one job
+ * runs at a time, and everything that changes meanwhile goes into the next one (group commit). A job carries
+ * the messages that depend on it, so the host cannot send them early (Raft §3.8; E1, L7, L8, R7).
  */
 import { assert } from "../../base/assert.ts";
 import { lastIndex, slice } from "./log.ts";
 import { isHardStateDurable, isPromiseDurable, type RaftState } from "./state.ts";
 import type { Envelope, LogIndex, WriteJob } from "./types.ts";
 
-/** The entry at `index` was appended and must be written. */
+/** Records that the entry at `index` was appended and must be written. */
 export function noteUnwritten(state: RaftState, index: LogIndex): void {
   state.unwrittenFrom = Math.min(state.unwrittenFrom, index);
 }
 
-/** The log dropped its entries from index `from` on, so they no longer count as written or durable. */
+/**
+ * Records that the log was truncated from index `from` on, so those entries no longer count as written or
+ * durable.
+ */
 export function noteTruncated(state: RaftState, from: LogIndex): void {
   if (from < state.unwrittenFrom) state.truncateOnDisk = Math.min(state.truncateOnDisk ?? from, from);
   state.unwrittenFrom = Math.min(state.unwrittenFrom, from);
   state.durableIndex = Math.min(state.durableIndex, from - 1);
-  // The job under way still writes the dropped entries. It must not
-  // count for the entries that replace them (L7, the ABA race).
+  // The in-flight job still writes the truncated entries. Its completion must not count for the entries that
+  // replace them (L7, the ABA race).
   if (state.job !== undefined) state.job.durableIndexAfter = Math.min(state.job.durableIndexAfter, from - 1);
 }
 
-/** A snapshot replaced the whole log, which begins after `last` now. Nothing of the new log is durable yet. */
+/**
+ * Records that a snapshot replaced the whole log, which now starts after `last`. None of the new log is
+ * durable yet.
+ */
 export function noteInstalled(state: RaftState, last: LogIndex): void {
   state.truncateOnDisk = undefined;
   state.unwrittenFrom = last + 1;
   state.durableIndex = 0;
   const { job } = state;
-  // The job under way writes the replaced log.
+  // The in-flight job writes the log that was replaced.
   if (job !== undefined) job.durableIndexAfter = 0;
 }
 
-/** The next job; undefined when there is nothing to write, or while a job is under way. */
+/** Returns the next write job, or undefined if there is nothing to write or a job is in flight. */
 export function takeJob(state: RaftState): WriteJob | undefined {
   if (state.job !== undefined) return undefined;
   const last = lastIndex(state.log);
@@ -44,7 +50,7 @@ export function takeJob(state: RaftState): WriteJob | undefined {
   const truncate = state.truncateOnDisk;
   const snapshot = state.snapshotOnDisk;
   if (hardState === undefined && truncate === undefined && entries.length === 0 && snapshot === undefined) {
-    assert(state.awaitingWrite.length === 0, "a message must not wait when there is nothing to write", {
+    assert(state.awaitingWrite.length === 0, "no message may wait for a write when there is nothing to write", {
       held: state.awaitingWrite.length,
     });
     return undefined;
@@ -59,10 +65,10 @@ export function takeJob(state: RaftState): WriteJob | undefined {
   return { jobId, hardState, truncateFrom: truncate, entries, snapshot, thenSend };
 }
 
-/** The job is durable. Sends the messages that need no later write. */
+/** Marks the job as durable and releases the messages that need no further write. */
 export function finishJob(state: RaftState, jobId: number): void {
   const { job } = state;
-  assert(job !== undefined && job.jobId === jobId, "only the job under way can finish", { jobId });
+  assert(job !== undefined && job.jobId === jobId, "only the in-flight job can finish", { jobId });
   state.job = undefined;
   if (job.hardState !== undefined) state.durableHardState = job.hardState;
   state.durableIndex = Math.max(state.durableIndex, job.durableIndexAfter);

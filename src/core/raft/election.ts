@@ -1,7 +1,7 @@
 /**
- * Elections: pre-votes, votes, and the roles that follow from them.
- * Nothing here waits for the disk: `send` holds a granted vote back until it is durable.
- * Raft §3.4, §3.6.1 (election restriction), §9.6 (pre-vote), §4.2.3 (stickiness), §3.10 (transfer).
+ * Leader election: pre-votes, votes and the resulting role transitions. Nothing here waits for the disk:
+ * `send` holds back a granted vote until it is durable. Raft §3.4, §3.6.1 (election restriction), §9.6
+ * (pre-vote), §4.2.3 (leader stickiness), §3.10 (leadership transfer).
  */
 import { assert } from "../../base/assert.ts";
 import { isQuorum, votersWithout } from "./configuration.ts";
@@ -19,14 +19,17 @@ import type {
   VoteResponse,
 } from "./types.ts";
 
-/** Makes this member a follower in `term`, the current or a higher one. The leader of that term may still be unknown. */
+/**
+ * Converts to follower in `term`, which is the current term or a higher one. That term's leader may still be
+ * unknown.
+ */
 export function becomeFollower(
   state: RaftState,
   term: Term,
   leader: MemberId | undefined,
   reason: string,
 ): void {
-  const changes = state.role !== "follower" || term > state.currentTerm || leader !== state.leader;
+  const isChange = state.role !== "follower" || term > state.currentTerm || leader !== state.leader;
   stopLeading(state);
   if (term > state.currentTerm) adoptTerm(state, term);
   if (leader !== undefined) {
@@ -43,10 +46,10 @@ export function becomeFollower(
   state.leader = leader;
   state.votes.clear();
   state.campaignHint = undefined;
-  if (changes) trace(state, { kind: "role", role: "follower", term, leader, reason });
+  if (isChange) trace(state, { kind: "role", role: "follower", term, leader, reason });
 }
 
-/** The election timer ran out. A member that does not vote, or whose own disk hangs, does not campaign. */
+/** Handles an election timeout. A non-voter, or a member whose own disk is stalled, does not campaign. */
 export function handleElectionTimeout(state: RaftState): void {
   resetElectionTimer(state);
   if (!mayCampaign(state)) {
@@ -61,9 +64,12 @@ export function handleElectionTimeout(state: RaftState): void {
   becomePreCandidate(state, undefined, "election timeout");
 }
 
-/** Asks whether a campaign could succeed, before it disturbs the other members (Raft §9.6). */
+/**
+ * Starts a pre-vote, which checks that an election could succeed before disrupting the other members
+ * (Raft §9.6).
+ */
 export function becomePreCandidate(state: RaftState, hint: LeaderLostHint | undefined, reason: string): void {
-  assert(state.role !== "leader", "a leader does not campaign");
+  assert(state.role !== "leader", "a leader must not campaign");
   state.role = "pre-candidate";
   state.leader = undefined;
   state.campaignHint = hint;
@@ -87,35 +93,38 @@ function maybeWinPreVote(state: RaftState): void {
   becomeCandidate(state, { transfer: false, reason: "pre-vote won" });
 }
 
-/** Begins a new term and votes for itself. The requests wait until both are durable. */
+/**
+ * Increments currentTerm and votes for self. The RequestVote messages are held back until both are durable.
+ */
 function becomeCandidate(
   state: RaftState,
-  how: { readonly transfer: boolean; readonly reason: string },
+  options: { readonly transfer: boolean; readonly reason: string },
 ): void {
   const hint = state.campaignHint;
   adoptTerm(state, state.currentTerm + 1);
   state.votedFor = state.config.self;
   state.role = "candidate";
   state.leader = undefined;
-  // `handleVoteDurable` counts this member's own vote once it is durable, also in a cluster of one (R7).
+  // `handleVoteDurable` counts this member's own vote once it is durable, even in a single-member cluster
+  // (R7).
   state.votes = new Map();
   resetElectionTimer(state);
-  trace(state, { kind: "campaign", phase: "vote", term: state.currentTerm, reason: how.reason });
+  trace(state, { kind: "campaign", phase: "vote", term: state.currentTerm, reason: options.reason });
   for (const voter of votersWithout(state.configuration, state.config.self)) {
     send(state, voter, {
       kind: "vote",
       term: state.currentTerm,
       lastLogIndex: lastIndex(state.log),
       lastLogTerm: lastTerm(state.log),
-      transfer: how.transfer,
+      transfer: options.transfer,
       hint,
     });
   }
 }
 
 /**
- * Term and vote are durable. A candidate counts its own vote now. A voter
- * restarts its election timer, so that a slow write does not use up the timeout (E15).
+ * Called once currentTerm and votedFor are durable. A candidate now counts its own vote. A follower restarts
+ * its election timer, so that a slow write does not consume the timeout (E15).
  */
 export function handleVoteDurable(state: RaftState, votedFor: MemberId | undefined): void {
   if (votedFor === undefined) return;
@@ -144,15 +153,15 @@ function maybeWinVote(state: RaftState): void {
 }
 
 /**
- * Stickiness: true when this member still hears a leader, and so refuses to help replace
- * it (Raft §4.2.3). It does not refuse that leader itself (E11), nor a member that lost
- * the same leader of the same term as this member did. Pre-votes and votes share this rule.
+ * Leader stickiness: returns true if this member has recently heard from a leader, and therefore rejects
+ * pre-votes and votes (Raft §4.2.3). Requests from that leader itself (E11), and from a member that lost the
+ * same leader in the same term as this one, are exempt.
  */
 function isSticky(state: RaftState, from: MemberId, hint: LeaderLostHint | undefined): boolean {
   if (state.role === "leader") return true;
   const isFresh = state.ticks < state.config.electionTicks;
   if (hint !== undefined && hasLost(state, hint)) return false;
-  // After a restart, this member may not have heard the leader yet.
+  // After a restart, this member may not have heard from the leader yet.
   if (hint !== undefined && state.leader === undefined && isFresh) return true;
   if (state.leader === undefined || state.leader === from) return false;
   return state.ticks - state.heardLeaderTick < state.config.electionTicks;
@@ -162,7 +171,10 @@ function hasLost(state: RaftState, hint: LeaderLostHint): boolean {
   return state.lostLeader?.hint.leader === hint.leader && state.lostLeader.hint.term === hint.term;
 }
 
-/** True when the answer depends on whether the leader's process still runs, and the host can check that first. */
+/**
+ * Returns true if the response depends on whether the leader's process is still running, which the host can
+ * probe first.
+ */
 function shouldProbeFirst(state: RaftState, hint: LeaderLostHint | undefined): boolean {
   return (
     hint !== undefined &&
@@ -178,15 +190,15 @@ export function handlePreVote(state: RaftState, from: MemberId, request: PreVote
     deferRequest(state, from, request);
     return;
   }
-  answerPreVote(state, from, request);
+  respondToPreVote(state, from, request);
 }
 
 /**
- * Does not change the term, the vote or the timer (E12). A refusal carries this member's term, and the asker adopts it if
- * it is higher (E10).
+ * Responds to a pre-vote without changing currentTerm, votedFor or the election timer (E12). A rejection
+ * carries this member's term, which the pre-candidate adopts if it is higher (E10).
  */
-function answerPreVote(state: RaftState, from: MemberId, request: PreVoteRequest): void {
-  const reason = preVoteRefusal(state, from, request);
+function respondToPreVote(state: RaftState, from: MemberId, request: PreVoteRequest): void {
+  const reason = preVoteRejectionOf(state, from, request);
   const granted = reason === undefined;
   if (granted && request.hint !== undefined && state.lostLeader !== undefined)
     state.lostLeader.skipSlot = true;
@@ -199,7 +211,7 @@ function answerPreVote(state: RaftState, from: MemberId, request: PreVoteRequest
   });
 }
 
-function preVoteRefusal(state: RaftState, from: MemberId, request: PreVoteRequest): string | undefined {
+function preVoteRejectionOf(state: RaftState, from: MemberId, request: PreVoteRequest): string | undefined {
   if (request.nextTerm <= state.currentTerm) return "its term is not newer";
   if (!isUpToDate(state.log, request.lastLogIndex, request.lastLogTerm)) return "its log is older";
   if (isSticky(state, from, request.hint)) return "a leader lives";
@@ -222,14 +234,14 @@ export function handleVote(state: RaftState, from: MemberId, request: VoteReques
     else traceVote(state, "vote", request.term, from, false, "a leader lives");
     return;
   }
-  answerVote(state, from, request);
+  respondToVote(state, from, request);
 }
 
-function answerVote(state: RaftState, from: MemberId, request: VoteRequest): void {
+function respondToVote(state: RaftState, from: MemberId, request: VoteRequest): void {
   if (request.term > state.currentTerm) {
     becomeFollower(state, request.term, undefined, "asked to vote in a higher term");
   }
-  const reason = voteRefusal(state, from, request);
+  const reason = voteRejectionOf(state, from, request);
   const granted = reason === undefined;
   if (granted) {
     state.votedFor = from;
@@ -239,8 +251,8 @@ function answerVote(state: RaftState, from: MemberId, request: VoteRequest): voi
   send(state, from, { kind: "vote-response", term: state.currentTerm, granted });
 }
 
-/** Why this member does not vote for `from` (Raft §3.4, §3.6.1); undefined when it does. */
-function voteRefusal(state: RaftState, from: MemberId, request: VoteRequest): string | undefined {
+/** Returns why this member denies its vote to `from` (Raft §3.4, §3.6.1), or undefined if it grants it. */
+function voteRejectionOf(state: RaftState, from: MemberId, request: VoteRequest): string | undefined {
   if (request.term < state.currentTerm) return "its term is older";
   if (state.votedFor !== undefined && state.votedFor !== from) return "voted for another";
   if (state.termLeader !== undefined && state.votedFor === undefined) return "the term has a leader";
@@ -260,22 +272,25 @@ function deferRequest(state: RaftState, from: MemberId, request: PreVoteRequest 
   state.outProbe = state.leader;
 }
 
-/** Answers the requests that waited: the host has found the leader's process gone, or a tick has passed. */
+/**
+ * Responds to the deferred vote requests, after the host has found the leader's process gone or a tick has
+ * passed.
+ */
 export function answerDeferred(state: RaftState): void {
   const waiting = state.deferred;
   state.deferred = [];
   for (const { from, request } of waiting) {
-    if (request.kind === "pre-vote") answerPreVote(state, from, request);
+    if (request.kind === "pre-vote") respondToPreVote(state, from, request);
     else if (request.term > state.currentTerm && isSticky(state, from, request.hint)) {
       traceVote(state, "vote", request.term, from, false, "a leader lives");
-    } else answerVote(state, from, request);
+    } else respondToVote(state, from, request);
   }
 }
 
 /**
- * The leader asked this member to campaign: it needs no pre-vote, and stickiness does not apply (Raft §3.10, E13).
- * If its own disk hangs, it stays a follower. Its vote requests would leave long after the leader had given up the
- * transfer, and depose that leader.
+ * Handles TimeoutNow: campaigns immediately, without a pre-vote and exempt from leader stickiness
+ * (Raft §3.10, E13). A member whose own disk is stalled stays a follower, because its vote requests would be
+ * sent long after the leader had aborted the transfer, and would depose that leader.
  */
 export function handleTimeoutNow(state: RaftState): void {
   if (state.role === "leader" || !mayCampaign(state)) return;

@@ -1,7 +1,7 @@
 /**
- * The entries of a log in memory, in order, with the older ones packed into blocks. Packed entries are rarely read again:
- * only for a follower that was away, or for a snapshot. An unpacked entry is three objects, and every full garbage
- * collection visits each of them. Positions count from 0; this list does not interpret its entries.
+ * In-memory list of log entries, with the older ones packed into blocks. An unpacked entry is three objects
+ * that every full garbage collection must visit, whereas packed entries are rarely read again: only for a
+ * lagging follower or a snapshot. Positions are 0-based, and the list does not interpret its entries.
  */
 import { numberAt } from "../../base/numbers.ts";
 import { entryKinds } from "./chain.ts";
@@ -12,9 +12,9 @@ const blockBits = 8;
 const blockSize = 1 << blockBits;
 
 interface Block {
-  /** `columns` numbers for each entry. */
+  /** `columns` numbers per entry. */
   readonly numbers: Float64Array;
-  /** The data of all entries, one after the other. */
+  /** The concatenated data of all entries. */
   readonly data: Uint8Array;
 }
 
@@ -24,21 +24,21 @@ const termAt = 1;
 const timeAt = 2;
 const chainAt = 3;
 const kindAt = 4;
-/** Where the entry's data ends in `data`. */
+/** Column for the end offset of the entry's data in `data`. */
 const endAt = 5;
 
 export class EntryList {
   readonly #blocks: Block[] = [];
-  /** Entries dropped from the front of the first block. */
+  /** Number of entries dropped from the front of the first block. */
   #dropped = 0;
-  /** The entries after the blocks, as objects. */
+  /** The unpacked entries that follow the blocks. */
   #recent: Entry[] = [];
 
   get length(): number {
     return this.#packed + this.#recent.length;
   }
 
-  /** The number of entries in blocks. */
+  /** Number of entries in blocks. */
   get #packed(): number {
     return blockSize * this.#blocks.length - this.#dropped;
   }
@@ -48,19 +48,22 @@ export class EntryList {
     return this.#recent[this.#recent.length - 1];
   }
 
-  /** Undefined outside the list. A packed entry is a new object at every call. */
+  /**
+   * Returns the entry at `position`, or undefined if it is out of range. A packed entry is returned as a new
+   * object on every call.
+   */
   at(position: number): Entry | undefined {
     const packed = this.#packed;
     if (position >= packed) return this.#recent[position - packed];
     if (position < 0) return undefined;
     const from = position + this.#dropped;
-    return unpacked(this.#blocks[from >>> blockBits] as Block, from & (blockSize - 1));
+    return unpackEntry(this.#blocks[from >>> blockBits] as Block, from & (blockSize - 1));
   }
 
   push(entry: Entry): void {
     this.#recent.push(entry);
-    // The newest `blockSize` entries stay objects: they are still being sent, written and applied.
-    if (this.#recent.length === 2 * blockSize) this.#blocks.push(packed(this.#recent.splice(0, blockSize)));
+    // The newest `blockSize` entries stay unpacked, because they are still being sent, written and applied.
+    if (this.#recent.length === 2 * blockSize) this.#blocks.push(packBlock(this.#recent.splice(0, blockSize)));
   }
 
   /** Keeps only the first `length` entries. */
@@ -69,12 +72,12 @@ export class EntryList {
     this.#recent.length = Math.min(this.#recent.length, length - this.#packed);
   }
 
-  /** Replaces the entries after the blocks by those of the last block. */
+  /** Unpacks the last block, discarding the entries after it. */
   #unpackLast(): void {
     const block = this.#blocks.pop() as Block;
     const first = this.#blocks.length === 0 ? this.#dropped : 0;
     this.#recent = [];
-    for (let i = first; i < blockSize; i++) this.#recent.push(unpacked(block, i));
+    for (let i = first; i < blockSize; i++) this.#recent.push(unpackEntry(block, i));
     if (this.#blocks.length === 0) this.#dropped = 0;
   }
 
@@ -93,7 +96,7 @@ export class EntryList {
   }
 }
 
-function packed(entries: readonly Entry[]): Block {
+function packBlock(entries: readonly Entry[]): Block {
   const numbers = new Float64Array(columns * entries.length);
   let end = 0;
   for (const { data } of entries) end += data.length;
@@ -113,7 +116,7 @@ function packed(entries: readonly Entry[]): Block {
   return { numbers, data: all };
 }
 
-function unpacked({ numbers, data }: Block, i: number): Entry {
+function unpackEntry({ numbers, data }: Block, i: number): Entry {
   const at = columns * i;
   const start = i === 0 ? 0 : numbers[at - columns + endAt];
   return {

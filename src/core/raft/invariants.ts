@@ -1,21 +1,26 @@
 /**
- * The invariants of one member, checked in production after every input that could break them. They cost a few comparisons
- * for each voter. A broken one ends the process.
+ * Single-member invariants, checked in production after every input that could violate them. They cost a few
+ * comparisons per voter. A violation terminates the process.
  *
- *  1. `currentTerm`, `commitIndex`, `lastApplied` never decrease; applied <= commit <= last.
- *  2. Within a term the vote and the leader are set once; a leader does not become a candidate in its own term.
- *  3. Nothing at or below the commit index is truncated.
- *  4. Entries are contiguous; their terms and cluster times never decrease; the last term is at most the current one.
- *  5. A leader only appends.
- *  6. A leader commits an entry of its own term only when a majority (in a joint configuration, a majority of each half) has it on disk. It
- *     counts itself only for entries on its own disk, and only if it votes.
- *  7. The configuration in force is the newest in the log, or that of the snapshot if the log has none. The oldest one that is kept is the one
- *     that was in force at the last entry of the snapshot.
- *  8. match <= last, next > match, in flight <= limit.
- *  9. No message leaves before its promise is durable. Each write job carries the messages that may leave after it.
- * 10. A read is released only by a leader, in the same term, after a commit of its own term and a confirmed round.
- * 11. There is no gap between the newest snapshot and the log: boundary <= snapshot <= applied.
- * 12. The chain hash at `prevLogIndex` equals the sender's when the terms match; every appended entry continues the chain.
+ * 1. `currentTerm`, `commitIndex` and `lastApplied` never decrease; lastApplied <= commitIndex <= last index.
+ * 2. Within a term, `votedFor` and the leader are set at most once, and a leader never becomes a candidate.
+ * 3. No entry at or below `commitIndex` is truncated.
+ * 4. Entries are contiguous, their terms and cluster times never decrease, and the last term is at most
+ *    `currentTerm`.
+ * 5. A leader only appends to its log.
+ * 6. A leader commits an entry from its own term only when a majority (of each half, in a joint
+ *    configuration) has stored it durably. It counts itself only for entries on its own disk, and only if it
+ *    is a voter.
+ * 7. The configuration in effect is the latest one in the log, or the snapshot's if the log has none. The
+ *    oldest retained one is the configuration as of the snapshot's last entry.
+ * 8. matchIndex <= last index, nextIndex > matchIndex, and in-flight appends <= the limit.
+ * 9. No message is sent before the state that it depends on is durable. Each write job carries the messages
+ *    to send after it.
+ * 10. A read is released only by a leader, in the same term, after it has committed an entry from that term
+ *     and confirmed a read round.
+ * 11. There is no gap between the latest snapshot and the log: boundary <= snapshot <= lastApplied.
+ * 12. The chain hash at `prevLogIndex` equals the sender's when the terms match, and every appended entry
+ *     continues the chain.
  */
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
@@ -24,7 +29,7 @@ import { newestConfiguration } from "./membership.ts";
 import { isLeading, type LeaderState, promisedIndex, type RaftState } from "./state.ts";
 import type { ConfigurationAt, LogIndex, MemberId, Role, Term } from "./types.ts";
 
-/** The values of one state that the next state is compared with. */
+/** Values captured before an input, for comparison with the state after it. */
 export interface Before {
   currentTerm: Term;
   votedFor: MemberId | undefined;
@@ -49,16 +54,18 @@ export function remember(state: RaftState): Before {
   };
 }
 
-/** Invariants 1, 2, 5, 6: values that only grow have not decreased, and values that are set once have not changed. */
+/**
+ * Checks invariants 1, 2, 5 and 6: monotonic values have not decreased, and set-once values have not changed.
+ */
 export function checkDelta(before: Before, state: RaftState): void {
   assert(state.currentTerm >= before.currentTerm, "currentTerm decreased");
   assert(state.commitIndex >= before.commitIndex, "commitIndex decreased");
   assert(state.lastApplied >= before.lastApplied, "lastApplied decreased");
-  assert(state.log.boundary.index >= before.boundaryIndex, "the log's boundary moved back");
+  assert(state.log.boundary.index >= before.boundaryIndex, "the log boundary decreased");
   if (state.currentTerm === before.currentTerm) {
     assert(
       before.votedFor === undefined || state.votedFor === before.votedFor,
-      "the vote changed within a term",
+      "votedFor changed within a term",
     );
     assert(
       before.termLeader === undefined || state.termLeader === before.termLeader,
@@ -73,7 +80,7 @@ export function checkDelta(before: Before, state: RaftState): void {
     }
     if (state.role === "leader" && state.commitIndex > before.commitIndex) {
       const committedTerm = termAt(state.log, state.commitIndex);
-      assert(committedTerm === state.currentTerm, "a leader committed an older term by counting (L1)", {
+      assert(committedTerm === state.currentTerm, "a leader committed an entry from a previous term by counting replicas (L1)", {
         commitIndex: state.commitIndex,
         committedTerm,
         currentTerm: state.currentTerm,
@@ -82,12 +89,15 @@ export function checkDelta(before: Before, state: RaftState): void {
   }
 }
 
-/** Invariants 1, 4, 6, 7, 8, 11: conditions on a single state. `log.ts` checks order and chain of entries at their append. */
+/**
+ * Checks invariants 1, 4, 6, 7, 8 and 11 on a single state. `log.ts` checks entry order and the chain hash on
+ * append.
+ */
 export function checkState(state: RaftState): void {
   const last = lastIndex(state.log);
   assert(
     state.lastApplied <= state.commitIndex && state.commitIndex <= last,
-    "applied <= commit <= last is broken",
+    "lastApplied <= commitIndex <= last index must hold",
     {
       applied: state.lastApplied,
       commit: state.commitIndex,
@@ -98,28 +108,28 @@ export function checkState(state: RaftState): void {
   const snapshotIndex = (state.snapshot ?? boundary).index;
   assert(
     boundary.index <= snapshotIndex && snapshotIndex <= state.lastApplied,
-    "boundary <= snapshot <= applied is broken (S5)",
+    "boundary <= snapshot <= lastApplied must hold (S5)",
     { boundary: boundary.index, snapshot: snapshotIndex, applied: state.lastApplied },
   );
   const newest = newestConfiguration(state);
   assert(
     newest.configuration === state.configuration && newest.index <= last,
-    "the newest configuration of the log must be in force (M2, M5)",
+    "the latest configuration in the log must be in effect (M2, M5)",
     { newest: newest.index, last },
   );
   assert(
     (state.configurations[0] as ConfigurationAt).index <= snapshotIndex &&
       (state.configurations[1]?.index ?? Infinity) > snapshotIndex,
-    "the first configuration kept must be the one in force at the snapshot (S2)",
+    "the first retained configuration must be the one in effect at the snapshot (S2)",
     { snapshotIndex },
   );
-  assert(lastTerm(state.log) <= state.currentTerm, "an entry is newer than the current term");
+  assert(lastTerm(state.log) <= state.currentTerm, "an entry's term exceeds currentTerm");
   assert(state.durableIndex <= last, "the durable index must not be beyond the end of the log");
   for (const { message } of state.awaitingWrite) {
     const promised = promisedIndex(message);
     assert(
       message.term === state.currentTerm && promised <= last,
-      "a waiting message must be of this term and promise only entries of the log",
+      "a message awaiting a write must be from the current term and acknowledge only entries in the log",
       {
         kind: message.kind,
         term: message.term,
@@ -130,7 +140,7 @@ export function checkState(state: RaftState): void {
   }
   assert(
     isLeading(state) === (state.role === "leader"),
-    "a member must have the state of a leader exactly while it leads",
+    "leader state must exist if and only if the role is leader",
   );
   if (isLeading(state)) checkLeader(state, last);
 }
@@ -145,7 +155,7 @@ function checkLeader(state: LeaderState, last: LogIndex): void {
   for (const [member, progress] of leading.progress) {
     assert(
       progress.matchIndex <= last && progress.nextIndex > progress.matchIndex,
-      "match <= last and match < next is broken",
+      "matchIndex <= last index and matchIndex < nextIndex must hold",
       {
         member,
         match: progress.matchIndex,
@@ -155,20 +165,20 @@ function checkLeader(state: LeaderState, last: LogIndex): void {
     );
     assert(
       progress.inflight.length <= state.config.inflightMessagesMax,
-      "more appends are unanswered than the window allows",
+      "in-flight appends exceed the window",
       {
         member,
       },
     );
   }
-  // As soon as a majority holds an entry of this term, it is committed.
+  // An entry from this term must be committed as soon as a majority has stored it.
   const reached = quorumReached(state.configuration, (voter) => leading.progress.get(voter)?.matchIndex ?? 0);
   assert(
     reached <= state.commitIndex || termAt(state.log, reached) !== state.currentTerm,
-    "a majority holds an entry that is not committed",
+    "a majority has stored an entry that is not committed",
     { reached, commitIndex: state.commitIndex },
   );
-  // A majority of the newest configuration need not hold entries that were committed under an older one.
+  // A majority of the latest configuration need not have the entries that were committed under an older one.
   assert(
     state.commitIndex < Math.max(state.termStartIndex, newestConfiguration(state).index) ||
       reached >= state.commitIndex,

@@ -1,19 +1,23 @@
 /**
- * The leader-lost hint: a crashed leader is replaced in a few ticks instead of an election timeout.
- * The host has proof that the leader's process ended: its connections closed and a later connect was refused, a new process
- * answered with another boot id, or the old one said goodbye. Then its followers campaign in turn, and voters that lost the
- * same leader grant their votes. Safety rests on votes alone.
- * Deviates: not in the papers. docs/PAPERS.md explains why it cannot disturb a leader that reaches a quorum.
+ * The leader-lost hint, which replaces a crashed leader in a few ticks instead of an election timeout. The
+ * host has evidence that the leader's process ended: its connections closed and a reconnect was refused, a
+ * new process responded with a different boot ID, or the old one announced its shutdown. Its followers then
+ * campaign in turn, and voters that lost the same leader grant their votes. Safety depends only on the votes.
+ * Deviates: not in the papers. docs/PAPERS.md explains why it cannot disrupt a leader that can reach a
+ * quorum.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
 import { answerDeferred, becomePreCandidate } from "./election.ts";
 import { isOwnWriteOlderThan, type RaftState, trace } from "./state.ts";
 import type { MemberId } from "./types.ts";
 
-/** The length of one voter's turn: enough for a round of votes on a healthy network. */
+/** Length of one voter's campaign slot: enough for a round of votes on a healthy network. */
 const slotTicks = 2;
 
-/** The host has evidence that `member`'s process ended after its last message. Only the current leader matters. */
+/**
+ * Handles the host's evidence that `member`'s process ended after its last message. Ignored unless `member`
+ * is the current leader.
+ */
 export function handleLeaderLost(state: RaftState, member: MemberId): void {
   if (state.role !== "follower" || state.leader !== member || state.lostLeader !== undefined) return;
   const hint = { leader: member, term: state.currentTerm };
@@ -24,8 +28,8 @@ export function handleLeaderLost(state: RaftState, member: MemberId): void {
 }
 
 /**
- * The voters campaign in turn, each in a slot of two ticks, from the loss of the leader on. After the last voter the first
- * one has its turn again.
+ * Campaigns if this voter's slot has come. Starting from the loss of the leader, the voters take two-tick
+ * slots in round-robin order.
  */
 export function maybeCampaignOnHint(state: RaftState): void {
   const { lostLeader, configuration, config } = state;

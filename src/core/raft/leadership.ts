@@ -1,6 +1,6 @@
 /**
- * The term of a leader: how it begins and ends, and the entries that the leader adds to the log.
- * A leader only appends; it never changes entries of its log (Raft §3.5). `replication.ts` sends the entries.
+ * A leader's term: how it starts and ends, and the entries that the leader appends. A leader never overwrites
+ * or deletes entries in its log (Leader Append-Only, Raft §3.5). `replication.ts` sends the entries.
  */
 import { assert } from "../../base/assert.ts";
 import { maybeCommit } from "./commit.ts";
@@ -13,8 +13,8 @@ import { isLeading, type LeaderState, type RaftState, trace } from "./state.ts";
 import type { EntryKind, LogIndex, MemberId, ProposeResult } from "./types.ts";
 
 /**
- * The vote is won. The leader knows nothing yet of its followers, and opens its term with
- * an empty entry: earlier entries are committed with it (L1), and reads wait for it (R1).
+ * Initializes leader state after winning an election, and appends the term's no-op entry. Earlier entries are
+ * committed with the no-op (L1), and reads wait for it (R1).
  */
 export function startLeading(state: RaftState): void {
   const last = lastIndex(state.log);
@@ -35,52 +35,58 @@ export function startLeading(state: RaftState): void {
     transfer: undefined,
   };
   state.termStartIndex = last + 1;
-  assert(isLeading(state), "this member leads now");
-  track(state, last + 1);
-  // The empty entry repeats the cluster time of the last one: the clock of a new leader starts where the log ends.
+  assert(isLeading(state), "this member must now be the leader");
+  syncProgress(state, last + 1);
+  // The no-op repeats the last entry's cluster time, so a new leader's clock starts where the log ends.
   appendOwn(state, { time: lastTime(state.log), kind: "noop", data: new Uint8Array(0) });
 }
 
-/** This member does not lead any more. Reads that were not confirmed never will be (R3). */
+/** Discards leader state and drops the unconfirmed reads, which can no longer be confirmed (R3). */
 export function stopLeading(state: RaftState): void {
   if (state.leading === undefined) return;
   for (const read of state.leading.reads) state.outReadsDropped.push(read.readId);
   state.leading = undefined;
 }
 
-/** Another configuration is in force: new members are sent the log, and majorities are counted anew. */
+/** Handles a new configuration: starts replicating to new members and recomputes the quorums. */
 export function handleReconfigured(state: LeaderState): void {
-  track(state, lastIndex(state.log) + 1);
+  syncProgress(state, lastIndex(state.log) + 1);
   state.leading.majorityIndex = reachableMajority(state);
   state.leading.majorityProgressTick = state.ticks;
   maybeCommit(state);
 }
 
-/** Keeps a progress for this member and for all to which it sends its log, and for no others. */
-function track(state: LeaderState, nextIndex: LogIndex): void {
+/** Ensures that `progress` tracks exactly this member and the members that it replicates to. */
+function syncProgress(state: LeaderState, nextIndex: LogIndex): void {
   const { progress } = state.leading;
   const all = new Set([state.config.self, ...recipientsOf(state)]);
   for (const member of all) if (!progress.has(member)) progress.set(member, createProgress(nextIndex));
   for (const member of progress.keys()) if (!all.has(member)) progress.delete(member);
 }
 
-/** The members to which this leader sends its log: the others of the configuration, and those in `departing`. */
+/**
+ * Returns the members that this leader replicates to: the other members of the configuration, and those in
+ * `departing`.
+ */
 export function recipientsOf({ configuration, leading, config }: LeaderState): readonly MemberId[] {
-  const named = replicasWithout(configuration, config.self);
-  return leading.departing.size === 0 ? named : [...named, ...leading.departing.keys()];
+  const replicas = replicasWithout(configuration, config.self);
+  return leading.departing.size === 0 ? replicas : [...replicas, ...leading.departing.keys()];
 }
-
-/** Members of older configurations that the current one does not name. They may not know yet that they were removed. */
-function formerMembers({ configuration, configurations, config }: RaftState): readonly MemberId[] {
-  const held = configurations.flatMap((one) => replicasWithout(one.configuration, config.self));
-  return [...new Set(held)].filter((member) => !isNamed(configuration, member));
-}
-
-// ---- proposals -------------------------------------------------------------------------------------------------------
 
 /**
- * How many commands may be appended now: none while this member does not lead,
- * transfers leadership, or has too much in its log that waits for a majority.
+ * Returns the members of older configurations that are not in the current one. They may not know yet that
+ * they were removed.
+ */
+function formerMembers({ configuration, configurations, config }: RaftState): readonly MemberId[] {
+  const known = configurations.flatMap((one) => replicasWithout(one.configuration, config.self));
+  return [...new Set(known)].filter((member) => !isNamed(configuration, member));
+}
+
+// ---- proposals --------------------------------------------------------------------------------------------
+
+/**
+ * Returns how many commands may be appended now. Returns 0 if this member is not the leader, is transferring
+ * leadership, or has too much uncommitted data.
  */
 export function proposalCapacity(state: RaftState): number {
   if (!isLeading(state) || state.leading.transfer !== undefined) return 0;
@@ -90,11 +96,11 @@ export function proposalCapacity(state: RaftState): number {
 }
 
 /**
- * Appends commands with the same cluster time: all, or none. `time` is in milliseconds
- * and not below that of the last entry. The answer has the index of the first command.
+ * Atomically appends commands with one cluster time. `time` is in milliseconds and must not be less than the
+ * last entry's. The result contains the index of the first command.
  */
 export function propose(state: RaftState, commands: readonly Uint8Array[], time: number): ProposeResult {
-  assert(commands.length > 0, "nothing to propose");
+  assert(commands.length > 0, "a proposal must contain at least one command");
   if (!isLeading(state)) return { kind: "not-leader", leader: state.leader };
   if (state.leading.transfer !== undefined) return { kind: "transferring" };
   if (commands.length > proposalCapacity(state)) return { kind: "overloaded" };
@@ -103,13 +109,13 @@ export function propose(state: RaftState, commands: readonly Uint8Array[], time:
   return { kind: "accepted", index: first, term: state.currentTerm };
 }
 
-/** Appends an entry of this leader. Its cluster time is not below that of the last entry. */
+/** Appends a new entry in the leader's term. Its cluster time must not be less than the last entry's. */
 export function appendOwn(
   state: LeaderState,
-  made: { readonly time: number; readonly kind: EntryKind; readonly data: Uint8Array },
+  fields: { readonly time: number; readonly kind: EntryKind; readonly data: Uint8Array },
 ): void {
   if (lastIndex(state.log) === state.commitIndex) state.leading.majorityProgressTick = state.ticks;
-  const entry = appendNew(state.log, { term: state.currentTerm, ...made });
+  const entry = appendNew(state.log, { term: state.currentTerm, ...fields });
   state.leading.uncommittedBytes += entry.data.length;
   noteUnwritten(state, entry.index);
   noteAppended(state, entry);

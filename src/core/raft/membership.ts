@@ -1,30 +1,30 @@
 /**
- * Which configuration is in force: the newest in the log, from its append on, committed or not. When
- * it is truncated, the one before it is in force again; after an install, the one of the snapshot
- * (Raft §4.1; M2, M5, S2). All members keep track of this; `conf-change.ts` is the leader's part.
+ * Tracks the configuration in effect: the latest one in the log, as soon as it is appended, whether or not it
+ * is committed. If it is truncated, the previous one takes effect again; after a snapshot install, the
+ * snapshot's does (Raft §4.1; M2, M5, S2). Runs on all members; `conf-change.ts` is the leader's part.
  */
 import { assert, present } from "../../base/assert.ts";
 import { decodeConfiguration, isNamed, isVoter, provesMembership } from "./configuration.ts";
 import { type RaftState, trace } from "./state.ts";
 import type { ConfigurationAt, Entry, LogIndex } from "./types.ts";
 
-/** The configuration in force, with its index. */
+/** Returns the configuration in effect, with its index. */
 export function newestConfiguration({ configurations }: RaftState): ConfigurationAt {
-  return present(configurations.at(-1), "the configuration of this member");
+  return present(configurations.at(-1), "configuration of this member");
 }
 
-/** Called for every appended entry. A configuration is in force from now on. */
+/** Called for every appended entry. A configuration entry takes effect immediately. */
 export function noteAppended(state: RaftState, { kind, index, data }: Entry): void {
   if (kind !== "configuration") return;
   assert(
     index > newestConfiguration(state).index,
-    "a new configuration must have a higher index than the one before",
+    "a new configuration must have a higher index than the previous one",
     { index },
   );
   setConfigurations(state, [...state.configurations, { index, configuration: decodeConfiguration(data) }]);
 }
 
-/** The log dropped its entries from index `from` on, and their configurations with them. */
+/** Drops the configurations at index `from` and above, after the log was truncated there. */
 export function noteConfigurationsTruncated(state: RaftState, from: LogIndex): void {
   if (newestConfiguration(state).index < from) return;
   setConfigurations(
@@ -33,23 +33,23 @@ export function noteConfigurationsTruncated(state: RaftState, from: LogIndex): v
   );
 }
 
-/** A snapshot replaced the log: its configuration is in force. */
+/** Adopts the configuration of a snapshot that has replaced the log. */
 export function noteConfigurationInstalled(state: RaftState, installed: ConfigurationAt): void {
   setConfigurations(state, [installed]);
 }
 
-/** A snapshot covers everything up to `index`: configurations older than the one in force there are no longer needed. */
+/** Drops the configurations older than the one in effect at `index`, once a snapshot includes that index. */
 export function forgetConfigurations(state: RaftState, index: LogIndex): void {
   const kept = configurationAt(state, index);
   state.configurations = state.configurations.filter((one) => one.index >= kept.index);
 }
 
-/** The configuration that was in force when the log ended at `index`. The index must not be below the newest snapshot. */
+/** Returns the configuration in effect as of `index`, which must not be below the latest snapshot. */
 export function configurationAt({ configurations }: RaftState, index: LogIndex): ConfigurationAt {
-  // Called in every turn of the host, so this allocates nothing.
+  // Avoid allocating: the host calls this on every turn of its loop.
   let found: ConfigurationAt | undefined;
   for (const one of configurations) if (one.index <= index) found = one;
-  return present(found, "the configuration in force at this index");
+  return present(found, "configuration in effect at this index");
 }
 
 function setConfigurations(state: RaftState, configurations: ConfigurationAt[]): void {
@@ -61,8 +61,9 @@ function setConfigurations(state: RaftState, configurations: ConfigurationAt[]):
 }
 
 /**
- * True when this member votes in the newest committed configuration or in a later one. Until its removal is committed
- * it can be the only member able to lead (Raft §4.2.2). Its own vote counts only in the halves that name it.
+ * Returns true if this member is a voter in the latest committed configuration or a later one. Until its
+ * removal is committed, it may be the only member that can be elected (Raft §4.2.2). Its own vote counts only
+ * in the halves that include it.
  */
 export function mayCampaign({ configurations, commitIndex, config }: RaftState): boolean {
   for (let i = configurations.length - 1; i >= 0; i--) {
@@ -73,7 +74,10 @@ export function mayCampaign({ configurations, commitIndex, config }: RaftState):
   return false;
 }
 
-/** Called when the commit index has grown. This member can be removed only after a committed configuration has named it. */
+/**
+ * Updates `wasMember` after commitIndex has advanced. A member counts as removed only after a committed
+ * configuration has included it.
+ */
 export function noteCommitted(state: RaftState): void {
   if (state.wasMember) return;
   const { configurations, commitIndex, config } = state;
@@ -84,7 +88,10 @@ export function isConfigurationCommitted(state: RaftState): boolean {
   return newestConfiguration(state).index <= state.commitIndex;
 }
 
-/** True once a committed configuration has removed this member. Ids are never reused, so it stays removed (M6, M11). */
+/**
+ * Returns true once a committed configuration has removed this member. IDs are never reused, so removal is
+ * permanent (M6, M11).
+ */
 export function isRemoved(state: RaftState): boolean {
   return (
     state.wasMember && !isNamed(state.configuration, state.config.self) && isConfigurationCommitted(state)

@@ -1,31 +1,30 @@
-/**
- * Settings of the core. Time is in ticks; the host decides how long a tick lasts.
- */
+/** Options of the Raft core. Time is measured in ticks, whose length the host chooses. */
 import { assert, assertInteger } from "../../base/assert.ts";
 import type { LogIndex, MemberId } from "./types.ts";
 
 export interface RaftConfig {
   readonly self: MemberId;
   /**
-   * Index of the configuration entry with which `self` joined; 0 for a founder. Older configurations say nothing
-   * about its membership: an earlier change may have named this id and been cancelled before the node heard of it.
+   * Index of the configuration entry that added `self`; 0 for an initial member. Older configurations say
+   * nothing about its membership: an earlier change may have included this ID and been canceled before the
+   * node learned of it.
    */
   readonly since: LogIndex;
-  /**
-   * The shortest election timeout.
-   * Each member draws its own timeout from [electionTicks, 2 × electionTicks).
-   */
+  /** Minimum election timeout. Each member picks a random timeout in [electionTicks, 2 × electionTicks). */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Bytes of entry data in one append. One entry is always sent, however large. */
+  /** Maximum bytes of entry data in one append. At least one entry is always sent, regardless of its size. */
   readonly appendBytesMax: number;
-  /** Unanswered appends with entries to one follower. */
+  /** Maximum number of unacknowledged non-empty appends per follower. */
   readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
-  /** Entries and bytes that may wait for a majority before proposals are refused. */
+  /** Limits on uncommitted entries and bytes, beyond which proposals are rejected. */
   readonly uncommittedEntriesMax: number;
   readonly uncommittedBytesMax: number;
-  /** Also trace every append and commit, for the simulator and transcripts. All other events are always traced. */
+  /**
+   * Whether to also trace every append and commit, for the simulator and transcripts. All other events are
+   * always traced.
+   */
   readonly traceReplication: boolean;
 }
 
@@ -41,20 +40,23 @@ export const defaultRaftConfig: Omit<RaftConfig, "self"> = {
   traceReplication: false,
 };
 
-/** While nothing happens, heartbeats come half as often, if three of them fit into an election timeout. An idle cluster does little else. */
+/**
+ * Returns the heartbeat interval of an idle leader: twice the normal one, provided three such intervals fit
+ * in an election timeout. Heartbeats are most of an idle cluster's work.
+ */
 export function restingHeartbeatTicks({ heartbeatTicks, electionTicks }: RaftConfig): number {
   const ticks = 2 * heartbeatTicks;
   return 3 * ticks <= electionTicks ? ticks : heartbeatTicks;
 }
 
-/** Throws when the settings contradict each other. */
+/** Throws if the options are invalid or inconsistent. */
 export function checkRaftConfig(config: RaftConfig): void {
-  assert(config.self.length > 0, "self must be named");
+  assert(config.self.length > 0, "self must not be empty");
   assertInteger(config.since, "since", 0);
   assertInteger(config.heartbeatTicks, "heartbeatTicks", 1);
   assertInteger(config.electionTicks, "electionTicks", 1);
   // One lost heartbeat must not cause an election.
-  assert(config.electionTicks > 2 * config.heartbeatTicks, "electionTicks must exceed two heartbeats");
+  assert(config.electionTicks > 2 * config.heartbeatTicks, "electionTicks must exceed two heartbeat intervals");
   assertInteger(config.appendBytesMax, "appendBytesMax", 1);
   assertInteger(config.inflightMessagesMax, "inflightMessagesMax", 1);
   assertInteger(config.inflightBytesMax, "inflightBytesMax", 1);

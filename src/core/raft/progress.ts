@@ -1,6 +1,6 @@
 /**
- * A follower as its leader sees it, and whether a majority still answers.
- * A leader without such a majority steps down (check-quorum, Raft §6.2). `commit.ts` has the commit rule.
+ * The leader's view of each follower's progress, and of whether a quorum is still responding. A leader
+ * without a responsive quorum steps down (check-quorum, Raft §6.2). The commit rule is in `commit.ts`.
  */
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
@@ -30,33 +30,37 @@ export function createProgress(nextIndex: LogIndex): Progress {
 
 export function progressOf(state: LeaderState, member: MemberId): Progress {
   const progress = state.leading.progress.get(member);
-  assert(progress !== undefined, "a leader tracks every member", { member });
+  assert(progress !== undefined, "a leader must track every member's progress", { member });
   return progress;
 }
 
-/** True when the follower was heard within the last election timeout. */
+/** Returns true if the follower responded within the last election timeout. */
 export function isReachable({ ticks, config }: RaftState, { heardTick }: Progress): boolean {
   return heardTick >= 0 && ticks - heardTick <= config.electionTicks;
 }
 
-/** Every answer shows that the follower is reachable, and which of the leader's messages it has seen. */
+/**
+ * Records a response's echo, which shows that the follower is reachable and which of the leader's messages it
+ * has received.
+ */
 export function noteEcho(state: LeaderState, progress: Progress, echo: Echo): void {
   assert(
     echo.round <= state.leading.round && echo.sentTick <= state.ticks,
-    "an answer must not echo a message that was never sent",
+    "a response must not echo a message that was never sent",
     { echo },
   );
   progress.ackedRound = Math.max(progress.ackedRound, echo.round);
   progress.ackedSentTick = Math.max(progress.ackedSentTick, echo.sentTick);
   const wasReachable = isReachable(state, progress);
   progress.heardTick = state.ticks;
-  // The entries that this follower holds count again from now on. Its return alone is no progress, so `majorityProgressTick` stays.
+  // This follower's entries count toward the quorum again. Reconnecting is not progress in itself, so
+  // `majorityProgressTick` is unchanged.
   if (!wasReachable) state.leading.majorityIndex = reachableMajority(state);
 }
 
-// ---- majorities ------------------------------------------------------------------------------------------------------
+// ---- quorum checks ----------------------------------------------------------------------------------------
 
-/** Why this leader must step down; undefined while it may lead. */
+/** Returns why this leader must step down, or undefined if it may continue. */
 export function reasonToStepDown(state: LeaderState): string | undefined {
   const { electionTicks } = state.config;
   const lastProof = Math.max(quorumSentTick(state), state.leading.sinceTick);
@@ -64,27 +68,35 @@ export function reasonToStepDown(state: LeaderState): string | undefined {
   const isWaiting = lastIndex(state.log) > state.commitIndex;
   if (isWaiting && state.ticks - state.leading.majorityProgressTick > stalledTicksMax(state))
     return "no majority takes more while entries wait";
-  // The followers could still commit entries that were sent, but a leader that cannot write must not lead (D6).
+  // The followers could still commit the entries already sent, but a leader that cannot write must step down
+  // (D6).
   return isOwnWriteOlderThan(state, 3 * electionTicks) ? "the own disk hangs" : undefined;
 }
 
 /**
- * How long entries may wait while no majority takes more of the log. Each part of a snapshot counts as progress,
- * but after the last part the follower verifies, writes and installs it, which takes longer than an entry.
+ * Returns how long uncommitted entries may wait while the quorum makes no progress. Each snapshot part counts
+ * as progress, but after the last part the follower must verify, write and install the snapshot, which takes
+ * longer than an entry.
  */
 function stalledTicksMax(state: LeaderState): number {
   const { electionTicks } = state.config;
   return isMajorityFetching(state) ? 20 * electionTicks : 3 * electionTicks;
 }
 
-/** The latest tick T such that a majority has answered messages of this term that left at T or later; −1 if there is none. */
+/**
+ * Returns the latest tick T such that a quorum has acknowledged messages sent at or after T in this term, or
+ * −1 if there is none.
+ */
 export function quorumSentTick(state: LeaderState): number {
   return quorumReached(state.configuration, (voter) =>
     voter === state.config.self ? state.ticks : progressOf(state, voter).ackedSentTick,
   );
 }
 
-/** The majority may have to write many older entries before one of this term can be committed. That is progress too. */
+/**
+ * Records any advance of the quorum's match index. The quorum may have to store many older entries before one
+ * from this term can be committed, and that also counts as progress.
+ */
 export function noteMajorityProgress(state: LeaderState): void {
   const reachable = reachableMajority(state);
   if (reachable <= state.leading.majorityIndex) return;
@@ -93,8 +105,8 @@ export function noteMajorityProgress(state: LeaderState): void {
 }
 
 /**
- * The highest index that a majority has on disk. Copies on unreachable
- * members do not count: waiting entries need a majority that answers.
+ * Returns the highest index stored durably on a reachable quorum. Unreachable members do not count, because
+ * uncommitted entries need a quorum that responds.
  */
 export function reachableMajority(state: LeaderState): LogIndex {
   return quorumReached(state.configuration, (voter) => reachableMatch(state, voter));
@@ -105,12 +117,15 @@ function reachableMatch(state: LeaderState, voter: MemberId): LogIndex {
   return voter === state.config.self || isReachable(state, progress) ? progress.matchIndex : 0;
 }
 
-/** Called at each tick: members that have become unreachable no longer count. */
+/** Lowers `majorityIndex` to exclude members that have become unreachable. Called on every tick. */
 export function dropSilent(state: LeaderState): void {
   state.leading.majorityIndex = Math.min(state.leading.majorityIndex, reachableMajority(state));
 }
 
-/** True when `majorityIndex` would rise if the reachable followers that fetch a snapshot already had the whole log. */
+/**
+ * Returns true if `majorityIndex` would rise once the reachable followers that are fetching a snapshot had
+ * the whole log.
+ */
 export function isMajorityFetching(state: LeaderState): boolean {
   const reachable = quorumReached(state.configuration, (voter) => {
     const progress = progressOf(state, voter);

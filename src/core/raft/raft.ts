@@ -1,19 +1,20 @@
 /**
- * The Raft core. An input changes the record in `state.ts` and collects output, which `takeOutput` hands to the host.
+ * The Raft core. Each input updates the state in `state.ts` and accumulates output, which the host collects
+ * with `takeOutput`.
  *
- *       tick ─┐                                              ┌─ send        messages that may leave now
- *    message ─┤      ┌─────────────────────────────────┐     ├─ write       one durable step, then its messages
- *    propose ─┤      │ election  leadership  transfer  │     ├─ fetch       the snapshot to get, and the member that has it
- *  readIndex ─┤      │ replication  append  commit     │     ├─ install     the fetched snapshot that replaces the state
- *  writeDone ─┼────▶ │ progress  durability  reads     │ ───▶├─ committed   entries for the state machine, in order
- *   snapshot ─┤      │ snapshots  change  hint         │     ├─ reads       confirmed, or dropped
- *   transfer ─┤      └─────────────────────────────────┘     ├─ probe       check whether the leader's process runs
- *     change ─┤                                              └─ trace       events for logs and tests
- * leaderLost ─┘
+ *         tick ─┐                                              ┌─ send       messages that can be sent now
+ *      message ─┤      ┌─────────────────────────────────┐     ├─ write      a durable write, then its messages
+ *      propose ─┤      │ election  leadership  transfer  │     ├─ fetch      a snapshot to fetch from a peer
+ *    readIndex ─┤      │ replication  append  commit     │     ├─ install    a fetched snapshot to install
+ *    writeDone ─┼────▶ │ progress  durability  reads     │ ───▶├─ committed  entries to apply, in order
+ *     snapshot ─┤      │ snapshots  change  hint         │     ├─ reads      confirmed or dropped
+ *     transfer ─┤      └─────────────────────────────────┘     ├─ probe      check that the leader is running
+ *       change ─┤                                              └─ trace      events for logs and tests
+ *   leaderLost ─┘
  *
- * Pure and synchronous: no clock, no I/O, no logging, no promises, and no randomness but the injected generator.
- * `Raft §3.4` is a section of Ongaro's dissertation (2014). Codes such as E1 or L7 are faults that other implementations had;
- * test/FAULTS.md lists them.
+ * Pure and synchronous: no clock, I/O, logging or promises, and no randomness except the injected generator.
+ * `Raft §3.4` refers to a section of Ongaro's dissertation (2014). Codes such as E1 or L7 refer to bugs found
+ * in other implementations; test/FAULTS.md lists them.
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import { handleAppend, handleHeartbeat } from "./append.ts";
@@ -74,11 +75,15 @@ import type {
   Term,
 } from "./types.ts";
 
-/** Every message goes through this function. Its term is compared before its content has any effect (Raft §3.3, L10). */
+/**
+ * Dispatches every incoming message. A message's term is checked before its content has any effect
+ * (Raft §3.3, L10).
+ */
 function step(state: RaftState, from: MemberId, message: Message): void {
   assert(from !== state.config.self, "a member must not receive its own messages", { kind: message.kind });
   switch (message.kind) {
-    // Elections compare the terms themselves: a request may have to be ignored although its term is higher.
+    // The election handlers check terms themselves, because a request may have to be ignored despite its
+    // higher term.
     case "pre-vote":
       return handlePreVote(state, from, message);
     case "pre-vote-response":
@@ -86,13 +91,13 @@ function step(state: RaftState, from: MemberId, message: Message): void {
     case "vote":
       return handleVote(state, from, message);
     case "vote-response":
-      if (isFromNewerTerm(state, message.term)) return;
+      if (maybeAdoptTerm(state, message.term)) return;
       return handleVoteResponse(state, from, message);
     case "append":
     case "snapshot-offer":
     case "heartbeat":
       if (message.term < state.currentTerm) {
-        // The sender does not know yet that its term is over.
+        // The sender is a stale leader.
         send(state, from, { kind: "term-over", term: state.currentTerm });
         return;
       }
@@ -101,13 +106,13 @@ function step(state: RaftState, from: MemberId, message: Message): void {
       if (message.kind === "snapshot-offer") return handleSnapshotOffer(state, from, message);
       return handleHeartbeat(state, from, message);
     case "append-response":
-      if (isFromNewerTerm(state, message.term) || message.term < state.currentTerm) return;
+      if (maybeAdoptTerm(state, message.term) || message.term < state.currentTerm) return;
       return handleAppendResponse(state, from, message);
     case "heartbeat-response":
-      if (isFromNewerTerm(state, message.term) || message.term < state.currentTerm) return;
+      if (maybeAdoptTerm(state, message.term) || message.term < state.currentTerm) return;
       return handleHeartbeatResponse(state, from, message);
     case "term-over":
-      isFromNewerTerm(state, message.term);
+      maybeAdoptTerm(state, message.term);
       return;
     case "timeout-now":
       if (message.term !== state.currentTerm || state.leader !== from) return;
@@ -117,8 +122,11 @@ function step(state: RaftState, from: MemberId, message: Message): void {
   }
 }
 
-/** True for an answer of a higher term: this member adopts the term and ignores the rest of the answer. */
-function isFromNewerTerm(state: RaftState, term: Term): boolean {
+/**
+ * Converts to follower and returns true if a response has a higher term. The caller then ignores the rest of
+ * the response.
+ */
+function maybeAdoptTerm(state: RaftState, term: Term): boolean {
   if (term <= state.currentTerm) return false;
   becomeFollower(state, term, undefined, "an answer showed a higher term");
   resetElectionTimer(state);
@@ -138,8 +146,8 @@ function tickLeader(state: LeaderState): void {
   const reason = reasonToStepDown(state);
   if (reason !== undefined) return stepDown(state, reason);
   const { leading, config, log } = state;
-  const isAtRest = leading.toldIndex === lastIndex(log);
-  const interval = isAtRest ? restingHeartbeatTicks(config) : config.heartbeatTicks;
+  const isIdle = leading.toldIndex === lastIndex(log);
+  const interval = isIdle ? restingHeartbeatTicks(config) : config.heartbeatTicks;
   if (++leading.heartbeatElapsed >= interval) sendHeartbeats(state);
 }
 
@@ -154,17 +162,17 @@ function stepDown(state: RaftState, reason: string): void {
   resetElectionTimer(state);
 }
 
-/** One member. The host calls its inputs as things happen, and after them `takeOutput`. */
+/** One Raft member. The host calls the input methods as events occur, and then calls `takeOutput`. */
 export class Raft {
   readonly #state: RaftState;
 
-  /** `state`: tests go on from any state of a member (test/tools/explore). */
+  /** Tests can pass `state` to resume from an arbitrary member state (test/tools/explore). */
   constructor(start: RaftStart | { readonly state: RaftState }) {
     this.#state = "state" in start ? start.state : createState(start);
     checkState(this.#state);
   }
 
-  /** Runs an input. Then checks the invariants of the new state, and of the change from the old one. */
+  /** Runs an input, then checks the invariants of the new state and of the transition. */
   #guarded<T>(input: () => T): T {
     const before = remember(this.#state);
     const result = input();
@@ -174,9 +182,9 @@ export class Raft {
   }
 
   /**
-   * One tick has passed. The host first passes on all messages
-   * that have arrived, and after a pause reports one tick only.
-   * False when nothing came of it: then there is no need for `takeOutput`.
+   * Advances the logical clock by one tick. The host must first deliver all received messages, and must
+   * report only one tick after a pause. Returns false if there is no output, so that `takeOutput` can be
+   * skipped.
    */
   tick(): boolean {
     return this.#guarded(() => {
@@ -193,17 +201,20 @@ export class Raft {
     this.#guarded(() => step(this.#state, from, message));
   }
 
-  /** How many commands `propose` would accept now. */
+  /** Returns how many commands `propose` would accept now. */
   proposalCapacity(): number {
     return proposalCapacity(this.#state);
   }
 
-  /** Appends commands with the same cluster time: all, or none. */
+  /** Atomically appends commands with one cluster time. */
   propose(commands: readonly Uint8Array[], time: number): ProposeResult {
     return this.#guarded(() => propose(this.#state, commands, time));
   }
 
-  /** Registers a linearizable read; false when this member does not lead. The host uses each id once. */
+  /**
+   * Registers a linearizable read. Returns false if this member is not the leader. Each `readId` must be
+   * unique.
+   */
   readIndex(readId: number): boolean {
     return registerRead(this.#state, readId);
   }
@@ -212,18 +223,24 @@ export class Raft {
     return this.#guarded(() => startTransfer(this.#state, target));
   }
 
-  /** Makes `wished` the voters, at these addresses, if `expected` is the index of the newest configuration. */
-  changeMembers(wished: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
-    return this.#guarded(() => changeMembers(this.#state, wished, expected, addresses));
+  /**
+   * Starts a membership change to `targetVoters` with these addresses, provided `expected` is the index of
+   * the latest configuration.
+   */
+  changeMembers(targetVoters: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
+    return this.#guarded(() => changeMembers(this.#state, targetVoters, expected, addresses));
   }
 
-  /** Why a leader would refuse `changeMembers` now; undefined if it would not. Changes nothing. */
+  /**
+   * Returns why a leader would reject `changeMembers` now, or undefined if it would accept it. Has no side
+   * effects.
+   */
   mayChangeMembers(
-    wished: readonly MemberId[],
+    targetVoters: readonly MemberId[],
     expected: LogIndex,
     addresses?: Addresses,
   ): ChangeRefusal | undefined {
-    return changeRefusal(this.#state, wished, expected, addresses);
+    return changeRefusal(this.#state, targetVoters, expected, addresses);
   }
 
   writeDone(jobId: number): void {
@@ -231,7 +248,7 @@ export class Raft {
       const state = this.#state;
       const vote = state.job?.hardState;
       finishJob(state, jobId);
-      // The term may have changed while the vote was written; then the vote no longer counts.
+      // If the term changed while the vote was being written, the vote no longer counts.
       if (vote !== undefined && vote.currentTerm === state.currentTerm)
         handleVoteDurable(state, vote.votedFor);
       if (isLeading(state)) handleOwnDurable(state);
@@ -239,14 +256,15 @@ export class Raft {
   }
 
   /**
-   * A snapshot of the state after entry `last` is durable; the log may drop the entries up to the snapshot before
-   * it. `mayPin`: the log has room, so it keeps the entries after an older snapshot that a follower is still fetching.
+   * Reports that a snapshot up to entry `last` is durable, so the log can be compacted up to the previous
+   * snapshot. With `mayPin`, the log has capacity to keep the entries after an older snapshot that a follower
+   * is still fetching.
    */
   snapshotTaken(last: LogBoundary, mayPin: boolean): void {
     this.#guarded(() => handleSnapshotTaken(this.#state, last, mayPin));
   }
 
-  /** A follower asked this host for the part of the snapshot at `index` that begins at byte `offset`. */
+  /** Reports that a follower requested the part of snapshot `index` that starts at byte `offset`. */
   snapshotAsked(from: MemberId, index: LogIndex, offset: number): void {
     this.#guarded(() => {
       const state = this.#state;
@@ -254,37 +272,49 @@ export class Raft {
     });
   }
 
-  /** The snapshot that `fetch` named is verified and durable. `install` follows if it is still needed. */
+  /**
+   * Reports that the snapshot requested by `fetch` is verified and durable. `install` follows if it is still
+   * needed.
+   */
   snapshotFetched(last: LogBoundary, configuration: ConfigurationAt): void {
     this.#guarded(() => handleSnapshotFetched(this.#state, last, configuration));
   }
 
-  /** The entries from `from` to `to`, at most `bytesMax` of data but at least one entry; undefined unless all of them are held. */
+  /**
+   * Returns the entries from `from` to `to` that fit in `bytesMax`, but at least one. Returns undefined
+   * unless the log contains the whole range.
+   */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined {
     const { log } = this.#state;
     return from > log.boundary.index && to <= lastIndex(log) ? slice(log, from, to, bytesMax) : undefined;
   }
 
-  /** The entry at `index` without its data, for a snapshot of the state after it. The log must hold it. */
+  /**
+   * Returns the entry at `index` without its data, for a snapshot taken at that index. The entry must be in
+   * the log.
+   */
   boundaryAt(index: LogIndex): LogBoundary {
     return boundaryAt(this.#state.log, index);
   }
 
-  /** The configuration in force at `index`, for a snapshot of the state after that entry. */
+  /** Returns the configuration in effect at `index`, for a snapshot taken at that index. */
   configurationAt(index: LogIndex): ConfigurationAt {
     return configurationAt(this.#state, index);
   }
 
-  /** The host has evidence that this member's process ended (see the transport's contract). */
+  /** Reports evidence that `member`'s process has ended (see the transport's contract). */
   leaderLost(member: MemberId): void {
     this.#guarded(() => handleLeaderLost(this.#state, member));
   }
 
-  /** All that the host must do now. Each thing is handed over once; an empty output is normal. */
+  /**
+   * Returns and clears the pending work for the host. Each item is returned once, and the output is often
+   * empty.
+   */
   takeOutput(): RaftOutput {
     return this.#guarded(() => {
       const state = this.#state;
-      // The last step of a change may end this leadership.
+      // The last step of a membership change may make this leader step down.
       if (isLeading(state)) maybeAdvanceChange(state);
       if (isLeading(state)) {
         sendReadRound(state);
@@ -315,7 +345,7 @@ export class Raft {
     });
   }
 
-  // The host reads the next four getters very often. Unlike `status`, they allocate nothing.
+  // The host reads the next four getters frequently. Unlike `status`, they do not allocate.
 
   get role(): Role {
     return this.#state.role;
@@ -346,12 +376,15 @@ export class Raft {
     return followersOf(this.#state);
   }
 
-  /** The cluster time of the last entry in the log. */
+  /** Returns the cluster time of the last log entry. */
   lastTime(): number {
     return lastTime(this.#state.log);
   }
 
-  /** True while a majority has answered messages that left within the last election timeout. Only then does the cluster clock run. */
+  /**
+   * Returns true if a quorum has acknowledged messages sent within the last election timeout. The cluster
+   * clock runs only while this holds.
+   */
   isQuorumFresh(): boolean {
     const state = this.#state;
     if (!isLeading(state)) return false;

@@ -1,7 +1,8 @@
 /**
- * Linearizable reads by ReadIndex (Raft §6.4). The leader notes its commit index, proves with a later round of
- * messages that it still leads, and releases the read once that index is applied. One round serves every read that was
- * registered before it. Leases are not used: a process can be paused between the check of its lease and the answer (R5).
+ * Linearizable reads using ReadIndex (Raft §6.4). The leader records its commitIndex, confirms its leadership
+ * with a later round of heartbeats, and releases the read once that index is applied. One round serves every
+ * read registered before it. Lease reads are not used, because a process can be paused between checking its
+ * lease and responding (R5).
  */
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
@@ -10,14 +11,19 @@ import { sendHeartbeats } from "./replication.ts";
 import { isLeading, type LeaderState, type RaftState } from "./state.ts";
 import type { ReadReady } from "./types.ts";
 
-/** Registers a read; false when this member does not lead. The answer carries the same `readId`. */
+/**
+ * Registers a read. Returns false if this member is not the leader. The result is reported with the same
+ * `readId`.
+ */
 export function registerRead(state: RaftState, readId: number): boolean {
   if (!isLeading(state)) return false;
   state.leading.reads.push({ readId, round: undefined, index: undefined });
   return true;
 }
 
-/** Starts a round for reads that have none, once an entry of this term is committed (R1). */
+/**
+ * Starts a heartbeat round for the reads that have none yet, once an entry from this term is committed (R1).
+ */
 export function sendReadRound(state: LeaderState): void {
   if (state.commitIndex < state.termStartIndex) return;
   let isStarted = false;
@@ -31,7 +37,7 @@ export function sendReadRound(state: LeaderState): void {
   if (isStarted) sendHeartbeats(state);
 }
 
-/** Takes the reads whose round a majority has answered, in the order of registration. */
+/** Removes and returns the reads whose round a quorum has acknowledged, in registration order. */
 export function takeConfirmedReads(state: LeaderState): readonly ReadReady[] {
   if (state.leading.reads.length === 0) return [];
   const confirmed = quorumReached(state.configuration, (voter) =>

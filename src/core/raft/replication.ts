@@ -1,6 +1,6 @@
 /**
- * The leader's side of replication: appends, heartbeats, offers of snapshots, and the answers to them.
- * Appends are pipelined within a window for each follower (Raft §3.5, §10.2.2). `append.ts` is the follower's side.
+ * The leader's side of log replication: appends, heartbeats, snapshot offers, and their responses. Appends
+ * are pipelined within a per-follower window (Raft §3.5, §10.2.2). The follower's side is in `append.ts`.
  */
 import { assert, present } from "../../base/assert.ts";
 import { maybeCommit } from "./commit.ts";
@@ -20,14 +20,14 @@ import type {
   Term,
 } from "./types.ts";
 
-/** Sends every follower the entries that it lacks, as far as its window allows. Called before each output. */
+/** Sends each follower its missing entries, as far as its window allows. Called before each output. */
 export function sendAppends(state: LeaderState): void {
   for (const follower of recipientsOf(state)) {
     while (maybeSendEntries(state, follower));
   }
 }
 
-/** Sends one append if there are entries to send. True when another one may follow. */
+/** Sends one append if there are entries to send. Returns true if another may follow. */
 function maybeSendEntries(state: LeaderState, follower: MemberId): boolean {
   const progress = progressOf(state, follower);
   const last = lastIndex(state.log);
@@ -42,7 +42,7 @@ function maybeSendEntries(state: LeaderState, follower: MemberId): boolean {
   return progress.mode === "replicate";
 }
 
-/** True when the next entry to send was compacted. */
+/** Returns true if the entry at nextIndex has been compacted. */
 function needsSnapshot({ log }: RaftState, { nextIndex }: Progress): boolean {
   return nextIndex <= log.boundary.index;
 }
@@ -81,7 +81,7 @@ function nextEcho(state: LeaderState): Echo {
   return { round: state.leading.round, sentTick: state.ticks };
 }
 
-/** Tells every follower that this leader is alive, and how much of the follower's log is committed (L13). */
+/** Sends each follower a heartbeat with the commit index, capped at that follower's matchIndex (L13). */
 export function sendHeartbeats(state: LeaderState): void {
   state.leading.heartbeatElapsed = 0;
   state.leading.toldIndex = state.commitIndex;
@@ -100,7 +100,7 @@ export function sendHeartbeats(state: LeaderState): void {
   }
 }
 
-// ---- answers ---------------------------------------------------------------------------------------------------------
+// ---- responses --------------------------------------------------------------------------------------------
 
 export function handleAppendResponse(state: RaftState, from: MemberId, response: AppendResponse): void {
   if (!isLeading(state)) return;
@@ -109,19 +109,20 @@ export function handleAppendResponse(state: RaftState, from: MemberId, response:
   noteEcho(state, progress, response.echo);
   const { result, echo } = response;
   if (result.kind === "matched") handleMatched(state, progress, result.matchIndex);
-  // Reordered appends produce one mismatch each. Only the first may move nextIndex back, or each would resend the window.
+  // Reordered appends each produce a mismatch. Only the first may decrease nextIndex; otherwise each would
+  // resend the whole window.
   else if (echo.round >= progress.mismatchRound) handleMismatch(state, from, progress, result);
 }
 
 function handleMatched(state: LeaderState, progress: Progress, matchIndex: LogIndex): void {
-  assert(matchIndex <= lastIndex(state.log), "a follower matched more than was sent", { matchIndex });
+  assert(matchIndex <= lastIndex(state.log), "a follower's matchIndex exceeds the leader's last index", { matchIndex });
   progress.probeSent = false;
   while ((progress.inflight[0]?.lastIndex ?? Infinity) <= matchIndex) {
     progress.inflightBytes -= (progress.inflight.shift() as { bytes: number }).bytes;
   }
-  // A late answer may name a lower index; matchIndex never decreases (L4).
+  // A stale response may carry a lower index; matchIndex never decreases (L4).
   if (matchIndex > progress.matchIndex) progress.matchIndex = matchIndex;
-  // A late answer may end an offer too early. Then `maybeSendEntries` begins it again.
+  // A stale response may end a snapshot offer prematurely. `maybeSendEntries` then restarts it.
   if (progress.mode !== "replicate") {
     progress.mode = "replicate";
     progress.offered = undefined;
@@ -132,7 +133,8 @@ function handleMatched(state: LeaderState, progress: Progress, matchIndex: LogIn
 }
 
 /**
- * Returns to probing. Every term that the two logs cannot share is skipped, so there is at most one probe for each term.
+ * Handles a rejected append by returning to probe mode. Skips every term that the two logs cannot share, so
+ * there is at most one probe per term.
  */
 function handleMismatch(
   state: LeaderState,
@@ -140,7 +142,7 @@ function handleMismatch(
   progress: Progress,
   result: { readonly prevLogIndex: LogIndex; readonly hintIndex: LogIndex; readonly hintTerm: Term },
 ): void {
-  // This answers an append from before the offer.
+  // This is a response to an append sent before the snapshot offer.
   if (progress.mode === "snapshot") return;
   const isStale =
     progress.mode === "replicate"
@@ -159,17 +161,18 @@ export function handleHeartbeatResponse(state: RaftState, from: MemberId, respon
   const progress = state.leading.progress.get(from);
   if (progress === undefined) return;
   noteEcho(state, progress, response.echo);
-  // Entries cannot help this follower: it is offered a snapshot, or is about to be.
+  // Do not send entries to a follower that is, or is about to be, offered a snapshot.
   if (progress.mode === "snapshot" || needsSnapshot(state, progress)) return;
   progress.probeSent = false;
-  // The follower lacks entries, but all were sent or the window is full. They may be lost: an empty append finds out.
+  // The follower is behind, but everything has been sent or the window is full. An empty append detects
+  // whether entries were lost.
   const nothingToSend = progress.nextIndex > lastIndex(state.log) || isWindowFull(state, progress);
   if (progress.matchIndex < lastIndex(state.log) && nothingToSend) sendAppend(state, from, []);
 }
 
-// ---- snapshots -------------------------------------------------------------------------------------------------------
+// ---- snapshots --------------------------------------------------------------------------------------------
 
-/** The entries that this follower needs were compacted: from now on it is offered the newest snapshot (Raft §5). */
+/** Switches a follower to snapshot mode, because the entries that it needs have been compacted (Raft §5). */
 function startOffering(state: LeaderState, follower: MemberId): void {
   const progress = progressOf(state, follower);
   leavePipeline(progress, "snapshot");
@@ -178,7 +181,7 @@ function startOffering(state: LeaderState, follower: MemberId): void {
   sendOffer(state, follower);
 }
 
-/** Changes the mode and forgets the unanswered appends. */
+/** Changes the follower's mode and clears its in-flight appends. */
 function leavePipeline(progress: Progress, mode: "probe" | "snapshot"): void {
   progress.mode = mode;
   progress.probeSent = false;
@@ -186,13 +189,16 @@ function leavePipeline(progress: Progress, mode: "probe" | "snapshot"): void {
   progress.inflightBytes = 0;
 }
 
-/** Repeated with every heartbeat: the follower may have missed the last offer, or have restarted since. */
+/**
+ * Sends a snapshot offer. Repeated with every heartbeat, because the follower may have missed the last one or
+ * restarted since.
+ */
 function sendOffer(state: LeaderState, follower: MemberId): void {
   const progress = progressOf(state, follower);
   const { offered } = progress;
-  // While the follower was silent, the log may have been compacted beyond the snapshot that it was offered.
-  const isHeld = offered !== undefined && offered.index >= state.log.boundary.index;
-  const last = isHeld ? offered : newestSnapshot(state);
+  // While the follower was unreachable, the log may have been compacted past the offered snapshot.
+  const isRetained = offered !== undefined && offered.index >= state.log.boundary.index;
+  const last = isRetained ? offered : newestSnapshot(state);
   setOffer(progress, last);
   send(state, follower, { kind: "snapshot-offer", term: state.currentTerm, last, echo: nextEcho(state) });
 }
@@ -206,16 +212,19 @@ function setOffer(progress: Progress, last: LogBoundary): void {
 }
 
 function newestSnapshot({ snapshot }: RaftState): LogBoundary {
-  return present(snapshot, "the snapshot of a compacted log");
+  return present(snapshot, "snapshot of a compacted log");
 }
 
-/** How often a follower may ask for the beginning of a snapshot without getting further. Then it is offered the newest one. */
+/**
+ * Number of times a follower may restart a snapshot download without progress before it is offered the latest
+ * snapshot.
+ */
 const restartsMax = 2;
 
 /**
- * A follower asked for the part of a snapshot that begins at `offset`, so it has everything
- * before that. When a follower begins again and again, the snapshot is probably damaged. The follower is then offered the
- * newest one, because the same one would fail for ever.
+ * Records that a follower requested the snapshot part at `offset`, and so has all earlier bytes. Repeated
+ * restarts suggest a corrupt snapshot that would fail forever, so the follower is then offered the latest
+ * one.
  */
 export function noteSnapshotAsked(state: LeaderState, from: MemberId, index: LogIndex, offset: number): void {
   const progress = state.leading.progress.get(from);
@@ -224,7 +233,7 @@ export function noteSnapshotAsked(state: LeaderState, from: MemberId, index: Log
   if (offset <= progress.fetchedBytes) return;
   progress.fetchedBytes = offset;
   progress.restarts = 0;
-  // Learners do not vote, so a snapshot that a learner fetches is no progress of a majority.
+  // Learners do not vote, so their snapshot downloads do not count as quorum progress.
   if (isVoter(state.configuration, from) && isMajorityFetching(state))
     state.leading.majorityProgressTick = state.ticks;
 }

@@ -1,6 +1,6 @@
 /**
- * The state of one member, grouped as in Raft Fig. 3.1: persistent, volatile, and volatile on leaders.
- * This file also has the functions that every part needs: a new term, a message to send, a trace event.
+ * The state of one member, grouped as in Raft Fig. 3.1: persistent, volatile, and volatile on leaders. Also
+ * contains the helpers that all modules need: adopting a term, sending a message and tracing an event.
  */
 import { assert } from "../../base/assert.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -26,172 +26,210 @@ import type {
   VoteRequest,
 } from "./types.ts";
 
-/** The functions of this folder take this record as their first argument and change it; no state is held elsewhere. */
+/** All state of a member. The functions in this folder take it as their first argument and mutate it. */
 export interface RaftState extends PersistentState, VolatileState, DiskState, NextOutput {
   readonly config: RaftConfig;
   readonly prng: Prng;
-  /** Present exactly while this member leads. */
+  /** Present if and only if this member is the leader. */
   leading: Leadership | undefined;
 }
 
 /** Persistent state on all members: durable before any message that depends on it is sent (Raft §3.8). */
 interface PersistentState {
   currentTerm: Term;
-  /** Invariant: within a term it changes at most once, from undefined (E2). */
+  /** Invariant: changes at most once per term, from undefined (E2). */
   votedFor: MemberId | undefined;
   readonly log: RaftLog;
-  /** The newest durable snapshot of this member. Invariant: boundary <= snapshot <= lastApplied. */
+  /** This member's latest durable snapshot. Invariant: boundary <= snapshot <= lastApplied. */
   snapshot: LogBoundary | undefined;
-  /** The configuration in force: that of the last element of `configurations`, committed or not (M2). */
+  /**
+   * The configuration in effect: the last element of `configurations`, whether or not it is committed (M2).
+   */
   configuration: Configuration;
-  /** The configurations of this log, oldest first: that of the snapshot or the founding, then those in the log after it. */
+  /**
+   * Retained configurations, oldest first: the snapshot's or the initial one, followed by those in the log.
+   */
   configurations: ConfigurationAt[];
 }
 
 /** Volatile state on all members. */
 interface VolatileState {
   commitIndex: LogIndex;
-  /** Highest index that was handed to the host to be applied. Invariant: at most commitIndex. */
+  /** Highest index handed to the host to apply. Invariant: lastApplied <= commitIndex. */
   lastApplied: LogIndex;
 
   role: Role;
   leader: MemberId | undefined;
-  /** The leader of this term, once known; kept when this member stops following it. Invariant: set once a term. */
+  /**
+   * The leader of this term, once known. Kept even after this member stops following it. Invariant: set at
+   * most once per term.
+   */
   termLeader: MemberId | undefined;
   /**
-   * The network has proved that the process of this term's leader ended (`leader-lost.ts`). `skipSlot`: this member has granted another
-   * one's pre-vote on that hint. It lets its own next turn to campaign pass, so that the two do not compete.
+   * Set when there is evidence that the process of this term's leader has ended (`leader-lost.ts`).
+   * `skipSlot` means that this member has granted another member's pre-vote on that hint, and skips its own
+   * next campaign slot so that the two do not compete.
    */
   lostLeader: { readonly hint: LeaderLostHint; readonly sinceTick: number; skipSlot: boolean } | undefined;
-  /** The tick at which the current leader was last heard. */
+  /** Tick of the last message from the current leader. */
   heardLeaderTick: number;
 
-  /** Ticks since start. */
+  /** Ticks since startup. */
   ticks: number;
   electionElapsed: number;
-  /** Drawn at random at every campaign and every reset (E14). */
+  /** Randomized on every campaign and every timer reset (E14). */
   electionTimeout: number;
-  /** Answers to the running campaign by member id, so that a repeated answer counts once (E3). */
+  /** Vote responses in the current campaign, keyed by member ID so that duplicates count once (E3). */
   votes: Map<MemberId, boolean>;
   campaignHint: LeaderLostHint | undefined;
   deferred: DeferredRequest[];
 
   /**
-   * Index of the entry that opened this member's latest term as leader; 0 if there was none. It outlives the term, because
-   * the host may ask before it notices the end. No entry below it is committed by counting (L1).
+   * Index of the no-op that started this member's latest term as leader, or 0 if none. It outlives the term,
+   * because the host may read it before noticing the step-down. No earlier entry is committed by counting
+   * replicas (L1).
    */
   termStartIndex: LogIndex;
-  /** A committed configuration has named this member. So a newer one that does not name it has removed it. */
+  /**
+   * True once a committed configuration has included this member, so that a later one without it means
+   * removal.
+   */
   wasMember: boolean;
 }
 
-/** Volatile state on leaders: made when a member begins to lead, and dropped when its term ends. */
+/** Volatile state on leaders. Created after winning an election and discarded on step-down. */
 export interface Leadership {
   readonly sinceTick: number;
-  /** Has an element for this member, for each other member of the configuration, and for each one in `departing`. */
+  /** Progress of this member, of every other member of the configuration, and of those in `departing`. */
   readonly progress: Map<MemberId, Progress>;
-  /** Removed members that still receive the log, so that they learn of their removal, each with the tick at which it was added. */
+  /**
+   * Removed members that still receive the log so that they learn of their removal, each with the tick at
+   * which it was added here.
+   */
   readonly departing: Map<MemberId, number>;
   heartbeatElapsed: number;
-  /** The commit index at the last heartbeat. */
+  /** commitIndex as of the last heartbeat. */
   toldIndex: LogIndex;
-  /** The number of the current round of messages. Only the core counts rounds, so none is used twice (R2). */
+  /** Number of the current message round. Only the core assigns round numbers, so none is reused (R2). */
   round: number;
   reads: PendingRead[];
   /**
-   * The highest index that a majority has on disk, whatever the term of its entry. Only reachable voters count: the leader,
-   * and those heard within one election timeout. Acknowledgements raise it; it is computed anew when a member falls silent
-   * or is heard again.
+   * Highest index stored durably on a quorum, regardless of the entry's term. Only reachable voters count:
+   * the leader, and those that responded within one election timeout. Acknowledgments raise it, and it is
+   * recomputed when a member becomes unreachable or reachable again.
    */
   majorityIndex: LogIndex;
-  /** The tick at which that majority last took entries or a part of a snapshot, or at which entries began to wait. */
+  /**
+   * Tick at which that quorum last stored entries or a snapshot part, or at which the log last began to have
+   * uncommitted entries.
+   */
   majorityProgressTick: number;
   uncommittedBytes: number;
   transfer: { readonly target: MemberId; readonly startedTick: number; sent: boolean } | undefined;
 }
 
-/** The state of a member that leads. */
+/** The state of a member that is the leader. */
 export type LeaderState = RaftState & { readonly leading: Leadership };
 
 export function isLeading(state: RaftState): state is LeaderState {
   return state.leading !== undefined;
 }
 
-/** A follower as its leader sees it (Raft Fig. 3.1, nextIndex and matchIndex; §10.2.2, pipelining). */
+/** The leader's view of a follower (Raft Fig. 3.1, nextIndex and matchIndex; §10.2.2, pipelining). */
 export interface Progress {
-  /** Highest index known to be durable at the follower. Never decreases within a term. */
+  /** Highest index known to be durably replicated on the follower. Never decreases within a term. */
   matchIndex: LogIndex;
-  /** First index to send. Invariant: nextIndex > matchIndex. */
+  /** Index of the next entry to send. Invariant: nextIndex > matchIndex. */
   nextIndex: LogIndex;
   /**
-   * `probe`: one append at a time, until the logs are known to agree.
-   * `replicate`: many appends at once (pipelining).
-   * `snapshot`: the next entry was compacted, so the follower is offered `offered` until it has that.
+   * `probe`: one append at a time, until the logs are known to match. `replicate`: pipelined appends.
+   * `snapshot`: the next entry has been compacted, so the leader offers a snapshot until the follower has
+   * installed it.
    */
   mode: "probe" | "replicate" | "snapshot";
   /**
-   * In snapshot mode: the snapshot that was offered last. The log must continue where it ends (S4). If that part of the log
-   * was compacted since, the next offer names the newest snapshot.
+   * In snapshot mode: the snapshot last offered. The log must continue from its end (S4); if that part of the
+   * log has since been compacted, the next offer is for the latest snapshot.
    */
   offered: LogBoundary | undefined;
-  /** Bytes of the offered snapshot that the follower has: it asked for the part after them. */
+  /**
+   * Bytes of the offered snapshot that the follower has received, inferred from the offset it last requested.
+   */
   fetchedBytes: number;
-  /** How often the follower has asked for the beginning of the snapshot since it last got further. */
+  /** Snapshot download restarts since the follower last made progress. */
   restarts: number;
-  /** In probe mode: an append is unanswered. Its answer clears this, and so does the answer to any heartbeat. */
+  /**
+   * In probe mode: true while an append is unacknowledged. Cleared by its response or by any heartbeat
+   * response.
+   */
   probeSent: boolean;
-  /** Unanswered appends with entries, oldest first. */
+  /** Unacknowledged non-empty appends, oldest first. */
   inflight: { readonly lastIndex: LogIndex; readonly bytes: number }[];
   inflightBytes: number;
-  /** The first round after `nextIndex` last moved back. Mismatches of earlier rounds answer appends that were given up, and are ignored. */
+  /**
+   * The first round after `nextIndex` last decreased. Mismatches from earlier rounds refer to abandoned
+   * appends and are ignored.
+   */
   mismatchRound: number;
-  /** Highest round that the follower answered in this term; 0 if none. */
+  /** Highest round that the follower has acknowledged in this term, or 0 if none. */
   ackedRound: number;
-  /** The leader's tick at which the newest answered message left; −1 if none was answered in this term. */
+  /**
+   * The leader's tick when it sent the latest acknowledged message, or −1 if none was acknowledged in this
+   * term.
+   */
   ackedSentTick: number;
-  /** The leader's tick at which the follower was last heard; −1 if never in this term. */
+  /** The leader's tick when it last heard from the follower, or −1 if it has not in this term. */
   heardTick: number;
-  /** For a learner: where the log ended when this round of catching up began, and the tick at which it began (Raft §4.2.1). */
+  /**
+   * For a learner: the leader's last index and the tick at the start of the current catch-up round
+   * (Raft §4.2.1).
+   */
   catchUp: { readonly target: LogIndex; readonly sinceTick: number } | undefined;
-  /** For a learner: its last round took at most one election timeout, and the current one has not taken longer yet. */
+  /**
+   * For a learner: true if its last catch-up round took at most one election timeout and the current one has
+   * not exceeded that.
+   */
   isCaughtUp: boolean;
 }
 
 interface PendingRead {
   readonly readId: number;
-  /** The round that must be confirmed; undefined until it is sent. */
+  /** The heartbeat round that must be confirmed. Undefined until it is sent. */
   round: number | undefined;
-  /** The commit index when that round was sent; undefined until then. */
+  /** The read index: commitIndex when that round was sent. Undefined until then. */
   index: LogIndex | undefined;
 }
 
-/** A request with a leader-lost hint. Its answer waits, one tick at most, until the host has checked the leader. */
+/**
+ * A vote request with a leader-lost hint. The response is deferred for at most one tick, until the host has
+ * probed the leader.
+ */
 interface DeferredRequest {
   readonly from: MemberId;
   readonly request: PreVoteRequest | VoteRequest;
 }
 
-/** The part of the persistent state that is on disk, and the part that is on its way there (`durability.ts`). */
+/** Tracks which persistent state is on disk and which is still being written (`durability.ts`). */
 interface DiskState {
-  /** The disk is known to hold this state, and the log up to `durableIndex`. */
+  /** The hard state known to be on disk, along with the log up to `durableIndex`. */
   durableHardState: HardState;
   durableIndex: LogIndex;
-  /** First index that no write job has covered yet. */
+  /** First index not yet included in any write job. */
   unwrittenFrom: LogIndex;
-  /** The disk may hold replaced entries from this index on; the next job deletes them. */
+  /** The disk may contain overwritten entries from this index on. The next job deletes them. */
   truncateOnDisk: LogIndex | undefined;
-  /** The log was compacted or replaced; the next job records that. */
+  /** Set when the log has been compacted or replaced. The next job persists the change. */
   snapshotOnDisk: SnapshotStep | undefined;
-  job: JobUnderWay | undefined;
+  job: InflightJob | undefined;
   nextJobId: number;
   /**
-   * Messages that promise state which is not durable yet. Invariant: they
-   * have the current term, and the log holds the entries that they promise.
+   * Messages that depend on state that is not yet durable. Invariant: they have the current term, and the log
+   * contains the entries that they acknowledge.
    */
   awaitingWrite: Envelope[];
 }
 
-/** Collected for the next output. */
+/** Output accumulated for the next `takeOutput`. */
 interface NextOutput {
   outSend: Envelope[];
   outReadsDropped: number[];
@@ -201,30 +239,36 @@ interface NextOutput {
   outTrace: TraceEvent[];
 }
 
-/** The write job that the host is carrying out. */
-interface JobUnderWay {
+/** The write job that the host is executing. */
+interface InflightJob {
   readonly jobId: number;
   readonly hardState: HardState | undefined;
-  /** The last entry that is durable once the job is; lowered when the log is truncated meanwhile. */
+  /**
+   * The last index that will be durable when the job completes. Lowered if the log is truncated in the
+   * meantime.
+   */
   durableIndexAfter: LogIndex;
   readonly startedTick: number;
 }
 
-/** A member starts from the content of its disk and from its configuration. */
+/** The initial state of a member: its options and the contents of its disk. */
 export interface RaftStart {
   readonly config: RaftConfig;
-  /** The configuration that the snapshot (or the founding) gives. Newer ones are found in `entries`. */
+  /** The snapshot's configuration, or the initial one. Later configurations are in `entries`. */
   readonly configuration: ConfigurationAt;
   readonly hardState: HardState;
-  /** The last compacted entry: the log begins after it. */
+  /** The last compacted entry. The log starts after it. */
   readonly boundary: LogBoundary;
-  /** The newest snapshot. The host has restored the state from it, so everything up to it is applied. */
+  /**
+   * The latest snapshot. The host has restored the state machine from it, so all entries up to it are
+   * applied.
+   */
   readonly snapshot: LogBoundary | undefined;
   readonly entries: readonly Entry[];
   readonly prng: Prng;
 }
 
-/** The state after a start. Every member starts as a follower, also the last leader (E6). */
+/** Creates the state at startup. Every member starts as a follower, even the previous leader (E6). */
 export function createState(start: RaftStart): RaftState {
   checkRaftConfig(start.config);
   const log = createLog(start.boundary, start.entries);
@@ -240,7 +284,7 @@ export function createState(start: RaftStart): RaftState {
   assert(
     start.configuration.index <= appliedIndex &&
       configurations.every(({ index }, i) => i === 0 || index > appliedIndex),
-    "the first configuration must be the only one up to the end of the snapshot (S2)",
+    "only the first configuration may be at or before the snapshot's last entry (S2)",
     { configuration: start.configuration.index, snapshot: appliedIndex },
   );
   const state: RaftState = {
@@ -306,21 +350,24 @@ export function isHardStateDurable(state: RaftState): boolean {
 }
 
 /**
- * Sends a message at once if it promises only durable state, and otherwise after the write that makes it durable
- * (E1, L7, R7). Every message promises its term and the vote; a matched append also promises the entries.
+ * Sends a message immediately if the state that it depends on is durable, and otherwise after the write that
+ * persists that state (E1, L7, R7). Every message depends on currentTerm and votedFor; a successful append
+ * response also depends on the entries that it acknowledges.
  */
 export function send(state: RaftState, to: MemberId, message: Message): void {
-  assert(to !== state.config.self, "a member sends nothing to itself", { kind: message.kind });
+  assert(to !== state.config.self, "a member must not send messages to itself", { kind: message.kind });
   if (isPromiseDurable(state, message)) state.outSend.push({ to, message });
   else sendAfterWrite(state, { to, message });
 }
 
-/** True when everything that the message promises is on disk. */
+/** Returns true if all state that the message depends on is durable. */
 export function isPromiseDurable(state: RaftState, message: Message): boolean {
   return isHardStateDurable(state) && promisedIndex(message) <= state.durableIndex;
 }
 
-/** The index up to which the message promises a durable log; 0 if it promises no entries. */
+/**
+ * Returns the index up to which the message acknowledges a durable log, or 0 if it acknowledges no entries.
+ */
 export function promisedIndex(message: Message): LogIndex {
   return message.kind === "append-response" && message.result.kind === "matched"
     ? message.result.matchIndex
@@ -328,18 +375,21 @@ export function promisedIndex(message: Message): LogIndex {
 }
 
 /**
- * Keeps a message until its promise is durable. It replaces an older message of the same kind to the same member: members
- * repeat their requests while a disk hangs, and the queue must stay bounded.
+ * Queues a message until the state that it depends on is durable. It replaces any queued message of the same
+ * kind to the same member, because peers retry while a disk is stalled and the queue must stay bounded.
  */
 function sendAfterWrite(state: RaftState, envelope: Envelope): void {
   const { to, message } = envelope;
-  const isOlder = (held: Envelope): boolean => held.to === to && held.message.kind === message.kind;
+  const isOlder = (queued: Envelope): boolean => queued.to === to && queued.message.kind === message.kind;
   const older = state.awaitingWrite.filter(isOlder);
-  state.awaitingWrite = state.awaitingWrite.filter((held) => !isOlder(held));
+  state.awaitingWrite = state.awaitingWrite.filter((queued) => !isOlder(queued));
   state.awaitingWrite.push({ to, message: older.reduce(mergeMatched, message) });
 }
 
-/** Two logs that match up to an index match there for the rest of the term, so the higher index is kept. */
+/**
+ * Keeps the higher matchIndex of two append responses. Logs that match up to an index keep matching there for
+ * the rest of the term.
+ */
 function mergeMatched(message: Message, { message: older }: Envelope): Message {
   if (message.kind !== "append-response" || message.result.kind !== "matched") return message;
   if (older.kind !== "append-response" || older.term !== message.term) return message;
@@ -348,12 +398,12 @@ function mergeMatched(message: Message, { message: older }: Envelope): Message {
 }
 
 /**
- * Adopts a higher term: the vote is free again, and all that belonged to the old
- * term is dropped. This includes messages that wait for the disk: no member counts an
- * answer of an older term, and its entries may be truncated before they are written.
+ * Adopts a higher term: resets votedFor and discards all state of the old term. That includes messages
+ * awaiting a write, because no member counts a response from an older term, and the entries they acknowledge
+ * may be truncated before they are written.
  */
 export function adoptTerm(state: RaftState, term: Term): void {
-  assert(term > state.currentTerm, "a term is only ever raised", { from: state.currentTerm, to: term });
+  assert(term > state.currentTerm, "currentTerm must increase", { from: state.currentTerm, to: term });
   state.currentTerm = term;
   state.votedFor = undefined;
   state.termLeader = undefined;
@@ -361,7 +411,7 @@ export function adoptTerm(state: RaftState, term: Term): void {
   state.awaitingWrite = [];
 }
 
-/** Draws a new election timeout from [electionTicks, 2 × electionTicks), counted from now. */
+/** Restarts the election timer with a random timeout in [electionTicks, 2 × electionTicks). */
 export function resetElectionTimer(state: RaftState): void {
   const { electionTicks } = state.config;
   state.electionElapsed = 0;
@@ -369,7 +419,8 @@ export function resetElectionTimer(state: RaftState): void {
 }
 
 /**
- * True when the write under way began more than `ticks` ago. A member with so slow a disk must not lead or campaign (D6).
+ * Returns true if the in-flight write started more than `ticks` ago. A member with such a slow disk must not
+ * lead or campaign (D6).
  */
 export function isOwnWriteOlderThan(state: RaftState, ticks: number): boolean {
   return state.job !== undefined && state.ticks - state.job.startedTick > ticks;

@@ -1,12 +1,10 @@
-/**
- * A member as its host sees it. Changes nothing.
- */
+/** Read-only status of a member, for its host. */
 import { lastIndex } from "./log.ts";
 import { newestConfiguration } from "./membership.ts";
 import type { RaftState } from "./state.ts";
 import type { ConfigurationAt, LogIndex, MemberId, Role, Term } from "./types.ts";
 
-/** The state of a member, for its host. */
+/** A member's Raft status. */
 export interface RaftStatus {
   readonly role: Role;
   readonly currentTerm: Term;
@@ -15,27 +13,32 @@ export interface RaftStatus {
   readonly commitIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly durableIndex: LogIndex;
-  /** The last compacted entry; 0 when nothing was compacted. */
+  /** Index of the last compacted entry, or 0 if nothing has been compacted. */
   readonly boundaryIndex: LogIndex;
-  /** The last entry that the newest snapshot covers; 0 without one. */
+  /** Last included index of the latest snapshot, or 0 if there is none. */
   readonly snapshotIndex: LogIndex;
-  /** The entry that opened this member's latest term as leader; 0 if there was none. Reads wait until it is committed. */
+  /**
+   * Index of the no-op that started this member's latest term as leader, or 0 if none. Reads wait until it is
+   * committed.
+   */
   readonly termStartIndex: LogIndex;
   readonly isTransferring: boolean;
-  /** The configuration in force, committed or not. */
+  /** The configuration in effect, whether or not it is committed. */
   readonly configuration: ConfigurationAt;
 }
 
 export interface FollowerStatus {
   readonly member: MemberId;
   readonly matchIndex: LogIndex;
-  /** Ticks since the follower was last heard in this term; undefined if never. */
+  /** Ticks since the follower last responded, or undefined if it has not in this term. */
   readonly silentTicks: number | undefined;
-  /** For a learner: it takes new entries within one election timeout. */
+  /** For a learner: true if it replicates new entries within one election timeout. */
   readonly isCaughtUp: boolean;
-  /** Bytes of the offered snapshot that the follower has; undefined while it is sent entries. */
+  /**
+   * Bytes of the offered snapshot that the follower has received. Undefined unless it is in snapshot mode.
+   */
   readonly fetchedBytes: number | undefined;
-  /** Unanswered appends with entries, and the bytes of their data. */
+  /** Number of unacknowledged non-empty appends, and the size of their data. */
   readonly inflightAppends: number;
   readonly inflightBytes: number;
 }
@@ -58,12 +61,15 @@ export function statusOf(state: RaftState): RaftStatus {
   };
 }
 
-/** The leader to which requests can be sent: none when its process is known to have ended. */
+/**
+ * Returns the leader to send requests to, or undefined if it is unknown or its process is known to have
+ * ended.
+ */
 export function knownLeader({ leader, lostLeader }: RaftState): MemberId | undefined {
   return lostLeader === undefined ? leader : undefined;
 }
 
-/** The other members as this leader sees them; empty when this member does not lead. */
+/** Returns the leader's view of the other members, or an empty list if this member is not the leader. */
 export function followersOf({ leading, ticks, config }: RaftState): readonly FollowerStatus[] {
   if (leading === undefined) return [];
   return [...leading.progress]

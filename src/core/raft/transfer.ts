@@ -1,6 +1,6 @@
 /**
- * Leadership transfer (Raft §3.10): the leader refuses proposals, brings the target up to date and
- * tells it to campaign at once. After one election timeout it gives up and accepts proposals again.
+ * Leadership transfer (Raft §3.10): the leader stops accepting proposals, brings the target up to date, and
+ * sends it TimeoutNow. After one election timeout, it aborts the transfer and accepts proposals again.
  */
 import { isVoterToStay, votersWithout } from "./configuration.ts";
 import { lastIndex } from "./log.ts";
@@ -11,10 +11,13 @@ import type { MemberId } from "./types.ts";
 export type TransferResult =
   | { readonly kind: "started"; readonly target: MemberId }
   | { readonly kind: "not-leader" }
-  /** A transfer is running, the target leads already, does not vote in both halves (M10), or was not heard lately. */
+  /**
+   * A transfer is already in progress, or the target is the leader, is not a voter in both halves (M10), or
+   * is unreachable.
+   */
   | { readonly kind: "refused"; readonly reason: string };
 
-/** Without a target, chooses the most up-to-date voter among those heard within one election timeout. */
+/** Starts a leadership transfer. If no target is given, picks the most up-to-date reachable voter. */
 export function startTransfer(state: RaftState, target: MemberId | undefined): TransferResult {
   if (!isLeading(state)) return { kind: "not-leader" };
   if (state.leading.transfer !== undefined) return { kind: "refused", reason: "a transfer is running" };
@@ -31,7 +34,10 @@ export function startTransfer(state: RaftState, target: MemberId | undefined): T
   return { kind: "started", target: chosen };
 }
 
-/** The most up-to-date voter among those heard within one election timeout that vote in both halves. */
+/**
+ * Returns the most up-to-date member that is a voter in both halves and responded within one election
+ * timeout.
+ */
 export function bestTarget(state: LeaderState): MemberId | undefined {
   let best: MemberId | undefined;
   for (const voter of votersWithout(state.configuration, state.config.self)) {
@@ -42,7 +48,7 @@ export function bestTarget(state: LeaderState): MemberId | undefined {
   return best;
 }
 
-/** Tells the target to campaign once it holds the whole log. Called before each output. */
+/** Sends TimeoutNow to the target once it has the whole log. Called before each output. */
 export function maybeFinishTransfer(state: LeaderState): void {
   const { transfer } = state.leading;
   if (transfer === undefined || transfer.sent) return;

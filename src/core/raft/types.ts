@@ -1,34 +1,38 @@
 /**
- * The vocabulary of the core: log entries, messages between members, the output for the host, trace events.
- * Types only. The names are those of the papers (Raft Fig. 3.1).
+ * Types of the Raft core: log entries, peer messages, output for the host, and trace events. The names follow
+ * the papers (Raft Fig. 3.1).
  */
 
-/** Election term, from 0; each campaign increases it. Every number in this folder is a safe integer. */
+/**
+ * Election term. Starts at 0, and each election increments it. Every number in this folder is a safe integer.
+ */
 export type Term = number;
-/** Position in the log, from 1; 0 means "before the first entry". */
+/** Log index, starting at 1. 0 means "before the first entry". */
 export type LogIndex = number;
-/** `name@incarnation`. A node that lost its data and returns under its old name is another member. */
+/** `name@incarnation`. A node that loses its data and returns under its old name is a different member. */
 export type MemberId = string;
 
 /**
- * One entry of the log. `time` is the cluster time in milliseconds, never less than that of the entry
- * before. `chain` is a hash of this entry and of the chain before it, so equal chains mean equal prefixes.
+ * A log entry. `time` is the cluster time in milliseconds, never less than the previous entry's. `chain` is a
+ * hash of this entry and the previous chain hash, so equal chain hashes imply equal log prefixes.
  */
 export interface Entry {
   readonly index: LogIndex;
   readonly term: Term;
   readonly time: number;
   /**
-   * `noop`: the empty entry with which a leader opens its term.
-   * `command`: opaque bytes for the state machine.
-   * `configuration`: the members from this entry on (`configuration.ts`). The state machine ignores it.
+   * `noop`: the empty entry that a leader appends at the start of its term. `command`: opaque bytes for the
+   * state machine. `configuration`: the membership from this entry on (`configuration.ts`), which the state
+   * machine ignores.
    */
   readonly kind: EntryKind;
   readonly data: Uint8Array;
   readonly chain: number;
 }
 
-/** An entry without its data, as it is known after compaction. Index 0 in term 0 means "before the first entry". */
+/**
+ * An entry without its data, as retained after compaction. Index 0 in term 0 means "before the first entry".
+ */
 export interface LogBoundary {
   readonly index: LogIndex;
   readonly term: Term;
@@ -38,41 +42,48 @@ export interface LogBoundary {
 
 export type EntryKind = "noop" | "command" | "configuration";
 
-/** Term and vote. Both must be durable before the member sends a message of that term (Raft §3.8). */
+/**
+ * currentTerm and votedFor. Both must be durable before the member sends a message in that term (Raft §3.8).
+ */
 export interface HardState {
   readonly currentTerm: Term;
   readonly votedFor: MemberId | undefined;
 }
 
-/** The members of the cluster (Raft §4.3). Only `configuration.ts` makes and interprets it. The lists are sorted. */
+/**
+ * A cluster configuration (Raft §4.3). Only `configuration.ts` creates and interprets it. The lists are
+ * sorted.
+ */
 export interface Configuration {
   readonly voters: readonly MemberId[];
-  /** The old voters of a joint configuration; empty otherwise. */
+  /** The old voters in a joint configuration, and otherwise empty. */
   readonly outgoing: readonly MemberId[];
-  /** The voters after a change, while some of them still catch up as learners; empty otherwise. */
+  /** The target voters while some of them are still catching up as learners, and otherwise empty. */
   readonly wished: readonly MemberId[];
-  /** Addresses of the named members, if a change gave any. The core stores them and never uses them. */
+  /**
+   * The members' addresses, if a membership change provided any. The core stores them but never uses them.
+   */
   readonly addresses?: Addresses | undefined;
 }
 
-/** By member id. A member's address may change, its id never does. */
+/** Addresses by member ID. A member's address can change, but its ID cannot. */
 export type Addresses = Readonly<Record<MemberId, MemberAddresses>>;
 
-/** `host:port` for the other members and for clients; 1 to 300 characters each. */
+/** A member's `host:port` for peers and for clients, 1 to 300 characters each. */
 export interface MemberAddresses {
   readonly peer: string;
   readonly http: string;
 }
 
-/** A configuration and the index of its entry. Index 0 is the configuration that the founders were given. */
+/** A configuration and the index of its log entry. Index 0 denotes the initial configuration. */
 export interface ConfigurationAt {
   readonly index: LogIndex;
   readonly configuration: Configuration;
 }
 
 /**
- * States that the process of `leader`, which led `term`, has ended. A voter with the same
- * evidence does not wait for an election timeout before it grants its vote (`leader-lost.ts`).
+ * Asserts that the process of `leader`, the leader of `term`, has ended. A voter with the same evidence
+ * grants its vote without waiting for an election timeout (`leader-lost.ts`).
  */
 export interface LeaderLostHint {
   readonly leader: MemberId;
@@ -80,8 +91,9 @@ export interface LeaderLostHint {
 }
 
 /**
- * The leader puts an echo on every message, and the answer returns it. `round` grows within a term: an answer
- * confirms the read rounds up to its own. `sentTick` is the leader's tick when the message left (check-quorum).
+ * Attached by the leader to every message and returned in the response. `round` increases within a term, and
+ * a response confirms all read rounds up to its own. `sentTick` is the leader's tick when it sent the message
+ * (check-quorum).
  */
 export interface Echo {
   readonly round: number;
@@ -101,12 +113,15 @@ export type Message =
   | TermOver
   | TimeoutNow;
 
-/** Asks whether the receiver would vote for the sender in `nextTerm`. Changes nothing at the receiver (Raft §9.6). */
+/**
+ * Pre-vote request: would the receiver vote for the sender in `nextTerm`? Does not change the receiver's
+ * state (Raft §9.6).
+ */
 export interface PreVoteRequest {
   readonly kind: "pre-vote";
   /** The sender's current term. */
   readonly term: Term;
-  /** The term that the sender would campaign in. */
+  /** The term in which the sender would campaign. */
   readonly nextTerm: Term;
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
@@ -115,7 +130,7 @@ export interface PreVoteRequest {
 
 export interface PreVoteResponse {
   readonly kind: "pre-vote-response";
-  /** The responder's current term; the asker adopts a higher one (etcd #8243). */
+  /** The responder's current term. The pre-candidate adopts it if it is higher (etcd #8243). */
   readonly term: Term;
   readonly nextTerm: Term;
   readonly granted: boolean;
@@ -127,7 +142,10 @@ export interface VoteRequest {
   readonly term: Term;
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /** True when the leader asked for this election: voters grant it although they still hear the leader (Raft §3.10). */
+  /**
+   * True if a leadership transfer triggered this election. Voters then grant it even if they have recently
+   * heard from the leader (Raft §3.10).
+   */
   readonly transfer: boolean;
   readonly hint: LeaderLostHint | undefined;
 }
@@ -138,7 +156,7 @@ export interface VoteResponse {
   readonly granted: boolean;
 }
 
-/** AppendEntries (Raft §3.5). `entries` are contiguous and begin at prevLogIndex + 1; they may be empty. */
+/** AppendEntries (Raft §3.5). `entries` is contiguous, starts at prevLogIndex + 1, and may be empty. */
 export interface AppendRequest {
   readonly kind: "append";
   readonly term: Term;
@@ -155,7 +173,10 @@ export interface AppendResponse {
   readonly term: Term;
   readonly result:
     | { readonly kind: "matched"; readonly matchIndex: LogIndex }
-    /** The follower has no entry of the append's `prevLogTerm` at `prevLogIndex`. The logs can agree at `hintIndex` or below. */
+    /**
+     * The follower has no entry at `prevLogIndex` whose term matches `prevLogTerm`. The logs can match only
+     * at or below `hintIndex`.
+     */
     | {
         readonly kind: "mismatch";
         readonly prevLogIndex: LogIndex;
@@ -166,9 +187,10 @@ export interface AppendResponse {
 }
 
 /**
- * Sent instead of a heartbeat when the follower needs compacted entries: offers a snapshot of everything up
- * to `last`. Deviates from Raft §5.1: the hosts carry the bytes, and the core never sees them. A follower
- * that fetches the snapshot answers as to a heartbeat; a follower that no longer needs it answers as to an append.
+ * Offers a snapshot up to `last`. Sent instead of a heartbeat when the follower needs compacted entries.
+ * Deviates from Raft §5.1: the hosts transfer the bytes, and the core never sees them. A follower that is
+ * fetching the snapshot replies with a heartbeat response, and one that no longer needs it with an append
+ * response.
  */
 export interface SnapshotOffer {
   readonly kind: "snapshot-offer";
@@ -177,11 +199,11 @@ export interface SnapshotOffer {
   readonly echo: Echo;
 }
 
-/** Keeps followers from campaigning, tells them the commit index, and confirms read rounds. */
+/** Resets the follower's election timer, carries the commit index, and confirms read rounds. */
 export interface Heartbeat {
   readonly kind: "heartbeat";
   readonly term: Term;
-  /** Never beyond the entries that this follower is known to hold. */
+  /** Never exceeds this follower's matchIndex. */
   readonly leaderCommit: LogIndex;
   readonly echo: Echo;
 }
@@ -193,15 +215,15 @@ export interface HeartbeatResponse {
 }
 
 /**
- * Tells the leader of an older term that its term is over. It has no echo: the receiver may lead a newer term by now, and
- * would count the echo there (R2).
+ * Notifies a stale leader of a higher term. It carries no echo, because the receiver may by now be the leader
+ * of a newer term and would count the echo there (R2).
  */
 interface TermOver {
   readonly kind: "term-over";
   readonly term: Term;
 }
 
-/** The leader hands over: the receiver campaigns at once (Raft §3.10). */
+/** TimeoutNow: the leader is transferring leadership, and the receiver campaigns immediately (Raft §3.10). */
 interface TimeoutNow {
   readonly kind: "timeout-now";
   readonly term: Term;
@@ -213,55 +235,58 @@ export interface Envelope {
 }
 
 /**
- * One durable step. The host writes all of it in one synced write, in the order truncation, entries,
- * snapshot, hard state, and then reports `writeDone(jobId)`. There is at most one job at a time.
+ * One durable write. The host persists all of it in a single synced write, in the order truncation, entries,
+ * snapshot, hard state, and then calls `writeDone(jobId)`. At most one job is in flight.
  */
 export interface WriteJob {
   readonly jobId: number;
-  /** Present when the term or the vote changed. */
+  /** Present if currentTerm or votedFor changed. */
   readonly hardState: HardState | undefined;
   /** Entries at and above this index are deleted first. */
   readonly truncateFrom: LogIndex | undefined;
   readonly entries: readonly Entry[];
-  /** Present when a snapshot was taken or installed. */
+  /** Present if a snapshot was taken or installed. */
   readonly snapshot: SnapshotStep | undefined;
-  /** These messages promise state that this job writes, so they leave only once it is durable (Raft §3.8). */
+  /** Messages that depend on this job's state. Send them only once it is durable (Raft §3.8). */
   readonly thenSend: readonly Envelope[];
 }
 
 /**
- * The log drops its entries up to `boundary`; a snapshot covers everything up to `last`. The snapshot itself is durable
- * before this step begins.
+ * A log compaction: discard the entries up to `boundary`, given a snapshot that includes everything up to
+ * `last`. The snapshot is already durable before this step.
  */
 export interface SnapshotStep {
   readonly boundary: LogBoundary;
   readonly last: LogBoundary;
-  /** The snapshot came from another member: all entries that the disk holds are deleted first (S1). */
+  /** True if the snapshot came from another member. All entries on disk are then deleted first (S1). */
   readonly isInstalled: boolean;
 }
 
-/** Instructions for the host, in this order: send `send`, start `write`, `install`, apply `committed`, answer reads. */
+/**
+ * Work for the host, in this order: send `send`, start `write`, perform `install`, apply `committed`, serve
+ * `reads`.
+ */
 export interface RaftOutput {
-  /** These messages promise only durable state, so they may leave at once. */
+  /** Messages that depend only on durable state and can be sent immediately. */
   readonly send: readonly Envelope[];
   readonly write: WriteJob | undefined;
   /**
-   * Begin to fetch this snapshot from this member, unless the host is fetching it already. `snapshotFetched` reports that
-   * it is durable here.
+   * Start fetching this snapshot from this member, unless the fetch is already in progress. Call
+   * `snapshotFetched` once it is durable.
    */
   readonly fetch: { readonly from: MemberId; readonly last: LogBoundary } | undefined;
   /**
-   * Replace the applied state by that of this fetched snapshot. Committed entries that still wait to be applied are part of
-   * it, so drop them.
+   * Replace the state machine's state with this fetched snapshot. Drop any committed entries that are not yet
+   * applied, because the snapshot includes them.
    */
   readonly install: LogBoundary | undefined;
-  /** Newly committed entries in log order, each handed out once. */
+  /** Newly committed entries in log order, each returned once. */
   readonly committed: readonly Entry[];
-  /** Reads that may be answered once the state machine has applied `index`. */
+  /** Reads that can be served once the state machine has applied `index`. */
   readonly reads: readonly ReadReady[];
-  /** Reads that will never be confirmed here, because this member no longer leads. */
+  /** Reads that will never be confirmed, because this member is no longer the leader. */
   readonly readsDropped: readonly number[];
-  /** Check at once whether this leader's process still runs; `leaderLost` reports that it does not. */
+  /** Immediately check whether this leader's process is still running. Call `leaderLost` if it is not. */
   readonly probe: MemberId | undefined;
   readonly trace: readonly TraceEvent[];
 }
@@ -300,31 +325,39 @@ export type TraceEvent =
   | { readonly kind: "truncate"; readonly from: LogIndex; readonly to: LogIndex }
   | { readonly kind: "mismatch"; readonly member: MemberId; readonly next: LogIndex }
   | { readonly kind: "commit"; readonly index: LogIndex; readonly term: Term }
-  /** The log begins after `boundary` now, and the newest snapshot covers everything up to `snapshot`. */
+  /** The log now starts after `boundary`, and the latest snapshot includes everything up to `snapshot`. */
   | { readonly kind: "compact"; readonly boundary: LogIndex; readonly snapshot: LogIndex }
   /** The follower needs compacted entries, so it is offered the snapshot. */
   | { readonly kind: "offer"; readonly member: MemberId; readonly snapshot: LogIndex }
   | { readonly kind: "install"; readonly snapshot: LogIndex; readonly lost: LogIndex }
-  /** Another configuration is in force: it was appended, a later one was truncated, or a snapshot was installed. */
+  /**
+   * A different configuration took effect, because it was appended, a later one was truncated, or a snapshot
+   * was installed.
+   */
   | ({ readonly kind: "configuration"; readonly index: LogIndex } & Configuration)
   | { readonly kind: "transfer"; readonly target: MemberId; readonly result: "started" | "sent" | "aborted" }
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term };
 
-/** The answer to a requested change of members (`conf-change.ts`). */
+/** The result of a membership change request (`conf-change.ts`). */
 export type ChangeResult =
-  /** The entry at `index` begins the change. Its other steps need no further request, whichever member leads. */
+  /**
+   * The entry at `index` starts the change. Whichever member is the leader takes the remaining steps
+   * automatically.
+   */
   | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: Term }
   | { readonly kind: "not-leader"; readonly leader: MemberId | undefined }
   | { readonly kind: "refused"; readonly reason: ChangeRefusal };
 
 /**
- * `stale`: the newest configuration is not the one that the caller expects.
- * `changing`: the newest configuration is joint, or not committed yet.
- * `not-ready`: the leader has committed nothing in its term yet, is handing over, has too many uncommitted entries, or is
- * being removed itself.
- * `unchanged`: the members and their addresses are already as requested.
- * `no-quorum`: no majority of the requested voters answers.
- * `too-many`, `no-id`, `nobody`, `twice`: the list is too long, holds an invalid id or address, is empty, or names a member twice.
+ * Why a membership change was rejected:
+ * - `stale`: the latest configuration is not the one that the caller expected.
+ * - `changing`: the latest configuration is joint or not yet committed.
+ * - `not-ready`: the leader has not yet committed an entry in its term, is transferring leadership, has too
+ *   many uncommitted entries, or is itself being removed.
+ * - `unchanged`: the members and their addresses are already as requested.
+ * - `no-quorum`: a majority of the requested voters is not responding.
+ * - `too-many`, `no-id`, `nobody`, `twice`: the list is too long, contains an invalid ID or address, is
+ *   empty, or contains a duplicate.
  */
 export type ChangeRefusal =
   | "stale"
@@ -340,7 +373,7 @@ export type ChangeRefusal =
 export type ProposeResult =
   | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: Term }
   | { readonly kind: "not-leader"; readonly leader: MemberId | undefined }
-  /** Leadership is being transferred; the next leader takes proposals. */
+  /** A leadership transfer is in progress. The next leader will accept proposals. */
   | { readonly kind: "transferring" }
-  /** Too many bytes or entries wait for a majority. Nothing was appended. */
+  /** Too many bytes or entries are uncommitted. Nothing was appended. */
   | { readonly kind: "overloaded" };

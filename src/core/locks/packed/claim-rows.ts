@@ -1,7 +1,8 @@
 /**
- * Claims as rows. A row has two texts, a few numbers, and a record that it shares with claims that the same session requested in the same
- * way. An unpacked claim is a dozen objects. With a million such claims, reading a snapshot and every garbage collection take long.
- * `HeldClaims` and `EndedClaims` are the two kinds.
+ * Stores claims as rows. A row has two strings, a few numbers, and a record shared with the same session's
+ * other claims that have the same request shape and terms. An unpacked claim takes a dozen objects, and a
+ * million of those make snapshot loading and garbage collection slow. The subclasses are `HeldClaims` and
+ * `EndedClaims`.
  */
 import { assert } from "../../../base/assert.ts";
 import { numberAt } from "../../../base/numbers.ts";
@@ -11,7 +12,7 @@ import { KeyIndex } from "./key-index.ts";
 import { type Cause, isSameCause } from "./refusals.ts";
 import { type ChainEnds, RowChain, Rows, rowOf } from "./rows.ts";
 
-/** Columns of every row. */
+/** Column indexes common to all rows. */
 export const enqueuedRevision = 0;
 const enqueuedAt = 1;
 /** -1 for a claim that never waited. */
@@ -21,32 +22,35 @@ export const fence = 3;
 export const grantedAt = 4;
 const grantedWallMs = 5;
 export const grantedRevision = 6;
-/** For a held claim: the revision of its lock, and the lock's mark of the other mode. The mark of the claim's own mode is its fence. */
+/**
+ * For a held claim: the lock's revision, and the lock's mark for the other mode. The mark for the claim's own
+ * mode is its fencing token.
+ */
 export const lockRevision = 7;
 export const otherMark = 8;
-/** An ended claim has the revision and the time of its end in the same columns. */
+/** An ended claim reuses those two columns for the revision and time of its end. */
 export const endRevision = 7;
 const endedAt = 8;
-/** Two columns for the place in the list of the session. */
+/** Two columns for the row's links in its session's list. */
 const sessionLinks = 9;
-/** The first column that a subclass may add. */
+/** Index of the first column available to a subclass. */
 export const columns = 11;
 
-/** How a claim was asked for. The name in `asked` means nothing: each claim has its own in its row. */
-interface Request {
+/** A claim's request and terms. The name in `asked` is ignored, because each row stores its own. */
+interface RequestShape {
   readonly asked: ResourceRequest;
   readonly terms: ClaimTerms;
 }
 
-/** The record that several rows of one session share. */
-export interface Shared extends Request, Cause {
+/** The record shared by several rows of one session. */
+export interface Shared extends RequestShape, Cause {
   readonly session: Session;
   /** Undefined for a held claim. */
   readonly reason: ClaimEndReason | undefined;
 }
 
-/** True when both were asked for in the same way, whatever their names are. */
-function isAlike({ asked: a, terms: one }: Request, { asked: b, terms: other }: Request): boolean {
+/** Returns true if two requests are equal apart from their resource names. */
+function isAlike({ asked: a, terms: one }: RequestShape, { asked: b, terms: other }: RequestShape): boolean {
   const isSameAsked =
     a.kind === "lock"
       ? b.kind === "lock" && a.mode === b.mode
@@ -57,18 +61,21 @@ function isAlike({ asked: a, terms: one }: Request, { asked: b, terms: other }: 
   return isSameAsked && areSameTerms(one, other);
 }
 
-/** `R` includes `Claim` when a claim that does not fit into a row is kept whole, in place of the shared record. */
+/**
+ * A table of packed claims. `R` includes `Claim` if claims that do not fit in a row are stored whole, instead
+ * of a shared record.
+ */
 export class ClaimRows<R extends Shared | Claim = Shared> {
   readonly rows: Rows<R>;
   readonly byId: KeyIndex;
-  /** The lists of all sessions. */
+  /** Links the rows of each session into a list. */
   readonly inSession: RowChain;
-  /** Each session has a list of its claims here. */
+  /** Returns the ends of a session's list in this table. */
   readonly listOf: (session: Session) => ChainEnds;
 
   constructor(columns: number, listOf: (session: Session) => ChainEnds) {
     this.rows = new Rows(columns);
-    this.byId = new KeyIndex((place) => this.rows.firstText(place));
+    this.byId = new KeyIndex((position) => this.rows.firstText(position));
     this.inSession = new RowChain(this.rows, sessionLinks);
     this.listOf = listOf;
   }
@@ -77,7 +84,9 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
     return this.byId.size;
   }
 
-  /** Returns the record of the session's newest claim if it is equal to `wanted`, and else `wanted`. */
+  /**
+   * Returns the record of the session's newest claim if it equals `wanted`, and otherwise `wanted` itself.
+   */
   shared(wanted: Shared): Shared {
     const { newest } = this.listOf(wanted.session);
     if (newest === 0) return wanted;
@@ -87,13 +96,16 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
     return isSame ? last : wanted;
   }
 
-  /** Adds a claim as the newest of its session. Returns its place; 0, and nothing has changed, when there is a claim of this id. */
-  push(claim: Claim, name: string, record: R, own: readonly [number, number]): number {
-    const place = this.byId.add(claim.id);
-    if (place === 0) return 0;
+  /**
+   * Appends a claim to its session's list and returns its position. Returns 0 and changes nothing if the ID
+   * already exists.
+   */
+  push(claim: Claim, name: string, record: R, kindColumns: readonly [number, number]): number {
+    const position = this.byId.add(claim.id);
+    if (position === 0) return 0;
     const { grant } = claim;
     const { numbers } = this.rows.push(claim.id, name, record);
-    const at = this.rows.columns * rowOf(place);
+    const at = this.rows.columns * rowOf(position);
     numbers[at + enqueuedRevision] = claim.enqueuedRevision;
     numbers[at + enqueuedAt] = claim.enqueuedAt;
     numbers[at + waitDeadline] = claim.waitDeadline ?? -1;
@@ -101,32 +113,35 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
     numbers[at + grantedAt] = grant?.at ?? 0;
     numbers[at + grantedWallMs] = grant?.wallMs ?? 0;
     numbers[at + grantedRevision] = grant?.revision ?? 0;
-    numbers[at + lockRevision] = own[0];
-    numbers[at + otherMark] = own[1];
-    this.inSession.add(this.listOf(claim.session), place, weightOf(record));
-    return place;
+    numbers[at + lockRevision] = kindColumns[0];
+    numbers[at + otherMark] = kindColumns[1];
+    this.inSession.add(this.listOf(claim.session), position, weightOf(record));
+    return position;
   }
 
-  /** Removes the row at a place. The last row moves there. Returns the old place of the last row. */
-  remove(place: number): number {
-    const record = this.rows.record(place);
-    this.inSession.remove(this.listOf(record.session), place, weightOf(record));
-    const last = this.byId.remove(place);
-    this.rows.remove(place);
-    if (place !== last) this.inSession.moved(this.listOf(this.rows.record(place).session), place);
+  /**
+   * Removes the row at `position` and moves the last row into the gap. Returns the last row's previous
+   * position.
+   */
+  remove(position: number): number {
+    const record = this.rows.record(position);
+    this.inSession.remove(this.listOf(record.session), position, weightOf(record));
+    const last = this.byId.remove(position);
+    this.rows.remove(position);
+    if (position !== last) this.inSession.moved(this.listOf(this.rows.record(position).session), position);
     return last;
   }
 
-  factsAt(place: number, { asked, terms, reason, refusal, denial }: Shared): ClaimFacts {
-    const { texts, numbers } = this.rows.page(place);
-    const row = rowOf(place);
+  factsAt(position: number, { asked, terms, reason, refusal, denial }: Shared): ClaimFacts {
+    const { strings, numbers } = this.rows.page(position);
+    const row = rowOf(position);
     const at = this.rows.columns * row;
     const waited = numberAt(numbers, at + waitDeadline);
     const granted = numberAt(numbers, at + fence);
     const revision = numberAt(numbers, at + (reason === undefined ? grantedRevision : endRevision));
     return {
-      id: texts[2 * row] as string,
-      asked: [named(asked, texts[2 * row + 1] as string)],
+      id: strings[2 * row] as string,
+      asked: [withName(asked, strings[2 * row + 1] as string)],
       terms,
       turn: undefined,
       enqueuedRevision: numberAt(numbers, at + enqueuedRevision),
@@ -148,34 +163,40 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
     };
   }
 
-  /** Copies the fences of all granted claims into `fences`, from the place `from` on. Returns the next place. */
+  /**
+   * Copies the fencing tokens of all granted claims into `fences`, starting at index `from`. Returns the next
+   * free index.
+   */
   copyFences(fences: Float64Array, from: number): number {
     let next = from;
-    for (let place = 1; place <= this.size; place++) {
-      const granted = this.rows.number(place, fence);
+    for (let position = 1; position <= this.size; position++) {
+      const granted = this.rows.number(position, fence);
       if (granted !== -1) fences[next++] = granted;
     }
     return next;
   }
 
-  /** Throws InvariantError unless every claim is in the list of its own session, once, and that session is one of `sessions`. Linear. */
+  /**
+   * Throws InvariantError unless every claim appears exactly once, in the list of its own session, and that
+   * session is in `sessions`. Takes linear time.
+   */
   check(sessions: Iterable<Session>): void {
     let listed = 0;
     for (const session of sessions) {
       const { oldest, size } = this.listOf(session);
       let count = 0;
-      for (let place = oldest; place !== 0; place = this.inSession.newerThan(place)) {
-        const isOwn = this.rows.record(place).session === session && count++ < size;
-        assert(isOwn, "a session lists its own claims, each once", { session: session.id });
+      for (let position = oldest; position !== 0; position = this.inSession.newerThan(position)) {
+        const isOwn = this.rows.record(position).session === session && count++ < size;
+        assert(isOwn, "a session must list only its own claims, each once", { session: session.id });
       }
-      assert(count === size, "the count of a session's packed claims is wrong", { session: session.id });
+      assert(count === size, "wrong count of a session's packed claims", { session: session.id });
       listed += count;
     }
-    assert(listed === this.size, "every packed claim is of a session that is known");
+    assert(listed === this.size, "every packed claim must belong to a known session");
   }
 }
 
-/** The claims of one resource that take as much memory: one for each resource that this claim asked for, and at least 1. */
+/** Returns the claim's memory cost in single-resource claims: one per requested resource, and at least 1. */
 export function weightOf(record: Shared | Claim): number {
   return isClaim(record) ? Math.max(1, record.asked.length) : 1;
 }
@@ -184,7 +205,7 @@ export function isClaim(record: Shared | Claim): record is Claim {
   return "id" in record;
 }
 
-function named(asked: ResourceRequest, name: string): ResourceRequest {
+function withName(asked: ResourceRequest, name: string): ResourceRequest {
   if (asked.kind === "lock") return { kind: asked.kind, name, mode: asked.mode };
   const { kind, permits, capacity, isNumbered } = asked;
   return { kind, name, permits, capacity, ...(isNumbered && { isNumbered }) };

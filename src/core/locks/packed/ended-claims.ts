@@ -1,4 +1,7 @@
-/** Remembered claims: half a million by default, none of which ever changes again. `endings.ts` decides how many there are. */
+/**
+ * Packed storage for remembered claims: up to 500,000 by default, all immutable. `endings.ts` enforces the
+ * limit.
+ */
 import { assert } from "../../../base/assert.ts";
 import { type Claim, createClaim, type Session } from "../records.ts";
 import { ClaimRows, columns, fence, isClaim, type Shared, weightOf } from "./claim-rows.ts";
@@ -7,10 +10,13 @@ import { type ChainEnds, emptyChain, RowChain } from "./rows.ts";
 
 const allLinks = columns;
 
-/** A claim that does not fit into a row, such as one of several things, is kept as a whole record. */
+/**
+ * The table of remembered claims. A claim that does not fit in a row, such as a multi-resource claim, is
+ * stored as a whole record.
+ */
 export class EndedClaims extends ClaimRows<Shared | Claim> {
   readonly #inAll: RowChain;
-  /** The list of all, in the order of their ends. */
+  /** The global list of remembered claims, in the order in which they ended. */
   readonly all = emptyChain();
   readonly #blockers = new KnownBlockers();
 
@@ -19,62 +25,68 @@ export class EndedClaims extends ClaimRows<Shared | Claim> {
     this.#inAll = new RowChain(this.rows, allLinks);
   }
 
-  /** Adds a claim as the newest of its session and of all. */
+  /** Appends a claim to its session's list and to the global list. */
   add(claim: Claim): void {
-    assert(this.addToSession(claim), "a claim is remembered once", { claim: claim.id });
+    assert(this.addToSession(claim), "a claim must be remembered only once", { claim: claim.id });
     this.#addToAll(this.size);
   }
 
-  /** Adds a claim as the newest of its session. `addToAll` must follow. False, and nothing has changed, when the id is here. */
+  /**
+   * Appends a claim to its session's list only; the caller must then call `addToAll`. Returns false if the ID
+   * already exists.
+   */
   addToSession(claim: Claim): boolean {
     const { session, end, revision, terms } = claim;
-    const [asked] = claim.asked;
-    assert(end !== undefined, "only ended claims are remembered", { claim: claim.id });
+    const [request] = claim.asked;
+    assert(end !== undefined, "only an ended claim can be remembered", { claim: claim.id });
     const { reason, denial } = end;
-    const refusal = end.refusal && this.#blockers.share(end.refusal, 1_000 + this.size / 4);
+    const rejection = end.refusal && this.#blockers.share(end.refusal, 1_000 + this.size / 4);
     const isPlain = claim.asked.length === 1 && end.revision === revision;
-    const shared = isPlain && asked ? this.shared({ session, asked, terms, reason, refusal, denial }) : claim;
-    if (shared === claim && refusal !== undefined) claim.end = { ...end, refusal };
-    const place = this.push(claim, shared === claim ? "" : (asked?.name ?? ""), shared, [revision, end.at]);
-    if (place === 0) return false;
-    this.rows.setNumber(place, allLinks, 0);
+    const shared = isPlain && request ? this.shared({ session, asked: request, terms, reason, refusal: rejection, denial }) : claim;
+    if (shared === claim && rejection !== undefined) claim.end = { ...end, refusal: rejection };
+    const position = this.push(claim, shared === claim ? "" : (request?.name ?? ""), shared, [revision, end.at]);
+    if (position === 0) return false;
+    this.rows.setNumber(position, allLinks, 0);
     return true;
   }
 
-  /** Adds a remembered claim as the newest in the order of all ends. False when the id is unknown, or already in that order. */
+  /** Appends a remembered claim to the global list. Returns false if the ID is unknown or already listed. */
   addToAll(id: string): boolean {
-    const place = this.byId.placeOf(id);
-    if (place === 0 || this.#inAll.has(this.all, place)) return false;
-    this.#addToAll(place);
+    const position = this.byId.placeOf(id);
+    if (position === 0 || this.#inAll.has(this.all, position)) return false;
+    this.#addToAll(position);
     return true;
   }
 
-  #addToAll(place: number): void {
-    this.#inAll.add(this.all, place, weightOf(this.rows.record(place)));
+  #addToAll(position: number): void {
+    this.#inAll.add(this.all, position, weightOf(this.rows.record(position)));
   }
 
-  override remove(place: number): number {
-    this.#inAll.remove(this.all, place, weightOf(this.rows.record(place)));
-    const last = super.remove(place);
-    if (place !== last) this.#inAll.moved(this.all, place);
+  override remove(position: number): number {
+    this.#inAll.remove(this.all, position, weightOf(this.rows.record(position)));
+    const last = super.remove(position);
+    if (position !== last) this.#inAll.moved(this.all, position);
     return last;
   }
 
-  copyAt(place: number): Claim {
-    const shared = this.rows.record(place);
-    return isClaim(shared) ? shared : createClaim(shared.session, this.factsAt(place, shared), []);
+  copyAt(position: number): Claim {
+    const shared = this.rows.record(position);
+    return isClaim(shared) ? shared : createClaim(shared.session, this.factsAt(position, shared), []);
   }
 
-  /** Linear in the number of remembered claims. The search begins with the newest rows, because callers look for a recent hold. */
+  /**
+   * Finds a claim by its fencing token, in linear time. Scans the newest rows first, because callers usually
+   * want a recent hold.
+   */
   withFence(wanted: number): Claim | undefined {
-    for (let place = this.size; place > 0; place--)
-      if (this.rows.number(place, fence) === wanted) return this.copyAt(place);
+    for (let position = this.size; position > 0; position--)
+      if (this.rows.number(position, fence) === wanted) return this.copyAt(position);
     return undefined;
   }
 
-  /** Ids of all, the oldest end first. */
+  /** Yields all claim IDs in the order in which the claims ended. */
   *ids(): Generator<string, void, undefined> {
-    for (let place = this.all.oldest; place !== 0; place = this.#inAll.newerThan(place))
-      yield this.rows.firstText(place);
+    for (let position = this.all.oldest; position !== 0; position = this.#inAll.newerThan(position))
+      yield this.rows.firstText(position);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Packed holds: one claim holds one lock, no other claim wants that lock, and the hold has no deadline of its own. In a large cluster
- * nearly all claims are like that. A row has both the claim and its lock. `table.ts` decides which holds are packed.
+ * Packed storage for simple holds: one claim holds one uncontended lock and has no deadline of its own. In a
+ * large cluster, nearly all claims are of this kind. A row stores both the claim and its lock. `table.ts`
+ * decides which holds to pack.
  */
 import { assert } from "../../../base/assert.ts";
 import { TopK } from "../../../base/top-k.ts";
@@ -19,99 +20,99 @@ import { ClaimRows, columns, fence, grantedAt, lockRevision, otherMark } from ".
 import { KeyIndex } from "./key-index.ts";
 import type { ChainEnds } from "./rows.ts";
 
-/** A packed hold, and its lock. */
+/** The fields of a packed hold and of its lock. */
 export interface Hold {
   readonly claim: ClaimFacts;
   readonly lock: LockMarks;
 }
 
 export class HeldClaims extends ClaimRows {
-  /** A hold has the same place here and in `byId`. */
+  /** Index by lock name. A hold has the same position here as in `byId`. */
   readonly byName: KeyIndex;
 
   constructor(listOf: (session: Session) => ChainEnds) {
     super(columns, listOf);
-    this.byName = new KeyIndex((place) => this.rows.secondText(place));
+    this.byName = new KeyIndex((position) => this.rows.secondText(position));
   }
 
-  /** Adds a hold and its lock. False, and nothing has changed, when a row cannot hold all their facts. */
+  /** Packs a hold and its lock. Returns false and changes nothing if a row cannot represent them. */
   add(claim: Claim): boolean {
     const { session, grant, terms, revision: changed } = claim;
-    const [asked] = claim.asked;
+    const [request] = claim.asked;
     const [claimed] = claim.resources;
     if (grant === undefined || grant.revision !== changed || claim.revocation !== undefined) return false;
     if (terms.maxHoldMs !== undefined || terms.minHoldMs !== undefined) return false;
-    if (asked === undefined || claimed === undefined || claimed.mode === "permits") return false;
+    if (request === undefined || claimed === undefined || claimed.mode === "permits") return false;
     if (claim.resources.length !== 1 || !isAlone(claim)) return false;
     const { name, revision, exclusiveMark, sharedMark } = claimed.resource;
     const isExclusive = claimed.mode === "exclusive";
     if (grant.fence !== (isExclusive ? exclusiveMark : sharedMark)) return false;
     const shared = this.shared({
       session,
-      asked,
+      asked: request,
       terms,
       reason: undefined,
       refusal: undefined,
       denial: undefined,
     });
-    const place = this.push(claim, name, shared, [revision, isExclusive ? sharedMark : exclusiveMark]);
-    assert(place !== 0 && this.byName.add(name) === place, "a hold is packed once", { claim: claim.id });
+    const position = this.push(claim, name, shared, [revision, isExclusive ? sharedMark : exclusiveMark]);
+    assert(position !== 0 && this.byName.add(name) === position, "a hold must be packed only once", { claim: claim.id });
     return true;
   }
 
-  override remove(place: number): number {
-    this.byName.remove(place);
-    return super.remove(place);
+  override remove(position: number): number {
+    this.byName.remove(position);
+    return super.remove(position);
   }
 
-  holdAt(place: number): Hold {
+  holdAt(position: number): Hold {
     const { rows } = this;
-    const shared = rows.record(place);
-    const own = rows.number(place, fence);
-    const other = rows.number(place, otherMark);
+    const shared = rows.record(position);
+    const own = rows.number(position, fence);
+    const other = rows.number(position, otherMark);
     const isExclusive = shared.asked.kind === "lock" && shared.asked.mode === "exclusive";
     return {
-      claim: this.factsAt(place, shared),
+      claim: this.factsAt(position, shared),
       lock: {
-        revision: rows.number(place, lockRevision),
+        revision: rows.number(position, lockRevision),
         exclusiveMark: isExclusive ? own : other,
         sharedMark: isExclusive ? other : own,
       },
     };
   }
 
-  /** Copies of the wanted holds that were granted first. This reads the grant time of every row, and the names of only a few. */
+  /** Returns copies of the oldest matching holds. Reads every row's grant time, but only a few names. */
   oldest({ count, isWanted }: Wanted): readonly Claim[] {
     const { rows } = this;
     const found = new TopK<number>(count);
-    for (let place = 1; place <= this.size; place++) {
-      const at = rows.number(place, grantedAt);
-      if (at >= found.limit || isSortedSet(rows.record(place))) continue;
-      if (isWanted(rows.secondText(place))) found.add(at, place);
+    for (let position = 1; position <= this.size; position++) {
+      const at = rows.number(position, grantedAt);
+      if (at >= found.limit || isSortedSet(rows.record(position))) continue;
+      if (isWanted(rows.secondText(position))) found.add(at, position);
     }
-    return found.items().map((place) => this.copyAt(place));
+    return found.items().map((position) => this.copyAt(position));
   }
 
-  /** A copy of the claim and its lock. */
-  copyAt(place: number): Claim {
-    const { claim, lock } = this.holdAt(place);
-    return claimOf(this.rows.record(place).session, claim, lock);
+  /** Returns a copy of the claim and its lock. */
+  copyAt(position: number): Claim {
+    const { claim, lock } = this.holdAt(position);
+    return claimOf(this.rows.record(position).session, claim, lock);
   }
 
-  /** Like `copyAt`, and removes the row. */
-  take(place: number): Claim {
-    const { claim, lock } = this.holdAt(place);
-    const { session } = this.rows.record(place);
-    this.remove(place);
+  /** Like `copyAt`, but also removes the row. */
+  take(position: number): Claim {
+    const { claim, lock } = this.holdAt(position);
+    const { session } = this.rows.record(position);
+    this.remove(position);
     return claimOf(session, claim, lock);
   }
 }
 
-function claimOf(session: Session, facts: ClaimFacts, marks: LockMarks): Claim {
-  const { name, mode } = facts.asked[0] as LockRequest;
+function claimOf(session: Session, fields: ClaimFacts, marks: LockMarks): Claim {
+  const { name, mode } = fields.asked[0] as LockRequest;
   const lock = lockRecord(name, marks);
   const claimed = { resource: lock, mode };
-  const claim = createClaim(session, facts, [claimed]);
+  const claim = createClaim(session, fields, [claimed]);
   joinHolders(claim, claimed);
   return claim;
 }

@@ -1,6 +1,7 @@
 /**
- * The invariants of the lock machine over its whole state: for snapshots that are read, and after every entry in tests and the simulator.
- * The cheap ones are asserted where they could break (`grants.ts`). Their numbers are those of docs/SEMANTICS.md.
+ * Whole-state invariants of the lock machine. Checked when a snapshot is loaded, and after every entry in
+ * tests and the simulator. Cheap invariants are asserted where they could be violated (`grants.ts`). The
+ * numbers refer to docs/SEMANTICS.md.
  */
 import { assert } from "../../../base/assert.ts";
 import { barrierEnd } from "../barriers.ts";
@@ -25,7 +26,7 @@ import { enqueuedRevision, grantedRevision } from "./claim-rows.ts";
 import { listsOf } from "./session-claims.ts";
 import { tableOf } from "./state.ts";
 
-/** Linear in the state. Throws InvariantError. */
+/** Throws InvariantError if the state violates an invariant. Takes time linear in the size of the state. */
 export function checkLockState(state: LockState): void {
   checkClaims(state);
   let semaphores = 0;
@@ -36,36 +37,39 @@ export function checkLockState(state: LockState): void {
     semaphores++;
     if (resource.isSet) set++;
   }
-  assert(semaphores === state.semaphoreCount, "the count of semaphores is wrong");
-  assert(set === state.setSemaphores, "the count of set semaphores is wrong");
+  assert(semaphores === state.semaphoreCount, "wrong semaphore count");
+  assert(set === state.setSemaphores, "wrong count of persistent semaphores");
   for (const barrier of state.barriers.values()) checkBarrier(state, barrier);
   checkSessions(state);
   checkShares(state);
-  checkTexts(state);
+  checkTextLength(state);
   checkTable(state);
-  assert(state.eased.size + state.awake.length === 0, "an entry must look at all that may go");
+  assert(state.eased.size + state.awake.length === 0, "an entry must check every waiter that it may have unblocked");
 }
 
-/** Each claim and lock is in the table once, and each packed claim in the list of its session. */
+/**
+ * Checks that each claim and lock is in the table exactly once, and that each packed claim is in its
+ * session's list.
+ */
 function checkTable(state: LockState): void {
   const { held, ended } = tableOf(state);
   for (const { id } of state.claims.busy())
-    assert(held.byId.placeOf(id) + ended.byId.placeOf(id) === 0, "a claim is in the table twice", { id });
+    assert(held.byId.placeOf(id) + ended.byId.placeOf(id) === 0, "duplicate claim in the table", { id });
   for (const { name } of state.resources.busy())
-    assert(held.byName.placeOf(name) === 0, "a lock is in the table twice (I1)", { name });
-  for (let place = 1; place <= held.size; place++) {
-    const enqueued = held.rows.number(place, enqueuedRevision);
-    const isSound = isDated(enqueued, held.rows.number(place, grantedRevision), state.revision);
-    assert(isSound, "a hold must have the revisions of applied entries");
+    assert(held.byName.placeOf(name) === 0, "duplicate lock in the table (I1)", { name });
+  for (let position = 1; position <= held.size; position++) {
+    const enqueued = held.rows.number(position, enqueuedRevision);
+    const isValid = hasValidRevisions(enqueued, held.rows.number(position, grantedRevision), state.revision);
+    assert(isValid, "a hold's revisions must refer to applied entries");
   }
   let ordered = 0;
   for (const id of ended.ids()) {
-    assert(held.byId.placeOf(id) === 0, "a remembered claim must not be among the holds");
-    assert(ordered++ < ended.size, "the list of remembered claims must not be a circle");
+    assert(held.byId.placeOf(id) === 0, "a remembered claim must not also be a packed hold");
+    assert(ordered++ < ended.size, "the list of remembered claims must not contain a cycle");
   }
   assert(
     ordered === ended.size && ordered === ended.all.size,
-    "every remembered claim must be in the list of all",
+    "every remembered claim must be in the global list",
   );
   const live = [...state.sessions.values()];
   held.check(live);
@@ -78,7 +82,7 @@ function checkClaims(state: LockState): void {
   const fences = new Float64Array(state.claims.size);
   let granted = remembered.copyFences(fences, packed.copyFences(fences, 0));
   for (const claim of state.claims.busy()) {
-    assert(state.claims.get(claim.id) === claim, "a claim is filed under its id", { claim: claim.id });
+    assert(state.claims.get(claim.id) === claim, "a claim must be indexed by its ID", { claim: claim.id });
     if (claim.state === "ended") checkEnded(claim);
     else checkLive(state, claim);
     counts[claim.state]++;
@@ -86,41 +90,42 @@ function checkClaims(state: LockState): void {
       counts.revoked++;
       assert(
         state.revoked.get(claim.session)?.has(claim) === true,
-        "a session is told of a hold that an operator ends",
+        "a revoked hold must be in its session's revoked set",
       );
     }
     if (claim.grant !== undefined) fences[granted++] = claim.grant.fence;
   }
   let revoked = 0;
   for (const claims of state.revoked.values()) revoked += claims.size;
-  assert(revoked === counts.revoked, "the list of holds that operators end is wrong");
+  assert(revoked === counts.revoked, "wrong count of revoked holds");
   const { held, waiting, ended } = counts;
-  assert(held === state.heldCount && waiting === state.waitingCount, "the counts of claims are wrong");
+  assert(held === state.heldCount && waiting === state.waitingCount, "wrong count of held or waiting claims");
   let unseen = 0;
   let owned = 0;
   for (const { unseenEnds, claims } of state.sessions.values()) {
     unseen += unseenEnds.length;
     owned += claims.size;
   }
-  // `checkEnded` finds each ended claim in the `unseenEnds` of its session. With equal counts these lists hold nothing else.
-  assert(ended === unseen, "the unacknowledged ends must be the ended claims that are not remembered");
-  assert(held + waiting === owned, "a session owns its live claims, and no others");
+  // `checkEnded` verified that each ended claim is in its session's `unseenEnds`. Equal counts prove that
+  // those lists contain nothing else.
+  assert(ended === unseen, "the unacknowledged ends must be exactly the ended claims that are not yet remembered");
+  assert(held + waiting === owned, "sessions must list exactly the live claims");
   checkFences(state, fences.subarray(0, granted));
 }
 
-function checkTexts(state: LockState): void {
+function checkTextLength(state: LockState): void {
   const { held } = tableOf(state);
   let length = 0;
   for (const session of state.sessions.values()) length += sessionTextLength(session);
-  for (const { state: standing, terms, asked } of state.claims.busy())
-    if (standing !== "ended") length += claimTextLength(terms, asked);
-  for (let place = 1; place <= held.size; place++) length += claimTextLength(held.rows.record(place).terms);
+  for (const { state: claimState, terms, asked } of state.claims.busy())
+    if (claimState !== "ended") length += claimTextLength(terms, asked);
+  for (let position = 1; position <= held.size; position++) length += claimTextLength(held.rows.record(position).terms);
   for (const { resources } of state.barriers.values())
     length += moreNames(resources.map(({ resource }) => resource));
-  assert(length === state.textLength, "the length of all texts is wrong", { length });
+  assert(length === state.textLength, "wrong total string length", { length });
   let bytes = 0;
   for (const note of state.notes.values()) bytes += noteBytes(note);
-  assert(bytes === state.noteBytes, "the size of all notes is wrong", { bytes });
+  assert(bytes === state.noteBytes, "wrong total note size", { bytes });
 }
 
 function checkFences(state: LockState, fences: Float64Array): void {
@@ -130,16 +135,19 @@ function checkFences(state: LockState, fences: Float64Array): void {
     highest = Math.max(highest, fence);
     lowest = Math.min(lowest, fence);
   }
-  assert(highest <= state.fence, "a fence above the counter (I3)");
+  assert(highest <= state.fence, "a fencing token exceeds the counter (I3)");
   const isDense = highest - lowest < 64 * fences.length;
-  const twin = isDense
-    ? twinAmong(fences, lowest, highest)
+  const duplicate = isDense
+    ? findDuplicate(fences, lowest, highest)
     : fences.sort().find((one, i) => one === fences[i + 1]);
-  assert(twin === undefined, "a fence was given twice (I3)", { fence: twin });
+  assert(duplicate === undefined, "duplicate fencing token (I3)", { fence: duplicate });
 }
 
-/** Marks a bit for each fence: a start with a million holds waits for this, and sorting them takes much longer. */
-function twinAmong(fences: Float64Array, lowest: number, highest: number): number | undefined {
+/**
+ * Finds a duplicate fencing token with a bitmap. Startup waits for this check, and sorting a million tokens
+ * takes much longer.
+ */
+function findDuplicate(fences: Float64Array, lowest: number, highest: number): number | undefined {
   const seen = new Uint32Array(((highest - lowest) >>> 5) + 1);
   for (const fence of fences) {
     const at = (fence - lowest) >>> 5;
@@ -151,62 +159,62 @@ function twinAmong(fences: Float64Array, lowest: number, highest: number): numbe
   return undefined;
 }
 
-/** True when the claim came with an entry, and its last change with that entry or a later one, up to `newest`. */
-function isDated(enqueued: number, revision: number, newest: number): boolean {
+/** Returns true if the revisions are ordered: 0 < `enqueued` <= `revision` <= `newest`. */
+function hasValidRevisions(enqueued: number, revision: number, newest: number): boolean {
   return enqueued > 0 && revision >= enqueued && revision <= newest;
 }
 
 function checkEnded(claim: Claim): void {
-  const facts = { claim: claim.id };
-  assert(claim.end !== undefined, "an ended claim must have an end (I4)", facts);
+  const details = { claim: claim.id };
+  assert(claim.end !== undefined, "an ended claim must have an end (I4)", details);
   assert(
     claim.session.unseenEnds.includes(claim),
     "an ended claim must be unacknowledged or remembered",
-    facts,
+    details,
   );
-  assert(claim.resources.length === 0, "an ended claim neither holds nor waits (I4)", facts);
+  assert(claim.resources.length === 0, "an ended claim must not hold or wait for any resource (I4)", details);
 }
 
 function checkLive(state: LockState, claim: Claim): void {
   const { session, resources, grant, end, enqueuedRevision, revision } = claim;
-  const facts = { claim: claim.id };
+  const details = { claim: claim.id };
   const isHeld = claim.state === "held";
-  assert(end === undefined, "a live claim must not have an end (I4)", facts);
-  assert(!isHeld || grant !== undefined, "a held claim must have a grant", facts);
+  assert(end === undefined, "a live claim must not have an end (I4)", details);
+  assert(!isHeld || grant !== undefined, "a held claim must have a grant", details);
   assert(
-    isDated(enqueuedRevision, revision, state.revision),
-    "a live claim must have the revisions of applied entries",
-    facts,
+    hasValidRevisions(enqueuedRevision, revision, state.revision),
+    "a live claim's revisions must refer to applied entries",
+    details,
   );
-  assert(listsOf(session).unpacked.get(claim.id) === claim, "a session owns its live claims", facts);
-  assert(session.end === undefined, "a live claim of an ended session (I5)", facts);
+  assert(listsOf(session).unpacked.get(claim.id) === claim, "a live claim must be listed by its session", details);
+  assert(session.end === undefined, "an ended session must not have a live claim (I5)", details);
   for (const { resource } of resources) {
     const { queue, holders, name } = resource;
-    assert(queue.has(claim) === !isHeld, "waiting claims, and no others, are in the queue (I4)", facts);
-    assert(holders.has(claim) === isHeld, "held claims, and no others, are among the holders (I4)", facts);
-    assert(state.resources.get(name) === resource, "a live claim names a known resource", facts);
+    assert(queue.has(claim) === !isHeld, "a claim must be in the queue if and only if it is waiting (I4)", details);
+    assert(holders.has(claim) === isHeld, "a claim must be among the holders if and only if it is held (I4)", details);
+    assert(state.resources.get(name) === resource, "a live claim must refer to an existing resource", details);
   }
-  // A waiter that could go now should have been granted what it waits for, unless it is due. Earlier versions forgot some.
+  // A grantable waiter should already have been granted, unless it is due. Earlier versions missed some.
   const isDue = Math.min(session.expiresAt, ownDeadline(claim)) <= state.now;
-  const isLeft =
+  const isMissed =
     state.version >= allQueuesVersion && !isHeld && state.budgetLeft > 0 && !isDue && isGrantable(claim);
-  assert(!isLeft, "a free resource must be granted to the next waiter", facts);
+  assert(!isMissed, "a free resource must be granted to the next waiter", details);
 }
 
 function checkResource(state: LockState, resource: Resource): void {
   const { name, holders, queue, barriers } = resource;
-  assert(state.resources.get(name) === resource, "a resource is filed under its name", { name });
+  assert(state.resources.get(name) === resource, "a resource must be indexed by its name", { name });
   let previous = 0;
   for (const waiter of queue) {
-    assert(turnOf(waiter) > previous, "the queue is not in order (I6)", { name });
+    assert(turnOf(waiter) > previous, "the queue is out of order (I6)", { name });
     previous = turnOf(waiter);
   }
   const several = [...queue].filter(({ resources }) => resources.length > 1).length;
-  assert(resource.severalWaiters === several, "the count of waiters for more is wrong", { name });
+  assert(resource.severalWaiters === several, "wrong count of multi-resource waiters", { name });
   const named = [...queue].filter(({ session }) => session.isOneHolder).length;
-  assert(resource.namedWaiters === named, "the count of waiters of names is wrong", { name });
+  assert(resource.namedWaiters === named, "wrong count of named-holder waiters", { name });
   for (const barrier of barriers)
-    assert(state.barriers.get(barrier.fence) === barrier, "a barrier is filed under its fence", { name });
+    assert(state.barriers.get(barrier.fence) === barrier, "a barrier must be indexed by its fencing token", { name });
   if (resource.kind === "lock") checkLock(resource);
   else checkSemaphore(resource);
   const isUsed = holders.size > 0 || queue.size > 0 || barriers.size > 0;
@@ -217,43 +225,43 @@ function checkResource(state: LockState, resource: Resource): void {
 
 function checkLock(lock: Lock): void {
   const { mode, holders, name } = lock;
-  const facts = { lock: name };
+  const details = { lock: name };
   const modeOf = (claim: Claim): string | undefined => standingOf(claim, lock)?.mode;
-  assert(holders.size <= 1 || mode === "shared", "holds that exclude each other (I1)", facts);
-  assert(holders.size > 0 || mode === undefined, "a lock that nobody holds has a mode", facts);
+  assert(holders.size <= 1 || mode === "shared", "conflicting holds on one lock (I1)", details);
+  assert(holders.size > 0 || mode === undefined, "a lock without holders must not have a mode", details);
   for (const holder of holders)
-    assert(modeOf(holder) === mode, "a lock's mode is not that of its holders", facts);
-  const filed = [...(lock.holdersOf?.values() ?? [holders])].reduce((sum, { size }) => sum + size, 0);
-  assert(filed === holders.size, "the holders by session are not those of the lock", facts);
+    assert(modeOf(holder) === mode, "a lock's mode must match that of its holders", details);
+  const indexed = [...(lock.holdersOf?.values() ?? [holders])].reduce((sum, { size }) => sum + size, 0);
+  assert(indexed === holders.size, "the per-session holder index must match the lock's holders", details);
   checkWaiters(lock);
   for (const { resources } of lock.barriers) {
     const kept = resources.find(({ resource }) => resource === lock)?.mode;
     const isAllowed = mode === undefined || (mode === "shared" && kept === "shared");
-    assert(isAllowed, "a barrier must keep out the holds that it excludes (I8)", facts);
+    assert(isAllowed, "a lock must not have a hold that conflicts with its barriers (I8)", details);
   }
 }
 
 function checkWaiters(lock: Lock): void {
-  const facts = { lock: lock.name };
+  const details = { lock: lock.name };
   const isShareable = isClear({ resource: lock, mode: "shared" });
   let exclusive = 0;
   let isPassed = true;
   for (const waiter of lock.queue) {
     const isShared = standingOf(waiter, lock)?.mode === "shared";
     const isFirst = !isShared && exclusive++ === 0;
-    const isRight = !isFirst || lock.firstExclusive === undefined || lock.firstExclusive === waiter;
-    assert(isRight, "another exclusive waiter is the first", facts);
+    const isConsistent = !isFirst || lock.firstExclusive === undefined || lock.firstExclusive === waiter;
+    assert(isConsistent, "firstExclusive must be the first exclusive waiter", details);
     isPassed &&= waiter !== lock.firstUnpassed;
-    const isLetIn = isShared && isShareable && waiter.resources.length > 1;
-    assert(!isPassed || isLetIn, "a waiter was passed that this lock keeps out", facts);
+    const isSkippable = isShared && isShareable && waiter.resources.length > 1;
+    assert(!isPassed || isSkippable, "a lock must not skip a waiter that it blocks", details);
   }
-  assert(lock.exclusiveWaiters === exclusive, "the count of exclusive waiters is wrong", facts);
-  assert(exclusive > 0 || lock.firstExclusive === undefined, "nobody waits to have the lock alone", facts);
+  assert(lock.exclusiveWaiters === exclusive, "wrong count of exclusive waiters", details);
+  assert(exclusive > 0 || lock.firstExclusive === undefined, "firstExclusive must be unset without exclusive waiters", details);
 }
 
 function checkSemaphore(semaphore: Semaphore): void {
   const { holders, queue, barriers, capacity, held, cooling, name } = semaphore;
-  const facts = { semaphore: name };
+  const details = { semaphore: name };
   const permitsIn = (claims: Iterable<Pick<Claim, "resources">>): number => {
     let permits = 0;
     for (const { resources } of claims)
@@ -261,65 +269,65 @@ function checkSemaphore(semaphore: Semaphore): void {
         if (one.mode === "permits" && one.resource === semaphore) permits += one.kept;
     return permits;
   };
-  assert(permitsIn(holders) === held, "the count of permits held is wrong", facts);
-  assert(permitsIn(barriers) === cooling, "the count of permits that cool is wrong", facts);
+  assert(permitsIn(holders) === held, "wrong count of held permits", details);
+  assert(permitsIn(barriers) === cooling, "wrong count of cooling permits", details);
   const slots = slotsOf(semaphore);
-  assert(new Set(slots).size === slots.length, "two holds or barriers have the same number (I13)", facts);
+  assert(new Set(slots).size === slots.length, "duplicate slot number among holds and barriers (I13)", details);
   for (const waiter of queue) {
     const claimed = standingOf(waiter, semaphore);
     const isPossible = claimed?.mode === "permits" && claimed.permits <= capacity;
-    assert(isPossible, "a waiter must not want more permits than the capacity", facts);
+    assert(isPossible, "a waiter must not request more permits than the capacity", details);
   }
 }
 
 function checkBarrier(state: LockState, barrier: Barrier): void {
-  const facts = { fence: barrier.fence };
-  assert(barrierEnd(barrier) > state.now || state.budgetLeft <= 0, "a barrier outlived its end", facts);
+  const details = { fence: barrier.fence };
+  assert(barrierEnd(barrier) > state.now || state.budgetLeft <= 0, "an expired barrier was not removed", details);
   for (const { resource } of barrier.resources)
-    assert(resource.barriers.has(barrier), "each resource of a barrier must list it", facts);
+    assert(resource.barriers.has(barrier), "each resource of a barrier must list it", details);
 }
 
-/** The index of owners says the same as the claims. */
+/** Checks that the owner index matches the session's claims. */
 function checkOwners({ claims, owners, isOneHolder, ref }: Session): void {
   let entries = 0;
   for (const claim of claims.busy()) {
     const { owner: name } = claim.terms;
-    const facts = { claim: claim.id };
+    const details = { claim: claim.id };
     if (name === undefined && !isOneHolder) continue;
     const keys = [...(name === undefined ? [] : [name]), ...(isOneHolder ? [""] : [])];
     if (claim.state === "waiting") {
       entries += keys.length;
       for (const key of keys)
-        assert(owners.get(key)?.waits.has(claim) === true, "a wait has no owner", facts);
+        assert(owners.get(key)?.waits.has(claim) === true, "a waiting claim is missing from the owner index", details);
       continue;
     }
     entries++;
-    assert(ownerOf(claim)?.holds.has(claim) === true, "a hold has no owner", facts);
+    assert(ownerOf(claim)?.holds.has(claim) === true, "a held claim is missing from the owner index", details);
   }
   for (const { waits, holds } of owners.values()) {
     entries -= waits.size + holds.size;
-    assert(isOneHolder || waits.size <= 1, "an owner waits for one thing (SEMANTICS §3)", { session: ref });
+    assert(isOneHolder || waits.size <= 1, "an owner must have at most one waiting claim (SEMANTICS §3)", { session: ref });
   }
-  assert(entries === 0, "the index of owners must have live claims only", { session: ref });
+  assert(entries === 0, "the owner index must contain only live claims", { session: ref });
 }
 
 function checkSessions(state: LockState): void {
   const { sessions, tombstones, sessionsByRef, ended, now, budgetLeft } = state;
   for (const session of sessions.values()) {
     const { ref, seen, lastRenewal, graceLeftMs, ttlMs, expiresAt } = session;
-    const facts = { session: ref };
-    assert(session.end === undefined, "an ended session among the live", facts);
-    assert(seen <= lastRenewal, "a session must not have seen a later answer than its last one", facts);
-    assert(graceLeftMs >= 0 && graceLeftMs <= ttlMs, "the grace left must be from 0 to the ttl", facts);
-    assert(expiresAt > now || budgetLeft <= 0, "a due session was not swept", facts);
-    assert(sessionsByRef.get(ref) === session, "a session is filed under its ref", facts);
+    const details = { session: ref };
+    assert(session.end === undefined, "an ended session must not be listed as live", details);
+    assert(seen <= lastRenewal, "a session must not acknowledge a revision after its last renewal", details);
+    assert(graceLeftMs >= 0 && graceLeftMs <= ttlMs, "the remaining grace must be between 0 and the TTL", details);
+    assert(expiresAt > now || budgetLeft <= 0, "a due session was not swept", details);
+    assert(sessionsByRef.get(ref) === session, "a session must be indexed by its ref", details);
     checkOwners(session);
   }
   assert(ended.size === tombstones.size, "both lists of ended sessions must have the same length");
   for (const { id, claims } of ended) {
-    assert(tombstones.has(id), "an ended session is filed under its id", { id });
-    assert(claims.size === 0, "an ended session has no live claims", { id });
+    assert(tombstones.has(id), "an ended session must be indexed by its ID", { id });
+    assert(claims.size === 0, "an ended session must not have live claims", { id });
   }
   const known = sessions.size + tombstones.size;
-  assert(sessionsByRef.size === known, "refs are of live and ended sessions only");
+  assert(sessionsByRef.size === known, "the ref index must contain exactly the live and ended sessions");
 }

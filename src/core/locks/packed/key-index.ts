@@ -1,10 +1,13 @@
-/** The places of keys. Places begin with 1 and have no gaps: when a key is removed, the last one moves to its place, as rows do (`rows.ts`). */
+/**
+ * Maps keys to dense, 1-based positions. When a key is removed, the last key moves into its position, as rows
+ * do (`rows.ts`).
+ */
 export class KeyIndex {
-  /** The key at a place. It must not change while it stands there. */
-  readonly keyAt: (place: number) => string;
+  /** Returns the key at a position. The key must not change while it is indexed. */
+  readonly keyAt: (position: number) => string;
   readonly #places = new Map<string, number>();
 
-  constructor(keyAt: (place: number) => string) {
+  constructor(keyAt: (position: number) => string) {
     this.keyAt = keyAt;
   }
 
@@ -12,25 +15,28 @@ export class KeyIndex {
     return this.#places.size;
   }
 
-  /** 0 when the key has no place. */
+  /** Returns the key's position, or 0 if it is not indexed. */
   placeOf(key: string): number {
     return this.#places.get(key) ?? 0;
   }
 
-  /** Gives a key the next place. Returns that place; 0, and nothing has changed, when the key has one. */
+  /**
+   * Assigns the next position to a key and returns it. Returns 0 and changes nothing if the key already
+   * exists.
+   */
   add(key: string): number {
     if (this.#places.has(key)) return 0;
-    const place = this.size + 1;
-    this.#places.set(key, place);
-    return place;
+    const position = this.size + 1;
+    this.#places.set(key, position);
+    return position;
   }
 
-  /** Removes the key at a place. Returns the last place, whose key stands there from now on. */
-  remove(place: number): number {
+  /** Removes the key at `position` and moves the last key there. Returns the last key's previous position. */
+  remove(position: number): number {
     const last = this.size;
     const moved = this.keyAt(last);
-    this.#places.delete(this.keyAt(place));
-    if (place !== last) this.#places.set(moved, place);
+    this.#places.delete(this.keyAt(position));
+    if (position !== last) this.#places.set(moved, position);
     return last;
   }
 }

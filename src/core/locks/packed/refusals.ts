@@ -1,21 +1,24 @@
 /**
- * Remembered refusals name up to eight claims in the way, with the label of each. Programs that try a lock again and again meet the same
- * holders, so the refusals share the records of these. Only memory depends on what is shared.
+ * Interns the blockers in remembered rejections. A rejection lists up to eight blocking claims with their
+ * labels, and clients that retry a try-lock keep seeing the same holders, so the records are shared. This
+ * affects only memory usage.
  */
 import { isSameMetadata } from "../commands.ts";
 import type { Blocker, ClaimEnd, Refusal } from "../records.ts";
 
-/** Why a claim ended, besides the reason. */
+/** Details of why a claim ended, in addition to its reason. */
 export type Cause = Pick<ClaimEnd, "refusal" | "denial">;
 
-/** The blockers that were seen last, by claim id. */
+/** Cache of recently seen blockers, by claim ID. */
 export class KnownBlockers {
   readonly #known = new Map<string, Blocker>();
 
-  /** The same refusal, with known records in place of equal ones. `max`: how many blockers may be known. */
-  share(refusal: Refusal, max: number): Refusal {
+  /**
+   * Returns the rejection with its blockers replaced by equal cached records. `max` limits the cache size.
+   */
+  share(rejection: Refusal, max: number): Refusal {
     if (this.#known.size > max) this.#known.clear();
-    return { ...refusal, blockedBy: refusal.blockedBy.map((blocker) => this.#shared(blocker)) };
+    return { ...rejection, blockedBy: rejection.blockedBy.map((blocker) => this.#shared(blocker)) };
   }
 
   #shared(blocker: Blocker): Blocker {
@@ -38,12 +41,12 @@ function isSameBlocker(a: Blocker, b: Blocker): boolean {
   );
 }
 
-/** Refusals are only the same if they share their blockers. */
+/** Compares two causes. Blockers are compared by identity, so they must have been interned. */
 export function isSameCause(a: Cause, b: Cause): boolean {
-  return isSameRefusal(a.refusal, b.refusal) && JSON.stringify(a.denial) === JSON.stringify(b.denial);
+  return isSameRejection(a.refusal, b.refusal) && JSON.stringify(a.denial) === JSON.stringify(b.denial);
 }
 
-function isSameRefusal(a: Refusal | undefined, b: Refusal | undefined): boolean {
+function isSameRejection(a: Refusal | undefined, b: Refusal | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return (
     a.reason === b.reason &&

@@ -1,23 +1,24 @@
 /**
- * Rows: two texts, some numbers, and one record that many rows share. A full garbage collection visits every object, and rows add very few.
- * Places begin with 1 and have no gaps: when a row is removed, the last one moves to its place, as the keys of `Places` do.
+ * Paged row storage. A row has two strings, some numbers, and one record that many rows share. A full garbage
+ * collection visits every object, and rows add very few. Positions are dense and 1-based: when a row is
+ * removed, the last row moves into its position, as in `KeyIndex`.
  */
 
-/** Up to `pageRows` rows. `rowOf` gives the row of a place. */
+/** Up to `pageRows` rows. `offsetInPage` locates a position within its page. */
 export interface Page<R> {
-  /** The first text of row n stands at 2n, its second one at 2n + 1. */
-  readonly texts: string[];
+  /** Row n's strings are at indexes 2n and 2n + 1. */
+  readonly strings: string[];
   readonly records: R[];
-  /** One for each row and column, row by row. */
+  /** One number per row and column, in row-major order. */
   readonly numbers: Float64Array;
 }
 
 const pageBits = 8;
 const pageRows = 1 << pageBits;
 
-/** The row that a place has in its page. */
-export function rowOf(place: number): number {
-  return (place - 1) & (pageRows - 1);
+/** Returns the 0-based row of a position within its page. */
+export function rowOf(position: number): number {
+  return (position - 1) & (pageRows - 1);
 }
 
 export class Rows<R> {
@@ -29,47 +30,47 @@ export class Rows<R> {
     this.columns = columns;
   }
 
-  /** The page of an existing place. */
-  page(place: number): Page<R> {
-    return this.#pages[(place - 1) >>> pageBits] as Page<R>;
+  /** Returns the page that contains an existing position. */
+  page(position: number): Page<R> {
+    return this.#pages[(position - 1) >>> pageBits] as Page<R>;
   }
 
-  firstText(place: number): string {
-    return this.page(place).texts[2 * rowOf(place)] as string;
+  firstText(position: number): string {
+    return this.page(position).strings[2 * rowOf(position)] as string;
   }
 
-  secondText(place: number): string {
-    return this.page(place).texts[2 * rowOf(place) + 1] as string;
+  secondText(position: number): string {
+    return this.page(position).strings[2 * rowOf(position) + 1] as string;
   }
 
-  record(place: number): R {
-    return this.page(place).records[rowOf(place)] as R;
+  record(position: number): R {
+    return this.page(position).records[rowOf(position)] as R;
   }
 
-  number(place: number, column: number): number {
-    return this.page(place).numbers[this.columns * rowOf(place) + column] as number;
+  number(position: number, column: number): number {
+    return this.page(position).numbers[this.columns * rowOf(position) + column] as number;
   }
 
-  setNumber(place: number, column: number, value: number): void {
-    this.page(place).numbers[this.columns * rowOf(place) + column] = value;
+  setNumber(position: number, column: number, value: number): void {
+    this.page(position).numbers[this.columns * rowOf(position) + column] = value;
   }
 
-  /** Adds a row at the next place. Returns its page, where the caller sets all numbers of the row. */
+  /** Appends a row and returns its page, in which the caller must set all of the row's numbers. */
   push(first: string, second: string, record: R): Page<R> {
     const page = this.#openPage();
     this.#size++;
-    page.texts.push(first);
-    page.texts.push(second);
+    page.strings.push(first);
+    page.strings.push(second);
     page.records.push(record);
     return page;
   }
 
-  /** The page of the next place. */
+  /** Returns the page for the next row, allocating it if needed. */
   #openPage(): Page<R> {
     const open = this.#pages[this.#size >>> pageBits];
     if (open !== undefined) return open;
     const page = {
-      texts: [],
+      strings: [],
       records: [],
       numbers: new Float64Array(this.columns * pageRows),
     };
@@ -77,33 +78,33 @@ export class Rows<R> {
     return page;
   }
 
-  /** Removes the row at a place. The last row moves there. */
-  remove(place: number): void {
+  /** Removes the row at `position` and moves the last row into the gap. */
+  remove(position: number): void {
     const last = this.#size--;
     const from = this.page(last);
-    const to = this.page(place);
-    const row = rowOf(place);
-    const second = from.texts.pop() as string;
-    const first = from.texts.pop() as string;
+    const to = this.page(position);
+    const row = rowOf(position);
+    const second = from.strings.pop() as string;
+    const first = from.strings.pop() as string;
     const record = from.records.pop() as R;
-    if (place !== last) {
-      to.texts[2 * row] = first;
-      to.texts[2 * row + 1] = second;
+    if (position !== last) {
+      to.strings[2 * row] = first;
+      to.strings[2 * row + 1] = second;
       to.records[row] = record;
       const at = this.columns * rowOf(last);
       to.numbers.set(from.numbers.subarray(at, at + this.columns), this.columns * row);
     }
-    // One spare page stays. Else rows that come and go at the end of a page would make a new one each time.
+    // Keep one spare page, so that adding and removing rows at a page boundary does not allocate each time.
     if (this.#pages.length > (this.#size >>> pageBits) + 2) this.#pages.pop();
   }
 }
 
-/** The first and the last place of a list of rows; 0 is none. Only `RowChain` changes them. */
+/** The head and tail positions of a list of rows, 0 if it is empty. Only `RowList` modifies them. */
 export interface ChainEnds {
   oldest: number;
   newest: number;
   size: number;
-  /** The sum of what the caller says of each row. */
+  /** Sum of the weights that the caller assigned to the rows. */
   weight: number;
 }
 
@@ -111,34 +112,37 @@ export function emptyChain(): ChainEnds {
   return { oldest: 0, newest: 0, size: 0, weight: 0 };
 }
 
-/** Lists of rows. A row is in one of them at most, and has the places of its neighbours in two columns; 0 at the ends. */
+/**
+ * Intrusive doubly linked lists of rows. A row is in at most one list, and stores its neighbors' positions in
+ * two columns (0 at either end).
+ */
 export class RowChain {
   readonly #rows: Rows<unknown>;
   readonly #older: number;
   readonly #newer: number;
 
-  /** `column` is the first of the two. */
+  /** `column` is the first of the two link columns. */
   constructor(rows: Rows<unknown>, column: number) {
     this.#rows = rows;
     this.#older = column;
     this.#newer = column + 1;
   }
 
-  /** Adds a place at the end of the list, as the newest. */
-  add(ends: ChainEnds, place: number, weight = 1): void {
-    this.#rows.setNumber(place, this.#older, ends.newest);
-    this.#rows.setNumber(place, this.#newer, 0);
-    if (ends.newest === 0) ends.oldest = place;
-    else this.#rows.setNumber(ends.newest, this.#newer, place);
-    ends.newest = place;
+  /** Appends a row to the list. */
+  add(ends: ChainEnds, position: number, weight = 1): void {
+    this.#rows.setNumber(position, this.#older, ends.newest);
+    this.#rows.setNumber(position, this.#newer, 0);
+    if (ends.newest === 0) ends.oldest = position;
+    else this.#rows.setNumber(ends.newest, this.#newer, position);
+    ends.newest = position;
     ends.size++;
     ends.weight += weight;
   }
 
-  /** Removes a place that is in this list. `weight` as it was added. */
-  remove(ends: ChainEnds, place: number, weight = 1): void {
-    const older = this.#rows.number(place, this.#older);
-    const newer = this.#rows.number(place, this.#newer);
+  /** Removes a row, which must be in this list. `weight` must match the value passed to `add`. */
+  remove(ends: ChainEnds, position: number, weight = 1): void {
+    const older = this.#rows.number(position, this.#older);
+    const newer = this.#rows.number(position, this.#newer);
     if (older === 0) ends.oldest = newer;
     else this.#rows.setNumber(older, this.#newer, newer);
     if (newer === 0) ends.newest = older;
@@ -147,22 +151,22 @@ export class RowChain {
     ends.weight -= weight;
   }
 
-  /** Tells the neighbours of a row that it has moved to this place. */
-  moved(ends: ChainEnds, place: number): void {
-    const older = this.#rows.number(place, this.#older);
-    const newer = this.#rows.number(place, this.#newer);
-    if (older === 0) ends.oldest = place;
-    else this.#rows.setNumber(older, this.#newer, place);
-    if (newer === 0) ends.newest = place;
-    else this.#rows.setNumber(newer, this.#older, place);
+  /** Updates the neighbors' links after a row has moved to `position`. */
+  moved(ends: ChainEnds, position: number): void {
+    const older = this.#rows.number(position, this.#older);
+    const newer = this.#rows.number(position, this.#newer);
+    if (older === 0) ends.oldest = position;
+    else this.#rows.setNumber(older, this.#newer, position);
+    if (newer === 0) ends.newest = position;
+    else this.#rows.setNumber(newer, this.#older, position);
   }
 
-  has(ends: ChainEnds, place: number): boolean {
-    return this.#rows.number(place, this.#older) !== 0 || ends.oldest === place;
+  has(ends: ChainEnds, position: number): boolean {
+    return this.#rows.number(position, this.#older) !== 0 || ends.oldest === position;
   }
 
-  /** The next newer place; 0 after the newest. */
-  newerThan(place: number): number {
-    return this.#rows.number(place, this.#newer);
+  /** Returns the position of the next newer row, or 0 at the end of the list. */
+  newerThan(position: number): number {
+    return this.#rows.number(position, this.#newer);
   }
 }

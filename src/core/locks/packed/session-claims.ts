@@ -1,4 +1,4 @@
-/** The claims of one session: unpacked ones as records, packed ones as two lists of rows. */
+/** The claims of one session: a map of unpacked records, and two lists of packed rows. */
 import { type Claim, compareAge, type Session, type SessionClaims } from "../records.ts";
 import { endRevision, enqueuedRevision, fence, grantedRevision } from "./claim-rows.ts";
 import type { EndedClaims } from "./ended-claims.ts";
@@ -8,11 +8,11 @@ import { emptyChain } from "./rows.ts";
 export class PackedSessionClaims implements SessionClaims {
   readonly #held: HeldClaims;
   readonly #ended: EndedClaims;
-  /** By id. */
+  /** Unpacked live claims, by ID. */
   readonly unpacked = new Map<string, Claim>();
-  /** Rows of `HeldClaims`. */
+  /** The session's rows in `HeldClaims`. */
   readonly heldRows = emptyChain();
-  /** Rows of `EndedClaims`. */
+  /** The session's rows in `EndedClaims`. */
   readonly endedRows = emptyChain();
 
   constructor(held: HeldClaims, ended: EndedClaims) {
@@ -25,49 +25,52 @@ export class PackedSessionClaims implements SessionClaims {
   }
 
   busy(): readonly Claim[] {
-    // A claim that was packed and unpacked again stands after younger ones in the map.
+    // Sort, because a claim that was packed and then unpacked comes after younger ones in the map.
     return [...this.unpacked.values()].sort(compareAge);
   }
 
-  /** Packed claims are copied one at a time: collecting a million copies as garbage takes longer than making them. */
+  /**
+   * Copies packed claims lazily, because garbage-collecting a million live copies takes longer than creating
+   * them.
+   */
   values(since = 0): Generator<Claim, void, undefined> {
-    return this.#byAge(since, (place) => this.#held.copyAt(place));
+    return this.#byAge(since, (position) => this.#held.copyAt(position));
   }
 
-  /** All live claims, the oldest first, and packed ones in their short form. */
+  /** Yields all live claims, oldest first, with packed ones as a `PackedHold`. */
   records(): Generator<Claim | Hold, void, undefined> {
-    return this.#byAge(0, (place) => this.#held.holdAt(place));
+    return this.#byAge(0, (position) => this.#held.holdAt(position));
   }
 
-  *#byAge<T>(since: number, show: (place: number) => T): Generator<Claim | T, void, undefined> {
+  *#byAge<T>(since: number, read: (position: number) => T): Generator<Claim | T, void, undefined> {
     const { rows, inSession } = this.#held;
-    // The same order as in `compareAge`, but without an object for each of a million claims.
-    const ageOf = (place: number): number => rows.number(place, enqueuedRevision);
-    const fenceOf = (place: number): number => rows.number(place, fence);
-    const isBefore = ({ enqueuedRevision: age, grant }: Claim, place: number): boolean =>
-      (age - ageOf(place) || (grant?.fence ?? 0) - fenceOf(place)) < 0;
-    const places: number[] = [];
-    for (let place = this.heldRows.oldest; place !== 0; place = inSession.newerThan(place))
-      if (rows.number(place, grantedRevision) > since) places.push(place);
-    // This sort is fast, because most were packed in the order in which they came.
-    places.sort((a, b) => ageOf(a) - ageOf(b) || fenceOf(a) - fenceOf(b));
+    // Same order as `compareAge`, without allocating an object for each of a million claims.
+    const ageOf = (position: number): number => rows.number(position, enqueuedRevision);
+    const fenceOf = (position: number): number => rows.number(position, fence);
+    const isBefore = ({ enqueuedRevision: age, grant }: Claim, position: number): boolean =>
+      (age - ageOf(position) || (grant?.fence ?? 0) - fenceOf(position)) < 0;
+    const positions: number[] = [];
+    for (let position = this.heldRows.oldest; position !== 0; position = inSession.newerThan(position))
+      if (rows.number(position, grantedRevision) > since) positions.push(position);
+    // This sort is fast, because most claims were packed in arrival order.
+    positions.sort((a, b) => ageOf(a) - ageOf(b) || fenceOf(a) - fenceOf(b));
     const unpacked = this.busy().filter(({ revision }) => revision > since);
-    let shown = 0;
-    for (const place of places) {
-      for (let next = unpacked[shown]; next && isBefore(next, place); next = unpacked[++shown]) yield next;
-      yield show(place);
+    let yielded = 0;
+    for (const position of positions) {
+      for (let next = unpacked[yielded]; next && isBefore(next, position); next = unpacked[++yielded]) yield next;
+      yield read(position);
     }
-    yield* unpacked.slice(shown);
+    yield* unpacked.slice(yielded);
   }
 
   *ended(since = -1): Generator<Claim, void, undefined> {
     const { rows, inSession } = this.#ended;
-    for (let place = this.endedRows.oldest; place !== 0; place = inSession.newerThan(place))
-      if (rows.number(place, endRevision) > since) yield this.#ended.copyAt(place);
+    for (let position = this.endedRows.oldest; position !== 0; position = inSession.newerThan(position))
+      if (rows.number(position, endRevision) > since) yield this.#ended.copyAt(position);
   }
 }
 
-/** The cast is safe, because `PackedTable` creates the claims of every session. */
+/** Returns a session's claim lists. The cast is safe because `PackedTable` creates them for every session. */
 export function listsOf({ claims }: Session): PackedSessionClaims {
   return claims as PackedSessionClaims;
 }

@@ -1,4 +1,4 @@
-/** An empty state of the lock machine, with a table that keeps most of its claims packed. */
+/** Creates an empty lock machine state whose table keeps most claims packed. */
 import { DeadlineQueue } from "../deadlines.ts";
 import { OrderedSet } from "../ordered-set.ts";
 import type { LockState } from "../records.ts";
@@ -45,7 +45,7 @@ export function createLockState(options: TableOptions = {}): LockState {
   };
 }
 
-/** The table with its packed claims, for snapshots and checks. */
+/** Returns the state's table with access to its packed claims, for snapshots and invariant checks. */
 export function tableOf({ table }: LockState): PackedTable {
   return table as PackedTable;
 }

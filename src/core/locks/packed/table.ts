@@ -1,12 +1,12 @@
 /**
- * The table of claims and resources, of which a million fit into little memory. Most are packed (`claim-rows.ts`), and the others are
- * records that change.
+ * The table of claims and resources, designed to fit a million of them in little memory. Most are packed
+ * (`claim-rows.ts`); the rest are mutable records.
  *
- *   unpacked ──▶ packed     a hold that was left alone for `idleEntries`: a few are looked at between two entries
- *                           a claim that has ended, when it is remembered
- *   packed ──▶ unpacked     a hold, when a rule asks for the claim or its lock, or its session ends
+ *   unpacked ──▶ packed     a hold that has been idle for `idleEntries` (a few are checked between entries)
+ *                           an ended claim, when it is remembered
+ *   packed ──▶ unpacked     a hold, when a command accesses the claim or its lock, or its session ends
  *
- * Which holds are packed is no part of the state: members differ in it and agree in everything else.
+ * Which holds are packed is not part of the replicated state, and can differ between members.
  */
 import { SlotMap } from "../../../base/slot-map.ts";
 import { noteOwner, noteOwnerEnd } from "../owners.ts";
@@ -18,12 +18,18 @@ import type { KeyIndex } from "./key-index.ts";
 import { listsOf, PackedSessionClaims } from "./session-claims.ts";
 
 export interface TableOptions {
-  /** How many entries after its last change a hold may be packed. Default 10 000, more than an ordinary critical section takes. */
+  /**
+   * Number of entries after its last change before a hold may be packed. Default: 10,000, which outlasts a
+   * typical critical section.
+   */
   readonly idleEntries?: number | undefined;
 }
 
-/** Before each entry the table checks this many unpacked claims. Most entries add fewer, so every claim has its turn. */
-const lookedAt = 4;
+/**
+ * Number of unpacked claims checked before each entry. Most entries add fewer, so the scan reaches every
+ * claim.
+ */
+const scanBatch = 4;
 
 export class PackedTable implements Table {
   readonly #unpackedClaims = new SlotMap<string, Claim>();
@@ -33,7 +39,7 @@ export class PackedTable implements Table {
   readonly claims: Records<Claim>;
   readonly resources: Records<Resource>;
   readonly #idleEntries: number;
-  /** The ids of the unpacked claims that are looked at next. */
+  /** Cursor over the IDs of the unpacked claims to check next. */
   #next = this.#unpackedClaims.keys();
 
   constructor({ idleEntries = 10_000 }: TableOptions) {
@@ -41,12 +47,12 @@ export class PackedTable implements Table {
     this.held = new HeldClaims((session) => listsOf(session).heldRows);
     this.ended = new EndedClaims((session) => listsOf(session).endedRows);
     const { held, ended } = this;
-    this.claims = new View<Claim>(this.#unpackedClaims, [
-      { index: held.byId, copyAt: (place) => held.copyAt(place) },
-      { index: ended.byId, copyAt: (place) => ended.copyAt(place) },
+    this.claims = new RecordsView<Claim>(this.#unpackedClaims, [
+      { index: held.byId, copyAt: (position) => held.copyAt(position) },
+      { index: ended.byId, copyAt: (position) => ended.copyAt(position) },
     ]);
-    this.resources = new View<Resource>(this.#unpackedResources, [
-      { index: held.byName, copyAt: (place) => lockOf(held.copyAt(place)) },
+    this.resources = new RecordsView<Resource>(this.#unpackedResources, [
+      { index: held.byName, copyAt: (position) => lockOf(held.copyAt(position)) },
     ]);
   }
 
@@ -62,8 +68,8 @@ export class PackedTable implements Table {
   resource(name: string): Resource | undefined {
     const unpacked = this.#unpackedResources.get(name);
     if (unpacked !== undefined) return unpacked;
-    const place = this.held.byName.placeOf(name);
-    return place === 0 ? undefined : lockOf(this.#unpack(place));
+    const position = this.held.byName.placeOf(name);
+    return position === 0 ? undefined : lockOf(this.#unpack(position));
   }
 
   add(record: Claim | Resource): boolean {
@@ -120,7 +126,7 @@ export class PackedTable implements Table {
 
   tidy(revision: number): void {
     const unpacked = this.#unpackedClaims;
-    for (let i = 0; i < lookedAt && unpacked.size > 0; i++) {
+    for (let i = 0; i < scanBatch && unpacked.size > 0; i++) {
       let next = this.#next.next();
       if (next.done === true) {
         this.#next = unpacked.keys();
@@ -131,7 +137,7 @@ export class PackedTable implements Table {
     }
   }
 
-  /** False, and nothing has changed, for a claim that must stay a record. */
+  /** Packs a hold. Returns false and changes nothing if the claim must remain a record. */
   pack(claim: Claim): boolean {
     if (!this.held.add(claim)) return false;
     noteOwnerEnd(claim);
@@ -141,8 +147,8 @@ export class PackedTable implements Table {
     return true;
   }
 
-  #unpack(place: number): Claim {
-    const claim = this.held.take(place);
+  #unpack(position: number): Claim {
+    const claim = this.held.take(position);
     const lock = lockOf(claim);
     this.#unpackedClaims.set(claim.id, claim);
     this.#unpackedResources.set(lock.name, lock);
@@ -155,10 +161,10 @@ export class PackedTable implements Table {
 /** Packed records of one kind. */
 interface Packed<V> {
   readonly index: KeyIndex;
-  copyAt(place: number): V;
+  copyAt(position: number): V;
 }
 
-class View<V extends object> implements Records<V> {
+class RecordsView<V extends object> implements Records<V> {
   readonly #unpacked: SlotMap<string, V>;
   readonly #packed: readonly Packed<V>[];
 
@@ -175,8 +181,8 @@ class View<V extends object> implements Records<V> {
     const unpacked = this.#unpacked.get(key);
     if (unpacked !== undefined) return unpacked;
     for (const { index, copyAt } of this.#packed) {
-      const place = index.placeOf(key);
-      if (place !== 0) return copyAt(place);
+      const position = index.placeOf(key);
+      if (position !== 0) return copyAt(position);
     }
     return undefined;
   }
@@ -188,7 +194,7 @@ class View<V extends object> implements Records<V> {
   *values(isWanted: (key: string) => boolean = () => true): Generator<V, void, undefined> {
     for (const key of this.#unpacked.keys()) if (isWanted(key)) yield this.#unpacked.get(key) as V;
     for (const { index, copyAt } of this.#packed)
-      for (let place = 1; place <= index.size; place++) if (isWanted(index.keyAt(place))) yield copyAt(place);
+      for (let position = 1; position <= index.size; position++) if (isWanted(index.keyAt(position))) yield copyAt(position);
   }
 }
 

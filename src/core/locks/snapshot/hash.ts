@@ -1,6 +1,7 @@
 /**
- * The hash of a state. Two replicas that applied the same entries have equal hashes, whatever their process, restart or version of Node
- * (I12). It leaves out how a replica keeps its state, and the deadline marks and counters, which follow from the records.
+ * The state hash. Two replicas that have applied the same entries have equal hashes, regardless of process,
+ * restarts or Node version (I12). The hash excludes the in-memory representation, and the deadline marks and
+ * counters, which are derived from the records.
  */
 import { assert } from "../../../base/assert.ts";
 import { createHasher, type Hasher, hashHex } from "../../../base/hash.ts";
@@ -21,9 +22,9 @@ import type {
 import { isAlone, isWithHolder } from "../resources.ts";
 import { settingNames } from "../settings.ts";
 
-const nothing: Claim["resources"] = [];
+const noResources: Claim["resources"] = [];
 
-/** 14 hex digits. Linear in the state. */
+/** Returns the state hash as 14 hex digits. Takes time linear in the size of the state. */
 export function stateHash(state: LockState): string {
   const hasher = createHasher();
   const sum = new ResourceSum();
@@ -34,7 +35,7 @@ export function stateHash(state: LockState): string {
   return hashHex(hasher.digest());
 }
 
-/** The hash of snapshots of formats 1 and 2: the same, with the locks and semaphores in the order of their names. */
+/** Returns the state hash as defined by snapshot formats 1 and 2, which hash the resources in name order. */
 export function stateHashByName(state: LockState): string {
   const hasher = createHasher();
   hashSessions(hasher, state);
@@ -44,8 +45,8 @@ export function stateHashByName(state: LockState): string {
 }
 
 /**
- * The sum of the hashes of locks and semaphores. Their order is no part of the state: a sum does not depend on it, and a million names need
- * not be sorted. Most locks are hashed together with their holder.
+ * Order-independent sum of the resource hashes. Resource order is not part of the state, and summing avoids
+ * sorting a million names. Most locks are added while their holder is hashed.
  */
 class ResourceSum {
   #high = 0;
@@ -53,18 +54,18 @@ class ResourceSum {
   count = 0;
 
   add(resource: Resource): void {
-    const one = createHasher();
-    hashResource(one, resource);
-    this.#add(one.digest());
+    const resourceHasher = createHasher();
+    hashResource(resourceHasher, resource);
+    this.#add(resourceHasher.digest());
   }
 
-  /** Adds the lock of a packed hold, with the same hash as its record. */
+  /** Adds the lock of a packed hold, producing the same hash as its unpacked record. */
   addLockOf({ claim, lock }: Hold): void {
-    const one = createHasher()
+    const resourceHasher = createHasher()
       .text("lock")
       .text(claim.asked[0]?.name ?? "");
-    one.uint(lock.revision).uint(lock.exclusiveMark).uint(lock.sharedMark);
-    this.#add(one.text("held").text(claim.id).digest());
+    resourceHasher.uint(lock.revision).uint(lock.exclusiveMark).uint(lock.sharedMark);
+    this.#add(resourceHasher.text("held").text(claim.id).digest());
   }
 
   #add(digest: number): void {
@@ -78,9 +79,9 @@ class ResourceSum {
   }
 }
 
-/** Hashes all of the state except the resources. Adds to `sum` the locks that only their holder uses. */
+/** Hashes all state except the resources. Adds the locks of uncontended holds to `sum`. */
 function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void {
-  // Version 1 is left out, because its hashes are older than version numbers.
+  // Version 1 is omitted, because its hashes predate version numbers.
   if (state.version > 1) hasher.text("version").uint(state.version);
   hasher.text(state.clusterId).uint(state.fence).uint(state.now).uint(state.termStart);
   hasher.uint(state.wallMs).uint(state.revision);
@@ -95,7 +96,7 @@ function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void
     if (oldSecret !== undefined) hasher.text("old-secret").text(oldSecret.hash).uint(oldSecret.untilWallMs);
     hashMetadata(hasher, grants);
   }
-  // The order of insertion is part of the state, because the oldest sessions and claims are forgotten first.
+  // Insertion order is part of the state, because the oldest sessions and claims are forgotten first.
   for (const session of state.sessions.values()) hashSession(hasher.text("session"), session, sum);
   for (const session of state.ended) hashSession(hasher.text("tombstone"), session);
   for (const id of state.remembered.ids()) hasher.text(id);
@@ -121,14 +122,14 @@ function hashSession(hasher: Hasher, session: Session, sum?: ResourceSum): void 
   if (end !== undefined)
     hasher.text(end.reason).uint(end.at).uint(end.wallMs).uint(end.revision).text(end.note);
   if (end?.lost !== undefined) hasher.text("lost").text(end.lost);
-  for (const one of listsOf(session).records()) {
+  for (const record of listsOf(session).records()) {
     hasher.text("live");
-    if ("lock" in one) {
-      hashClaim(hasher, one.claim);
-      sum?.addLockOf(one);
+    if ("lock" in record) {
+      hashClaim(hasher, record.claim);
+      sum?.addLockOf(record);
     } else {
-      hashClaim(hasher, one, one.resources);
-      if (sum !== undefined && isAlone(one)) for (const { resource } of one.resources) sum.add(resource);
+      hashClaim(hasher, record, record.resources);
+      if (sum !== undefined && isAlone(record)) for (const { resource } of record.resources) sum.add(resource);
     }
   }
   for (const claim of session.claims.ended()) hashClaim(hasher.text("ended"), claim);
@@ -140,7 +141,7 @@ function hashClaim(hasher: Hasher, claim: ClaimFacts, resources?: Claim["resourc
   hasher.uint(claim.enqueuedRevision).uint(claim.enqueuedAt);
   hasher.uint(claim.waitDeadline ?? -1).uint(terms.lockDelayMs ?? -1);
   hasher.uint(terms.maxHoldMs ?? -1).uint(terms.cancelOnDisconnect ? 1 : 0);
-  // Hashed only when it is set, so that other states have the same hash as on older builds.
+  // Newer fields are hashed only when set, so that states without them hash the same as on older builds.
   if (terms.minHoldMs !== undefined) hasher.text("min-hold").uint(terms.minHoldMs);
   if (terms.beside !== undefined) hasher.text("beside").text(terms.beside);
   if (terms.latest !== undefined) hasher.text("latest").text(terms.latest);
@@ -149,15 +150,15 @@ function hashClaim(hasher: Hasher, claim: ClaimFacts, resources?: Claim["resourc
   if (claim.turn !== undefined) hasher.text("turn").uint(claim.turn);
   hashOptional(hasher, terms.owner);
   hashMetadata(hasher, terms.metadata);
-  for (const asked of claim.asked) {
-    hasher.text(asked.kind).text(asked.name);
-    if (asked.kind === "lock") hasher.text(asked.mode);
+  for (const request of claim.asked) {
+    hasher.text(request.kind).text(request.name);
+    if (request.kind === "lock") hasher.text(request.mode);
     else {
-      hasher.uint(asked.permits).uint(asked.capacity ?? -1);
-      if (asked.isNumbered === true) hasher.text("numbered");
+      hasher.uint(request.permits).uint(request.capacity ?? -1);
+      if (request.isNumbered === true) hasher.text("numbered");
     }
   }
-  for (const claimed of resources ?? nothing) hashPermits(hasher, claimed);
+  for (const claimed of resources ?? noResources) hashPermits(hasher, claimed);
   if (grant !== undefined) hasher.uint(grant.fence).uint(grant.at).uint(grant.wallMs).uint(grant.revision);
   const { revocation } = claim;
   if (revocation !== undefined)
@@ -168,16 +169,16 @@ function hashClaim(hasher: Hasher, claim: ClaimFacts, resources?: Claim["resourc
       .uint(revocation.isGone ? 1 : 0);
   if (end !== undefined) {
     hasher.text(end.reason).uint(end.at).uint(end.revision);
-    if (end.refusal !== undefined) hashRefusal(hasher, end.refusal);
+    if (end.refusal !== undefined) hashRejection(hasher, end.refusal);
     if (end.denial !== undefined) hasher.text(JSON.stringify(end.denial));
   }
 }
 
-function hashRefusal(hasher: Hasher, refusal: Refusal): void {
-  hasher.text(refusal.reason).uint(refusal.queueLength);
-  hasher.uint(refusal.availableAt ?? -1);
-  if (refusal.name !== undefined) hasher.text("name").text(refusal.name);
-  for (const { claimId, sessionRef, label, heldAt, owner, metadata, name } of refusal.blockedBy) {
+function hashRejection(hasher: Hasher, rejection: Refusal): void {
+  hasher.text(rejection.reason).uint(rejection.queueLength);
+  hasher.uint(rejection.availableAt ?? -1);
+  if (rejection.name !== undefined) hasher.text("name").text(rejection.name);
+  for (const { claimId, sessionRef, label, heldAt, owner, metadata, name } of rejection.blockedBy) {
     hasher.text(claimId).text(sessionRef).text(label);
     hasher.uint(heldAt ?? -1);
     hashOptional(hasher, owner);
@@ -195,7 +196,7 @@ function hashResource(hasher: Hasher, resource: Resource): void {
   for (const barrier of resource.barriers) hashBarrier(hasher.text("barrier"), barrier, resource);
 }
 
-/** Hashes the part of a barrier that concerns this resource. */
+/** Hashes the part of a barrier that applies to this resource. */
 function hashBarrier(hasher: Hasher, barrier: Barrier, resource: Resource): void {
   hasher.uint(barrier.fence).uint(barrier.delayUntil).uint(barrier.handBackUntil);
   if (barrier.realm !== undefined) hasher.text("realm").text(barrier.realm);
@@ -212,7 +213,7 @@ function hashPermits(hasher: Hasher, claimed: ClaimedResource): void {
   for (const slot of claimed.slots ?? []) hasher.text("slot").uint(slot);
 }
 
-/** An absent text and an empty one give different hashes. */
+/** Hashes an optional string so that an absent one differs from an empty one. */
 function hashOptional(hasher: Hasher, text: string | undefined): void {
   hasher.uint(text === undefined ? 0 : 1);
   if (text !== undefined) hasher.text(text);

@@ -1,6 +1,6 @@
 /**
- * Rebuilds the state from the records of an image. The new state has the same hash and gives the same outcomes, entry for entry (I12).
- * Counters, owners, modes and deadline marks are computed from the records.
+ * Rebuilds the state from the records of an image. The result has the same hash and produces the same outcome
+ * for every later entry (I12). Counters, owners, modes and deadline marks are recomputed from the records.
  */
 
 import { errorText } from "../../../base/error-text.ts";
@@ -34,16 +34,16 @@ import type {
   SessionImage,
 } from "./image.ts";
 
-/** The records are not those of a state. `message` says which one is wrong, and why. */
+/** The records do not form a valid state. `message` identifies the invalid record and the reason. */
 export class ImageError extends Error {
   override readonly name = "ImageError";
 }
 
-/** Takes the records in their order. Any input ends with a sound state or with an `ImageError`. */
+/** Consumes image records in order. Any input yields either a valid state or an `ImageError`. */
 export class ImageReader {
   readonly #state: LockState;
   #session: Session | undefined;
-  /** The last live claim of the session: the revision at which it was asked for, and its fence, if it holds. */
+  /** Enqueue revision and fencing token (if held) of the current session's last live claim. */
   #youngest = { revision: 0, fence: 0 };
   #hasHead = false;
   #placed = 0;
@@ -53,7 +53,7 @@ export class ImageReader {
   }
 
   add(record: ImageRecord): void {
-    if (this.#hasHead === (record.kind === "head")) throw new ImageError("the head comes first, and once");
+    if (this.#hasHead === (record.kind === "head")) throw new ImageError("the image must begin with exactly one head record");
     switch (record.kind) {
       case "head": {
         const { kind: _, ...plain } = record;
@@ -64,7 +64,7 @@ export class ImageReader {
       case "token": {
         const { kind: _, ...token } = record;
         if (this.#state.tokens.has(token.name))
-          throw new ImageError(`the token ${token.name} is there twice`);
+          throw new ImageError(`duplicate token ${token.name}`);
         this.#state.tokens = new Map(this.#state.tokens).set(token.name, token);
         return;
       }
@@ -80,7 +80,7 @@ export class ImageReader {
       case "remembered":
         for (const id of record.claimIds)
           if (!tableOf(this.#state).ended.addToAll(id))
-            throw new ImageError(`the claim ${id} is not remembered, or is listed twice`);
+            throw new ImageError(`claim ${id} is not remembered, or is listed twice`);
         return;
       case "holders":
       case "queue":
@@ -90,25 +90,28 @@ export class ImageReader {
         return this.#addBarrier(record);
       case "note": {
         const { kind: _, ...note } = record;
-        if (this.#state.notes.has(note.name)) throw new ImageError(`the note of ${note.name} is there twice`);
+        if (this.#state.notes.has(note.name)) throw new ImageError(`duplicate note for ${note.name}`);
         return storeNote(this.#state, note);
       }
       default:
-        throw new ImageError(`no record is of the kind ${String((record as { kind: unknown }).kind)}`);
+        throw new ImageError(`unknown record kind ${String((record as { kind: unknown }).kind)}`);
     }
   }
 
-  /** Call it before the first record: the records do not say the version. Without it, the state is of version 1. */
+  /**
+   * Sets the lock machine version, which the records do not contain. Call before the first record; the
+   * default is 1.
+   */
   begin(version: number): void {
     this.#state.version = version;
   }
 
-  /** Returns the whole state, after a check of every invariant. */
+  /** Checks every invariant and returns the complete state. */
   end(): LockState {
     const state = this.#state;
-    if (!this.#hasHead) throw new ImageError("it has no head");
+    if (!this.#hasHead) throw new ImageError("missing head record");
     if (this.#placed !== state.heldCount + state.waitingCount)
-      throw new ImageError("a live claim neither holds nor waits");
+      throw new ImageError("a live claim is missing from the holders or queue of its resource");
     try {
       checkLockState(state);
     } catch (error) {
@@ -119,14 +122,14 @@ export class ImageReader {
 
   #addSemaphore({ name, revision, capacity, isSet }: SemaphoreImage): void {
     const state = this.#state;
-    if (state.table.resource(name) !== undefined) throw new ImageError(`${name} is there twice`);
+    if (state.table.resource(name) !== undefined) throw new ImageError(`duplicate resource ${name}`);
     Object.assign(createSemaphore(state, name, capacity), { revision, isSet });
     if (isSet) state.setSemaphores++;
   }
 
   #addLock(name: string, marks: LockMarks): Lock {
     const lock = lockRecord(name, marks);
-    if (!this.#state.table.add(lock)) throw new ImageError(`${name} is there twice`);
+    if (!this.#state.table.add(lock)) throw new ImageError(`duplicate resource ${name}`);
     return lock;
   }
 
@@ -134,85 +137,88 @@ export class ImageReader {
     const { sessions, tombstones, sessionsByRef } = this.#state;
     const { id, ref } = record;
     if (sessions.has(id) || tombstones.has(id) || sessionsByRef.has(ref))
-      throw new ImageError(`the session ${ref} is there twice`);
+      throw new ImageError(`duplicate session ${ref}`);
     this.#session = fileSession(this.#state, record);
     this.#youngest = { revision: 0, fence: 0 };
   }
 
-  /** Why a live claim cannot follow the one before it. */
+  /** Returns why a live claim cannot follow the previous one, or undefined if it can. */
   #misfitOf(
     { id, owners, isOneHolder }: Session,
     next: { readonly revision: number; readonly fence: number },
     owner: string | undefined,
   ): string | undefined {
-    // Claims come in the order of their age (`compareAge`), because the oldest one ends first when their session ends. Only keys may share
-    // an entry.
+    // Claims must be in age order (`compareAge`), because they end oldest first when their session ends. Only
+    // Redis keys may share a revision.
     const { revision, fence } = this.#youngest;
-    const isTogether = id === keysSessionId && next.revision === revision && next.fence > fence;
-    if (next.revision <= revision && !isTogether) return "is not younger than the one before it";
+    const isSameEntry = id === keysSessionId && next.revision === revision && next.fence > fence;
+    if (next.revision <= revision && !isSameEntry) return "is not newer than the previous claim";
     this.#youngest = next;
     const isWaiting = owner !== undefined && (owners.get(owner)?.waits.size ?? 0) > 0;
-    return isWaiting && !isOneHolder ? "has an owner that waits already" : undefined;
+    return isWaiting && !isOneHolder ? "has an owner that is already waiting" : undefined;
   }
 
   #addClaim(record: ClaimImage): void {
     const state = this.#state;
     const session = this.#session;
-    const { id, place, kept, locks, end, slots } = record;
-    if (session === undefined) throw new ImageError(`the claim ${id} has no session`);
+    const { id, place: location, kept, locks, end, slots } = record;
+    if (session === undefined) throw new ImageError(`claim ${id} has no session`);
     const hasEnded = end !== undefined;
-    if ((place === "live") === hasEnded || (record.state === "ended") !== hasEnded)
-      throw new ImageError(`the state, the end and the place of the claim ${id} contradict each other`);
+    if ((location === "live") === hasEnded || (record.state === "ended") !== hasEnded)
+      throw new ImageError(`claim ${id} has an inconsistent state, end and place`);
     const next = { revision: record.enqueuedRevision, fence: record.grant?.fence ?? 0 };
-    const why = hasEnded ? undefined : this.#misfitOf(session, next, record.terms.owner);
-    if (why !== undefined) throw new ImageError(`the claim ${id} ${why}`);
+    const orderError = hasEnded ? undefined : this.#misfitOf(session, next, record.terms.owner);
+    if (orderError !== undefined) throw new ImageError(`claim ${id} ${orderError}`);
     const claim = createClaim(session, record, []);
-    const isNew = place === "remembered" ? tableOf(state).ended.addToSession(claim) : state.table.add(claim);
-    if (!isNew) throw new ImageError(`the claim ${id} is there twice`);
-    if (place === "remembered") return;
+    const isNew = location === "remembered" ? tableOf(state).ended.addToSession(claim) : state.table.add(claim);
+    if (!isNew) throw new ImageError(`duplicate claim ${id}`);
+    if (location === "remembered") return;
     if (end !== undefined) {
       session.unseenEnds.push(claim);
       return;
     }
     claim.resources =
       locks === undefined
-        ? claim.asked.map((asked, i) =>
+        ? claim.asked.map((request, i) =>
             this.#claimedBy(
-              `the claim ${id}`,
-              claimedImage(asked, kept[i]),
-              asked.kind === "semaphore" && asked.isNumbered === true ? (slots?.[i] ?? []) : undefined,
+              `claim ${id}`,
+              claimedImage(request, kept[i]),
+              request.kind === "semaphore" && request.isNumbered === true ? (slots?.[i] ?? []) : undefined,
             ),
           )
         : this.#lockedBy(claim, locks);
     if (claim.revocation !== undefined) addRevoked(state, claim);
     fileClaim(state, claim);
     if (claim.state === "held" && claim.grant === undefined)
-      throw new ImageError(`the claim ${id} is held without a grant`);
-    // Most holds have not changed for long, and a record of each would take much memory.
+      throw new ImageError(`claim ${id} is held without a grant`);
+    // Pack immediately: most holds have long been idle, and a record for each would use too much memory.
     if (locks !== undefined) tableOf(state).pack(claim);
   }
 
-  /** The resource that a claim or a barrier names, and how much of it. `subject` names the claim or the barrier in an error. */
+  /**
+   * Resolves the resource that a claim or barrier refers to, and its part of it. `subject` names the claim or
+   * barrier in error messages.
+   */
   #claimedBy(
     subject: string,
     { name, mode, permits, kept }: ClaimedImage,
     slots: readonly number[] | undefined,
   ): ClaimedResource {
     const resource = this.#state.table.resource(name);
-    if (resource === undefined) throw new ImageError(`nothing is called ${name}`);
+    if (resource === undefined) throw new ImageError(`unknown resource ${name}`);
     if (resource.kind === "semaphore" && mode === "permits") return { resource, mode, permits, kept, slots };
     if (resource.kind === "lock" && mode !== "permits") return { resource, mode };
-    throw new ImageError(`${subject} has the mode ${mode}, which does not fit the ${resource.kind} ${name}`);
+    throw new ImageError(`${subject} has mode ${mode}, which is invalid for ${resource.kind} ${name}`);
   }
 
-  /** Makes the locks that came in the record of their holder. */
+  /** Creates the locks that are embedded in their holder's record. */
   #lockedBy(claim: Claim, locks: readonly LockMarks[]): readonly ClaimedResource[] {
     const { id, asked, state } = claim;
     if (state !== "held" || locks.length !== asked.length || locks.length === 0)
-      throw new ImageError(`the claim ${id} does not hold its locks alone`);
+      throw new ImageError(`claim ${id} has embedded locks that do not match its hold`);
     this.#placed++;
     return asked.map((one, i) => {
-      if (one.kind !== "lock") throw new ImageError(`the claim ${id} asks for something else than a lock`);
+      if (one.kind !== "lock") throw new ImageError(`claim ${id} has embedded locks but requests a semaphore`);
       const claimed = { resource: this.#addLock(one.name, locks[i] as LockMarks), mode: one.mode };
       joinHolders(claim, claimed);
       return claimed;
@@ -221,13 +227,13 @@ export class ImageReader {
 
   #place({ kind, name }: MembersImage, id: string): void {
     const claim = this.#state.table.claim(id);
-    if (claim === undefined) throw new ImageError(`there is no claim ${id}`);
+    if (claim === undefined) throw new ImageError(`unknown claim ${id}`);
     const claimed = claim.resources.find(({ resource }) => resource.name === name);
     const members = claimed?.resource[kind];
     if (claimed === undefined || members === undefined || members.has(claim))
-      throw new ImageError(`the claim ${id} is not among the ${kind} of ${name}, or twice`);
+      throw new ImageError(`claim ${id} does not belong in the ${kind} of ${name}, or is listed twice`);
     if ((claim.state === "held") !== (kind === "holders"))
-      throw new ImageError(`the claim ${id} is ${claim.state}, and cannot be in the ${kind} of ${name}`);
+      throw new ImageError(`claim ${id} is ${claim.state} and cannot be in the ${kind} of ${name}`);
     if (kind === "queue") joinQueue(claim, claimed);
     else joinHolders(claim, claimed);
     if (claimed === claim.resources[0]) this.#placed++;
@@ -236,20 +242,20 @@ export class ImageReader {
   #addBarrier(image: BarrierImage): void {
     const { fence, delayUntil, handBackUntil, realm, resources, slots, claimId, sessionId } = image;
     const state = this.#state;
-    if (state.barriers.has(fence)) throw new ImageError(`the barrier of fence ${fence} is there twice`);
+    if (state.barriers.has(fence)) throw new ImageError(`duplicate barrier for fencing token ${fence}`);
     const claimed = resources.map((one, i) =>
-      this.#claimedBy(`the barrier of fence ${fence}`, one, slots?.[i]),
+      this.#claimedBy(`barrier for fencing token ${fence}`, one, slots?.[i]),
     );
     const barrier = { fence, resources: claimed, delayUntil, handBackUntil, realm };
     if (claimId === undefined) return keepBarrier(state, barrier);
     const session = state.sessions.get(sessionId ?? "");
-    if (session === undefined) throw new ImageError(`the barrier of fence ${fence} names no live session`);
+    if (session === undefined) throw new ImageError(`barrier for fencing token ${fence} does not refer to a live session`);
     keepBarrier(state, { ...barrier, claimId, session, isClaimStored: true });
   }
 }
 
-function claimedImage(asked: ResourceRequest, kept: number | undefined): ClaimedImage {
-  if (asked.kind === "lock") return { name: asked.name, mode: asked.mode, permits: 0, kept: 0 };
-  if (kept === undefined) throw new ImageError(`permits of ${asked.name} are missing`);
-  return { name: asked.name, mode: "permits", permits: asked.permits, kept };
+function claimedImage(request: ResourceRequest, kept: number | undefined): ClaimedImage {
+  if (request.kind === "lock") return { name: request.name, mode: request.mode, permits: 0, kept: 0 };
+  if (kept === undefined) throw new ImageError(`missing permit count for ${request.name}`);
+  return { name: request.name, mode: "permits", permits: request.permits, kept };
 }

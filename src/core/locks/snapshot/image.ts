@@ -1,13 +1,15 @@
 /**
- * The state as a sequence of plain records, which are the content of a snapshot (Raft §5). `ImageReader` rebuilds the state from them.
- * Members with the same state produce the same records, whatever their past was. The records keep the order of insertion, because the
- * oldest claims are forgotten first. They leave out everything that can be computed from other records. They are not bytes yet, and no
- * later entry changes them.
+ * The state image: the state as a sequence of plain records, which form the content of a snapshot (Raft §5).
+ * `ImageReader` rebuilds the state from them. Members with the same state produce the same records,
+ * regardless of their history. The records preserve insertion order, because the oldest claims are forgotten
+ * first, and omit everything that can be derived. They are not yet encoded, and later entries do not modify
+ * them.
  *
  *   head │ token* │ resource* │ ( session, claim* )* │ remembered │ ( holders, queue )* │ barrier* │ note*
  *
- * Most locks have one holder and no waiter: such a lock is in the record of its hold, and in no other.
- * The version of the machine stands before them, in the header of the snapshot: a build that does not know it reads no further.
+ * Most locks have one holder and no waiters; such a lock is embedded in its hold's record and appears nowhere
+ * else. The lock machine version precedes the records, in the snapshot header, so a build that does not
+ * support it stops reading there.
  */
 import { compareText } from "../../../base/order.ts";
 import { listsOf } from "../packed/session-claims.ts";
@@ -62,32 +64,34 @@ interface LockImage extends Pick<Lock, "kind" | "name" | "revision" | "exclusive
 export interface SemaphoreImage
   extends Pick<Semaphore, "kind" | "name" | "revision" | "capacity" | "isSet"> {}
 
-/** Live sessions come before ended ones. Each is followed by its claims. */
+/** A session record, followed by its claims. Live sessions come before ended ones. */
 export interface SessionImage extends SessionFacts {
   readonly kind: "session";
 }
 
-/** A claim of the session before it. First come the live ones, then ends that the session has not acknowledged, then remembered ones. */
+/**
+ * A claim of the preceding session. Live claims come first, then unacknowledged ends, then remembered claims.
+ */
 export interface ClaimImage extends ClaimFacts {
   readonly kind: "claim";
   readonly place: "live" | "unseen" | "remembered";
-  /** The permits that it has of each resource, in the order of `asked`; 0 for a lock. Empty once it has ended. */
+  /** Permits held of each resource, in the order of `asked`; 0 for a lock. Empty once the claim has ended. */
   readonly kept: readonly number[];
-  /** The locks that it holds alone (`isAlone`), in the same order. */
+  /** The embedded locks of an uncontended hold (`isUncontendedHold`), in the order of `asked`. */
   readonly locks: readonly LockMarks[] | undefined;
   readonly slots?: SlotsImage | undefined;
 }
 
-/** The numbers of its permits, for each of its resources. Undefined when it has none. */
+/** Slot numbers, per resource. Undefined if there are none. */
 type SlotsImage = readonly (readonly number[])[];
 
-/** Ids of all remembered claims, the oldest first, in one record or several. */
+/** IDs of the remembered claims, oldest first. May span several records. */
 interface RememberedImage {
   readonly kind: "remembered";
   readonly claimIds: readonly string[];
 }
 
-/** The holders or the waiters of a resource, in order. They may be spread over several records. */
+/** The holders or the waiters of a resource, in order. May span several records. */
 export interface MembersImage {
   readonly kind: "holders" | "queue";
   readonly name: string;
@@ -98,7 +102,10 @@ export interface BarrierImage extends Omit<Barrier, "resources" | "claimId" | "s
   readonly kind: "barrier";
   readonly resources: readonly ClaimedImage[];
   readonly slots?: SlotsImage | undefined;
-  /** Set for the hand-back of a named holder, whose other clients must learn of it even if the claim is forgotten. */
+  /**
+   * Set for a named holder's hand-back, which its other clients must learn about even if the claim has been
+   * forgotten.
+   */
   readonly claimId?: string | undefined;
   readonly sessionId?: string | undefined;
 }
@@ -111,27 +118,30 @@ export interface ClaimedImage {
   readonly kept: number;
 }
 
-/** One record has at most this many ids, so that no record of a long queue is large. */
+/** Maximum number of IDs per record, so that a long queue does not produce a large record. */
 const idsMax = 1_000;
 
-// ---- taking --------------------------------------------------------------------------------------------------------
+// ---- producing the image ----------------------------------------------------------------------------------
 
-/** The next entry must not apply before the last record is taken. Linear in the state. */
+/**
+ * Yields the image records. No entry may be applied until the generator is exhausted. Takes time linear in
+ * the size of the state.
+ */
 export function* imageOf(state: LockState): Generator<ImageRecord, void, undefined> {
   const { settings, clusterId, fence, now, termStart, wallMs, revision, budgetLeft } = state;
   yield { kind: "head", settings, clusterId, fence, now, termStart, wallMs, revision, budgetLeft };
   for (const token of state.tokens.values()) yield { kind: "token", ...token };
-  const others: Resource[] = [];
-  for (const resource of state.resources.busy()) if (!isWithHolder(resource)) others.push(resource);
-  // Sorted by name, because their order in the table depends on the past of this member.
-  others.sort((a, b) => compareText(a.name, b.name));
-  for (const resource of others) yield resourceImage(resource);
+  const standalone: Resource[] = [];
+  for (const resource of state.resources.busy()) if (!isWithHolder(resource)) standalone.push(resource);
+  // Sort by name, because the order in the table depends on this member's history.
+  standalone.sort((a, b) => compareText(a.name, b.name));
+  for (const resource of standalone) yield resourceImage(resource);
   for (const session of state.sessions.values()) yield* sessionImages(session);
   for (const session of state.ended) yield* sessionImages(session);
-  for (const claimIds of inShares(state.remembered.ids())) yield { kind: "remembered", claimIds };
-  for (const resource of others)
+  for (const claimIds of inChunks(state.remembered.ids())) yield { kind: "remembered", claimIds };
+  for (const resource of standalone)
     for (const kind of ["holders", "queue"] as const)
-      for (const claimIds of inShares(Array.from(resource[kind], ({ id }) => id)))
+      for (const claimIds of inChunks(Array.from(resource[kind], ({ id }) => id)))
         yield { kind, name: resource.name, claimIds };
   for (const barrier of state.barriers.values()) yield barrierImage(barrier);
   for (const note of state.notes.values()) yield { kind: "note", ...note };
@@ -148,18 +158,18 @@ function resourceImage(resource: Resource): LockImage | SemaphoreImage {
 }
 
 function* sessionImages(session: Session): Generator<ImageRecord, void, undefined> {
-  const { claims, owners: _, isOneHolder: __, unseenEnds, ...facts } = session;
-  yield { kind: "session", ...facts };
-  for (const one of listsOf(session).records())
-    yield "lock" in one ? claimImage(one.claim, "live", [0], [one.lock]) : imageOfClaim(one, "live");
+  const { claims, owners: _, isOneHolder: __, unseenEnds, ...fields } = session;
+  yield { kind: "session", ...fields };
+  for (const record of listsOf(session).records())
+    yield "lock" in record ? claimImage(record.claim, "live", [0], [record.lock]) : imageOfClaim(record, "live");
   for (const claim of unseenEnds) yield imageOfClaim(claim, "unseen");
   for (const claim of claims.ended()) yield imageOfClaim(claim, "remembered");
 }
 
-function imageOfClaim(claim: Claim, place: ClaimImage["place"]): ClaimImage {
+function imageOfClaim(claim: Claim, location: ClaimImage["place"]): ClaimImage {
   const kept = claim.resources.map((claimed) => (claimed.mode === "permits" ? claimed.kept : 0));
   const locks = isAlone(claim) ? claim.resources.map(({ resource }) => marksOf(resource as Lock)) : undefined;
-  return { ...claimImage(claim, place, kept, locks), slots: slotsImage(claim.resources) };
+  return { ...claimImage(claim, location, kept, locks), slots: slotsImage(claim.resources) };
 }
 
 function slotsImage(resources: readonly ClaimedResource[]): SlotsImage | undefined {
@@ -169,13 +179,13 @@ function slotsImage(resources: readonly ClaimedResource[]): SlotsImage | undefin
 
 function claimImage(
   claim: ClaimFacts,
-  place: ClaimImage["place"],
+  location: ClaimImage["place"],
   kept: ClaimImage["kept"],
   locks: ClaimImage["locks"],
 ): ClaimImage {
   return {
     kind: "claim",
-    place,
+    place: location,
     kept,
     locks,
     id: claim.id,
@@ -200,7 +210,7 @@ function barrierImage(barrier: Barrier): BarrierImage {
     return { name: claimed.resource.name, mode: claimed.mode, permits, kept };
   });
   const slots = slotsImage(resources);
-  // A session that has ended has no client left to notify.
+  // An ended session has no client left to notify.
   const isStored = barrier.isClaimStored === true && session?.end === undefined;
   const claim = {
     claimId: isStored ? barrier.claimId : undefined,
@@ -209,7 +219,7 @@ function barrierImage(barrier: Barrier): BarrierImage {
   return { kind: "barrier", fence, delayUntil, handBackUntil, realm, resources: images, slots, ...claim };
 }
 
-function* inShares(ids: Iterable<string>): Generator<readonly string[], void, undefined> {
+function* inChunks(ids: Iterable<string>): Generator<readonly string[], void, undefined> {
   const all = [...ids];
   for (let from = 0; from < all.length; from += idsMax) yield all.slice(from, from + idsMax);
 }

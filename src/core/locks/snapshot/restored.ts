@@ -1,7 +1,7 @@
 /**
- * Makes the state of a backup ready for a new cluster: no session of the old cluster holds or waits for anything, and every new fence is
- * higher than any that the old cluster gave, before the backup or after it. Cluster time goes on from where it stood. All members that
- * start from one backup come to the same state.
+ * Prepares a backup's state for a new cluster: no session of the old cluster holds or waits for anything, and
+ * every new fencing token exceeds any that the old cluster issued, before or after the backup. Cluster time
+ * resumes from the backup's value. All members that restore the same backup reach the same state.
  */
 import { assert } from "../../../base/assert.ts";
 import { compareText } from "../../../base/order.ts";
@@ -9,19 +9,20 @@ import { apply } from "../machine.ts";
 import type { LockState } from "../records.ts";
 
 /**
- * Larger than the number of fences that the old cluster may have given after the backup: a million a second for an hour. The first leader
- * of the new cluster raises the counter further, to 2^20 for each second from 1970 to the founding, so that two restores of one backup
- * never give the same fences.
+ * Exceeds the number of fencing tokens that the old cluster may have issued after the backup: a million per
+ * second for an hour. The new cluster's first leader raises the counter further, to 2^20 per second from 1970
+ * to the bootstrap, so that two restores of one backup never issue the same tokens.
  */
 export const fenceLeap = 2 ** 32;
 
 /**
- * Changes `state`, which must have settings. Each session ends by an entry of its own, as if an operator had killed it: its locks are free when
- * the leases and lock-delays are over. The state keeps the old cluster's id. Until the first leader's `found` command replaces it, that leader
- * proposes no other command (`isFounded`).
+ * Modifies `state`, which must have settings. Each session is ended by its own entry, as if an operator had
+ * killed it, so its locks become available once the lease and lock-delay have elapsed. The state keeps the
+ * old cluster ID until the first leader's `found` command replaces it, and that leader proposes no other
+ * command before then (`hasBootstrapped`).
  */
 export function prepareRestore(state: LockState): void {
-  assert(state.settings !== undefined, "only the backup of a founded cluster can be restored");
+  assert(state.settings !== undefined, "only a backup of a bootstrapped cluster can be restored");
   const refs = [...state.sessions.values()].map(({ ref }) => ref).sort(compareText);
   for (const sessionRef of refs) {
     const { revision, now: time, wallMs } = state;
@@ -29,5 +30,5 @@ export function prepareRestore(state: LockState): void {
     apply(state, { index: revision + 1, time, command });
   }
   state.fence += fenceLeap;
-  assert(Number.isSafeInteger(state.fence), "the fence counter is exhausted", { fence: state.fence });
+  assert(Number.isSafeInteger(state.fence), "the fencing token counter is exhausted", { fence: state.fence });
 }
