@@ -231,9 +231,9 @@ export class Exchange {
     proposal: Proposal,
     onApplied: (applied: Applied) => void,
     {
-      made: generatedIds,
+      generatedIds,
       unheard: onDisconnected,
-    }: { readonly made?: Facts | undefined; readonly unheard?: (outcome: Outcome) => void } = {},
+    }: { readonly generatedIds?: Facts | undefined; readonly unheard?: (outcome: Outcome) => void } = {},
   ): void {
     const { node } = this;
     this.beginWrite(generatedIds);

@@ -54,7 +54,7 @@ export async function createHttpServer(
   app.server.on("checkExpectation", (request, response) => app.server.emit("request", request, response));
   const sockets = serveSockets(app.server, context, { ...parts, passing: forwarding?.on });
   await listen(listener.server, options.listen);
-  return new RunningServer(context, app, { listener, sockets, passing: forwarding });
+  return new RunningServer(context, app, { listener, sockets, forwarding });
 }
 
 /** Returns a generator of connection IDs that are unique across restarts of this node. */
@@ -118,8 +118,8 @@ class RunningServer implements HttpServer {
     {
       listener,
       sockets,
-      passing: forwarding,
-    }: { readonly listener: Listener; readonly sockets: Sockets; readonly passing: Forwarders | undefined },
+      forwarding,
+    }: { readonly listener: Listener; readonly sockets: Sockets; readonly forwarding: Forwarders | undefined },
   ) {
     this.#context = context;
     this.#app = app;

@@ -90,7 +90,7 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
   const onDisconnected = (outcome: Outcome): void => {
     if (outcome.kind === "claim") node.abandon(claimId);
   };
-  exchange.write(proposal, onApplied, { made: generatedIds, unheard: onDisconnected });
+  exchange.write(proposal, onApplied, { generatedIds, unheard: onDisconnected });
 }
 
 /** Generates a claim ID with 96 random bits, so it is unguessable and unique across nodes. */

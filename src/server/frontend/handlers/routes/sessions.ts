@@ -74,7 +74,7 @@ export function openSession(exchange: Exchange): void {
       exchange.problem({ code: "unauthenticated", detail, facts: { reason: "unknown" } });
     } else exchange.problem(refusedOutcome(outcome, view));
   };
-  exchange.write(proposal, onApplied, { made: { sessionId: requestedId } });
+  exchange.write(proposal, onApplied, { generatedIds: { sessionId: requestedId } });
 }
 
 export function keepAlive(exchange: Exchange): void {
