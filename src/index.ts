@@ -1,4 +1,4 @@
-/** The package's main entry: the client library. The server is the command `holdfast`. */
+/** The package's main entry point: the client library. The server is run with the `holdfast` command. */
 export type { BlockerView, ChangeView } from "./api/types.ts";
 export type { MissedChanges } from "./clients/typescript/changes.ts";
 export {

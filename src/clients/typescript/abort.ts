@@ -1,10 +1,12 @@
 /**
- * Waits that can be aborted. They use plain listeners and not `AbortSignal.any`, because such a signal may be garbage-collected while code
- * still waits for it.
+ * Abortable waits. They use plain listeners instead of `AbortSignal.any`, whose signal may be
+ * garbage-collected while code is still waiting on it.
  */
 import { type ClientHost, machineHost } from "./host.ts";
 
-/** A controller that is also aborted when `parent` is. `release` removes this link and may be called twice. */
+/**
+ * Creates a controller that is also aborted when `parent` is. `release` removes the link and is idempotent.
+ */
 export function deriveController(parent: AbortSignal | undefined): {
   readonly controller: AbortController;
   release(): void;
@@ -16,14 +18,14 @@ export function deriveController(parent: AbortSignal | undefined): {
   return { controller, release: () => parent?.removeEventListener("abort", abort) };
 }
 
-/** Rejects with the signal's reason when it is aborted. */
+/** Sleeps for `ms` milliseconds. Rejects with the signal's reason if it is aborted. */
 export function sleep(ms: number, signal?: AbortSignal, host: ClientHost = machineHost): Promise<void> {
   return new Promise((resolve, reject) => {
     const abort = () => {
-      callOff();
+      cancelTimer();
       reject(signal?.reason);
     };
-    const callOff = host.after(ms, () => {
+    const cancelTimer = host.after(ms, () => {
       signal?.removeEventListener("abort", abort);
       resolve();
     });
@@ -32,23 +34,28 @@ export function sleep(ms: number, signal?: AbortSignal, host: ClientHost = machi
   });
 }
 
-/** A sleep that `wake` ends early. It does not keep the process alive. Only one sleep at a time. */
+/**
+ * A sleep that `wake` can end early. It does not keep the process alive. Supports only one sleep at a time.
+ */
 export class Nap {
   #end = (): void => undefined;
   readonly wake = (): void => this.#end();
 
   sleep(ms: number, host: ClientHost): Promise<void> {
     return new Promise((resolve) => {
-      const callOff = host.after(ms, resolve, true);
+      const cancelTimer = host.after(ms, resolve, true);
       this.#end = () => {
-        callOff();
+        cancelTimer();
         resolve();
       };
     });
   }
 }
 
-/** Rejects with the signal's reason when it is aborted. The work goes on, and the caller must undo its result. */
+/**
+ * Waits for `work`, or rejects with the signal's reason if it is aborted first. The work is not cancelled, so
+ * the caller must undo its result.
+ */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work;
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** What a call of `acquire` asks for, and what it needs from its client. */
+/** The input of `acquire`: the request, and the services that it needs from its client. */
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import type { LockEvent } from "./options.ts";
 import type { Undoing } from "./owners.ts";
@@ -8,31 +8,42 @@ import type { ClientSession } from "./session.ts";
 
 export interface AcquireRequest {
   readonly wanted: RequestedResources;
-  /** 0: only try. Undefined: wait without limit. */
+  /** 0 means try without waiting. Undefined means wait indefinitely. */
   readonly waitMs: number | undefined;
   readonly maxHoldMs: number | undefined;
   readonly minHoldMs?: number | undefined;
   readonly lockDelayMs: number | undefined;
-  /** The id of a claim of the same session that is held (SEMANTICS §7). */
+  /** The ID of a held claim of the same session (SEMANTICS §7). */
   readonly beside?: string | undefined;
   readonly latest?: string | undefined;
   readonly latestNumber?: number | undefined;
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly owner: string | undefined;
-  /** True when other programs may say the same owner: then what the owner has already counts as acquired. */
+  /**
+   * True if other processes may use the same owner, in which case the owner's existing hold counts as
+   * acquired.
+   */
   readonly isOneOfMany?: boolean;
-  /** True for permits that a program of a name takes for its own work. Their release gives them back, and not the end of the name. */
+  /**
+   * True for permits that one process of a named holder acquires for its own work. They are returned on
+   * release, not when the named holder's session ends.
+   */
   readonly isForWork?: boolean;
-  /** True for a claim in a borrowed session that the caller releases when its work ends (`isScopedClaim`). */
+  /**
+   * True for a claim in a borrowed session that the caller releases when its work ends (see `isScopedClaim`).
+   */
   readonly isScoped?: boolean | undefined;
-  /** For a caller that may call again for the same wish. */
+  /** Lets a caller that retries `acquire` keep the age of its original request. */
   readonly wish?: Wish;
   readonly signal: AbortSignal | undefined;
   readonly undoing: Undoing;
-  readonly told?: ((event: LockEvent) => void) | undefined;
+  readonly onEvent?: ((event: LockEvent) => void) | undefined;
 }
 
-/** The revision at which the first claim of a call began to wait. A later one of the same call is no newer wish (`latest`). */
+/**
+ * The revision at which a call's first claim started waiting. Later claims of the same call send it, so that
+ * they do not count as newer for `latest`.
+ */
 export interface Wish {
   since: number | undefined;
 }
@@ -40,8 +51,8 @@ export interface Wish {
 export interface AcquireContext {
   readonly clock: ElapsedClock;
   readonly queueing: Queueing;
-  /** The live session. Opens a new one when the last one is over, and rejects when that fails. */
+  /** Returns the live session, opening a new one if the last one has ended. Rejects if that fails. */
   session(): Promise<ClientSession>;
-  /** How long one claim may wait at the most. */
+  /** Returns the cluster's maximum wait for one claim. */
   waitMsMax(): Promise<number>;
 }

@@ -1,6 +1,7 @@
 /**
- * Acquires a lock or permits: sends a claim under a live session and waits in the queue. If the session ends during the wait, it starts
- * again under a new one. If the caller gives up, the claim is released, so that no late grant stays held. SEMANTICS §3.
+ * Acquires a lock or permits: sends a claim under a live session and waits in the queue. If the session ends
+ * during the wait, retries under a new session. If the caller gives up, the claim is released, so that a late
+ * grant does not stay held. SEMANTICS §3.
  */
 import type { ClusterView, HeldClaimView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -14,19 +15,22 @@ import { namesIn, type RequestedResources, resourcesIn, wantedName } from "./res
 import { type RawResponse, viewOf } from "./responses.ts";
 import { type ClientSession, isScopedClaim } from "./session.ts";
 
-/** The longest wait that the API allows. The settings of a cluster may allow less. */
+/** The longest wait that the API allows. A cluster's settings may allow less. */
 const claimWaitMsMax = 86_400_000;
-/** Used when the cluster does not say how long a claim may wait. */
-const cautiousWaitMs = 60_000;
-/** A cluster that has just started rejects newer fields until it knows that all its members support them. */
-const youngMs = 5_000;
-const youngPauseMs = 200;
-/** The pause between two requests while the same owner holds the lock for other work, or waits for something else. */
-const othersTurnMs = 500;
+/** Fallback if the cluster does not report its maximum wait. */
+const fallbackWaitMs = 60_000;
+/**
+ * How long to retry unsupported fields. A cluster that has just started rejects newer fields until it knows
+ * that all members support them.
+ */
+const unsupportedRetryMs = 5_000;
+const unsupportedPauseMs = 200;
+/** Retry interval while the same owner holds the lock for other work, or is waiting for another resource. */
+const ownerBusyPauseMs = 500;
 
-/** How long one claim may wait, by a response to `GET /v1/cluster`. */
+/** Extracts the maximum wait for one claim from a `GET /v1/cluster` response. */
 export function waitMsMaxIn(response: RawResponse): number {
-  return viewOf<ClusterView>(response)?.settings?.["waitMsMax"] ?? cautiousWaitMs;
+  return viewOf<ClusterView>(response)?.settings?.["waitMsMax"] ?? fallbackWaitMs;
 }
 
 /** One call of `acquire`, which may send many claims. */
@@ -34,28 +38,29 @@ interface Call {
   readonly context: AcquireContext;
   readonly request: AcquireRequest;
   readonly startedMs: number;
-  /** The longest wait of one claim. */
+  /** Maximum wait for one claim. */
   limitMs: number;
 }
 
-/** What follows a denied claim. A hold is one that the same owner has already. */
+/** What to do after a denied claim. A `Hold` is an existing hold of the same owner. */
 type Next = "retry" | "fail" | Hold;
 
 /**
- * Rejects with NotAcquiredError, AlreadyHeldError, RefusedError, LockLostError (`maxHoldMs` was over before the response came), what `Claims`
- * and `session` reject with, or the reason of the aborted signal.
+ * Acquires the requested resources. Rejects with NotAcquiredError, AlreadyHeldError, RefusedError,
+ * LockLostError (if `maxHoldMs` elapsed before the response arrived), any error from `Claims` or `session`,
+ * or the signal's abort reason.
  */
 export async function acquire(context: AcquireContext, request: AcquireRequest): Promise<Hold> {
   const call: Call = { context, request, startedMs: context.clock.now(), limitMs: claimWaitMsMax };
-  const wish = request.wish ?? { since: undefined };
+  const waitOrigin = request.wish ?? { since: undefined };
   for (;;) {
     const session = await untilAborted(context.session(), request.signal);
     const waitMs = Math.floor(Math.min(Math.max(0, leftMsOf(call)), call.limitMs));
     const sentAtMs = context.clock.now();
-    const result = await new ClaimAttempt(context, session, request, wish).run(waitMs);
+    const result = await new ClaimAttempt(context, session, request, waitOrigin).run(waitMs);
     if (result.kind === "hold") return result.hold;
     if (result.kind === "session-over") {
-      // The claim is not decided yet, so it is sent again under a new session, however little time is left.
+      // The claim was never decided, so resend it under a new session even if little time is left.
       checkClosed(session, request);
       continue;
     }
@@ -63,7 +68,7 @@ export async function acquire(context: AcquireContext, request: AcquireRequest):
     if (next instanceof Hold) return next;
     if (next === "retry") continue;
     const error = errorOf(request, result.response, session.ref);
-    // The hold was over before its grant arrived. Nothing runs under it, so its end can be acknowledged.
+    // The hold ended before its grant arrived. No work is running under it, so its end can be acknowledged.
     if (error instanceof LockLostError) session.acknowledgeSoon();
     throw error;
   }
@@ -82,7 +87,7 @@ async function afterDenial(
   const { context, request } = call;
   switch (denial.kind) {
     case "not-found":
-      // A renewal tells whether it is the session that is missing.
+      // Renew to find out whether the session or the semaphore is missing.
       await untilAborted(session.verify(), request.signal);
       checkClosed(session, request);
       return session.isOver ? "retry" : "fail";
@@ -93,7 +98,7 @@ async function afterDenial(
       call.limitMs = await untilAborted(context.waitMsMax(), request.signal);
       return "retry";
     case "unsupported":
-      return context.clock.now() - call.startedMs < youngMs ? retryAfter(call, youngPauseMs) : "fail";
+      return context.clock.now() - call.startedMs < unsupportedRetryMs ? retryAfter(call, unsupportedPauseMs) : "fail";
     case "wait-over":
       return leftMsOf(call) > 0 ? "retry" : "fail";
     case "lost":
@@ -103,7 +108,7 @@ async function afterDenial(
     case "already-held":
       return afterAlreadyHeld(call, session, denial.claim, sentAtMs);
     case "already-waiting":
-      return request.isOneOfMany === true && leftMsOf(call) > 0 ? retryAfter(call, othersTurnMs) : "fail";
+      return request.isOneOfMany === true && leftMsOf(call) > 0 ? retryAfter(call, ownerBusyPauseMs) : "fail";
     case "final":
       return "fail";
     default:
@@ -120,11 +125,12 @@ async function afterAlreadyHeld(
   const { wanted, isOneOfMany, waitMs } = call.request;
   if (!isScopedClaim(claim.claimId))
     return isOneOfMany === true
-      ? (holdOfOwner(session, wanted, claim, sentAtMs) ?? retryAfter(call, othersTurnMs))
+      ? (holdOfOwner(session, wanted, claim, sentAtMs) ?? retryAfter(call, ownerBusyPauseMs))
       : "fail";
-  // The cluster does not queue a claim behind a hold of the same named holder. Any other caller can retry under another owner.
+  // The cluster does not queue a claim behind a hold of the same named holder, so poll instead. Other callers
+  // can retry under a different owner.
   if (!session.isOfName) return "fail";
-  if (leftMsOf(call) > 0) return retryAfter(call, othersTurnMs);
+  if (leftMsOf(call) > 0) return retryAfter(call, ownerBusyPauseMs);
   throw new NotAcquiredError(wantedName(wanted), {
     code: waitMs === 0 ? "locked" : "wait-timeout",
     reason: "held",
@@ -136,16 +142,22 @@ async function retryAfter({ context, request }: Call, ms: number): Promise<"retr
   return "retry";
 }
 
-/** Throws NotAcquiredError when somebody has closed the session of the name: nobody is to work under that name any more. */
+/**
+ * Throws NotAcquiredError if the named holder's session was closed, because no further work should run under
+ * that name.
+ */
 function checkClosed(session: ClientSession, { wanted }: AcquireRequest): void {
-  const standing = session.standingOf(undefined);
-  if (!session.isOfName || standing.kind !== "over") return;
-  const { over } = standing;
+  const status = session.standingOf(undefined);
+  if (!session.isOfName || status.kind !== "over") return;
+  const { over } = status;
   if (over.kind !== "session-ended" || over.reason !== "closed") return;
   throw new NotAcquiredError(wantedName(wanted), { code: "locked", reason: "session-closed" });
 }
 
-/** Throws LockLostError when another program had one of the wanted things under the same name, and lost it. */
+/**
+ * Throws LockLostError if another process of the same named holder held one of the requested resources and
+ * lost it.
+ */
 async function checkLosses(session: ClientSession, { wanted, signal }: AcquireRequest): Promise<void> {
   const lost = await untilAborted(session.takeLost(namesIn(wanted)), signal);
   const [first] = lost;
@@ -155,8 +167,8 @@ async function checkLosses(session: ClientSession, { wanted, signal }: AcquireRe
 }
 
 /**
- * The hold by which the same owner has what is wanted. A refusal with the code `already-held` names it. Undefined when its max-hold is
- * over, and the cluster ends it soon.
+ * Returns the owner's existing hold on the requested resources, as reported by an `already-held` rejection.
+ * Returns undefined if its `maxHoldMs` has elapsed and the cluster is about to end it.
  */
 export function holdOfOwner(
   session: ClientSession,
@@ -166,7 +178,7 @@ export function holdOfOwner(
 ): Hold | undefined {
   const names = namesIn(wanted).map((name) => grantedName(claim, name));
   const held = claim.resources.map((resource) => ("lock" in resource ? resource.lock : resource.semaphore));
-  if (resourcesIn(wanted).every((thing) => hasResource(claim, thing))) {
+  if (resourcesIn(wanted).every((requested) => hasResource(claim, requested))) {
     const hold = new Hold({ session, names, claim, sentAtMs });
     if (hold.checkLoss() === undefined) return hold;
     session.remove(hold);
@@ -174,6 +186,6 @@ export function holdOfOwner(
   }
   const all = held.join(", ");
   throw new AlreadyHeldError(
-    `the same owner has ${all} already, but not the rest: leave out what it has, or ask for all of it at first`,
+    `the same owner already holds ${all}, but not the other resources: request only those, or acquire all of them together`,
   );
 }

@@ -1,89 +1,99 @@
-/**
- * One request to one node, and its result. Follows no redirect and repeats nothing: `requests.ts` decides about that.
- */
+/** A single attempt of a request against one node. Redirects and retries are left to `requests.ts`. */
 import type { ClientHost } from "./host.ts";
 import type { Ending, HttpAnswer, HttpFailure, HttpRequest } from "./http-types.ts";
 import { parseObject, parseProblem, type RawResponse } from "./responses.ts";
 
 export interface ApiRequest {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
-  /** With the query, URL-encoded. */
+  /** URL-encoded path, including the query. */
   readonly path: string;
-  /** Sent byte for byte the same in every attempt. */
+  /** Sent unchanged in every attempt. */
   readonly body?: Readonly<Record<string, unknown>>;
-  /** Presented as `Holdfast-Session`. */
+  /** Sent as the `Holdfast-Session` header. */
   readonly sessionId?: string;
   /**
-   * How long the server may hold the request before it answers, in milliseconds. Default 0. On a connection that is checked with pings, a
-   * request that waits in the queue has no time limit.
+   * How long the server may hold the request open, in milliseconds. Default: 0. On a connection monitored by
+   * pings, a queued request has no timeout.
    */
   readonly heldMs?: number;
-  /** Called when a node has put the claim into the queue, and holds the request until it is decided. */
+  /** Called when a node has queued the claim and is holding the request open until the claim is decided. */
   readonly queued?: (() => void) | undefined;
-  /** Replaces the client's timeout. */
+  /** Overrides the client's timeout. */
   readonly timeoutMs?: number;
   /**
-   * The time limit of one attempt. With `half`, each attempt may take half of the time that is left: a slow answer still counts, and a node
-   * that hangs leaves time to ask others.
+   * Timeout of one attempt. With `half`, each attempt may use half of the remaining time, so that a slow
+   * response still counts and a hung node leaves time to try others.
    */
   readonly attemptMs?: number | "half";
   readonly signal?: AbortSignal | undefined;
-  /** False: another node may have a better answer. All are asked before this one is taken. */
-  readonly isEnough?: (answer: ApiResponse) => boolean;
+  /**
+   * Returns false if another node may have a better response. The response is then used only after all nodes
+   * have been tried.
+   */
+  readonly isEnough?: (response: ApiResponse) => boolean;
 }
 
 export interface ApiResponse extends RawResponse {
-  /** The body as it was received. */
+  /** The raw response body. */
   readonly text: string;
 }
 
 export type Attempt =
-  | { readonly kind: "answer"; readonly answer: ApiResponse }
-  /** 307: another node leads. Nothing was done. */
+  | { readonly kind: "response"; readonly answer: ApiResponse }
+  /** 307: another node is the leader, and the request had no effect. */
   | { readonly kind: "redirect"; readonly origin: string }
-  | { readonly kind: "trouble"; readonly trouble: AttemptFailure };
+  | { readonly kind: "failure"; readonly trouble: AttemptFailure };
 
-/** Why a request got no answer that decides it. Another attempt may follow. */
+/** Why an attempt did not get a definitive response. Another attempt may follow. */
 export interface AttemptFailure {
   /**
-   * `refused`: nothing listens there, or the host name is unknown. `late`: no answer in time. `broken`: the connection failed. `untrusted`:
-   * the certificate was not accepted. `answered`: a node or a proxy answered, for example with 503. `stranger`: something other than a node
-   * answers there, so another try is of no use.
+   * - `refused`: the connection was refused, or the host name did not resolve.
+   * - `late`: the attempt timed out.
+   * - `broken`: the connection failed.
+   * - `untrusted`: certificate verification failed.
+   * - `answered`: a node or proxy returned a transient error, such as 503.
+   * - `stranger`: the endpoint is not a Holdfast node, so retrying it is pointless.
    */
   readonly kind: "refused" | "late" | "broken" | "untrusted" | "answered" | "stranger";
   readonly text: string;
-  /** The problem code of the answer. */
+  /** The response's error code. */
   readonly code: string | undefined;
   readonly retryAfterMs: number | undefined;
-  /** The status of an answer that did not come from a node. */
+  /** The HTTP status of a response that did not come from a node. */
   readonly status?: number;
-  /** True when no node can have received the request. */
+  /** True if no node can have received the request. */
   readonly isUnsent?: boolean;
-  /** The node that named this one as the leader. */
+  /** The node that redirected the request here. */
   readonly via?: string;
   /**
-   * True when the node does not take part in the cluster yet, because it waits to be added or still reads its data. It knows nothing about
-   * the cluster.
+   * True if the node has not joined the cluster yet, because it is waiting to be added or still loading its
+   * data. Such a node knows nothing about the cluster.
    */
   readonly isOutside?: boolean;
 }
 
-/** Statuses that say nothing about the request itself. 502 and 504 come from a proxy in front of a node. */
+/**
+ * Transient statuses, which are unrelated to the request's content. 502 and 504 come from a proxy in front of
+ * a node.
+ */
 export const passing: ReadonlySet<number> = new Set([408, 502, 503, 504]);
 
-/** A node answers sooner, unless it is overloaded or hangs. */
+/** A node that takes longer than this to respond is probably overloaded or hung. */
 const silentMs = 1_000;
-const askAgainMs = 500;
+const leaderCheckEveryMs = 500;
 
 export interface AttemptLimits {
   readonly timeoutMs: number;
-  /** Called when a node had put the request into the queue, and then did not decide it. */
+  /** Called if a node queued the request but the attempt ended without a decision. */
   readonly held: () => void;
-  /** Asked again and again while the node is silent. True: the cluster has another leader by now, so the attempt ends. */
+  /**
+   * Polled while the node is silent. Resolves to true if the cluster has elected another leader, which ends
+   * the attempt.
+   */
   readonly isPassed?: () => Promise<boolean>;
 }
 
-/** Throws the reason when `request.signal` is aborted. */
+/** Sends the request to one node. Throws the abort reason if `request.signal` is aborted. */
 export async function attempt(
   host: ClientHost,
   origin: string,
@@ -95,17 +105,17 @@ export async function attempt(
   const abort = (): void => ending.end?.();
   let isLate = false;
   let isHeld = false;
-  let isOver = false;
+  let hasEnded = false;
   const giveUp = (): void => {
-    if (isOver) return;
+    if (hasEnded) return;
     isLate = true;
     abort();
   };
-  let callOff = (): void => undefined;
+  let cancelTimer = (): void => undefined;
   const wait = (leftMs: number, ms: number): void => {
-    callOff = host.after(Math.min(ms, leftMs), () => {
+    cancelTimer = host.after(Math.min(ms, leftMs), () => {
       if (ms >= leftMs) return giveUp();
-      wait(leftMs - ms, askAgainMs);
+      wait(leftMs - ms, leaderCheckEveryMs);
       void isPassed?.().then((passed) => passed && giveUp());
     });
   };
@@ -114,7 +124,7 @@ export async function attempt(
     if (isHeld) held();
     return result;
   };
-  const asked: HttpRequest = {
+  const httpRequest: HttpRequest = {
     method: request.method,
     ending,
     headers: headersOf(request),
@@ -123,7 +133,7 @@ export async function attempt(
       ? undefined
       : {
           queued() {
-            callOff();
+            cancelTimer();
             isHeld = true;
             request.queued?.();
           },
@@ -131,14 +141,14 @@ export async function attempt(
   };
   signal?.addEventListener("abort", abort, { once: true });
   try {
-    const result = judge(origin, await host.exchange(origin + request.path, asked));
-    return result.kind === "answer" ? result : undecided(result);
+    const result = classify(origin, await host.exchange(origin + request.path, httpRequest));
+    return result.kind === "response" ? result : undecided(result);
   } catch (error) {
     signal?.throwIfAborted();
-    return undecided({ kind: "trouble", trouble: troubleOf(origin, error as HttpFailure, isLate) });
+    return undecided({ kind: "failure", trouble: failureFromError(origin, error as HttpFailure, isLate) });
   } finally {
-    isOver = true;
-    callOff();
+    hasEnded = true;
+    cancelTimer();
     signal?.removeEventListener("abort", abort);
   }
 }
@@ -151,66 +161,69 @@ function headersOf({ body, sessionId }: ApiRequest): Record<string, string> {
   };
 }
 
-function judge(origin: string, given: HttpAnswer): Attempt {
-  const { status, headers } = given;
+function classify(origin: string, received: HttpAnswer): Attempt {
+  const { status, headers } = received;
   const { location } = headers;
   if (status === 307 && typeof location === "string") {
     return { kind: "redirect", origin: new URL(location, origin).origin };
   }
-  const body = given.body ?? parseObject(given.text);
+  const body = received.body ?? parseObject(received.text);
   const { detail, code, retryAfterMs, reason } = parseProblem(body);
-  // `tls-required` says nothing about the request itself: the node accepts only TLS now, and another endpoint of the client may begin with
-  // https.
+  // `tls-required` is also unrelated to the request's content: the node now requires TLS, and another of the
+  // client's endpoints may use https.
   if (passing.has(status) || code === "tls-required") {
     const seconds = Number(headers["retry-after"] ?? Number.NaN);
-    const trouble: AttemptFailure = {
+    const failure: AttemptFailure = {
       kind: "answered",
-      text: typeof detail === "string" ? detail : `${origin} answers ${status}`,
+      text: typeof detail === "string" ? detail : `${origin} responded with status ${status}`,
       code: typeof code === "string" ? code : undefined,
       retryAfterMs:
         typeof retryAfterMs === "number" ? retryAfterMs : seconds >= 0 ? seconds * 1000 : undefined,
       isOutside: reason === "not-started",
     };
-    return { kind: "trouble", trouble };
+    return { kind: "failure", trouble: failure };
   }
-  // Every answer of a node has this header. Without the check, JSON from another program would be taken for data.
+  // Every node response has this header. Without the check, JSON from another service would be mistaken for
+  // data.
   if (body === undefined || headers["holdfast-node"] === undefined) {
-    const text = `${origin} answers ${status}, but not as a node of Holdfast does`;
-    const trouble: AttemptFailure = {
+    const text = `${origin} responded with status ${status}, but is not a Holdfast node`;
+    const failure: AttemptFailure = {
       kind: "stranger",
       text,
       code: undefined,
       retryAfterMs: undefined,
       status,
     };
-    return { kind: "trouble", trouble };
+    return { kind: "failure", trouble: failure };
   }
-  return { kind: "answer", answer: answerOf(given, body) };
+  return { kind: "response", answer: toApiResponse(received, body) };
 }
 
 /**
- * When `body` is already parsed, the given object is kept, because its `text` is a getter that serialises the body only when it is read.
+ * Converts an HTTP response. If its body is already parsed, the object is reused, because its `text` getter
+ * serializes the body lazily.
  */
-function answerOf(given: HttpAnswer, body: ApiResponse["body"]): ApiResponse {
-  return given.body === undefined ? { status: given.status, text: given.text, body } : (given as ApiResponse);
+function toApiResponse(received: HttpAnswer, body: ApiResponse["body"]): ApiResponse {
+  return received.body === undefined ? { status: received.status, text: received.text, body } : (received as ApiResponse);
 }
 
-function troubleOf(origin: string, error: HttpFailure, isLate: boolean): AttemptFailure {
+function failureFromError(origin: string, error: HttpFailure, isLate: boolean): AttemptFailure {
   const { code = "", message, isSent = true } = error;
   const none = { code: undefined, retryAfterMs: undefined, isUnsent: !isSent };
-  if (isLate) return { kind: "late", text: `${origin} did not answer in time`, ...none };
+  if (isLate) return { kind: "late", text: `${origin} did not respond in time`, ...none };
   if (code === "ECONNREFUSED") return { kind: "refused", text: "connection refused", ...none };
   if (code === "ENOTFOUND" || code === "EAI_AGAIN") {
-    return { kind: "refused", text: `${new URL(origin).hostname} is not known`, ...none };
+    return { kind: "refused", text: `cannot resolve ${new URL(origin).hostname}`, ...none };
   }
-  // The first bytes of the answer are not HTTP, so this is no node. Any other parse error may come from a node whose answer was damaged.
+  // The response does not start as HTTP, so this is not a node. Any other parse error may be a corrupted
+  // response from a node.
   if (code === "HPE_INVALID_CONSTANT")
     return { kind: "stranger", text: `${origin} does not speak HTTP`, ...none, isUnsent: true };
-  const kind = untrusted.has(code) || code === "ERR_TLS_CERT_ALTNAME_INVALID" ? "untrusted" : "broken";
-  return { kind, text: brokenText(origin, code, message), ...none };
+  const kind = untrustedCodes.has(code) || code === "ERR_TLS_CERT_ALTNAME_INVALID" ? "untrusted" : "broken";
+  return { kind, text: formatConnectionError(origin, code, message), ...none };
 }
 
-const untrusted: ReadonlySet<string> = new Set([
+const untrustedCodes: ReadonlySet<string> = new Set([
   "DEPTH_ZERO_SELF_SIGNED_CERT",
   "SELF_SIGNED_CERT_IN_CHAIN",
   "UNABLE_TO_GET_ISSUER_CERT",
@@ -218,17 +231,17 @@ const untrusted: ReadonlySet<string> = new Set([
   "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
 ]);
 
-/** The error as one line for people. */
-function brokenText(origin: string, code: string, message: string): string {
-  if (untrusted.has(code))
-    return `${origin} shows a certificate that nothing here vouches for (${code}): name the cluster's ca.crt, as HOLDFAST_CA`;
+/** Formats a connection error as a one-line, user-facing message. */
+function formatConnectionError(origin: string, code: string, message: string): string {
+  if (untrustedCodes.has(code))
+    return `the certificate of ${origin} is not trusted (${code}): set HOLDFAST_CA to the cluster's ca.crt`;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
-    return `the certificate of ${origin} is for other names: ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}: write its address as the cluster file has it`;
+    return `the certificate of ${origin} is valid only for other names: ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}: use the node's address from the cluster file`;
   if (message.includes("wrong version number"))
-    return `${origin} speaks no TLS: write http:// instead of https://`;
+    return `${origin} does not use TLS: use http:// instead of https://`;
   if (message === "socket hang up")
-    return `${origin} hung up without an answer, as the \`peer\` port of a node does`;
-  if (code.startsWith("HPE_")) return `${origin} gives an answer that is no proper HTTP: ${message}`;
+    return `${origin} closed the connection without responding: check that this is not the node's \`peer\` port`;
+  if (code.startsWith("HPE_")) return `${origin} sent an invalid HTTP response: ${message}`;
   return message.replace(/\s+/g, " ").trim();
 }
 

@@ -1,4 +1,7 @@
-/** Sends one claim, and follows it until it is granted or denied, or its session is over. `acquire.ts` decides whether to send another. */
+/**
+ * Sends one claim and follows it until it is granted or denied, or its session ends. `acquire.ts` decides
+ * whether to retry.
+ */
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { sleep, untilAborted } from "./abort.ts";
 import type { AcquireContext, AcquireRequest, Wish } from "./acquire-request.ts";
@@ -16,9 +19,12 @@ export type AttemptResult =
   | { readonly kind: "denied"; readonly response: Denied }
   | { readonly kind: "session-over" };
 
-/** `maxHoldLeftMs` counts from when the request was sent. After a slower response, the client would give up the hold too early. */
+/**
+ * A grant slower than this is fetched again. `maxHoldLeftMs` counts from the send time, so the client would
+ * otherwise give up the hold too early.
+ */
 const freshMs = 100;
-/** After a wait has timed out, the call may take this much longer to find out which claims were in the way. */
+/** Extra time allowed after a wait times out, to find out which claims blocked it. */
 const explainedMsMax = 1_000;
 
 export class ClaimAttempt {
@@ -27,15 +33,15 @@ export class ClaimAttempt {
   readonly #request: AcquireRequest;
   readonly #wish: Wish;
   readonly #claimId: string;
-  /** When the request was sent whose response grants the claim. */
+  /** Send time of the request whose response grants the claim. */
   #sentAtMs: number;
   #isWaitReported = false;
 
-  constructor(context: AcquireContext, session: ClientSession, request: AcquireRequest, wish: Wish) {
+  constructor(context: AcquireContext, session: ClientSession, request: AcquireRequest, waitOrigin: Wish) {
     this.#context = context;
     this.#session = session;
     this.#request = request;
-    this.#wish = wish;
+    this.#wish = waitOrigin;
     this.#claimId = session.nextClaimId(request.isScoped);
     this.#sentAtMs = context.clock.now();
   }
@@ -43,7 +49,7 @@ export class ClaimAttempt {
   async run(waitMs: number): Promise<AttemptResult> {
     const response = await untilAborted(this.#decide(this.#fields(waitMs)), this.#request.signal).catch(
       (error: unknown) => {
-        // The claim may be granted already, or later, and no caller would release it.
+        // The claim may already be granted, or be granted later, and no caller would release it.
         void this.#giveUp();
         throw error;
       },
@@ -64,18 +70,19 @@ export class ClaimAttempt {
       waitMs,
       ...wanted,
       ...omitUndefined({ maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner }),
-      // Other clients renew the session of a named holder, so it does not end when this one is killed.
+      // Other clients renew a named holder's session, so the session does not expire if this process is
+      // killed.
       ...(this.#session.isOfName && { onDisconnect: "cancel" }),
       ...(since !== undefined && { latestSince: since }),
     };
   }
 
-  /** Undefined if the session ends first. */
+  /** Sends the claim and waits for the decision. Returns undefined if the session ends first. */
   async #decide(fields: ClaimFields): Promise<ClaimResponse | undefined> {
     const { queueing, clock } = this.#context;
-    const { told, latest, maxHoldMs } = this.#request;
+    const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
-    const isFollowed = told !== undefined || latest !== undefined;
+    const isFollowed = onEvent !== undefined || latest !== undefined;
     const first = await queueing.ask(session, fields, isFollowed ? () => this.#queued() : undefined);
     if (first === undefined) return undefined;
     let response = parseClaim(first);
@@ -94,7 +101,10 @@ export class ClaimAttempt {
     return fresh && parseClaim(fresh);
   }
 
-  /** The node holds the request until the claim is decided, so no response says whom it waits for. */
+  /**
+   * Fetches the waiting claim's blockers. The node holds the acquire request open until the decision, so no
+   * response reports them.
+   */
   #queued(): void {
     void this.#session.claims.get(this.#claimId).then(
       (raw) => {
@@ -108,25 +118,28 @@ export class ClaimAttempt {
   #reportWait({ revision, blockedBy = [] }: WaitingClaimView): void {
     if (this.#isWaitReported) return;
     this.#isWaitReported = true;
-    const { latest, told, wanted } = this.#request;
+    const { latest, onEvent, wanted } = this.#request;
     if (latest !== undefined) this.#wish.since ??= revision;
-    told?.({ kind: "waiting", name: wantedName(wanted), blockedBy });
+    onEvent?.({ kind: "waiting", name: wantedName(wanted), blockedBy });
   }
 
-  /** Repeats the request of a wait that has ended: its rejection names the claims that were in the way. Undefined without one. */
+  /**
+   * Resends the request of an ended wait, because its rejection lists the blocking claims. Returns undefined
+   * if there is no such rejection.
+   */
   async #explanation(fields: ClaimFields): Promise<ClaimResponse | undefined> {
     const { queueing, clock } = this.#context;
     const again =
       this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#wish.since ?? 0 };
-    const asking = queueing.ask(this.#session, again).then(
+    const pending = queueing.ask(this.#session, again).then(
       (raw) => {
-        // If the cluster has forgotten the claim, the request has made a new one.
+        // If the cluster had forgotten the claim, this request created a new one, which must be released.
         if ((raw?.status ?? 0) < 300) void this.#giveUp();
         return raw && parseClaim(raw);
       },
       () => undefined,
     );
-    const response = await Promise.race([asking, sleep(explainedMsMax, undefined, clock.host)]);
+    const response = await Promise.race([pending, sleep(explainedMsMax, undefined, clock.host)]);
     if (response?.kind !== "rejected") return undefined;
     const { status, problem } = response;
     return status === 423 || (status === 409 && problem.code !== "claim-conflict") ? response : undefined;
@@ -134,9 +147,9 @@ export class ClaimAttempt {
 
   #hold(claim: HeldClaimView): AttemptResult {
     const session = this.#session;
-    const { wanted, told, isForWork } = this.#request;
+    const { wanted, onEvent, isForWork } = this.#request;
     const name = wantedName(wanted);
-    const lost = told && ((error: LockLostError): void => told({ kind: "lost", name, error }));
+    const lost = onEvent && ((error: LockLostError): void => onEvent({ kind: "lost", name, error }));
     const hold = new Hold({
       session,
       names: namesIn(wanted),
@@ -147,10 +160,10 @@ export class ClaimAttempt {
     });
     const loss = hold.checkLoss();
     if (loss === undefined) {
-      told?.({ kind: "granted", name, fence: hold.fence, waitedMs: claim.waitedMs });
+      onEvent?.({ kind: "granted", name, fence: hold.fence, waitedMs: claim.waitedMs });
       return { kind: "hold", hold };
     }
-    // The hold was over before its grant arrived, so the caller does not get it.
+    // The hold ended before its grant arrived, so do not hand it to the caller.
     session.remove(hold);
     const released = this.#giveUp();
     if (session.isOver) return { kind: "session-over" };
@@ -159,7 +172,8 @@ export class ClaimAttempt {
   }
 
   async #giveUp(): Promise<void> {
-    // Another client of the named holder may work under this claim by now. If none does, the cluster cancels the undelivered grant.
+    // Another client of the named holder may already be working under this claim. If none is, the cluster
+    // cancels the undelivered grant.
     const { isForWork, isScoped } = this.#request;
     if (this.#session.isOfName && isForWork !== true && isScoped !== true) return;
     const released = this.#session.releaseInTheEnd(this.#claimId);

@@ -1,6 +1,6 @@
 /**
- * The requests about one claim: acquire it, look at it, end it, sign its sequencer, and write the note of its lock. Each names the claim by
- * its id, so a repeated request has no second effect.
+ * Requests for a single claim: acquire, get, release, sign its sequencer, and write its lock's note. Each
+ * identifies the claim by its ID, so all are idempotent.
  */
 import type { ClaimView, LockView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
@@ -19,14 +19,17 @@ export type ClaimFields = Readonly<Record<string, unknown>> & {
   readonly claimId: string;
 };
 
-/** All calls reject with UnavailableError when the request had no effect, and with IndeterminateError when that is unknown. */
+/**
+ * All methods reject with UnavailableError if the request had no effect, and with IndeterminateError if its
+ * outcome is unknown.
+ */
 export interface Claims {
   /**
-   * Answered when the claim is decided, or with 202 while it waits. Unless `fields` say otherwise, the claim needs no connection.
-   * `queued` is called when it waits, and no answer will say so.
+   * Resolves when the claim is decided, or with 202 while it is waiting. By default the claim survives a
+   * disconnect. `queued` is called if the claim is queued while the request stays open.
    */
   acquire(fields: ClaimFields, queued?: () => void): Promise<ApiResponse>;
-  /** Answered at once. For a claim that waits, the answer may take up to `pollMs`. */
+  /** Fetches the claim. If it is waiting, long-polls for up to `pollMs`. */
   get(claimId: string, pollMs?: number): Promise<ApiResponse>;
   /** Releases a hold, or cancels a wait. */
   end(fields: ClaimFields): Promise<ApiResponse>;
@@ -39,79 +42,85 @@ export interface Claims {
 export function createClaims(options: {
   readonly requests: Pick<Requests, "request">;
   readonly host: ClientHost;
-  /** How long a request is repeated while nodes answer with an internal fault. */
+  /** How long to retry a request while nodes respond with internal errors. */
   readonly timeoutMs: number;
 }): Claims {
   const { requests, host, timeoutMs } = options;
-  const ask = async (request: ApiRequest): Promise<ApiResponse> => {
+  const send = async (request: ApiRequest): Promise<ApiResponse> => {
     let untilMs: number | undefined;
     for (;;) {
-      const answer = await requests.request(request).catch((error: unknown) => {
+      const response = await requests.request(request).catch((error: unknown) => {
         throw failureOf(error);
       });
-      if (decides(answer)) return answer;
+      if (isDefinitive(response)) return response;
       const nowMs = host.readClocks().monotonicMs;
       untilMs ??= nowMs + timeoutMs;
-      if (nowMs + againAfterMs > untilMs) {
-        const { detail = `answered ${answer.status}` } = problemOf(answer);
-        throw new IndeterminateError(`unknown whether it happened: ${detail}`);
+      if (nowMs + retryMs > untilMs) {
+        const { detail = `the node responded with status ${response.status}` } = problemOf(response);
+        throw new IndeterminateError(`outcome unknown: ${detail}`);
       }
-      await sleep(againAfterMs, undefined, host);
+      await sleep(retryMs, undefined, host);
     }
   };
   return {
     acquire(fields, queued) {
       const isHeld = fields["waitMs"] !== 0 && host.holdsRequests?.() === true;
       const body = { onDisconnect: "keep", ...fields, ...(isHeld ? {} : { pollMs: 0 }) };
-      return ask({ method: "POST", path: "/v1/claims", body, ...(isHeld ? { heldMs: 0, queued } : {}) });
+      return send({ method: "POST", path: "/v1/claims", body, ...(isHeld ? { heldMs: 0, queued } : {}) });
     },
     get: (claimId, pollMs = 0) => {
       const path = `/v1/claims/${claimId}?pollMs=${pollMs}`;
-      return ask({ method: "GET", path, ...(pollMs > 0 ? { heldMs: pollMs } : {}) });
+      return send({ method: "GET", path, ...(pollMs > 0 ? { heldMs: pollMs } : {}) });
     },
     end: ({ sessionId, claimId }) =>
-      ask({ method: "DELETE", path: `/v1/claims/${claimId}`, body: { sessionId } }),
+      send({ method: "DELETE", path: `/v1/claims/${claimId}`, body: { sessionId } }),
     sign: ({ sessionId, claimId }) =>
-      ask({ method: "POST", path: `/v1/claims/${claimId}:sign`, body: { sessionId } }),
-    write: (note) => writeNote(ask, note),
-    checkJob: (hold, job) => checkJob(ask, hold, job),
-    recordJob: (hold, job) => recordJob(ask, hold, job),
+      send({ method: "POST", path: `/v1/claims/${claimId}:sign`, body: { sessionId } }),
+    write: (note) => writeNote(send, note),
+    checkJob: (hold, job) => checkJob(send, hold, job),
+    recordJob: (hold, job) => recordJob(send, hold, job),
   };
 }
 
-const againAfterMs = 100;
+const retryMs = 100;
 
-/** True when the answer decides the request. An internal fault of the node does not, nor does a success that names no claim or lock. */
-function decides(response: ApiResponse): boolean {
+/**
+ * Returns true if the response is definitive. An internal server error is not, nor is a success that
+ * identifies no claim or lock.
+ */
+function isDefinitive(response: ApiResponse): boolean {
   const view = viewOf<Partial<Pick<ClaimView, "claimId"> & Pick<LockView, "lock">>>(response);
   return view === undefined ? response.status < 500 : typeof (view.claimId ?? view.lock) === "string";
 }
 
-/** The reasons of errors. They are no `cause`, because Node.js would print each with a stack of its own, and the text of the error says all. */
+/**
+ * The underlying cause of each error. Not stored as `cause`, because Node.js would print a second stack
+ * trace, and the message already has all the information.
+ */
 const reasons = new WeakMap<Error, NoAnswer>();
 
-/** The error that a caller gets for a request without an answer. */
+/** Converts a request that got no response into the error that the caller sees. */
 export function failureOf(error: unknown): Error {
   if (!(error instanceof NoAnswer)) return error as Error;
-  const text = unansweredText(error);
+  const message = unansweredText(error);
   const { kind, via } = error.trouble;
-  const isNobody = kind === "refused" && via === undefined;
-  const remedy = isNobody
-    ? ". Start a cluster with `holdfast dev`, or name its nodes in HOLDFAST_ENDPOINTS"
+  const isNothingListening = kind === "refused" && via === undefined;
+  const remedy = isNothingListening
+    ? ". Start a cluster with `holdfast dev`, or set HOLDFAST_ENDPOINTS to the addresses of its nodes"
     : "";
   const failure = error.isInDoubt
-    ? new IndeterminateError(`unknown whether it happened: ${text}`)
-    : new UnavailableError(text + remedy);
+    ? new IndeterminateError(`outcome unknown: ${message}`)
+    : new UnavailableError(message + remedy);
   reasons.set(failure, error);
   return failure;
 }
 
-/** Why an error of `failureOf` came about. Undefined for any other error. */
+/** Returns the cause of an error created by `failureOf`, or undefined for any other error. */
 export function noAnswerOf(error: unknown): NoAnswer | undefined {
   return error instanceof Error ? reasons.get(error) : undefined;
 }
 
-/** True when a node had put the claim into the queue before the cluster stopped answering. */
+/** Returns true if a node had queued the claim before the cluster stopped responding. */
 export function wasHeld(error: unknown): boolean {
   return noAnswerOf(error)?.wasHeld === true;
 }

@@ -1,45 +1,48 @@
 /**
- * All endpoints of a client must be of one cluster. With those of two, as of staging and of production, two programs could have the same
- * lock, each in another cluster.
+ * Checks that all of a client's endpoints belong to one cluster. If they mixed two, such as staging and
+ * production, two processes could hold the same lock, each in a different cluster.
  */
 import type { ClusterView } from "../../api/types.ts";
 import { type AttemptFailure, attempt } from "./attempt.ts";
 import type { ClientHost } from "./host.ts";
 import { viewOf } from "./responses.ts";
 
-const askMsMax = 2_000;
+const queryMsMax = 2_000;
 
-interface Known {
+interface EndpointCluster {
   readonly clusterId: string;
   readonly name: string | undefined;
   readonly origin: string;
 }
 
-/** Asks every endpoint for its cluster. Undefined when all have answered, or failed, and no two belong to different ones. */
+/**
+ * Queries every endpoint's cluster ID. Resolves with a failure as soon as two differ, or with undefined once
+ * all have responded or failed.
+ */
 export function findOtherCluster(
   host: ClientHost,
   endpoints: readonly string[],
 ): Promise<AttemptFailure | undefined> {
   if (endpoints.length < 2) return Promise.resolve(undefined);
   const request = { method: "GET", path: "/v1/cluster" } as const;
-  let first: Known | undefined;
+  let first: EndpointCluster | undefined;
   return new Promise((resolve) => {
-    const look = async (origin: string): Promise<void> => {
-      const result = await attempt(host, origin, request, { timeoutMs: askMsMax, held: () => undefined });
-      const { clusterId, name } = (result.kind === "answer" && viewOf<ClusterView>(result.answer)) || {};
+    const query = async (origin: string): Promise<void> => {
+      const result = await attempt(host, origin, request, { timeoutMs: queryMsMax, held: () => undefined });
+      const { clusterId, name } = (result.kind === "response" && viewOf<ClusterView>(result.answer)) || {};
       if (typeof clusterId !== "string") return;
       first ??= { clusterId, name, origin };
-      // An endpoint that does not answer must not hide what the others say.
-      if (clusterId !== first.clusterId) resolve(troubleOf(first, { clusterId, name, origin }));
+      // Resolve early, so that an unresponsive endpoint cannot hide a mismatch between the others.
+      if (clusterId !== first.clusterId) resolve(mismatchFailure(first, { clusterId, name, origin }));
     };
-    void Promise.all(endpoints.map(look)).then(() => resolve(undefined));
+    void Promise.all(endpoints.map(query)).then(() => resolve(undefined));
   });
 }
 
-function troubleOf(one: Known, other: Known): AttemptFailure {
-  const told = [one, other].map(
-    ({ clusterId, name, origin }) => `${origin} of ${one.name === other.name ? clusterId : name}`,
+function mismatchFailure(one: EndpointCluster, other: EndpointCluster): AttemptFailure {
+  const described = [one, other].map(
+    ({ clusterId, name, origin }) => `${origin} in ${one.name === other.name ? clusterId : name}`,
   );
-  const text = `the endpoints belong to two clusters, ${told.join(" and ")}: name the nodes of one cluster only`;
+  const text = `the endpoints belong to two clusters, ${described.join(" and ")}: list the nodes of only one cluster`;
   return { kind: "stranger", text, code: "two-clusters", retryAfterMs: undefined, isUnsent: true };
 }

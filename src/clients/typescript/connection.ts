@@ -1,7 +1,7 @@
 /**
- * Carries the requests of a client as frames of one WebSocket (`GET /v1/connect`, docs/API.md) to the leader. To the rest of the client it
- * looks like HTTP: the same requests, answers, redirects and failures. Where no WebSocket can be opened, behind some proxies or at a node
- * of an older version, the requests go over HTTP.
+ * Sends a client's requests to the leader as frames on one WebSocket (`GET /v1/connect`, docs/API.md). To the
+ * rest of the client this looks like HTTP, with the same requests, responses, redirects and failures. Falls
+ * back to HTTP if no WebSocket can be opened, as behind some proxies or with an older node.
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -15,8 +15,8 @@ import type { Ending, HttpAnswer, HttpFailure, HttpRequest } from "./http-types.
 import { lookup } from "./lookup.ts";
 
 /**
- * The host of this machine, with requests over WebSockets. While a request waits on a connection, the connection is pinged every `beatMs`.
- * It is given up when the last ping was not answered.
+ * Creates a host that sends requests over WebSockets. While a request is pending, its connection is pinged
+ * every `beatMs`, and is closed if the previous ping was not acknowledged.
  */
 export function createConnectedHost(
   beatMs = 5_000,
@@ -26,34 +26,37 @@ export function createConnectedHost(
   const connections = new Connections(beatMs, host);
   return {
     ...host,
-    exchange: (url, asked) => connections.exchange(url, asked),
+    exchange: (url, request) => connections.exchange(url, request),
     holdsRequests: () => connections.areUsed,
     inOrder: shuffled,
     close: () => connections.close(),
   };
 }
 
-/** Programs that all began at the first node, and went on to the second after its death, would crowd there. */
+/**
+ * Shuffles the endpoints. Otherwise all clients would start on the first node, and all move to the second
+ * when it fails.
+ */
 function shuffled<T>(items: readonly T[]): readonly T[] {
   const keyed = items.map((item) => ({ item, key: Math.random() }));
   return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item);
 }
 
-/** If a handshake takes longer, a proxy probably blocks WebSockets. */
+/** If the handshake takes longer than this, a proxy is probably blocking WebSockets. */
 const handshakeMsMax = 3_000;
-/** Longer than a node holds a request over HTTP. */
+/** Must exceed the time for which a node holds an HTTP request open. */
 const heldMsMax = 30_000;
-/** How long requests go over HTTP before the next try to connect. */
+/** How long to use HTTP before trying a WebSocket again. */
 const httpOnlyMs = 60_000;
-/** The limits of nodes are higher: they accept frames with 256 requests, and frames of at least 64 KiB. */
+/** Kept below the nodes' limits, which are 256 requests and at least 64 KiB per frame. */
 const frameRequestsMax = 128;
 const frameCharactersMax = 16_384;
 
 class Connections {
   readonly #byOrigin = new Map<string, Connection>();
-  /** For each origin, the time until which its requests go over HTTP, by the monotonic clock. */
+  /** For each origin, the monotonic time until which its requests use HTTP. */
   readonly #httpOnly = new Map<string, number>();
-  /** Requests under way over HTTP. */
+  /** In-flight HTTP requests. */
   readonly #plain = new Set<Ending>();
   readonly #beatMs: number;
   readonly #host: ClientHost;
@@ -64,25 +67,26 @@ class Connections {
     this.#host = host;
   }
 
-  async exchange(url: string, asked: HttpRequest): Promise<HttpAnswer> {
+  async exchange(url: string, request: HttpRequest): Promise<HttpAnswer> {
     const origin = url.slice(0, url.indexOf("/", "https://".length));
     const isOverHttp = this.#isClosed || (this.#httpOnly.get(origin) ?? 0) > performance.now();
-    if (isOverHttp) return this.#askOverHttp(url, asked);
+    if (isOverHttp) return this.#askOverHttp(url, request);
     const connection = this.#to(origin);
-    const answer = await connection.ask(url.slice(origin.length), asked);
-    if (answer.status !== 401 || !connection.hasOldToken()) return answer;
-    // The node refused the token that came with the handshake. Nothing was done, and a new connection sends the new token.
+    const response = await connection.ask(url.slice(origin.length), request);
+    if (response.status !== 401 || !connection.hasOldToken()) return response;
+    // The node rejected the token from the handshake, so the request had no effect. Reconnect with the new
+    // token.
     connection.end();
-    return this.#isClosed ? answer : this.#to(origin).ask(url.slice(origin.length), asked);
+    return this.#isClosed ? response : this.#to(origin).ask(url.slice(origin.length), request);
   }
 
-  #askOverHttp(url: string, asked: HttpRequest): Promise<HttpAnswer> {
-    const { ending = {} } = asked;
+  #askOverHttp(url: string, request: HttpRequest): Promise<HttpAnswer> {
+    const { ending = {} } = request;
     this.#plain.add(ending);
-    return this.#host.exchange(url, { ...asked, ending }).finally(() => this.#plain.delete(ending));
+    return this.#host.exchange(url, { ...request, ending }).finally(() => this.#plain.delete(ending));
   }
 
-  /** False while some node is asked over HTTP. */
+  /** False while any node is being reached over HTTP. */
   get areUsed(): boolean {
     return ![...this.#httpOnly.values()].some((untilMs) => untilMs > performance.now());
   }
@@ -91,9 +95,9 @@ class Connections {
     const known = this.#byOrigin.get(origin);
     if (known !== undefined) return known;
     const connection = new Connection(origin, this.#beatMs, this.#host, {
-      askOverHttp: (url, asked) => this.#askOverHttp(url, asked),
-      // A client goes to another node when this one has failed it or leads no more. Requests that wait there fail here, and are sent again
-      // to the other one.
+      askOverHttp: (url, request) => this.#askOverHttp(url, request),
+      // The client moves to another node only when the old one has failed or lost leadership. Close the old
+      // connections, so that their pending requests fail and are retried on the new one.
       opened: () => {
         for (const other of this.#byOrigin.values()) if (other !== connection) other.end();
       },
@@ -113,18 +117,18 @@ class Connections {
   }
 }
 
-interface Waiting {
+interface PendingRequest {
   readonly path: string;
   readonly asked: HttpRequest;
-  readonly resolve: (answer: HttpAnswer) => void;
+  readonly resolve: (response: HttpAnswer) => void;
   readonly reject: (failure: unknown) => void;
 }
 
 interface Events {
-  askOverHttp(url: string, asked: HttpRequest): Promise<HttpAnswer>;
+  askOverHttp(url: string, request: HttpRequest): Promise<HttpAnswer>;
   opened(): void;
   closed(): void;
-  /** No WebSocket can be opened to this node, but it may answer over HTTP. */
+  /** Called if no WebSocket can be opened to this node, although HTTP may work. */
   refused(): void;
 }
 
@@ -133,16 +137,16 @@ class Connection {
   readonly #beatMs: number;
   readonly #trust: Pick<ClientHost, "ca" | "token">;
   readonly #events: Events;
-  readonly #waiting = new Map<number, Waiting>();
-  /** The numbers and frames of requests that are not sent yet. */
+  readonly #waiting = new Map<number, PendingRequest>();
+  /** Request numbers and frames that have not been sent yet. */
   #unsent: (readonly [number, string])[] = [];
   #isFlushDue = false;
   #count = 0;
   #webSocket: WebSocket | undefined;
   #socket: Socket | undefined;
-  /** The host was found, and something listens there. */
+  /** True once the TCP connection has been established. */
   #isReached = false;
-  /** Sent with the handshake. The node checks it again for each request. */
+  /** The token sent with the handshake. The node rechecks it for every request. */
   #token: string | undefined;
   #isOpen = false;
   #isOver = false;
@@ -156,38 +160,41 @@ class Connection {
     this.#trust = trust;
     this.#events = events;
     this.#connect().catch(() => {
-      // In a bundle, the module `ws` may be missing.
+      // The `ws` module may be missing from a bundle.
       this.#overHttp(this.#end());
     });
   }
 
-  /** As `ClientHost.exchange`. */
-  ask(path: string, asked: HttpRequest): Promise<HttpAnswer> {
+  /** Sends a request, like `ClientHost.exchange`. */
+  ask(path: string, request: HttpRequest): Promise<HttpAnswer> {
     return new Promise((resolve, reject) => {
       const n = ++this.#count;
-      if (asked.ending !== undefined) asked.ending.end = () => this.#giveUp(n);
+      if (request.ending !== undefined) request.ending.end = () => this.#giveUp(n);
       if (this.#waiting.size === 0) this.#socket?.ref();
-      this.#waiting.set(n, { path, asked, resolve, reject });
-      this.#unsent.push([n, frameOf(n, path, asked)]);
+      this.#waiting.set(n, { path, asked: request, resolve, reject });
+      this.#unsent.push([n, frameOf(n, path, request)]);
       if (this.#isOpen) this.#flushSoon();
     });
   }
 
   #giveUp(n: number): void {
-    this.#take(n)?.reject(failure("called off", this.#isOpen));
-    // No request needs this connection any more, and it may never open.
+    this.#take(n)?.reject(failure("aborted", this.#isOpen));
+    // No request needs this connection now, and it may never open.
     if (!this.#isOpen && this.#waiting.size === 0) this.end();
   }
 
-  /** True when the option, the variable or the file has another token now. */
+  /**
+   * Returns true if the configured token (option, environment variable or file) has changed since the
+   * handshake.
+   */
   hasOldToken(): boolean {
     return tokenFor(this.#trust.token) !== this.#token;
   }
 
-  /** All requests that still wait fail. */
+  /** Closes the connection and fails all pending requests. */
   end(): void {
     this.#webSocket?.terminate();
-    this.#fail(failure("the connection was given up", this.#isOpen));
+    this.#fail(failure("the connection was terminated", this.#isOpen));
   }
 
   async #connect(): Promise<void> {
@@ -216,14 +223,14 @@ class Connection {
     webSocket.on("pong", () => (this.#isSilent = false));
     webSocket.on(
       "unexpected-response",
-      (_request, response: IncomingMessage) => void this.#refused(response),
+      (_request, response: IncomingMessage) => void this.#handleUpgradeResponse(response),
     );
     webSocket.on("error", (error: NodeJS.ErrnoException) => {
       const isLate = !this.#isOpen && error.message.includes("handshake");
-      // Something there does not let a WebSocket pass.
-      const isBarred = this.#isReached && !this.#isOpen && (isLate || error.code === "ECONNRESET");
-      if (isBarred && !this.#isOver) return this.#overHttp(this.#end());
-      const text = isLate ? "no connection in time" : error.message || (error.code ?? "");
+      // An intermediary is blocking WebSockets.
+      const isBlocked = this.#isReached && !this.#isOpen && (isLate || error.code === "ECONNRESET");
+      if (isBlocked && !this.#isOver) return this.#overHttp(this.#end());
+      const text = isLate ? "connection timed out" : error.message || (error.code ?? "");
       this.#fail(failure(text, this.#isOpen, error.code));
     });
     webSocket.on("close", (code: number, reason: Buffer) => this.#closed(code, reason.toString()));
@@ -241,7 +248,7 @@ class Connection {
 
   #beat(): void {
     const nowMs = performance.now();
-    // After the main loop was blocked, the answer to the last ping may have arrived without having been read.
+    // If the event loop was blocked, the pong may have arrived without being processed yet.
     const isLate = nowMs - this.#beatAtMs > 1.5 * this.#beatMs;
     this.#beatAtMs = nowMs;
     if (this.#isSilent && !isLate) return this.end();
@@ -250,7 +257,7 @@ class Connection {
     this.#webSocket?.ping();
   }
 
-  /** Waits for the end of this turn of the event loop, so that its requests go out in one frame. */
+  /** Defers the flush to the end of this event loop iteration, so that its requests share one frame. */
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -261,7 +268,7 @@ class Connection {
   }
 
   #flush(): void {
-    // Requests that were given up meanwhile are not sent.
+    // Skip requests that have been aborted in the meantime.
     const frames = this.#unsent.filter(([n]) => this.#waiting.has(n)).map(([, frame]) => frame);
     this.#unsent = [];
     for (let from = 0; from < frames.length; ) {
@@ -277,18 +284,18 @@ class Connection {
 
   #hear(text: string): void {
     this.#isSilent = false;
-    const heard = JSON.parse(text) as FrameAnswer | readonly FrameAnswer[];
-    if (Array.isArray(heard)) for (const each of heard as readonly FrameAnswer[]) this.#settle(each);
-    else this.#settle(heard as FrameAnswer);
+    const parsed = JSON.parse(text) as ResponseFrame | readonly ResponseFrame[];
+    if (Array.isArray(parsed)) for (const each of parsed as readonly ResponseFrame[]) this.#settle(each);
+    else this.#settle(parsed as ResponseFrame);
   }
 
-  #settle({ n, status, location, body }: FrameAnswer): void {
+  #settle({ n, status, location, body }: ResponseFrame): void {
     if (status === queuedStatus) return this.#waiting.get(n)?.asked.queued?.();
-    this.#take(n)?.resolve(new Answer(status, location, body));
+    this.#take(n)?.resolve(new FrameResponse(status, location, body));
   }
 
-  /** Removes a request. Undefined when it no longer waits. */
-  #take(n: number): Waiting | undefined {
+  /** Removes and returns a pending request, or undefined if it is no longer pending. */
+  #take(n: number): PendingRequest | undefined {
     const waiting = this.#waiting.get(n);
     if (waiting === undefined) return undefined;
     this.#waiting.delete(n);
@@ -297,49 +304,49 @@ class Connection {
   }
 
   /**
-   * Handles an HTTP answer to the upgrade: a redirect to the leader, a node that cannot serve now, or an answer after which requests go
-   * over HTTP.
+   * Handles an HTTP response to the upgrade request: a redirect to the leader, a temporarily unavailable
+   * node, or anything else, which triggers the HTTP fallback.
    */
-  async #refused(response: IncomingMessage): Promise<void> {
-    // This reads the socket first, because a response that has ended no longer refers to it.
+  async #handleUpgradeResponse(response: IncomingMessage): Promise<void> {
+    // Get the socket first, because a finished response no longer references it.
     const { socket } = response;
-    const answer = await wholeOf(response).catch(() => undefined);
+    const httpResponse = await wholeOf(response).catch(() => undefined);
     socket.destroy();
     const waiting = this.#end();
-    // If a node answers that another one leads, or that it cannot serve now, this answers every waiting request.
-    const isOfAll =
-      answer?.headers["holdfast-node"] !== undefined && (answer.status === 307 || passing.has(answer.status));
-    if (!isOfAll) return this.#overHttp(waiting);
-    for (const { resolve } of waiting) resolve(answer);
+    // A node's redirect or transient error applies to every pending request.
+    const appliesToAll =
+      httpResponse?.headers["holdfast-node"] !== undefined && (httpResponse.status === 307 || passing.has(httpResponse.status));
+    if (!appliesToAll) return this.#overHttp(waiting);
+    for (const { resolve } of waiting) resolve(httpResponse);
   }
 
-  #overHttp(waiting: readonly Waiting[]): void {
+  #overHttp(waiting: readonly PendingRequest[]): void {
     this.#events.refused();
-    for (const { path, asked, resolve, reject } of waiting) {
-      // The node may hold this request for up to 25 s, and over HTTP it does not say so. So the caller's timeout is switched off, and
-      // `heldMsMax` applies instead.
-      asked.queued?.();
-      const limit = setTimeout(() => asked.ending?.end?.(), heldMsMax);
+    for (const { path, asked: request, resolve, reject } of waiting) {
+      // The node may hold this request open for up to 25 s, and over HTTP it sends no "queued" notice. So
+      // disable the caller's timeout and apply `heldMsMax` instead.
+      request.queued?.();
+      const limit = setTimeout(() => request.ending?.end?.(), heldMsMax);
       this.#events
-        .askOverHttp(this.#origin + path, asked)
+        .askOverHttp(this.#origin + path, request)
         .finally(() => clearTimeout(limit))
         .then(resolve, reject);
     }
   }
 
   #closed(code: number, reason: string): void {
-    if (code !== movedCode) return this.#fail(failure("the connection was closed without an answer", true));
-    // The node has done none of the unanswered requests, so they can go to the new leader.
-    for (const { resolve } of this.#end()) resolve(new Answer(307, reason, {}));
+    if (code !== movedCode) return this.#fail(failure("the connection closed before a response arrived", true));
+    // The node executed none of the pending requests, so they can be redirected to the new leader.
+    for (const { resolve } of this.#end()) resolve(new FrameResponse(307, reason, {}));
   }
 
   #fail(error: HttpFailure): void {
     for (const { reject } of this.#end()) reject(error);
   }
 
-  /** Ends this connection for good. Returns the requests that were not answered. */
-  #end(): readonly Waiting[] {
-    const waiting = [...this.#waiting.keys()].map((n) => this.#take(n) as Waiting);
+  /** Permanently closes this connection, and returns its pending requests. */
+  #end(): readonly PendingRequest[] {
+    const waiting = [...this.#waiting.keys()].map((n) => this.#take(n) as PendingRequest);
     if (this.#isOver) return waiting;
     this.#isOver = true;
     clearInterval(this.#beating);
@@ -348,22 +355,23 @@ class Connection {
   }
 }
 
-interface FrameAnswer {
+interface ResponseFrame {
   readonly n: number;
   readonly status: number;
   readonly location?: string;
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-/** An answer in the form that HTTP answers have. The text is made only when it is read. */
-class Answer implements HttpAnswer {
+/** A frame response in the shape of an HTTP response. `text` is serialized lazily. */
+class FrameResponse implements HttpAnswer {
   readonly status: number;
   readonly headers: HttpAnswer["headers"];
   readonly body: Readonly<Record<string, unknown>>;
 
   constructor(status: number, location: string | undefined, body: Readonly<Record<string, unknown>>) {
     this.status = status;
-    // `attempt.ts` expects this header in every answer of a node. Only nodes speak this protocol.
+    // `attempt.ts` expects this header in every node response. Only nodes speak this protocol, so it is safe
+    // to add.
     this.headers = { location, "holdfast-node": "" };
     this.body = body;
   }
@@ -375,9 +383,9 @@ class Answer implements HttpAnswer {
 
 function frameOf(n: number, path: string, { method = "GET", headers = {}, body }: HttpRequest): string {
   const session = headers["holdfast-session"];
-  const who = session === undefined ? "" : `,"session":${JSON.stringify(session)}`;
-  const what = body === undefined ? "" : `,"body":${body}`;
-  return `{"n":${n},"method":"${method}","path":${JSON.stringify(path)}${who}${what}}`;
+  const sessionField = session === undefined ? "" : `,"session":${JSON.stringify(session)}`;
+  const bodyField = body === undefined ? "" : `,"body":${body}`;
+  return `{"n":${n},"method":"${method}","path":${JSON.stringify(path)}${sessionField}${bodyField}}`;
 }
 
 function failure(message: string, isSent: boolean, code = ""): HttpFailure {

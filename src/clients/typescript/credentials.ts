@@ -1,7 +1,7 @@
 /**
- * The authority with which a client checks the certificates of nodes (`ca.crt`), and the token that the client sends to them
- * (docs/SECURITY.md). Both are options of the library, or come from the environment, for programs and commands alike. A file is read again
- * when it has changed, because a program may outlive certificates and tokens.
+ * Loads the CA certificate that a client uses to verify nodes (`ca.crt`), and the token that it sends to them
+ * (docs/SECURITY.md). Both come from the library's options or from the environment, for applications and the
+ * CLI alike. Files are reloaded when they change, because a process may outlive its certificates and tokens.
  */
 import { readFileSync, statSync } from "node:fs";
 
@@ -12,21 +12,21 @@ interface Content {
   readonly text: string;
 }
 
-/** The last usable content of each file. */
+/** The last valid contents of each file. */
 const files = new Map<string, Content>();
 
 /**
- * The text of a file in which `fault` finds nothing wrong. While the file is being replaced, it may be empty or missing. Then the last
- * usable text counts. Throws an Error that names the file when there is none.
+ * Reads a file and checks it with `validate`. Falls back to the last valid contents, because the file may be
+ * empty or missing while it is being replaced. If there are none, throws an Error that names the file.
  */
-function contentOf(file: string, source: string, fault: (text: string) => string | undefined): string {
+function contentOf(file: string, source: string, validate: (text: string) => string | undefined): string {
   const known = files.get(file);
   try {
     const { mtimeMs } = statSync(file);
     if (known?.mtimeMs === mtimeMs) return known.text;
     const text = readFileSync(file, "utf8");
-    const wrong = fault(text);
-    if (wrong !== undefined) throw new Error(`${source} names ${file}, which ${wrong}`);
+    const problem = validate(text);
+    if (problem !== undefined) throw new Error(`${source} points to ${file}, which ${problem}`);
     files.set(file, { mtimeMs, text });
     return text;
   } catch (error) {
@@ -34,47 +34,52 @@ function contentOf(file: string, source: string, fault: (text: string) => string
     const { code, message } = error as NodeJS.ErrnoException;
     throw code === undefined
       ? error
-      : new Error(`${source} names ${file}, which cannot be read: ${message}`, { cause: error });
+      : new Error(`${source} points to ${file}, which cannot be read: ${message}`, { cause: error });
   }
 }
 
-/** The certificates in PEM. `given` is their text or the name of their file. Throws an Error that says what to do. */
-function authorityIn(given: string, source: string): string {
+/**
+ * Returns the PEM certificates. `given` is either the PEM data or a file path. Throws an Error with a remedy
+ * if it is invalid.
+ */
+function loadCa(given: string, source: string): string {
   if (given.includes(marker)) return given;
   return contentOf(given, source, (text) =>
-    text.includes(marker) ? undefined : "has no certificate in PEM: it should be the cluster's ca.crt",
+    text.includes(marker) ? undefined : "contains no PEM certificate: use the cluster's ca.crt",
   );
 }
 
 /**
- * `given`: the option of the library. Undefined when neither the option nor HOLDFAST_CA names an authority: then those that Node.js trusts
- * count.
+ * Returns the CA from the library option `given` or from HOLDFAST_CA. Returns undefined if neither is set, in
+ * which case Node.js's default CAs apply.
  */
 export function authorityFor(given: string | undefined): string | undefined {
-  if (given !== undefined) return authorityIn(given, "the option `ca`");
+  if (given !== undefined) return loadCa(given, "the `ca` option");
   const file = process.env["HOLDFAST_CA"] ?? "";
-  return file === "" ? undefined : authorityIn(file, "HOLDFAST_CA");
+  return file === "" ? undefined : loadCa(file, "HOLDFAST_CA");
 }
 
 /**
- * `given`: the option of the library. Else HOLDFAST_TOKEN counts, or the file that HOLDFAST_TOKEN_FILE names. The message of an Error never
- * contains the token.
+ * Returns the token from the library option `given`, HOLDFAST_TOKEN, or the file at HOLDFAST_TOKEN_FILE, in
+ * that order. Error messages never contain the token.
  */
 export function tokenFor(given: string | undefined): string | undefined {
-  const source = given === undefined ? "HOLDFAST_TOKEN" : "the option `token`";
+  const source = given === undefined ? "HOLDFAST_TOKEN" : "the `token` option";
   const token = (given ?? process.env["HOLDFAST_TOKEN"] ?? "").trim();
   if (token !== "") {
-    const wrong = faultOfToken(token);
-    if (wrong === undefined) return token;
-    throw new Error(`${source} ${wrong}`);
+    const problem = validateToken(token);
+    if (problem === undefined) return token;
+    throw new Error(`${source} ${problem}`);
   }
   const file = process.env["HOLDFAST_TOKEN_FILE"] ?? "";
-  return file === "" ? undefined : contentOf(file, "HOLDFAST_TOKEN_FILE", faultOfToken).trim();
+  return file === "" ? undefined : contentOf(file, "HOLDFAST_TOKEN_FILE", validateToken).trim();
 }
 
-/** Finds text that no HTTP header can carry. The cluster decides whether a word is a token. */
-function faultOfToken(text: string): string | undefined {
+/**
+ * Rejects only strings that cannot be sent in an HTTP header. The cluster decides whether the token is valid.
+ */
+function validateToken(text: string): string | undefined {
   return /^[!-~]+$/.test(text.trim())
     ? undefined
-    : "has no token: that is one word, which begins with hft_, as `holdfast token set` writes it";
+    : "does not contain a token: expected a single word starting with hft_, as printed by `holdfast token set`";
 }

@@ -1,4 +1,4 @@
-/** The default label of a session. People whose clients wait for a lock of this session see the label, and know whom to ask. */
+/** The default session label, `user@host`. Waiters see it, so that their operators know whom to contact. */
 import { hostname, userInfo } from "node:os";
 
 export function whoAndWhere(): string {

@@ -1,4 +1,7 @@
-/** Why a claim was not granted: the kind that decides whether to retry, and the error for a caller who gets no retry. */
+/**
+ * Classifies why a claim was not granted: the `Denial` that determines whether to retry, and the error for
+ * the caller if there is no retry.
+ */
 import type { HeldClaimView } from "../../api/types.ts";
 import type { AcquireRequest } from "./acquire-request.ts";
 import { AlreadyHeldError, LockLostError, NotAcquiredError, RefusedError } from "./errors.ts";
@@ -11,13 +14,13 @@ export type Denied = Exclude<ClaimResponse, { readonly kind: "held" }>;
 export type Denial =
   /** The session has ended, or the semaphore does not exist. */
   | { readonly kind: "not-found" }
-  /** The request was retried so late that the cluster has forgotten its result. That claim is over. */
+  /** The retry came so late that the cluster no longer remembers the claim, which has ended. */
   | { readonly kind: "forgotten" }
-  /** The cluster's settings do not allow so long a wait. */
+  /** The wait exceeds the limit in the cluster's settings. */
   | { readonly kind: "wait-too-long" }
   /** Not all members are known to support a field of the request. */
   | { readonly kind: "unsupported" }
-  /** The cluster ended the wait, at its deadline or because the client had lost its connection. */
+  /** The cluster ended the wait, either at its deadline or because the client disconnected. */
   | { readonly kind: "wait-over" }
   | { readonly kind: "lost" }
   | { readonly kind: "already-held"; readonly claim: HeldClaimView }
@@ -55,7 +58,7 @@ export function denialOf(response: Denied): Denial {
   }
 }
 
-/** `ownRef`: that of the session that sent the claim. */
+/** Returns the error for a denied claim. `ownRef` is the ref of the session that sent the claim. */
 export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ownRef: string): Error {
   const name = wantedName(wanted);
   const isRejected = response.kind === "rejected";
@@ -75,16 +78,18 @@ export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ow
     });
   if (code !== "locked" && denialOf(response).kind !== "wait-over") return new RefusedError(body);
   return new NotAcquiredError(name, {
-    // If opening the session took all of `waitMs`, the cluster was asked not to wait and responds with `locked`. The caller did wait.
+    // If opening the session used up `waitMs`, the claim was sent without a wait and rejected as `locked`. To
+    // the caller it is still a timeout.
     code: waitMs === 0 ? "locked" : "wait-timeout",
     ownRef,
-    // In a rejection, `reason` says what is in the way. That of an ended claim says why it ended, and is left out.
+    // A rejection's `reason` says what blocked the claim. An ended claim's `reason` says why it ended, so it
+    // is omitted.
     ...omitUndefined({ reason: problem.reason, blockedBy, availableInMs, delayedBy }),
   });
 }
 
 export function alreadyHeld(name: string): AlreadyHeldError {
   return new AlreadyHeldError(
-    `the callback around this call has ${name} already, or waits for it: use the lock that it was given, or ask for it outside`,
+    `the enclosing callback already holds or is waiting for ${name}: use the lock passed to that callback, or acquire it outside the callback`,
   );
 }

@@ -1,6 +1,7 @@
 /**
- * The clock by which leases are counted. It reads the monotonic and the wall clock at every check, and also twice a second (SEMANTICS §1
- * rule 9: samples at most a second apart). `elapsed.ts` computes the elapsed time from these readings.
+ * The clock that measures leases. It samples the monotonic and wall clocks on every check and twice per
+ * second (SEMANTICS §1 rule 9: samples at most a second apart). `elapsed.ts` computes the elapsed time from
+ * the samples.
  */
 import { advanceElapsed, beginElapsed } from "./elapsed.ts";
 import { type ClientHost, machineHost } from "./host.ts";
@@ -8,19 +9,20 @@ import { type ClientHost, machineHost } from "./host.ts";
 export interface ElapsedClock {
   /** The host whose clocks are read. */
   readonly host: ClientHost;
-  /** Milliseconds since the clock was made; never runs back. */
+  /** Returns the milliseconds since the clock was created. Never decreases. */
   now(): number;
   /**
-   * Calls `wake` soon after a jump: more time has passed than the timers of this process have seen, for example because the machine was
-   * suspended. Then a deadline may be over although no timer is due. The returned function ends this.
+   * Calls `wake` shortly after a time jump, when more time has passed than the process's timers observed, for
+   * example after a suspend. A deadline may then have passed although no timer is due. Returns a function
+   * that unsubscribes.
    */
   watch(wake: () => void): () => void;
-  /** Stops the sampling. May be called twice. */
+  /** Stops sampling. Idempotent. */
   stop(): void;
 }
 
 const sampleEveryMs = 500;
-/** A timer may be late by less than this without a jump. */
+/** Timer delays shorter than this do not count as a jump. */
 const jumpMsMin = 250;
 
 export function createElapsedClock(host: ClientHost = machineHost): ElapsedClock {
@@ -47,12 +49,15 @@ export function createElapsedClock(host: ClientHost = machineHost): ElapsedClock
   };
 }
 
-/** The samples that one timer takes. A program may have a thousand clients, and each of them has a clock. */
+/**
+ * The sampling callbacks per host, which share one timer. A process may have a thousand clients, each with
+ * its own clock.
+ */
 const samplers = new WeakMap<ClientHost, Set<() => void>>();
 
-/** Calls `sample` now and then regularly, until the returned function is called. */
+/** Calls `sample` immediately and then periodically, until the returned function is called. */
 function sampleRegularly(host: ClientHost, sample: () => void): () => void {
-  // Hosts of this machine differ only in whom they trust.
+  // All hosts for the real machine can share a timer, because they differ only in their credentials.
   const owner = host.after === machineHost.after ? machineHost : host;
   const known = samplers.get(owner);
   const samples = known ?? new Set();

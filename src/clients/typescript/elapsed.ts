@@ -1,28 +1,31 @@
 /**
- * Elapsed time, as the holder of a lease must count it. Each step adds the larger advance of the monotonic clock and the wall clock, and
- * never less than 0. So a suspended machine, or a wall clock that is set, can only make a lease end earlier. Pure; `elapsed-clock.ts` reads
- * the clocks. SEMANTICS §1 rule 9.
+ * Elapsed time as a lease holder must measure it. Each step adds the larger of the monotonic and wall clock
+ * advances, and never less than 0, so a suspend or a wall clock change can only make a lease end earlier.
+ * Pure; `elapsed-clock.ts` reads the clocks. SEMANTICS §1 rule 9.
  */
 
-/** Both clocks, read together. Each counts its milliseconds from a start of its own. */
+/** A simultaneous reading of both clocks, in milliseconds. Each clock has its own epoch. */
 export interface ClockSample {
   readonly monotonicMs: number;
   readonly wallMs: number;
 }
 
-/** Invariant: `elapsedMs` never runs back. */
+/** Invariant: `elapsedMs` never decreases. */
 export interface Elapsed {
-  /** Since the first sample. */
+  /** Time since the first sample. */
   readonly elapsedMs: number;
-  /** The clocks at the beginning of the current step, and what had elapsed by then. */
+  /** The clock readings and the elapsed time at the start of the current step. */
   readonly base: ClockSample;
   readonly baseElapsedMs: number;
 }
 
-/** A wall clock is read in whole milliseconds, so the difference of two readings may be this much too large. */
+/**
+ * The wall clock has millisecond resolution, so the difference between two readings may be too large by this
+ * much.
+ */
 const wallGrainMs = 1;
 
-/** A step ends after this time, even if both clocks agree. */
+/** Maximum length of a step, even if both clocks agree. */
 const stepMaxMs = 100;
 
 export function beginElapsed(sample: ClockSample): Elapsed {
@@ -30,19 +33,21 @@ export function beginElapsed(sample: ClockSample): Elapsed {
 }
 
 /**
- * Samples are at most a second apart. All samples of one step are measured from its beginning, and the possible rounding error is left out
- * until the step ends. Otherwise, a clock that is read ten thousand times a second would add up ten thousand rounding errors a second. The
- * last sample of a step counts in full, so that no suspend is lost. The errors then add at most one per cent.
+ * Adds a sample. Samples are at most a second apart. Within a step, each sample is measured from the step's
+ * start, less the possible rounding error. Otherwise a clock read 10,000 times per second would accumulate
+ * 10,000 rounding errors per second. The last sample of a step counts in full, so that no suspend is missed.
+ * The total error is then at most 1%.
  */
 export function advanceElapsed(before: Elapsed, sample: ClockSample): Elapsed {
   const { base, baseElapsedMs } = before;
   const ranMs = sample.monotonicMs - base.monotonicMs;
   const wallRanMs = sample.wallMs - base.wallMs;
   const isAhead = wallRanMs - wallGrainMs > ranMs;
-  // The step also ends when the wall clock was set back, because that would hide a later suspend of the same step.
+  // Also end the step if the wall clock was set back, because that would mask a later suspend within the same
+  // step.
   const isBehind = wallRanMs < ranMs - 2 * wallGrainMs;
-  const isOver = isAhead || isBehind || ranMs >= stepMaxMs;
-  const stepMs = Math.max(ranMs, isOver ? wallRanMs : wallRanMs - wallGrainMs, 0);
+  const endsStep = isAhead || isBehind || ranMs >= stepMaxMs;
+  const stepMs = Math.max(ranMs, endsStep ? wallRanMs : wallRanMs - wallGrainMs, 0);
   const elapsedMs = Math.max(before.elapsedMs, baseElapsedMs + stepMs);
-  return isOver ? { elapsedMs, base: sample, baseElapsedMs: elapsedMs } : { elapsedMs, base, baseElapsedMs };
+  return endsStep ? { elapsedMs, base: sample, baseElapsedMs: elapsedMs } : { elapsedMs, base, baseElapsedMs };
 }

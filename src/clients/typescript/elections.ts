@@ -1,7 +1,7 @@
 /**
- * Elections: one of many instances leads, and the next one takes over when it stops or dies. The leader is the holder of a lock, so the
- * rules of locks apply. An instance that was paused may still believe that it leads when another one already does. Fences distinguish the
- * writes of the two.
+ * Leader election: one of many instances leads, and another takes over when it stops or crashes. The leader
+ * is the holder of a lock, so lock semantics apply: a paused instance may still assume that it leads after
+ * another has taken over. Fencing tokens distinguish their writes.
  */
 import type { LockView } from "../../api/types.ts";
 import { deriveController, sleep } from "./abort.ts";
@@ -21,11 +21,12 @@ import {
 export interface ElectionContext {
   readonly host: ClientHost;
   readonly withLock: <T>(name: string, options: LockOptions, work: Work<T>) => Promise<T>;
-  /** The current state of the lock. */
+  /** Fetches the lock's current state. */
   readonly look: (name: string, signal: AbortSignal | undefined) => Promise<LockView>;
   /**
-   * Resolves when the lock has changed after a revision, or after a while, with the revision from which to go on. Without a revision it resolves
-   * at once, and when the cluster cannot tell, with undefined.
+   * Resolves with the revision to resume from, once the lock has changed after `since` or the poll has timed
+   * out. Resolves immediately if `since` is undefined, and with undefined if the cluster cannot report
+   * changes.
    */
   readonly change: (
     name: string,
@@ -34,12 +35,12 @@ export interface ElectionContext {
   ) => Promise<number | undefined>;
 }
 
-/** The pause after a loss or a failure. It is long enough to cause little load, and short compared to a lease. */
-const againMs = 500;
+/** Delay after a loss or failure: long enough to cause little load, and short compared to a lease. */
+const retryMs = 500;
 
 /**
- * Leads when it is elected, and campaigns again after a loss. Resolves with the result of `lead`, or with undefined when `signal` was
- * aborted while another instance led.
+ * Runs `lead` when elected, and campaigns again after losing leadership. Resolves with the result of `lead`,
+ * or with undefined if `signal` is aborted while another instance leads.
  */
 export async function elect<T>(
   { host, withLock }: ElectionContext,
@@ -48,28 +49,28 @@ export async function elect<T>(
   lead: (term: Term) => Promise<T> | T,
 ): Promise<T | undefined> {
   const metadata = { ...options.metadata, ...(value === undefined ? undefined : { value }) };
-  const asked = { ...options, metadata, ...(signal === undefined ? undefined : { signal }) };
+  const lockOptions = { ...options, metadata, ...(signal === undefined ? undefined : { signal }) };
   const isStopped = (): boolean => signal?.aborted === true;
   while (!isStopped()) {
     let lock: Lock | undefined;
     try {
-      return await withLock(name, asked, async (held) => {
+      return await withLock(name, lockOptions, async (held) => {
         lock = held;
         return serve(held, signal, lead);
       });
     } catch (error) {
-      // An error that `lead` threw while this instance led goes to the caller.
+      // An error thrown by `lead` while this instance was still the leader propagates to the caller.
       const isOver = lock === undefined || lock.signal.aborted;
       if (isStopped() && (lock === undefined || isAbort(error))) return undefined;
       if (!isOver || !isPassing(error)) throw error;
-      if (lock === undefined) warnOfSilence("elect", error);
+      if (lock === undefined) warnRetrying("elect", error);
     }
-    await sleep(againMs, signal, host).catch(() => undefined);
+    await sleep(retryMs, signal, host).catch(() => undefined);
   }
   return undefined;
 }
 
-/** Runs `lead` with one signal, which is aborted when the lock is lost, and also when `signal` is aborted. */
+/** Runs `lead` with a signal that is aborted when the lock is lost or `signal` is aborted. */
 async function serve<T>(
   lock: Lock,
   signal: AbortSignal | undefined,
@@ -96,9 +97,9 @@ async function serve<T>(
   }
 }
 
-/** Warns, because the cause may be a wrong address, and not an outage that ends by itself. */
-function warnOfSilence(call: string, error: unknown): void {
-  warnOnce(`${call} goes on asking: ${(error as Error).message}`);
+/** Emits a warning, because the cause may be a wrong address rather than a temporary outage. */
+function warnRetrying(call: string, error: unknown): void {
+  warnOnce(`${call} failed and will keep retrying: ${(error as Error).message}`);
 }
 
 function isAbort(error: unknown): boolean {
@@ -107,28 +108,31 @@ function isAbort(error: unknown): boolean {
 
 const observedMs = 1_000;
 
-/** Gives the current leader, and then each new one. Undefined while there is none. Ends when `signal` is aborted. */
+/**
+ * Yields the current leader and then each new one, or undefined while there is none. Ends when `signal` is
+ * aborted.
+ */
 export async function* observe(
-  { host, look, change }: ElectionContext,
+  { host, look: getLock, change }: ElectionContext,
   name: string,
   { signal, everyMs = observedMs }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   const isStopped = (): boolean => signal?.aborted === true;
-  let told: number | undefined;
+  let reportedFence: number | undefined;
   let since: number | undefined;
   for (let isFirst = true; !isStopped(); ) {
     try {
-      const [holder] = (await look(name, signal)).holders;
-      if (isFirst || holder?.fence !== told) {
+      const [holder] = (await getLock(name, signal)).holders;
+      if (isFirst || holder?.fence !== reportedFence) {
         isFirst = false;
-        told = holder?.fence;
+        reportedFence = holder?.fence;
         yield holder && { value: holder.metadata["value"], label: holder.label, fence: holder.fence };
       }
     } catch (error) {
       if (isStopped()) return;
-      // Without an answer, nothing is known to have changed, so the last answer still counts.
+      // Without a response no change is known, so the last reported leader still stands.
       if (!(error instanceof HoldfastError) || !error.retryable) throw error;
-      warnOfSilence("observe", error);
+      warnRetrying("observe", error);
     }
     const changed = change(name, since, signal).catch(() => undefined);
     await sleep(everyMs, signal, host).catch(() => undefined);

@@ -1,8 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * A held lock or permits, as the caller sees them: the fence, the time for which the hold may be relied on, and a signal for its loss. The
- * client's own clock decides when this time is over, also right after the process was suspended or blocked. The library never acquires a
- * lost hold again by itself. SEMANTICS §1 rule 9.
+ * A held lock or permits from the caller's point of view: the fencing token, the time for which the hold is
+ * valid, and a signal for its loss. Validity is judged by the client's own clock, even right after the
+ * process was suspended or blocked. The library never reacquires a lost hold automatically. SEMANTICS §1 rule
+ * 9.
  */
 import type { HeldClaimView } from "../../api/types.ts";
 import { trimName } from "../../base/trim-name.ts";
@@ -14,65 +15,86 @@ import { type Problem, problemOf } from "./responses.ts";
 import { type ClientSession, type Dependent, isClaimOver } from "./session.ts";
 
 /**
- * `healthy`: renewed in time. `jeopardy`: a renewal is overdue, and the lock is still held. `unknown`: the client's own deadline has
- * passed, and the cluster may or may not have ended the hold. `lost`: the cluster ended it. `released`: the caller gave it back.
+ * The state of a hold:
+ * - `healthy`: renewals are on time.
+ * - `jeopardy`: a renewal is overdue, but the lock is still held.
+ * - `unknown`: the client's own deadline has passed, and the cluster may or may not have ended the hold.
+ * - `lost`: the cluster ended the hold.
+ * - `released`: the caller released it.
  */
 export type LockState = "healthy" | "jeopardy" | "unknown" | "lost" | "released";
 
+/** A granted lock, set of permits, or atomic multi-lock acquisition. */
 export interface Lock {
-  /** Name of the lock or semaphore. Of several that were granted together, all names with commas between them. */
+  /** The name of the lock or semaphore. For a multi-lock acquisition, all names separated by commas. */
   readonly name: string;
   /**
-   * A number that rises with every grant. Send it with each request to the resource that the lock protects, and let the resource refuse a
-   * fence lower than the highest it has seen.
+   * The fencing token, which increases with every grant. Send it with each request to the protected resource,
+   * and have the resource reject any token lower than the highest that it has seen.
    */
   readonly fence: number;
-  /** A text that names this grant. A resource can check it with `POST /v1/sequencers:check`. */
+  /**
+   * A string that identifies this grant. The protected resource can verify it with
+   * `POST /v1/sequencers:check`.
+   */
   readonly sequencer: string;
-  /** The sequencer of each lock and semaphore, by its name. */
+  /** The sequencer of each lock and semaphore, by name. */
   readonly sequencers: Readonly<Record<string, string>>;
   /**
-   * The numbers of the permits, if the call asked for them with `slots`: from 0 up to the capacity, and nobody else has them. Empty without.
+   * The slot numbers of the permits, if they were requested with `slots`, and otherwise empty. Each is at
+   * least 0 and less than the capacity, and no other holder has it.
    */
   readonly slots: readonly number[];
   /**
-   * The sequencer with a signature of the cluster, for a resource that must not rely on its clients: `createFenceGuard({ keys })` checks
-   * the signature without asking the cluster. Rejects with RefusedError when the cluster has no certificates. `name`: which one, of several
-   * that were granted together. Default: the first.
+   * Returns the sequencer signed by the cluster, for a resource that cannot trust its clients.
+   * `createFenceGuard({ keys })` verifies the signature without contacting the cluster. Rejects with
+   * RefusedError if the cluster has no certificates. For a multi-lock acquisition, `name` selects the lock
+   * (default: the first).
    */
   signedSequencer(name?: string): Promise<string>;
   /**
-   * The note of the lock: what its last holder left, then what this hold has written. Empty if there is none. Of several locks, that of the
-   * first.
+   * The lock's note: the value left by the previous holder, or the last one that this hold wrote. Empty if
+   * there is none. For a multi-lock acquisition, the note of the first lock.
    */
   readonly note: string;
-  /** The note of each lock, by its name. */
+  /** The note of each lock, by name. */
   readonly notes: Readonly<Record<string, string>>;
   /**
-   * Writes the note of the lock, which the next holder gets. An empty text removes it. Writes happen in the order of the calls, and before a
-   * release that is called after them. Rejects as `release` does, and with RefusedError when the text is too long, or when this is no
-   * exclusive hold of a lock. `name`: which lock, of several that were granted together. Default: the first.
+   * Writes the lock's note, which is passed on to the next holder. An empty string removes it. Writes are
+   * applied in call order, and before any later `release`. For a multi-lock acquisition, `name` selects the
+   * lock (default: the first).
+   *
+   * Rejects like `release`, and with RefusedError if the note is too long or this is not an exclusive hold on
+   * a lock.
    */
   write(text: string, name?: string): Promise<void>;
-  /** The index of the log entry that made the grant. A read that shows this revision, or a later one, shows the grant. */
+  /** The log index of the grant. Any read at this revision or later reflects the grant. */
   readonly revision: number;
   readonly claimId: string;
-  /** Mode of a lock. A semaphore has none. */
+  /** The lock's mode. Undefined for a semaphore. */
   readonly mode?: "exclusive" | "shared";
   readonly state: LockState;
-  /** Aborted with a LockLostError when the hold can no longer be relied on. A release does not abort it. */
+  /**
+   * Aborted with a LockLostError when the hold can no longer be relied on. Releasing the lock does not abort
+   * it.
+   */
   readonly signal: AbortSignal;
-  /** How long the hold may be relied on if no further renewal succeeds. 0 when this time is over. */
+  /**
+   * Returns how long the hold remains valid if no further renewal succeeds, or 0 if it is no longer valid.
+   */
   remainingMs(): number;
   /**
-   * Throws LockLostError when the hold was released, or can no longer be relied on. Reads the clock, so it is right also after a blocking
-   * call.
+   * Throws LockLostError if the hold has been released or can no longer be relied on. Reads the clock, so it
+   * is accurate even after a blocking call.
    */
   assertHeld(): void;
   /**
-   * Gives the lock or the permits back. With the option `as`, they stay with the name, except permits of `withPermits`. May be called twice.
-   * Rejects with LockLostError when the hold had been lost, because the work may have run unprotected. Rejects with IndeterminateError or
-   * UnavailableError when no node confirmed the release: the client then repeats it in the background.
+   * Releases the lock or permits. Idempotent. With the `as` option they remain with the named holder, except
+   * for permits from `withPermits`.
+   *
+   * Rejects with LockLostError if the hold had already been lost, because the work may have run unprotected.
+   * Rejects with IndeterminateError or UnavailableError if no node confirmed the release, in which case the
+   * client retries in the background.
    */
   release(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -80,13 +102,13 @@ export interface Lock {
 
 export interface HoldOptions {
   readonly session: ClientSession;
-  /** Of all its locks and semaphores. */
+  /** The names of all locks and semaphores in the hold. */
   readonly names: readonly string[];
   readonly claim: HeldClaimView;
-  /** When the request was sent that `claim` answers, by the session's clock. */
+  /** Send time, on the session's clock, of the request that returned `claim`. */
   readonly sentAtMs: number;
   readonly lost?: ((error: LockLostError) => void) | undefined;
-  /** As in `AcquireRequest`. */
+  /** See `AcquireRequest.isForWork`. */
   readonly isForWork?: boolean | undefined;
 }
 
@@ -99,16 +121,16 @@ export class Hold implements Lock, Dependent {
   readonly claimId: string;
   readonly mode?: "exclusive" | "shared";
   readonly #options: HoldOptions;
-  /** The end that `maxHoldMs` sets, by the session's clock. Infinity without a limit. */
+  /** The `maxHoldMs` deadline on the session's clock, or Infinity if there is none. */
   readonly untilMs: number;
-  /** Created when `signal` is first read. */
+  /** Created lazily, when `signal` is first read. */
   #lost: AbortController | undefined;
   readonly #callOff: (() => void) | undefined;
   #loss: LockLostError | undefined;
   #releasing: Promise<void> | undefined;
-  /** As the newest answer has it. */
+  /** The claim from the latest response. */
   #claim: HeldClaimView;
-  /** The last write of a note. Never rejects. */
+  /** The most recent note write. Never rejects. */
   #writing: Promise<void> | undefined;
   #guard: Lock | undefined;
 
@@ -133,7 +155,7 @@ export class Hold implements Lock, Dependent {
       this.#callOff = session.clock.host.after(Math.max(0, leftMs), () => this.checkLoss());
   }
 
-  /** Checks whether the hold is lost. When it finds the loss, it aborts the signal and calls `lost`, once. */
+  /** Returns the loss, if the hold is lost. On first detecting it, aborts the signal and calls `lost`. */
   checkLoss(): LockLostError | undefined {
     if (this.#loss !== undefined || this.#releasing !== undefined) return this.#loss;
     this.#loss = this.#lossNow();
@@ -150,10 +172,10 @@ export class Hold implements Lock, Dependent {
     // Reading the signal checks the guard's deadline.
     const guard = this.#guard?.signal;
     if (guard?.aborted === true) return guard.reason as LockLostError;
-    const standing = session.standingOf(this.claimId);
-    if (standing.kind === "held")
+    const status = session.standingOf(this.claimId);
+    if (status.kind === "held")
       return session.clock.now() < this.untilMs ? undefined : this.#lossOf("max-hold", false);
-    const { over } = standing;
+    const { over } = status;
     if (over.kind === "lapsed") return this.#lossOf("lapsed", false, { why: over.why });
     if (over.kind === "claim-ended")
       return this.#lossOf(over.reason, over.isForeseen !== true, { note: over.note });
@@ -172,8 +194,8 @@ export class Hold implements Lock, Dependent {
     const loss = this.checkLoss();
     if (loss !== undefined) return loss.certain ? "lost" : "unknown";
     if (this.#releasing !== undefined) return "released";
-    const standing = this.#options.session.standingOf(this.claimId);
-    return standing.kind === "held" ? standing.phase : "unknown";
+    const status = this.#options.session.standingOf(this.claimId);
+    return status.kind === "held" ? status.phase : "unknown";
   }
 
   get signal(): AbortSignal {
@@ -183,7 +205,7 @@ export class Hold implements Lock, Dependent {
     return this.#lost.signal;
   }
 
-  /** Without telling anybody of a loss. */
+  /** Whether the hold is still valid. Unlike `checkLoss`, does not report a loss to listeners. */
   get isHeld(): boolean {
     return this.#loss === undefined && this.#releasing === undefined && this.#lossNow() === undefined;
   }
@@ -191,12 +213,13 @@ export class Hold implements Lock, Dependent {
   remainingMs(): number {
     const { session } = this.#options;
     while (this.checkLoss() === undefined && this.#releasing === undefined) {
-      const standing = session.standingOf(this.claimId);
-      const untilMs = standing.kind === "held" ? standing.untilMs : 0;
-      // The lease has a clock of its own when a thread renews the session.
+      const status = session.standingOf(this.claimId);
+      const untilMs = status.kind === "held" ? status.untilMs : 0;
+      // The lease uses a separate clock if a worker thread renews the session.
       const ownMs = Math.min(untilMs - session.lease().nowMs, this.untilMs - session.clock.now());
       const leftMs = Math.min(ownMs, this.#guard?.remainingMs() ?? Infinity);
-      // The deadline may pass after the look. 0 means that the hold is lost, so only another look may decide that.
+      // The deadline may have passed since the check above. Returning 0 means that the hold is lost, so loop
+      // and let `checkLoss` decide.
       if (leftMs > 0) return leftMs;
     }
     return 0;
@@ -208,7 +231,7 @@ export class Hold implements Lock, Dependent {
     if (this.#releasing !== undefined) throw this.#lossOf("released", true);
   }
 
-  /** Called when the client is closed, which ends all its holds. */
+  /** Ends the hold because its client is closing. */
   closeDown(): void {
     if (this.#releasing !== undefined || this.checkLoss() !== undefined) return;
     this.#loss = this.#lossOf("closed", true);
@@ -221,7 +244,7 @@ export class Hold implements Lock, Dependent {
   }
 
   get slots(): readonly number[] {
-    // What the name has already may be more than this call has asked for.
+    // A named holder's existing claim may cover more resources than this call requested.
     return this.#options.claim.resources.flatMap((resource) =>
       "semaphore" in resource && this.names.includes(resource.semaphore) ? (resource.slots ?? []) : [],
     );
@@ -234,12 +257,12 @@ export class Hold implements Lock, Dependent {
     return sequencersIn(expectView<HeldClaimView>(response))[name] ?? "";
   }
 
-  get #locks(): readonly LockResource[] {
+  get #locks(): readonly HeldLockView[] {
     return this.#claim.resources.flatMap((resource) => ("lock" in resource ? [resource] : []));
   }
 
-  /** Undefined if there are only permits. */
-  get #firstLock(): LockResource | undefined {
+  /** Undefined if the hold has only permits. */
+  get #firstLock(): HeldLockView | undefined {
     const locks = this.#locks;
     return this.names.flatMap((name) => locks.find(({ lock }) => lock === name) ?? [])[0];
   }
@@ -257,7 +280,7 @@ export class Hold implements Lock, Dependent {
     return this.#inOrder(name, (hold) => this.#options.session.claims.write({ ...hold, note: text }));
   }
 
-  /** Checks a job against the note of the first lock. Rejects as `write` does. */
+  /** Checks a job against the first lock's note. Rejects like `write`. */
   async checkJob(job: Job): Promise<Exclude<JobCheck, { kind: "rejected" }>> {
     const check = await this.#options.session.claims.checkJob(this.#noteHold(this.names[0] ?? ""), job);
     if (check.kind === "rejected") throw await this.#failureIn(check.response);
@@ -268,7 +291,7 @@ export class Hold implements Lock, Dependent {
     return this.#inOrder(this.names[0] ?? "", (hold) => this.#options.session.claims.recordJob(hold, job));
   }
 
-  /** From now on, this hold is also lost when `guard` is. */
+  /** Makes this hold count as lost whenever `guard` is lost. */
   dependOn(guard: Lock): void {
     this.#guard = guard;
     guard.signal.addEventListener("abort", () => this.checkLoss(), { once: true });
@@ -296,18 +319,18 @@ export class Hold implements Lock, Dependent {
   }
 
   async #write(lock: string, send: (hold: JobHold) => Promise<ApiResponse>): Promise<void> {
-    // A release waits for this write. Then only the second of these looks finds a loss.
+    // If a release is waiting for this write, `checkLoss` no longer detects a loss, so also check directly.
     const loss = this.checkLoss() ?? this.#lossNow();
     if (loss !== undefined) throw loss;
-    const answer = await send(this.#noteHold(lock));
-    if (answer.status !== 200) throw await this.#failureIn(answer);
-    this.#claim = expectView<HeldClaimView>(answer);
+    const response = await send(this.#noteHold(lock));
+    if (response.status !== 200) throw await this.#failureIn(response);
+    this.#claim = expectView<HeldClaimView>(response);
   }
 
   async #failureIn(response: ApiResponse): Promise<Error> {
     const problem = problemOf(response);
     if (problem.code !== "claim-lost" && response.status !== 410) return new RefusedError(problem);
-    // A renewal also tells everybody else who relies on the hold.
+    // Renew, so that everything else that depends on the hold learns of the loss too.
     await this.#options.session.verify();
     return this.#lossIn(problem);
   }
@@ -321,21 +344,21 @@ export class Hold implements Lock, Dependent {
     const { session, isForWork } = this.#options;
     this.#callOff?.();
     if (loss === undefined && this.#writing !== undefined) await this.#writing;
-    // The caller no longer acts on this hold, so the session may acknowledge its end.
+    // The caller has stopped using this hold, so the session may acknowledge its end.
     session.remove(this);
     if (!session.isOwn) {
       if (loss !== undefined) {
         session.report(this);
         throw loss;
       }
-      // The hold belongs to a name, and other programs may work under it.
+      // The hold belongs to a named holder, and other processes may be working under it.
       if (isForWork !== true) return;
     }
     if (loss !== undefined) {
-      // The cluster may still see the lock as held, or keep other clients out until this end is acknowledged. Nobody acts on the hold any
-      // more, so this ends both.
-      const told = loss.certain ? Promise.resolve() : session.releaseInTheEnd(this.claimId);
-      void told.then(() => session.acknowledgeSoon());
+      // The cluster may still consider the lock held, or block other clients until the end is acknowledged.
+      // The hold is no longer in use, so release it and acknowledge.
+      const released = loss.certain ? Promise.resolve() : session.releaseInTheEnd(this.claimId);
+      void released.then(() => session.acknowledgeSoon());
       throw loss;
     }
     try {
@@ -343,7 +366,7 @@ export class Hold implements Lock, Dependent {
       if (response.status === 200) return;
       const problem = problemOf(response);
       if (!isClaimOver(response)) throw new RefusedError(problem);
-      // Only a renewal tells the reason that an operator gave for killing the session.
+      // Only a renewal returns the operator's reason for killing the session.
       if (reasonIn(problem).startsWith("session-")) await session.verify();
       throw this.#lossIn(problem);
     } catch (error) {
@@ -356,7 +379,7 @@ export class Hold implements Lock, Dependent {
     }
   }
 
-  /** The loss that an answer reports, with all that is known about it. */
+  /** Builds the error for a loss reported by a response, preferring the session's details if it has them. */
   #lossIn(problem: Problem): LockLostError {
     const known = this.#lossNow();
     return known?.certain === true ? known : this.#lossOf(reasonIn(problem), true);
@@ -371,27 +394,33 @@ function reasonIn({ reason, code }: Problem): string {
   return String(reason ?? code);
 }
 
-type LockResource = Extract<HeldClaimView["resources"][number], { readonly lock: string }>;
+type HeldLockView = Extract<HeldClaimView["resources"][number], { readonly lock: string }>;
 
-function noteOf({ lock, note = "", noteOmitted }: LockResource): string {
+function noteOf({ lock, note = "", noteOmitted }: HeldLockView): string {
   if (noteOmitted !== true) return note;
-  const detail = `The answer had no room for the note of ${lock}. Take fewer locks at once, or read GET /v1/locks/{name}.`;
+  const detail = `The note of ${lock} did not fit in the response. Acquire fewer locks together, or read it with GET /v1/locks/{name}.`;
   throw new RefusedError({ code: "note-omitted", detail });
 }
 
-/** The name under which the claim has what was asked for as `name`: the cluster reads `nightly ` as `nightly`. */
+/**
+ * Returns the name under which the claim holds the requested `name`. The cluster trims names, so `nightly `
+ * becomes `nightly`.
+ */
 export function grantedName({ resources }: HeldClaimView, name: string): string {
   const names = resources.map(nameOfResource);
   return names.includes(name) ? name : (names.find((one) => one === trimName(name)) ?? name);
 }
 
-/** True if the claim has this lock in a mode that covers the wanted one, or at least these permits. */
-export function hasResource(claim: HeldClaimView, thing: LockThing | PermitsThing): boolean {
-  const name = grantedName(claim, "lock" in thing ? thing.lock : thing.semaphore);
+/**
+ * Returns true if the claim holds this lock in a mode that covers the requested one, or holds at least the
+ * requested permits.
+ */
+export function hasResource(claim: HeldClaimView, requested: LockThing | PermitsThing): boolean {
+  const name = grantedName(claim, "lock" in requested ? requested.lock : requested.semaphore);
   const held = claim.resources.find((resource) => nameOfResource(resource) === name);
   if (held === undefined) return false;
-  if ("lock" in thing) return "lock" in held && (held.mode === "exclusive" || thing.mode === "shared");
-  return "semaphore" in held && held.permits >= (thing.permits ?? 1);
+  if ("lock" in requested) return "lock" in held && (held.mode === "exclusive" || requested.mode === "shared");
+  return "semaphore" in held && held.permits >= (requested.permits ?? 1);
 }
 
 function nameOfResource(resource: HeldClaimView["resources"][number]): string {

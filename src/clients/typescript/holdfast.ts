@@ -1,8 +1,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * The library: locks and semaphores of a Holdfast cluster for programs. A client has one session, which it opens for its first lock and
- * renews. When the session is lost, all its locks are lost, and each of them is told so. The next call opens a new session. The library
- * never acquires a lost lock again by itself.
+ * The client library for Holdfast's locks and semaphores. A client has one session, which it opens for its
+ * first lock and keeps renewing. If the session is lost, all its locks are lost and each is notified; the
+ * next call opens a new session. The library never reacquires a lost lock automatically.
  */
 
 import { setMaxListeners } from "node:events";
@@ -75,89 +75,109 @@ import { parseProblem, problemOf, viewOf } from "./responses.ts";
 import { ClientSession } from "./session.ts";
 import { createWebLocks, type WebLocks } from "./web-locks.ts";
 
+/** A handle to a counting semaphore, returned by `Holdfast.semaphore`. */
 export interface Semaphore {
+/** Waits for the permits and acquires them. */
   acquire(options?: PermitOptions): Promise<Lock>;
-  /** Gives undefined when the permits are not free at once. */
+  /** Acquires the permits without waiting. Resolves with undefined if they are not available. */
   tryAcquire(options?: Omit<PermitOptions, "waitMs">): Promise<Lock | undefined>;
+/** Acquires the permits, runs `work`, and releases them. Rejects like `Holdfast.withLock`. */
   withPermits<T>(work: Work<T>): Promise<T>;
   withPermits<T>(options: PermitOptions & WorkOptions, work: Work<T>): Promise<T>;
 }
 
+/** A client of a Holdfast cluster, returned by `createHoldfast`. */
 export interface Holdfast {
   /**
-   * Waits for the lock. Several locks and permits are granted together, and none of them is held before: `lock(["acct/1", "acct/2"])`. So
-   * calls that name them in another order never wait for each other for ever.
+   * Waits for the lock and acquires it. Multiple locks and permits are acquired atomically, as in
+   * `lock(["acct/1", "acct/2"])`. None is held until all are granted, so calls that list them in different
+   * orders cannot deadlock.
    */
-  lock(what: string | readonly Thing[], options?: LockOptions): Promise<Lock>;
-  /** Gives undefined when the lock is not free at once. */
-  tryLock(what: string | readonly Thing[], options?: Omit<LockOptions, "waitMs">): Promise<Lock | undefined>;
+  lock(resources: string | readonly Thing[], options?: LockOptions): Promise<Lock>;
+  /** Acquires the lock without waiting. Resolves with undefined if it is not available. */
+  tryLock(resources: string | readonly Thing[], options?: Omit<LockOptions, "waitMs">): Promise<Lock | undefined>;
   /**
-   * Waits for the lock, runs `work` while it is held, and releases it. Rejects with LockLostError when the lock was lost before `work` was
-   * done, even if `work` succeeded, because another holder may have run at the same time.
+   * Acquires the lock, runs `work`, and releases the lock. Rejects with LockLostError if the lock was lost
+   * before `work` finished, even if `work` succeeded, because another holder may have run concurrently.
    */
-  withLock<T>(what: string | readonly Thing[], work: Work<T>): Promise<T>;
-  withLock<T>(what: string | readonly Thing[], options: LockOptions & WorkOptions, work: Work<T>): Promise<T>;
+  withLock<T>(resources: string | readonly Thing[], work: Work<T>): Promise<T>;
+  withLock<T>(resources: string | readonly Thing[], options: LockOptions & WorkOptions, work: Work<T>): Promise<T>;
   /**
-   * Waits for the lock, and runs `work` unless it has succeeded before with this key, on any machine. A lock remembers its last 400 keys.
-   * With `{ newer: n }`, runs it only if no number as high has succeeded. If `work` throws or the process dies, nothing is recorded and the
-   * next caller runs it. Rejects as `withLock` does, and with RefusedError before `work` starts if there is no space for the record.
+   * Acquires the lock and runs `work`, unless it has already succeeded with this key on any machine. A lock
+   * remembers its last 400 keys. With `{ newer: n }`, runs `work` only if no equal or higher number has
+   * succeeded. If `work` throws or the process crashes, nothing is recorded and the next caller runs it.
+   *
+   * Rejects like `withLock`, and with RefusedError before `work` starts if there is no space to record the
+   * result.
    */
   once<T>(name: string, key: OnceKey, work: Work<T>): Promise<OnceResult<T>>;
   once<T>(name: string, key: OnceKey, options: OnceOptions, work: Work<T>): Promise<OnceResult<T>>;
-  /** `options` are the defaults for the calls of this semaphore: `semaphore("jobs", { capacity: 3 })`. */
+  /**
+   * Returns a handle to a semaphore. `options` are the defaults for its calls, as in
+   * `semaphore("jobs", { capacity: 3 })`.
+   */
   semaphore(name: string, options?: PermitOptions): Semaphore;
   /**
-   * Waits until this instance is elected, runs `lead` while it leads, and waits for the next election when it has lost the lead. Resolves
-   * with the result of `lead`, or with undefined when `signal` is aborted.
+   * Campaigns for leadership, runs `lead` once elected, and campaigns again if leadership is lost. Resolves
+   * with the result of `lead`, or with undefined if `signal` is aborted.
    */
   elect<T>(name: string, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
   elect<T>(name: string, options: ElectOptions, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
   /**
-   * Gives the current leader, and then each new one, or undefined while there is none:
-   * `for await (const leader of holdfast.observe("mailer")) …`
+   * Yields the current leader and then each new one, or undefined while there is none: `for await (const
+   * leader of holdfast.observe("mailer")) …`
    */
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | undefined>;
   /**
-   * Gives each change of a lock or semaphore below a prefix, as it happens: who waits, who holds, and why it ended.
-   * `for await (const change of holdfast.changes("deploy/")) …` Each change comes once and in order, also when nodes die. Where the cluster
-   * has forgotten some, because the program was away for long, it gives `{ state: "missed" }` in their place.
+   * Yields each wait, grant and end for the locks and semaphores under a prefix, as it happens: `for await
+   * (const change of holdfast.changes("deploy/")) …`
+   *
+   * Each change is delivered exactly once and in order, even across node failures. If the cluster no longer
+   * retains some changes, because the client was disconnected for too long, `{ state: "missed" }` is yielded
+   * in their place.
    */
   changes(prefix?: string, options?: ChangesOptions): AsyncIterable<ChangeView | MissedChanges>;
   /**
-   * Gives back everything that the name of the option `as` has, whoever acquired it. Rejects with LockLostError when it was lost before, and
-   * with TypeError without `as`.
+   * Releases everything held by the named holder (the `as` option), regardless of which process acquired it.
+   * Rejects with LockLostError if any of it had already been lost, and with TypeError if `as` is not set.
    */
   releaseAll(): Promise<void>;
-  /** For the health check of a program. Never rejects, and takes two seconds at most. */
+  /**
+   * Reports the client's health, for use in an application's health check. Never rejects, and takes at most
+   * two seconds.
+   */
   health(): Promise<Health>;
-  /** The same locks with the interface of the Web Locks API (`navigator.locks`). */
+  /** The same locks, exposed through the Web Locks API (`navigator.locks`). */
   readonly locks: WebLocks;
   /**
-   * Releases everything at once: `process.once("SIGTERM", () => holdfast.close())`. Call it when the work is done, because locks that are
-   * still held then count as lost, and their signals are aborted.
+   * Closes the client and releases all its locks immediately:
+   * `process.once("SIGTERM", () => holdfast.close())`. Call it after the work has finished, because locks
+   * that are still held count as lost and their signals are aborted.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 export interface Health {
-  /** True when a node answers, the cluster has a leader, and the lease of this client's locks is not in danger. */
+  /** True if a node is reachable, the cluster has a leader, and this client's lease is not in jeopardy. */
   readonly ok: boolean;
-  /** The phase of this client's lease. `none`: the client has no session at the moment. */
+  /** The phase of this client's lease, or `none` if it currently has no session. */
   readonly session: LeasePhase | "none";
   /** Why `ok` is false. */
   readonly reason?: string;
 }
 
+/** Creates a client. It does not contact the cluster until its first call. */
 export function createHoldfast(options: HoldfastOptions = {}): Holdfast {
   const { ca, token } = options;
-  // Reports a wrong `ca` or `token` now. With the first lock, it would look as if no node answered.
+  // Fail fast on an invalid `ca` or `token`. At the first lock, the error would look like an unreachable
+  // cluster.
   authorityFor(ca);
   tokenFor(token);
   return createHoldfastOn(createConnectedHost(undefined, { ca, token }), options);
 }
 
-/** As `createHoldfast`, with the clocks, timers and requests of `host`. */
+/** Like `createHoldfast`, but uses the clocks, timers and transport of `host`. */
 export function createHoldfastOn(host: ClientHost, options: HoldfastOptions): Holdfast {
   checkOptions("createHoldfast", options, clientOptions);
   return new Client(host, options);
@@ -166,9 +186,9 @@ export function createHoldfastOn(host: ClientHost, options: HoldfastOptions): Ho
 const defaultTimeoutMs = 10_000;
 const defaultStallMs = 60_000;
 const healthMs = 2_000;
-const againMs = 100;
-/** How long requests under way may go on after `close`. */
-const goodbyeMs = 1_000;
+const retryBaseMs = 100;
+/** Grace period for in-flight requests after `close`. */
+const closeGraceMs = 1_000;
 
 type AnyOptions = LockOptions & PermitOptions;
 type HoldWork<T> = (hold: Hold) => Promise<T> | T;
@@ -185,7 +205,7 @@ class Client implements Holdfast {
   readonly locks: WebLocks;
   #session: Promise<ClientSession> | undefined;
   #lastSession: ClientSession | undefined;
-  /** Sessions that take no new claims, and still have holds. */
+  /** Sessions that accept no new claims but still have holds. */
   #retired: readonly ClientSession[] = [];
   #closing: Promise<void> | undefined;
   readonly #ownsHost: boolean;
@@ -196,11 +216,11 @@ class Client implements Holdfast {
     this.#options = options;
     this.#host = host;
     this.#clock = createElapsedClock(host);
-    const { endpoints = endpointsAround() } = options;
+    const { endpoints = endpointsFromEnvironment() } = options;
     const timeoutMs = timeoutIn(options) ?? defaultTimeoutMs;
     this.#timeoutMs = timeoutMs;
     const { signal: ended } = this.#ended;
-    // Each request that waits to be repeated listens to this signal, so there is no limit for listeners.
+    // Every request that is waiting to retry listens to this signal, so remove the listener limit.
     setMaxListeners(0, ended);
     this.#requests = createRequests({
       endpoints: originsOf(endpoints),
@@ -221,18 +241,19 @@ class Client implements Holdfast {
     path: string,
     limits: Pick<ApiRequest, "timeoutMs" | "heldMs" | "signal"> = {},
   ): Promise<ApiResponse> {
-    if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     return this.#requests.request({ method: "GET", path, ...limits }).catch((error: unknown) => {
       throw failureOf(error);
     });
   }
 
-  // ---- the session ---------------------------------------------------------------------------------------------------
+  // ---- the session
+  // ---------------------------------------------------------------------------------------------------
 
-  /** The live session. All callers that ask while it is being opened get the same one. */
+  /** Returns the live session, opening one if necessary. Concurrent callers share the same session. */
   async #live(): Promise<ClientSession> {
     for (;;) {
-      if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+      if (this.#closing !== undefined) throw new ClosedError("the client is closed");
       const opening = this.#session ?? this.#open();
       this.#session = opening;
       const session = await opening;
@@ -262,7 +283,7 @@ class Client implements Holdfast {
     const opening = as === undefined ? ClientSession.open(options) : ClientSession.openNamed(options, as);
     return opening.catch((error: unknown) => {
       this.#session = undefined;
-      throw lossOfName(as, failureOf(error));
+      throw namedHolderLoss(as, failureOf(error));
     });
   }
 
@@ -279,14 +300,14 @@ class Client implements Holdfast {
     try {
       this.#options.onLock?.(event);
     } catch (error) {
-      // The lock must not be lost because a listener throws.
+      // A listener that throws must not cause the lock to be lost.
       process.emitWarning(error instanceof Error ? error : String(error));
     }
   };
 
-  // ---- holding -------------------------------------------------------------------------------------------------------
+  // ---- acquiring and holding -----------------------------------------------------------------------------
 
-  /** `isForWork`: the hold ends with the callback for which it is. */
+  /** `isForWork` is true if the hold is released when its callback ends. */
   async #acquire(
     wanted: RequestedResources,
     options: AnyOptions,
@@ -295,20 +316,21 @@ class Client implements Holdfast {
   ): Promise<Hold> {
     const names = namesIn(wanted);
     for (const name of names.length === 0 ? [""] : names) {
-      const fault = typeof name === "string" ? lockNameFault(name) : "must be a text";
-      if (fault !== undefined) throw new RefusedError({ code: "invalid", detail: `A name ${fault}.` });
+      const problem = typeof name === "string" ? lockNameFault(name) : "must be a string";
+      if (problem !== undefined) throw new RefusedError({ code: "invalid", detail: `The name ${problem}.` });
     }
     const signal = signalIn(options);
     const { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, metadata } = options;
     const beside = options.beside?.claimId;
     const limits = { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside };
-    const told = this.#options.onLock && this.#tell;
-    const request = { wanted, ...limits, metadata, signal, told };
+    const onEvent = this.#options.onLock && this.#tell;
+    const request = { wanted, ...limits, metadata, signal, onEvent };
     const { as } = this.#options;
     if (as !== undefined) {
       const ofWork = isForWork && isOnlyPermits(wanted);
       if (owner !== undefined) owner.hasPermits ||= ofWork;
-      // A wait inside of this work names the same owner, so that it is known to keep these permits.
+      // Waits inside this callback use the same owner, so that the cluster knows that the waiter holds these
+      // permits.
       const around = owner?.hasPermits === true ? owner.id : ownerOf(as);
       const named = { ...request, isOneOfMany: true, isForWork: ofWork, undoing: () => undefined };
       return acquire(this.#context(), {
@@ -344,9 +366,9 @@ class Client implements Holdfast {
       try {
         return await this.#attempt(wanted, options, work);
       } catch (error) {
-        const isRefused = error instanceof NotAcquiredError;
-        if (!isPassing(error) || isRefused || attempt >= attempts || this.#closing !== undefined) throw error;
-        await sleep(againMs * 2 ** Math.min(attempt, 6) * jitter(this.#host), signal, this.#host);
+        const isNotAcquired = error instanceof NotAcquiredError;
+        if (!isPassing(error) || isNotAcquired || attempt >= attempts || this.#closing !== undefined) throw error;
+        await sleep(retryBaseMs * 2 ** Math.min(attempt, 6) * jitter(this.#host), signal, this.#host);
       }
     }
   }
@@ -360,7 +382,8 @@ class Client implements Holdfast {
       result = await this.#owners.run(owner, async () => work(hold));
     } catch (error) {
       const loss = await lossUntilRelease(hold);
-      // An error that the signal caused is reported as the loss. Any other error says more than the loss does.
+      // Report an abort caused by the loss as the loss itself. Any other error is more informative than the
+      // loss.
       throw loss !== undefined && isAbort(error, loss) ? loss : error;
     } finally {
       if (around === undefined) owner.isOver = true;
@@ -370,26 +393,26 @@ class Client implements Holdfast {
     return result;
   }
 
-  async lock(what: string | readonly Thing[], options: LockOptions = {}): Promise<Lock> {
+  async lock(resources: string | readonly Thing[], options: LockOptions = {}): Promise<Lock> {
     checkOptions("lock", options, lockOptions);
-    return this.#acquire(requestedResources(what, options.mode), options, this.#owners.current());
+    return this.#acquire(requestedResources(resources, options.mode), options, this.#owners.current());
   }
 
   async tryLock(
-    what: string | readonly Thing[],
+    resources: string | readonly Thing[],
     options: Omit<LockOptions, "waitMs"> = {},
   ): Promise<Lock | undefined> {
     checkOptions("tryLock", options, lockOptions);
-    return this.#try(requestedResources(what, options.mode), options);
+    return this.#try(requestedResources(resources, options.mode), options);
   }
 
   async withLock<T>(
-    what: string | readonly Thing[],
+    resources: string | readonly Thing[],
     ...rest: [Work<T>] | [LockOptions & WorkOptions, Work<T>]
   ): Promise<T> {
     const [options, work] = workIn("withLock", rest);
     checkOptions("withLock", options, { ...lockOptions, ...workOptions });
-    return this.#with(requestedResources(what, options.mode), options, work);
+    return this.#with(requestedResources(resources, options.mode), options, work);
   }
 
   async once<T>(
@@ -411,9 +434,12 @@ class Client implements Holdfast {
     return once(context, { name, job: jobOf(key), options }, work);
   }
 
-  /** Its session has the default TTL, so that the guard of a job is free soon after this process dies. It shares this client's host. */
+  /**
+   * Returns a client without `as` that shares this client's host. Its session has the default TTL, so that a
+   * job's guard lock is freed soon after this process dies.
+   */
   #unnamedClient(): Client {
-    if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     const { as: _, ttlMs: __, onState: ___, ...options } = this.#options;
     this.#unnamed ??= new Client(this.#host, options, false);
     return this.#unnamed;
@@ -451,8 +477,8 @@ class Client implements Holdfast {
         return expectView<LockView>(await this.#get(path, { signal }));
       },
       change: async (name, since, signal) => {
-        const ask = (path: string, heldMs: number) => this.#get(path, { heldMs, signal });
-        const response = await askForChanges(ask, `name=${encodeURIComponent(name)}`, since);
+        const get = (path: string, heldMs: number) => this.#get(path, { heldMs, signal });
+        const response = await askForChanges(get, `name=${encodeURIComponent(name)}`, since);
         return viewOf<ChangesView>(response)?.revision;
       },
     };
@@ -464,7 +490,7 @@ class Client implements Holdfast {
   ): Promise<T | undefined> {
     const [options, lead] = workIn("elect", rest);
     if (this.#options.as !== undefined)
-      throw new TypeError("elect: all programs of one name would lead: use a client without `as`");
+      throw new TypeError("elect: all processes of a named holder would be leader at the same time: use a client without `as`");
     checkOptions("elect", options, electOptions);
     return elect(this.#elections(), normalizeName(name), options, lead);
   }
@@ -477,44 +503,44 @@ class Client implements Holdfast {
   changes(prefix = "", options: ChangesOptions = {}): AsyncIterable<ChangeView | MissedChanges> {
     checkOptions("changes", options, changesOptions);
     const signal = signalIn(options);
-    const answers = follow({
+    const responses = follow({
       prefix: normalizeName(prefix),
       since: options.since,
       signal,
       ask: (path, heldMs) => this.#get(path, { heldMs, signal }),
       failed: (error) => {
         if (!(error instanceof HoldfastError) || !error.retryable) throw error;
-        warnOnce(`changes goes on asking: ${error.message}`);
+        warnOnce(`changes failed and will keep retrying: ${error.message}`);
       },
       host: this.#host,
     });
-    return eachChange(answers, signal);
+    return eachChange(responses, signal);
   }
 
   async releaseAll(): Promise<void> {
     const { as } = this.#options;
-    if (as === undefined) throw new TypeError("releaseAll: give createHoldfast the option `as`");
-    if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+    if (as === undefined) throw new TypeError("releaseAll: requires the `as` option of createHoldfast");
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     await this.#lastSession?.close();
     const request = this.#requests.request.bind(this.#requests);
-    const { answer, lost } = await closeNamed(request, as).catch((error) => {
+    const { answer: response, lost } = await closeNamed(request, as).catch((error) => {
       throw failureOf(error);
     });
     if (lost !== undefined) throw new LockLostError(lost.what, { reason: lost.reason, certain: true });
-    if (answer.status !== 200 && answer.status !== 404) throw new RefusedError(problemOf(answer));
+    if (response.status !== 200 && response.status !== 404) throw new RefusedError(problemOf(response));
   }
 
   async health(): Promise<Health> {
-    // A session that is over does not count: its locks were told, and the next lock gets a new session.
+    // Ignore an ended session: its locks have been notified, and the next lock opens a new one.
     const session = this.#lastSession?.isOver === false ? this.#lastSession.phase : "none";
     try {
       const { leader } = expectView<ClusterView>(await this.#get("/v1/cluster", { timeoutMs: healthMs }));
-      if (leader === undefined) return { ok: false, session, reason: "no node leads at the moment" };
+      if (leader === undefined) return { ok: false, session, reason: "the cluster has no leader" };
     } catch (error) {
       return { ok: false, session, reason: (error as Error).message };
     }
     if (session === "none" || session === "healthy") return { ok: true, session };
-    return { ok: false, session, reason: `the lease of its locks is in the phase ${session}` };
+    return { ok: false, session, reason: `the session's lease is in the "${session}" phase` };
   }
 
   close(): Promise<void> {
@@ -523,18 +549,19 @@ class Client implements Holdfast {
   }
 
   async #close(): Promise<void> {
-    // A request that is not answered must not keep the process alive.
+    // A request that gets no response must not keep the process alive.
     const end = (): void => {
-      this.#ended.abort(new ClosedError("this client was closed"));
+      this.#ended.abort(new ClosedError("the client is closed"));
       if (this.#ownsHost) this.#host.close?.();
     };
-    // While the session is still being opened, nothing is held. So the opening may be given up, and the cluster need not be told.
-    const stay = this.#host.after(goodbyeMs, end);
+    // A session that is still being opened holds nothing, so opening it can be aborted without notifying the
+    // cluster.
+    const cancelTimer = this.#host.after(closeGraceMs, end);
     const session = await this.#session?.catch(() => undefined);
-    stay();
+    cancelTimer();
     await Promise.all([...this.#retired, session, this.#unnamed].map((one) => one?.close()));
     this.#clock.stop();
-    this.#host.after(goodbyeMs, end, true);
+    this.#host.after(closeGraceMs, end, true);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -543,15 +570,15 @@ class Client implements Holdfast {
 }
 
 /**
- * A program that reads a missing setting may pass `Number(undefined)`. With NaN as a time limit no call would ever end, so it counts as not
- * given.
+ * Returns the configured timeout. NaN, as from `Number(undefined)` for a missing setting, counts as unset,
+ * because no call would ever time out.
  */
 function timeoutIn({ timeoutMs }: HoldfastOptions): number | undefined {
   const given = Number(timeoutMs ?? Number.NaN);
   return Number.isNaN(given) ? undefined : given;
 }
 
-function endpointsAround(): readonly string[] {
+function endpointsFromEnvironment(): readonly string[] {
   const endpoints = listed(process.env["HOLDFAST_ENDPOINTS"] ?? "");
   return endpoints.length === 0 ? localEndpoints : endpoints;
 }
@@ -563,19 +590,19 @@ function listed(text: string): readonly string[] {
 function originsOf(given: string | readonly string[]): readonly string[] {
   const endpoints = typeof given === "string" ? listed(given) : given;
   if (endpoints.length === 0)
-    throw new TypeError("endpoints: name at least one node, as http://10.0.3.7:7400");
+    throw new TypeError("endpoints: at least one node address is required, such as http://10.0.3.7:7400");
   return endpoints.map((endpoint) => {
     try {
       return originOf(endpoint.trim());
     } catch {
-      throw new TypeError(`endpoints: ${endpoint} is no address of a node; one is http://10.0.3.7:7400`);
+      throw new TypeError(`endpoints: ${endpoint} is not a valid node address; expected one like http://10.0.3.7:7400`);
     }
   });
 }
 
 /**
- * Releases the lock, and gives its loss if it was lost before. A release that could not be delivered is no loss, because it is repeated in
- * the background.
+ * Releases the lock, and returns the loss if it had been lost. A failed release is not a loss, because it is
+ * retried in the background.
  */
 function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
   return hold.release().then(
@@ -584,11 +611,14 @@ function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
   );
 }
 
-/** The session of a name stays ended after it has lost a hold, until somebody says that they know. */
-function lossOfName(name: string | undefined, error: Error): Error {
+/**
+ * Converts the error for a named holder's session that ended with lost holds. Such a session cannot be
+ * reopened until the loss is acknowledged.
+ */
+function namedHolderLoss(name: string | undefined, error: Error): Error {
   const { ended } = parseProblem(error instanceof RefusedError ? error.problem : undefined);
   if (name === undefined || ended?.lostHolds !== true) return error;
-  return new LockLostError(`what ${name} had`, { reason: `session-${ended.reason}`, certain: true });
+  return new LockLostError(`what ${name} had`, { reason: `everything held by ${name}`, certain: true });
 }
 
 function isAbort(error: unknown, loss: LockLostError): boolean {

@@ -1,4 +1,6 @@
-/** Both clocks of this machine. Readings of different threads of one process can be compared. */
+/**
+ * Reads this machine's monotonic and wall clocks. Readings are comparable across the threads of one process.
+ */
 import type { ClockSample } from "./elapsed.ts";
 
 export function readHostClocks(): ClockSample {
@@ -6,8 +8,8 @@ export function readHostClocks(): ClockSample {
 }
 
 /**
- * The time between two readings, by the clock that advanced more. Never less than 0. The wall clock is read in whole milliseconds, so up to
- * 1 ms of its difference may be a rounding error.
+ * Returns the time between two readings according to the clock that advanced more, and never less than 0.
+ * Allows for 1 ms of rounding error in the wall clock.
  */
 export function passedMs(from: ClockSample, to: ClockSample): number {
   return Math.max(to.monotonicMs - from.monotonicMs, to.wallMs - from.wallMs - 1, 0);

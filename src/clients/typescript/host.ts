@@ -1,6 +1,6 @@
 /**
- * The machine as the client sees it: two clocks, timers and requests. Tests replace it to control the time. Only `connection.ts` and the
- * renewal thread do not go through this interface.
+ * The client's interface to its machine: clocks, timers and requests. Tests replace it to control time. Only
+ * `connection.ts` and the renewal thread bypass it.
  */
 import { randomBytes } from "node:crypto";
 import type { ClockSample } from "./elapsed.ts";
@@ -10,28 +10,40 @@ import type { HttpAnswer, HttpRequest } from "./http-types.ts";
 
 export interface ClientHost {
   readClocks(): ClockSample;
-  /** Calls `run` after `ms` milliseconds. The returned function cancels the timer. `isIdle`: the timer does not keep the process alive. */
+  /**
+   * Calls `run` after `ms` milliseconds, and returns a function that cancels the timer. If `isIdle` is set,
+   * the timer does not keep the process alive.
+   */
   after(ms: number, run: () => void, isIdle?: boolean): () => void;
   /** Keeps the process alive until the returned function is called. */
   stay?(): () => void;
-  /** One HTTP request and its whole answer, a redirect too. Rejects with an HttpFailure when there is none. */
-  exchange(url: string, asked: HttpRequest): Promise<HttpAnswer>;
-  /** The endpoints in the order in which a client that runs for a long time asks them. Default: as they were given. */
+  /**
+   * Sends one HTTP request and resolves with the complete response, without following redirects. Rejects with
+   * an HttpFailure if there is no response.
+   */
+  exchange(url: string, request: HttpRequest): Promise<HttpAnswer>;
+  /** Returns the order in which a long-lived client tries the endpoints. Default: the given order. */
   inOrder?(endpoints: readonly string[]): readonly string[];
-  /** Returns random bytes as hexadecimal text, for ids. Default: the generator of the machine. */
+  /** Returns hex-encoded random bytes for IDs. Default: the system's secure generator. */
   randomHex?(bytes: number): string;
-  /** Returns a number from 0 to 1, by which clients vary their pauses. Default: `Math.random`. */
+  /** Returns a number between 0 and 1 for retry jitter. Default: `Math.random`. */
   random?(): number;
-  /** True when nodes may hold a request without a time limit, because pings show when the connection is dead. Default: false. */
+  /**
+   * Returns true if nodes may hold a request open indefinitely, because pings detect dead connections.
+   * Default: false.
+   */
   holdsRequests?(): boolean;
-  /** Ends the connections that it keeps, if any. */
+  /** Closes any connections that the host keeps open. */
   close?(): void;
   /**
-   * The authority that signs the nodes' certificates, as PEM text or as the name of its file. Default: HOLDFAST_CA, else the authorities
-   * that Node.js trusts.
+   * The CA that signs the nodes' certificates, as PEM data or a file path. Default: HOLDFAST_CA, or else
+   * Node.js's default CAs.
    */
   readonly ca?: string | undefined;
-  /** The token that is sent with every request. Default: HOLDFAST_TOKEN, else the content of the file that HOLDFAST_TOKEN_FILE names. */
+  /**
+   * The token sent with every request. Default: HOLDFAST_TOKEN, or else the contents of the file at
+   * HOLDFAST_TOKEN_FILE.
+   */
   readonly token?: string | undefined;
 }
 
@@ -39,12 +51,15 @@ export function randomHex(host: ClientHost, bytes: number): string {
   return host.randomHex?.(bytes) ?? randomBytes(bytes).toString("hex");
 }
 
-/** A factor from a half to one for a pause, so that clients do not try again all at the same time. */
+/**
+ * Returns a random factor between 0.5 and 1 for a retry delay, so that clients do not all retry at the same
+ * time.
+ */
 export function jitter(host: ClientHost): number {
   return 0.5 + (host.random?.() ?? Math.random()) / 2;
 }
 
-/** The longest delay of the platform's timers. A longer one would be over at once. */
+/** The maximum delay of the platform's timers. A longer delay would fire immediately. */
 const timerMsMax = 2 ** 31 - 1;
 
 export const machineHost: ClientHost = {
@@ -68,8 +83,8 @@ export const machineHost: ClientHost = {
   exchange,
 };
 
-/** The host of this machine, with an authority for TLS and a token of its own. */
+/** Returns the real machine's host, configured with a CA and a token. */
 export function hostTrusting({ ca, token }: Pick<ClientHost, "ca" | "token">): ClientHost {
   if (ca === undefined && token === undefined) return machineHost;
-  return { ...machineHost, ca, token, exchange: (url, asked) => exchange(url, { ...asked, ca, token }) };
+  return { ...machineHost, ca, token, exchange: (url, request) => exchange(url, { ...request, ca, token }) };
 }

@@ -1,40 +1,40 @@
 /**
- * One HTTP request and its answer. This file has types alone: the compilers of programs read it, and may not have the types of Node.js that
- * `http.ts` needs.
+ * Types for one HTTP request and its response. They are separate from `http.ts` because applications compile
+ * against them and may not have the Node.js types.
  */
 
 export interface HttpRequest {
-  /** Default `GET`. */
+  /** Default: `GET`. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** Receives a function `end`, which gives the request up. */
+  /** The transport sets `ending.end` to a function that aborts the request. */
   readonly ending?: Ending;
   /**
-   * Called when a node holds the request because its claim waits in the queue. From then on the answer has no time limit, because pings
-   * show when the connection is dead.
+   * Called when a node holds the request open because its claim is queued. From then on the request has no
+   * timeout, because pings detect dead connections.
    */
   readonly queued?: () => void;
 }
 
-/** Takes the place of an AbortSignal, which would cost more than the rest of the request. */
+/** A lightweight substitute for an AbortSignal, which would cost more than the rest of the request. */
 export interface Ending {
   end?: () => void;
 }
 
 export interface HttpAnswer {
   readonly status: number;
-  /** The names are in lower case. */
+  /** Header names are lowercase. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly text: string;
-  /** The parsed `text`, if it is already parsed. */
+  /** The parsed body, if the transport has already parsed it. */
   readonly body?: Readonly<Record<string, unknown>>;
 }
 
-/** Why there was no answer. */
+/** The error for a request that got no response. */
 export interface HttpFailure extends Error {
-  /** The platform's code, such as ECONNREFUSED. */
+  /** The system error code, such as ECONNREFUSED. */
   readonly code?: string;
-  /** False: there was no connection yet, so no node received the request. */
+  /** False if no connection had been established, so no node received the request. */
   readonly isSent?: boolean;
 }

@@ -1,4 +1,4 @@
-/** Sends keepalives, and turns their answers into inputs for `lease.ts`. SEMANTICS §2. */
+/** Sends keepalives, and converts their responses into inputs for `lease.ts`. SEMANTICS §2. */
 import type { KeepAliveView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
 import type { LeaseGrant, SessionEnd } from "./lease.ts";
@@ -6,7 +6,7 @@ import type { KeepAliveReply, KeepAliveRequest } from "./lease-keeper.ts";
 import type { Requests } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
 
-/** How `createLeaseKeeper` asks for a renewal of this session. */
+/** Returns the function with which `createLeaseKeeper` renews this session. */
 export function renewalOver(
   requests: Pick<Requests, "request">,
   sessionId: string,
@@ -14,7 +14,7 @@ export function renewalOver(
   return async (request) => {
     const { leftMs, signal, seen } = request;
     try {
-      const answer = await requests.request({
+      const response = await requests.request({
         method: "POST",
         path: keepAlivePath(sessionId),
         body: seen === undefined ? {} : { seen },
@@ -22,11 +22,11 @@ export function renewalOver(
         timeoutMs: leftMs,
         attemptMs: "half",
       });
-      if (answer.status === 404 || answer.status === 410) return { kind: "gone", ...endIn(answer) };
-      // Any other refusal counts as no answer, and the deadline of the lease decides.
-      const grant = answer.status === 200 ? grantIn(answer) : undefined;
+      if (response.status === 404 || response.status === 410) return { kind: "gone", ...endIn(response) };
+      // Any other rejection counts as no response, and the lease's deadline decides.
+      const grant = response.status === 200 ? grantIn(response) : undefined;
       return grant === undefined
-        ? { kind: "unanswered", why: problemOf(answer).detail ?? `a node answered ${answer.status}` }
+        ? { kind: "unanswered", why: problemOf(response).detail ?? `a node responded with status ${response.status}` }
         : { kind: "granted", grant };
     } catch (error) {
       if (signal?.aborted === true) throw error;
@@ -44,11 +44,11 @@ function endIn(response: ApiResponse): SessionEnd {
   return { detail, reason: ended?.reason, note: ended?.note };
 }
 
-/** The lease that a create or keepalive answer grants. Undefined when it grants none. */
+/** Returns the lease granted by a create or keepalive response, or undefined if it grants none. */
 export function grantIn(response: ApiResponse): LeaseGrant | undefined {
   const view = viewOf<Partial<KeepAliveView>>(response) ?? {};
   const { leaseMs, ttlMs, renewAfterMs, revision = 0, ended = [], revokes = [] } = view;
-  // Safety rests on these two, so they are checked.
+  // Safety depends on these two fields, so validate them.
   if (typeof leaseMs !== "number" || typeof renewAfterMs !== "number") return undefined;
   return { leaseMs, ttlMs: ttlMs ?? leaseMs, renewAfterMs, revision, ended, revokes };
 }

@@ -1,7 +1,7 @@
 /**
- * Timers and requests for the state machine of `lease.ts`: renews a session, and checks its deadline when it is due, also while a request is
- * under way, and after each jump of the clock. The caller provides the function that sends a keepalive. All decisions about the lease are in
- * `lease.ts`.
+ * Drives the state machine in `lease.ts` with timers and requests. Renews the session, and checks its
+ * deadline when it is due (even during a request) and after every clock jump. The caller supplies the
+ * function that sends a keepalive. All lease decisions are made in `lease.ts`.
  */
 import { deriveController, Nap, sleep, untilAborted } from "./abort.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
@@ -22,33 +22,42 @@ export type KeepAliveReply =
   | { readonly kind: "granted"; readonly grant: LeaseGrant }
   /** The session has ended, or the cluster does not know it. */
   | ({ readonly kind: "gone" } & SessionEnd)
-  /** There was no answer, or one that decides nothing. */
+  /** There was no response, or an inconclusive one. */
   | { readonly kind: "unanswered"; readonly why?: string };
 
 export interface KeepAliveRequest {
-  /** Milliseconds until the deadline of the lease. An answer after it is of no use. */
+  /** Milliseconds until the lease's deadline, after which a response is useless. */
   readonly leftMs: number;
-  /** The client has stopped acting on all holds that ended up to this revision. */
+  /** The client has stopped using all holds that ended at or before this revision. */
   readonly seen: number | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
 export interface LeaseKeeper {
   readonly clock: ElapsedClock;
-  /** The lease at this instant. Each call checks the deadline. */
+  /** Returns the current lease. Each call checks the deadline. */
   current(): Lease;
-  /** Renews now, and repeats the request until it is answered or the lease is over. Rejects with the reason of an aborted signal. */
+  /**
+   * Renews immediately, retrying until there is a response or the lease ends. Rejects with the signal's
+   * reason if it is aborted.
+   */
   renew(options?: { readonly seen?: number; readonly signal?: AbortSignal | undefined }): Promise<Lease>;
-  /** Renews until the lease is over or the signal is aborted. `observe` is called at every step. Only one call at a time. */
+  /**
+   * Keeps renewing until the lease ends or the signal is aborted, and calls `observe` at every step. Must not
+   * be called concurrently.
+   */
   keep(signal: AbortSignal, observe: (lease: Lease) => void): Promise<Lease>;
 }
 
 export interface LeaseKeeperOptions {
   readonly clock: ElapsedClock;
   readonly grant: LeaseGrant;
-  /** When the request that `grant` answers was sent, by `clock`. If it was repeated, the first send counts. */
+  /**
+   * Send time, on `clock`, of the request that returned `grant`. If the request was retried, the time of the
+   * first send.
+   */
   readonly sentAtMs: number;
-  /** One request. Rejects only with the reason of an aborted signal. */
+  /** Sends one keepalive. Rejects only if the signal is aborted. */
   readonly ask: (request: KeepAliveRequest) => Promise<KeepAliveReply>;
 }
 
@@ -58,14 +67,14 @@ export function createLeaseKeeper(options: LeaseKeeperOptions): LeaseKeeper {
 
 class Keeper implements LeaseKeeper {
   readonly clock: ElapsedClock;
-  readonly #ask: LeaseKeeperOptions["ask"];
+  readonly #send: LeaseKeeperOptions["ask"];
   #lease: Lease;
-  /** The request under way. It never rejects. */
+  /** The in-flight request. Never rejects. */
   #out: Promise<unknown> | undefined;
 
-  constructor({ clock, grant, sentAtMs, ask }: LeaseKeeperOptions) {
+  constructor({ clock, grant, sentAtMs, ask: send }: LeaseKeeperOptions) {
     this.clock = clock;
-    this.#ask = ask;
+    this.#send = send;
     this.#lease = beginLease({ grant, sentAtMs, nowMs: clock.now() });
   }
 
@@ -91,17 +100,17 @@ class Keeper implements LeaseKeeper {
   }
 
   /**
-   * Sends one request at a time. Otherwise the late answer to an old request could be counted from a newer one, and the client would rely
-   * on the lease for longer than the cluster keeps it.
+   * Sends a keepalive, one at a time. Otherwise a late response to an old request could be timed from a newer
+   * one, and the client would rely on the lease for longer than the cluster honors it.
    */
   async #request(seen: number | undefined, signal: AbortSignal | undefined): Promise<Lease> {
     while (this.#out !== undefined) await untilAborted(this.#out, signal);
     const { validUntilMs, nowMs } = this.#step({ kind: "asked", nowMs: this.clock.now() });
     if (isOver(this.#lease)) return this.#lease;
     try {
-      const asking = this.#ask({ leftMs: validUntilMs - nowMs, seen, signal });
-      this.#out = asking.catch(() => undefined);
-      const reply = await asking;
+      const pending = this.#send({ leftMs: validUntilMs - nowMs, seen, signal });
+      this.#out = pending.catch(() => undefined);
+      const reply = await pending;
       const at = { nowMs: this.clock.now() };
       if (reply.kind === "granted") return this.#step({ kind: "answered", grant: reply.grant, ...at });
       return this.#step({ ...reply, ...at });
@@ -115,35 +124,35 @@ class Keeper implements LeaseKeeper {
 
   async keep(signal: AbortSignal, observe: (lease: Lease) => void): Promise<Lease> {
     const { controller, release } = deriveController(signal);
-    const nap = new Nap();
-    let isOut = false;
+    const timer = new Nap();
+    let isInFlight = false;
     let failure: { readonly error: unknown } | undefined;
-    signal.addEventListener("abort", nap.wake);
-    const unwatch = this.clock.watch(nap.wake);
+    signal.addEventListener("abort", timer.wake);
+    const unwatch = this.clock.watch(timer.wake);
     try {
       for (;;) {
         const lease = this.current();
         observe(lease);
         if (signal.aborted || isOver(lease)) return lease;
         if (failure !== undefined) throw failure.error;
-        if (!isOut && isDue(lease)) {
-          isOut = true;
+        if (!isInFlight && isDue(lease)) {
+          isInFlight = true;
           this.#request(undefined, controller.signal)
             .catch((error: unknown) => (failure = { error }))
             .finally(() => {
-              isOut = false;
-              nap.wake();
+              isInFlight = false;
+              timer.wake();
             });
           continue;
         }
         const untilMs = (wakeAtMs(lease) ?? 0) - this.clock.now();
-        await nap.sleep(Math.max(0, untilMs), this.clock.host);
+        await timer.sleep(Math.max(0, untilMs), this.clock.host);
       }
     } finally {
-      signal.removeEventListener("abort", nap.wake);
+      signal.removeEventListener("abort", timer.wake);
       unwatch();
       release();
-      // A request that hangs must not outlive the lease that it renews.
+      // A hung request must not outlive the lease that it renews.
       controller.abort();
     }
   }

@@ -1,85 +1,99 @@
 /**
- * A lease as its client must see it: how long it may be relied on, when to renew it, and which claims the cluster has ended. Pure: times
- * come in as elapsed milliseconds (`elapsed.ts`), and what to do comes out as data. Never reads a clock, never sends. The command line and
- * the client library both use this state machine, so that the rule of belief exists once. SEMANTICS §1 rule 9, §2.
+ * The client's view of a lease: how long it is valid, when to renew it, and which claims the cluster has
+ * ended. Pure: it takes elapsed milliseconds (`elapsed.ts`) and returns data, and never reads a clock or
+ * sends a request. The CLI and the library share this state machine, so that client-side lease validity is
+ * implemented once. SEMANTICS §1 rule 9, §2.
  */
 
 import type { EndedHold, RevokeView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
 
 /**
- * `healthy`: renewed in time. `jeopardy`: a renewal is overdue, and the lease is still valid. `unknown`: the deadline passed without a
- * renewal, and the cluster may or may not have ended the session. `lost`: the cluster says that the session has ended. The last two are
- * final.
+ * The phase of a session's lease. The last two are final.
+ * - `healthy`: renewals are on time.
+ * - `jeopardy`: a renewal is overdue, but the lease is still valid.
+ * - `unknown`: the deadline passed without a renewal, and the cluster may or may not have ended the session.
+ * - `lost`: the cluster reported that the session has ended.
  */
 export type LeasePhase = "healthy" | "jeopardy" | "unknown" | "lost";
 
-/** The lease that a create or keepalive answer grants. */
+/** The lease granted by a create or keepalive response. */
 export interface LeaseGrant {
-  /** The ttl less the margin, in milliseconds. It counts from when the request was sent. */
+  /** The TTL minus the safety margin, measured from when the request was sent. */
   readonly leaseMs: number;
   readonly ttlMs: number;
   readonly renewAfterMs: number;
-  /** The revision of the answer, which `seen` may name. 0 when the answer had none. */
+  /** The response's revision, which can be sent back as `seen`. 0 if the response had none. */
   readonly revision: number;
-  /** All holds that the cluster has ended and that are not acknowledged yet. Each answer repeats them. */
+  /**
+   * Holds that the cluster has ended and the client has not acknowledged yet. Every response repeats them.
+   */
   readonly ended: readonly EndedHold[];
-  /** The holds that operators end soon. Each answer repeats them. Older clusters name none. */
+  /** Holds with a pending revocation. Every response repeats them. Older clusters omit this field. */
   readonly revokes?: readonly RevokeView[];
 }
 
-/** A hold that an operator ends. */
+/** A pending revocation of a hold. */
 export interface Revoke {
   readonly claimId: string;
-  /** From this time on the hold may not be relied on. */
+  /** The hold is invalid from this time on. */
   readonly untilMs: number;
   /** The operator's reason. */
   readonly note: string;
 }
 
-/** A claim that ended otherwise than by its session's own request. */
+/** A claim that ended other than at its own session's request. */
 interface ClaimEnd {
   readonly claimId: string;
   readonly reason: string;
-  /** The revision of the end. A client that names it in `seen` has stopped acting on the claim. */
+  /**
+   * The revision at which the claim ended. Sending it as `seen` confirms that the client has stopped using
+   * the claim.
+   */
   readonly revision: number;
   /**
-   * The deadline of the lease before the first answer that named this end. Hand-back keeps other clients out until then (SEMANTICS §4).
-   * That answer renews the session, but it does not move this time.
+   * The lease's deadline before the first response that reported this end. Hand-back blocks other clients
+   * until then (SEMANTICS §4). That response renews the session, but does not extend this time.
    */
   readonly knownUntilMs: number;
-  /** The reason that an operator gave for it. */
+  /** The operator's reason, if any. */
   readonly note?: string;
-  /** When the first answer that named this end came. */
+  /** When the first response that reported this end arrived. */
   readonly toldAtMs: number;
 }
 
-/** All times are elapsed milliseconds of one clock. */
+/** All times are elapsed milliseconds on the same clock. */
 export interface Lease {
   readonly phase: LeasePhase;
   /**
-   * From this time on, no hold of the session may be relied on. Invariant: it never moves back, and never moves at all once the lease is
-   * over.
+   * All of the session's holds are invalid from this time on. Invariant: it never decreases, and is fixed
+   * once the lease has ended.
    */
   readonly validUntilMs: number;
-  /** If nothing renews the session, the cluster ends it at about this time, so a later release is of no use. */
+  /**
+   * Approximately when the cluster will expire the session if it is not renewed. A release after this time is
+   * pointless.
+   */
   readonly ttlUntilMs: number;
   readonly leaseMs: number;
-  /** When the last answered renewal was first sent. */
+  /** When the last successful renewal was first sent. */
   readonly renewedAtMs: number;
-  /** The next renewal is not sent before this time. */
+  /** The earliest time to send the next renewal. */
   readonly renewAtMs: number;
-  /** When the renewal under way was first sent. Repetitions do not change it. Undefined when the last renewal was answered. */
+  /**
+   * When the pending renewal was first sent; retries do not change it. Undefined if the last renewal
+   * succeeded.
+   */
   readonly attemptSinceMs: number | undefined;
-  /** True while a request of the renewal is under way. */
+  /** True while a renewal request is in flight. */
   readonly isAsking: boolean;
-  /** The newest time of all inputs. An input with an older time is handled as if it had this one. */
+  /** The latest time of any input. An input with an earlier time is treated as having this one. */
   readonly nowMs: number;
   readonly revision: number;
-  /** All ends that the cluster still repeats, and for `endRememberedMs` also those that it no longer repeats. */
+  /** Ends that the cluster still reports, plus those first reported within the last `endRememberedMs`. */
   readonly ended: readonly ClaimEnd[];
   readonly revokes: readonly Revoke[];
-  /** In the phase `lost`, the explanation of the cluster. Before that, why the last renewals failed. */
+  /** In the `lost` phase, the cluster's explanation. Before that, why the latest renewal failed. */
   readonly detail: string | undefined;
   /** The reason and the operator's note, if the cluster gave them. */
   readonly end: Omit<SessionEnd, "detail">;
@@ -87,60 +101,69 @@ export interface Lease {
 
 /** The end of a session, as the cluster reports it. */
 export interface SessionEnd {
-  /** The explanation for people. */
+  /** A human-readable explanation. */
   readonly detail: string;
-  /** `expired`, `closed` or `killed`; undefined when the cluster has forgotten it. */
+  /** `expired`, `closed` or `killed`. Undefined if the cluster no longer remembers the session. */
   readonly reason?: string | undefined;
-  /** The reason that an operator gave for killing it. */
+  /** The operator's reason for killing the session. */
   readonly note?: string | undefined;
 }
 
 export type LeaseInput =
-  /** Time passed. */
+  /** Time has passed. */
   | { readonly kind: "checked"; readonly nowMs: number }
-  /** A keepalive is sent. Only one at a time, because the lease of the next answer counts from it. */
+  /**
+   * A keepalive was sent. Only one may be in flight, because the next response's lease is measured from its
+   * send time.
+   */
   | { readonly kind: "asked"; readonly nowMs: number }
   | { readonly kind: "answered"; readonly nowMs: number; readonly grant: LeaseGrant }
-  /** The request had no answer, or one that decides nothing. */
+  /** The request got no response, or an inconclusive one. */
   | { readonly kind: "unanswered"; readonly nowMs: number; readonly why?: string | undefined }
   /** 404 or 410: the session has ended, or the cluster does not know it. */
   | ({ readonly kind: "gone"; readonly nowMs: number } & SessionEnd);
 
 /** Why a claim can no longer be relied on. */
 export type LeaseOver =
-  /** No renewal succeeded in time. `why`: the reason why the last one failed, if it is known. */
+  /** No renewal succeeded in time. `why` is the reason for the last failure, if known. */
   | { readonly kind: "lapsed"; readonly why?: string }
-  /** The cluster says that the session has ended. */
+  /** The cluster reported that the session has ended. */
   | ({ readonly kind: "session-ended" } & SessionEnd)
-  /** The cluster ended the claim, and the session did not ask for it. */
+  /** The cluster ended the claim without a request from its session. */
   | {
       readonly kind: "claim-ended";
       readonly reason: string;
-      /** The reason that an operator gave for it. */
+      /** The operator's reason, if any. */
       readonly note?: string | undefined;
-      /** True: the client's own clock says so, and the cluster ends it at about the same time. */
+      /**
+       * True if the end was inferred from the client's own clock. The cluster ends the claim at about the
+       * same time.
+       */
       readonly isForeseen?: true;
     };
 
 /** The state of one claim of the session. */
 export type ClaimStatus =
   | { readonly kind: "held"; readonly phase: "healthy" | "jeopardy"; readonly untilMs: number }
-  /** `knownUntilMs`: the deadline that the client knew before it learned of the end. */
+  /** `knownUntilMs` is the deadline that the client had before it learned of the end. */
   | { readonly kind: "over"; readonly over: LeaseOver; readonly knownUntilMs: number };
 
-/** The pause between two requests of one renewal. */
+/** Delay between retries of a renewal. */
 export const retryEveryMs = 200;
 
 /**
- * How long an acknowledged end is remembered. An older answer that says that the claim is held may arrive later, on another connection, and
- * must not be believed. No request waits that long for its answer.
+ * How long an acknowledged end is remembered. A stale response that shows the claim as held may still arrive
+ * on another connection, and must be ignored. No request stays pending this long.
  */
 const endRememberedMs = 300_000;
 
-/** A renewal that is unanswered for this share of the lease puts it in jeopardy. */
+/** The lease enters jeopardy once a renewal has been pending for this fraction of its duration. */
 const jeopardyShare = 1 / 6;
 
-/** The lease after a create (or a first keepalive) that was sent at `sentAtMs` and answered at `nowMs`. */
+/**
+ * Returns the initial lease from a create (or first keepalive) that was sent at `sentAtMs` and completed at
+ * `nowMs`.
+ */
 export function beginLease(start: {
   readonly grant: LeaseGrant;
   readonly sentAtMs: number;
@@ -163,7 +186,7 @@ export function beginLease(start: {
     detail: undefined,
     end: {},
   };
-  return checked(fresh, nowMs);
+  return advanceTo(fresh, nowMs);
 }
 
 function endOf(
@@ -174,7 +197,10 @@ function endOf(
   return { claimId, reason, revision, knownUntilMs, toldAtMs, ...(note !== undefined && { note }) };
 }
 
-/** The time that is left counts from when the request was sent, like a lease. An end that was told before never moves to later. */
+/**
+ * Converts revocations to deadlines, measured from the send time like a lease. A deadline that was already
+ * reported is never extended.
+ */
 function revokesIn(
   { revokes = [] }: LeaseGrant,
   sentAtMs: number,
@@ -186,9 +212,9 @@ function revokesIn(
   });
 }
 
-/** Checks the deadline before it handles the input, so an answer that comes too late changes nothing. */
+/** Applies one input. Checks the deadline first, so a response that arrives too late has no effect. */
 export function stepLease(before: Lease, input: LeaseInput): Lease {
-  const lease = checked(before, input.nowMs);
+  const lease = advanceTo(before, input.nowMs);
   if (isOver(lease)) return lease;
   switch (input.kind) {
     case "checked":
@@ -196,7 +222,7 @@ export function stepLease(before: Lease, input: LeaseInput): Lease {
     case "asked":
       return { ...lease, isAsking: true, attemptSinceMs: lease.attemptSinceMs ?? lease.nowMs };
     case "answered":
-      return answered(lease, input.grant);
+      return renewed(lease, input.grant);
     case "unanswered":
       return {
         ...lease,
@@ -217,28 +243,34 @@ export function isOver({ phase }: Lease): boolean {
   return phase === "unknown" || phase === "lost";
 }
 
-/** True when a keepalive must be sent now. */
+/** Returns true if a keepalive should be sent now. */
 export function isDue(lease: Lease): boolean {
   return !isOver(lease) && !lease.isAsking && lease.nowMs >= lease.renewAtMs;
 }
 
-/** The next time at which a hold may end without a further answer: that of the whole lease, or of one hold that is revoked. */
+/**
+ * Returns the next time at which a hold expires without a further response: the lease's deadline, or that of
+ * a revoked hold.
+ */
 export function nextEndMs({ validUntilMs, revokes, nowMs }: Lease): number {
   const ends = revokes.map(({ untilMs }) => untilMs).filter((untilMs) => untilMs > nowMs);
   return Math.min(validUntilMs, ...ends);
 }
 
-/** When to check the lease again, if nothing happens before. Undefined when it is over. */
+/** Returns when to check the lease next if nothing else happens, or undefined if it has ended. */
 export function wakeAtMs(lease: Lease): number | undefined {
   if (isOver(lease)) return undefined;
   const { attemptSinceMs, phase, isAsking, renewAtMs } = lease;
   const validUntilMs = nextEndMs(lease);
-  const worryAtMs =
-    phase === "healthy" && attemptSinceMs !== undefined ? worryFrom(lease, attemptSinceMs) : validUntilMs;
-  return Math.min(validUntilMs, worryAtMs, isAsking ? validUntilMs : renewAtMs);
+  const jeopardyAtMs =
+    phase === "healthy" && attemptSinceMs !== undefined ? jeopardyFrom(lease, attemptSinceMs) : validUntilMs;
+  return Math.min(validUntilMs, jeopardyAtMs, isAsking ? validUntilMs : renewAtMs);
 }
 
-/** The state of a claim that the cluster has reported as held. Without `claimId`: the state of the session. */
+/**
+ * Returns the status of a claim that the cluster reported as held, or of the session if `claimId` is
+ * undefined.
+ */
 export function standingOf(lease: Lease, claimId: string | undefined): ClaimStatus {
   const end = lease.ended.find((one) => one.claimId === claimId);
   if (end !== undefined) {
@@ -273,33 +305,36 @@ export function standingOf(lease: Lease, claimId: string | undefined): ClaimStat
   }
 }
 
-/** Moves the time forward, never back. A passed deadline ends the lease, and an overdue renewal puts it in jeopardy. */
-function checked(lease: Lease, atMs: number): Lease {
+/**
+ * Advances the time, which never moves backwards. A passed deadline ends the lease, and an overdue renewal
+ * puts it in jeopardy.
+ */
+function advanceTo(lease: Lease, atMs: number): Lease {
   const nowMs = Math.max(lease.nowMs, atMs);
   if (isOver(lease)) return { ...lease, nowMs };
   if (nowMs >= lease.validUntilMs) return { ...lease, nowMs, phase: "unknown", isAsking: false };
   const { attemptSinceMs } = lease;
-  const isOverdue = attemptSinceMs !== undefined && nowMs >= worryFrom(lease, attemptSinceMs);
+  const isOverdue = attemptSinceMs !== undefined && nowMs >= jeopardyFrom(lease, attemptSinceMs);
   return { ...lease, nowMs, phase: isOverdue ? "jeopardy" : lease.phase };
 }
 
-function worryFrom({ leaseMs }: Lease, attemptSinceMs: number): number {
+function jeopardyFrom({ leaseMs }: Lease, attemptSinceMs: number): number {
   return attemptSinceMs + leaseMs * jeopardyShare;
 }
 
-function answered(lease: Lease, grant: LeaseGrant): Lease {
+function renewed(lease: Lease, grant: LeaseGrant): Lease {
   const { attemptSinceMs, nowMs } = lease;
-  // Without a request there is no time from which the lease could count, so the answer renews nothing.
+  // Without a request there is no send time to measure the lease from, so the response renews nothing.
   if (attemptSinceMs === undefined) return lease;
   const repeated = new Set(grant.ended.map(({ claimId }) => claimId));
   const remembered = lease.ended.filter(
     ({ claimId, toldAtMs }) => repeated.has(claimId) || nowMs - toldAtMs < endRememberedMs,
   );
-  const told = grant.ended.filter(({ claimId }) => !lease.ended.some((one) => one.claimId === claimId));
+  const newlyEnded = grant.ended.filter(({ claimId }) => !lease.ended.some((one) => one.claimId === claimId));
   const next: Lease = {
     ...lease,
     phase: "healthy",
-    // The cluster never shortens what it granted before.
+    // The cluster never shortens a lease that it has granted.
     validUntilMs: Math.max(lease.validUntilMs, attemptSinceMs + grant.leaseMs),
     ttlUntilMs: Math.max(lease.ttlUntilMs, nowMs + grant.ttlMs),
     leaseMs: grant.leaseMs,
@@ -309,7 +344,7 @@ function answered(lease: Lease, grant: LeaseGrant): Lease {
     isAsking: false,
     detail: undefined,
     revision: Math.max(lease.revision, grant.revision),
-    ended: [...remembered, ...told.map((end) => endOf(end, lease.validUntilMs, nowMs))],
+    ended: [...remembered, ...newlyEnded.map((end) => endOf(end, lease.validUntilMs, nowMs))],
     revokes: revokesIn(grant, attemptSinceMs, lease.revokes),
   };
   return next;

@@ -1,6 +1,7 @@
 /**
- * Claims of a command. It keeps one request under way while its claim waits: when the command is killed, the cluster sees the connection close
- * and removes the claim from the queue at once. Each answer also names the claims that are in the way.
+ * The CLI's way of waiting for a claim. It keeps one request in flight during the wait, so if the process is
+ * killed, the cluster sees the connection close and dequeues the claim immediately. Each response also lists
+ * the blocking claims.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { WaitingClaimView } from "../../api/types.ts";
@@ -9,63 +10,66 @@ import type { ApiRequest, ApiResponse, Ask } from "./attempt.ts";
 import type { Queueing } from "./queueing.ts";
 import { parseClaim, problemOf } from "./responses.ts";
 
-/** After this time, or after half of its wait, a waiting command asks which claims are in the way. */
+/**
+ * Duration of the first poll, capped at half of the wait, so that the command soon learns which claims block
+ * it.
+ */
 const firstPollMs = 500;
-/** Shorter than the time after which balancers and proxies close an idle connection. */
-const pollMsUsual = 5_000;
+/** Shorter than the idle timeouts of load balancers and proxies. */
+const defaultPollMs = 5_000;
 
 export function longPollQueueing(options: {
   readonly ask: Ask;
   readonly signal: AbortSignal;
   /** Called before a claim with this id is requested. */
   readonly asking: ((claimId: string) => void) | undefined;
-  /** Called at every answer that says that the claim waits. */
+  /** Called for every response that shows the claim as waiting. */
   readonly waiting: (claim: WaitingClaimView) => void;
-  /** Called at every answer, with all that the cluster has said about the claim. */
-  readonly answered: (answer: ApiResponse) => void;
+  /** Called for every response, with everything that the cluster has reported about the claim. */
+  readonly answered: (response: ApiResponse) => void;
 }): Queueing {
-  const { ask, signal, asking, waiting } = options;
+  const { ask: send, signal, asking, waiting } = options;
   let last: ApiResponse | undefined;
-  const answered = (answer: ApiResponse): void => {
-    last = answer;
-    options.answered(answer);
+  const record = (response: ApiResponse): void => {
+    last = response;
+    options.answered(response);
   };
   return {
     async ask(_, { lock, semaphore, ...fields }) {
       asking?.(fields.claimId);
-      // The path names the lock or semaphore, so the body does not.
-      const place =
+      // The path identifies the lock or semaphore, so it is omitted from the body.
+      const route =
         lock !== undefined
           ? `locks/${nameIn(lock)}:acquire`
           : semaphore !== undefined
             ? `semaphores/${nameIn(semaphore)}:acquire`
             : "claims";
       const body = { ...fields, pollMs: 0 };
-      const answer = await ask({ method: "POST", path: `/v1/${place}`, body, signal });
-      answered(last !== undefined && isEndOf(fields.claimId, last) ? withRefusal(last, answer) : answer);
-      return answer;
+      const response = await send({ method: "POST", path: `/v1/${route}`, body, signal });
+      record(last !== undefined && isEndOf(fields.claimId, last) ? withBlockers(last, response) : response);
+      return response;
     },
     async decided(session, claimId, first) {
       let pollMs = Math.min(firstPollMs, (first.waitLeftMs ?? Infinity) / 2);
       for (;;) {
         const path = `/v1/claims/${claimId}?pollMs=${Math.floor(pollMs)}`;
         const poll = { method: "GET", path, sessionId: session.id, heldMs: pollMs, signal } as const;
-        const answer = await untilAborted(ask(poll), session.ended).catch((error: unknown) => {
+        const raw = await untilAborted(send(poll), session.ended).catch((error: unknown) => {
           if (!session.isOver || signal.aborted) throw error;
         });
-        if (answer === undefined) return undefined;
-        answered(answer);
-        const response = parseClaim(answer);
-        if (response.kind !== "waiting") return answer;
+        if (raw === undefined) return undefined;
+        record(raw);
+        const response = parseClaim(raw);
+        if (response.kind !== "waiting") return raw;
         waiting(response.claim);
-        pollMs = pollMsUsual;
+        pollMs = defaultPollMs;
       }
     },
   };
 }
 
-function isEndOf(claimId: string, answer: ApiResponse): boolean {
-  const response = parseClaim(answer);
+function isEndOf(claimId: string, raw: ApiResponse): boolean {
+  const response = parseClaim(raw);
   return response.kind === "ended" && response.claim.claimId === claimId;
 }
 
@@ -74,32 +78,32 @@ function nameIn(field: unknown): string {
 }
 
 /**
- * `before` says that the claim has ended, and `answer` is the refusal of the same request. Returns `before`, with the claims that were in
- * the way if `answer` names them.
+ * Adds the blocking claims from `rejection` to `before`, if it lists any. `before` reports that the claim has
+ * ended, and `rejection` is the response to a retry of the same request.
  */
-function withRefusal(before: ApiResponse, answer: ApiResponse): ApiResponse {
-  if (answer.status !== 423 && problemOf(answer).code !== "superseded") return before;
-  const body = { ...answer.body, ...before.body };
+function withBlockers(before: ApiResponse, rejection: ApiResponse): ApiResponse {
+  if (rejection.status !== 423 && problemOf(rejection).code !== "superseded") return before;
+  const body = { ...rejection.body, ...before.body };
   return { status: before.status, text: JSON.stringify(body), body };
 }
 
-/** The claim as it is now, by one request. Any answer is accepted. */
+/** Fetches the claim's current state with one request. Returns the response regardless of its status. */
 export function getClaim(
-  ask: Ask,
+  send: Ask,
   claimId: string,
   limits: Pick<ApiRequest, "timeoutMs" | "signal">,
 ): Promise<ApiResponse> {
-  return ask({ method: "GET", path: `/v1/claims/${claimId}?pollMs=0`, ...limits });
+  return send({ method: "GET", path: `/v1/claims/${claimId}?pollMs=0`, ...limits });
 }
 
-/** Releases a hold, or cancels a wait, by one request. Any answer is accepted. */
+/** Releases a hold or cancels a wait with one request. Returns the response regardless of its status. */
 export function endClaim(
-  ask: Ask,
+  send: Ask,
   sessionId: string,
   claimId: string,
   timeoutMs?: number,
   signal?: AbortSignal,
 ): Promise<ApiResponse> {
   const limit = timeoutMs === undefined ? undefined : { timeoutMs };
-  return ask({ method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limit, signal });
+  return send({ method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limit, signal });
 }

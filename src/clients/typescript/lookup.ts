@@ -1,36 +1,36 @@
 /**
- * Finds the addresses of nodes by their names. That takes 5 s for each DNS server that is down, which is longer than a client waits for one
- * answer. So a search goes on when its request was given up, and the next request to that host uses what it finds.
+ * Resolves node host names. Each unreachable DNS server adds 5 s, which exceeds the timeout of one attempt.
+ * So a lookup continues after its request is aborted, and the next request to that host uses the result.
  */
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";
 import { performance } from "node:perf_hooks";
 
-type Found = Parameters<Parameters<LookupFunction>[2]>;
+type LookupResult = Parameters<Parameters<LookupFunction>[2]>;
 
 const slowMs = 1_000;
-/** Until then the client has come back to this node, after it asked the others. */
-const keptMs = 30_000;
+/** Slow results are cached long enough for the retry loop to return to this node. */
+const cacheMs = 30_000;
 
-const searches = new Map<string, Promise<Found>>();
+const lookups = new Map<string, Promise<LookupResult>>();
 
-/** As `dns.lookup`. Only what took long to find is remembered. */
+/** Like `dns.lookup`, but shares in-flight lookups and caches slow results. */
 export const lookup: LookupFunction = (host, options, done) => {
   const key = JSON.stringify([host, options]);
-  const search = searches.get(key) ?? find(key, host, options);
-  void search.then((found) => done(...found));
+  const pending = lookups.get(key) ?? find(key, host, options);
+  void pending.then((result) => done(...result));
 };
 
-function find(key: string, host: string, options: Parameters<LookupFunction>[1]): Promise<Found> {
+function find(key: string, host: string, options: Parameters<LookupFunction>[1]): Promise<LookupResult> {
   const beganMs = performance.now();
-  const search = new Promise<Found>((resolve) => {
-    dns.lookup(host, options, (...found) => {
-      const forget = (): boolean => searches.delete(key);
-      if (found[0] === null && performance.now() - beganMs > slowMs) setTimeout(forget, keptMs).unref();
+  const pending = new Promise<LookupResult>((resolve) => {
+    dns.lookup(host, options, (...result) => {
+      const forget = (): boolean => lookups.delete(key);
+      if (result[0] === null && performance.now() - beganMs > slowMs) setTimeout(forget, cacheMs).unref();
       else forget();
-      resolve(found);
+      resolve(result);
     });
   });
-  searches.set(key, search);
-  return search;
+  lookups.set(key, pending);
+  return pending;
 }

@@ -1,23 +1,24 @@
 import { createHash } from "node:crypto";
 
-/** Longer names are cut, with a hash at their end. */
+/** Longer names are truncated and end in a hash. */
 const lengthMax = 200;
 const hashLength = 32;
 
 /**
- * Turns any text, such as a customer's id, a path or an address, into one segment of a lock's name. Different texts give different names,
- * and a simple id stays as it is. Example: `withLock(`customer/${nameOf(id)}`, …)`
+ * Encodes any string, such as a customer ID, a path or an address, as one segment of a lock name. Different
+ * strings give different names, and simple IDs are unchanged. Example:
+ * `` withLock(`customer/${nameOf(id)}`, …) ``
  */
 export function nameOf(text: string): string {
   const bytes = new TextEncoder().encode(text);
   let name = "";
   for (const byte of bytes) {
     const letter = String.fromCharCode(byte);
-    // A segment may not be "." or "..", and a name may not begin with "_".
+    // A segment must not be "." or "..", and a name must not start with "_".
     const isPlain = /[A-Za-z0-9@-]/.test(letter) || (name !== "" && /[._]/.test(letter));
     name += isPlain ? letter : `~${byte.toString(16).toUpperCase().padStart(2, "0")}`;
   }
-  // No other text gives this name.
+  // No other string encodes to "~".
   if (name === "") return "~";
   if (name.length <= lengthMax) return name;
   const hash = createHash("sha256").update(bytes).digest("hex").slice(0, hashLength);

@@ -1,4 +1,4 @@
-/** The session that belongs to a name (SEMANTICS §9). Every program that says the name finds the same one. */
+/** The session of a named holder (SEMANTICS §9). All processes that use the same name share it. */
 import { createHash } from "node:crypto";
 import type { SessionView } from "../../api/types.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
@@ -10,27 +10,33 @@ export function namedSessionId(name: string): string {
   return `${namedPrefix}${createHash("sha256").update(name, "utf8").digest("hex").slice(0, 40)}`;
 }
 
-const textMax = 128;
+const lengthMax = 128;
 
-/** The `owner` that the programs of a name send. A cluster before version 7 of its rules knows by it that they are one holder. */
+/**
+ * Returns the `owner` that a named holder's processes send. Before lock machine version 7, this is how the
+ * cluster recognizes them as one holder.
+ */
 export function ownerOf(name: string): string {
-  return name.length <= textMax ? name : namedSessionId(name);
+  return name.length <= lengthMax ? name : namedSessionId(name);
 }
 
-/** A long name is shown without its middle. */
+/** Returns the named holder's label, eliding the middle of a long name. */
 export function labelOf(name: string): string {
   const letters = [...name];
-  return letters.length <= textMax ? name : [...letters.slice(0, 40), "…", ...letters.slice(-80)].join("");
+  return letters.length <= lengthMax ? name : [...letters.slice(0, 40), "…", ...letters.slice(-80)].join("");
 }
 
 export interface ClosedName {
-  /** Status 200, or 404 if the name had nothing, or a refusal. */
+  /** Status 200, 404 if the named holder has no session, or a rejection. */
   readonly answer: ApiResponse;
-  /** What the name had lost before, and why. This call acknowledges it. */
+  /** What the named holder had already lost, and why. Closing the session acknowledges the loss. */
   readonly lost: { readonly what: string; readonly reason: string } | undefined;
 }
 
-/** Gives back everything that the name has at the moment. A late copy of these requests ends nothing that the name gets afterwards. */
+/**
+ * Releases everything that the named holder currently holds. A delayed duplicate of these requests cannot
+ * release anything acquired later.
+ */
 export async function closeNamed(
   request: (sent: ApiRequest) => Promise<ApiResponse>,
   name: string,
@@ -41,16 +47,16 @@ export async function closeNamed(
   const live = viewOf<SessionView>(found);
   const { createdAt } = over ?? live ?? {};
   if (createdAt === undefined) return { answer: found, lost: undefined };
-  const answer = await request({ method: "DELETE", path, body: { createdAt } });
+  const response = await request({ method: "DELETE", path, body: { createdAt } });
   if (over !== undefined) {
-    if (over.lostHolds !== true) return { answer, lost: undefined };
-    return { answer, lost: { what: `what ${name} had`, reason: `session-${over.reason}` } };
+    if (over.lostHolds !== true) return { answer: response, lost: undefined };
+    return { answer: response, lost: { what: `everything held by ${name}`, reason: `session-${over.reason}` } };
   }
   const { ended = [] } = live ?? {};
   const [first] = ended;
-  if (first === undefined) return { answer, lost: undefined };
+  if (first === undefined) return { answer: response, lost: undefined };
   return {
-    answer,
+    answer: response,
     lost: { what: ended.flatMap(({ names = [] }) => names).join(", "), reason: first.reason },
   };
 }

@@ -1,4 +1,4 @@
-/** Writes the notes of locks. SEMANTICS §4. */
+/** Writes lock notes. SEMANTICS §4. */
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
 import { isInvalidField, problemOf } from "./responses.ts";
 
@@ -6,38 +6,45 @@ export interface NoteRequest {
   readonly sessionId: string;
   readonly claimId: string;
   readonly note: string;
-  /** Needed for a claim of several. */
+  /** Required for a multi-resource claim. */
   readonly lock?: string | undefined;
-  /** The newest revision of the claim that the caller knows. */
+  /** The latest revision of the claim known to the caller. */
   readonly seen: number;
-  /** As in `POST /v1/claims/{id}:note`. A cluster that does not support these two yet gets the write without them. */
+  /**
+   * See `POST /v1/claims/{id}:note`. If the cluster does not support `once` and `replaces`, the write is
+   * retried without them.
+   */
   readonly once?: boolean | undefined;
   readonly replaces?: string | undefined;
 }
 
 /**
- * The answer has the claim with its note, or says why nothing was written. `seen` keeps a late copy of the request from undoing a later
- * write. If the claim has changed otherwise, this writes again with its new revision.
+ * Writes a note, and returns a response with the updated claim or the reason why nothing was written. `seen`
+ * prevents a delayed duplicate from overwriting a later write. If the claim has changed for another reason,
+ * retries with its new revision.
  */
 export async function writeNote(
-  request: (asked: ApiRequest) => Promise<ApiResponse>,
+  request: (apiRequest: ApiRequest) => Promise<ApiResponse>,
   { claimId, ...body }: NoteRequest,
 ): Promise<ApiResponse> {
   const path = `/v1/claims/${claimId}:note`;
   for (let { seen } = body; ; ) {
-    const answer = await request({ method: "POST", path, body: { ...body, seen } });
-    const problem = problemOf(answer);
-    // A node of an older release lists what it knows in place of `:note`.
-    if (answer.status === 404 && problem.verbs !== undefined) return olderLeader(answer, "knows no notes");
+    const response = await request({ method: "POST", path, body: { ...body, seen } });
+    const problem = problemOf(response);
+    // An older node responds with 404 and a list of the verbs that it supports.
+    if (response.status === 404 && problem.verbs !== undefined) return olderLeader(response, "does not support notes");
     const { once, replaces, ...plain } = body;
-    if ((once ?? replaces) !== undefined && isUnsupported(answer))
+    if ((once ?? replaces) !== undefined && isUnsupported(response))
       return writeNote(request, { ...plain, claimId, seen });
-    if (problem.code !== "note-conflict" || problem.claim === undefined) return answer;
+    if (problem.code !== "note-conflict" || problem.claim === undefined) return response;
     seen = problem.claim.revision;
   }
 }
 
-/** True if the leader, or another member, has a release that does not know the verb or the newer fields of a request about a note. */
+/**
+ * Returns true if the leader or another member runs a release that does not support this note request's verb
+ * or fields.
+ */
 export function isUnsupported(response: ApiResponse): boolean {
   const problem = problemOf(response);
   return (
@@ -48,9 +55,9 @@ export function isUnsupported(response: ApiResponse): boolean {
   );
 }
 
-/** The refusal of a node that is too old for the request, in the words of newer nodes. */
-export function olderLeader(answer: ApiResponse, why: string): ApiResponse {
-  const detail = `Nothing was done: the node that leads has an older release of Holdfast, which ${why}.`;
-  const body = { ...answer.body, code: "config-conflict", reason: "version", detail, errors: undefined };
+/** Converts an older node's rejection into the `config-conflict` error that newer nodes return. */
+export function olderLeader(response: ApiResponse, why: string): ApiResponse {
+  const detail = `Nothing was changed: the leader runs an older release of Holdfast, which ${why}.`;
+  const body = { ...response.body, code: "config-conflict", reason: "version", detail, errors: undefined };
   return { status: 409, body, text: JSON.stringify(body) };
 }

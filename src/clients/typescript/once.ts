@@ -1,4 +1,6 @@
-/** `once` of the library: runs work under a lock unless it has succeeded before. `jobs.ts` has the protocol. */
+/**
+ * The library's `once`: runs work under a lock unless it has already succeeded. The protocol is in `jobs.ts`.
+ */
 import { guardNameOf } from "../../api/names.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import { RefusedError } from "./errors.ts";
@@ -7,14 +9,14 @@ import type { Job } from "./jobs.ts";
 import { omitUndefined } from "./omit-undefined.ts";
 import type { LockOptions, Work, WorkOptions } from "./options.ts";
 
-/** A key such as a date, or a number that only rises, such as that of a build. */
+/** Identifies a job: either a key such as a date, or an increasing number such as a build number. */
 export type OnceKey = string | { readonly newer: number };
 
 export type OnceOptions = Omit<LockOptions, "mode"> & WorkOptions;
 
 export type OnceResult<T> =
   | { readonly ran: true; readonly result: T }
-  /** `note`: the lock's note, which is the last key or the highest number that has succeeded. */
+  /** `note` is the lock's note: the last key, or the highest number, that succeeded. */
   | { readonly ran: false; readonly note: string };
 
 type WithLock<L> = <T>(name: string, options: OnceOptions, work: (lock: L) => Promise<T>) => Promise<T>;
@@ -22,7 +24,10 @@ type WithLock<L> = <T>(name: string, options: OnceOptions, work: (lock: L) => Pr
 export interface OnceContext {
   readonly clock: ElapsedClock;
   readonly withLock: WithLock<Hold>;
-  /** Set for a named holder, whose clients share their holds: acquires a lock in a session of this client alone. */
+  /**
+   * Set for a named holder, whose clients share their holds. Acquires a lock in a session private to this
+   * client.
+   */
   readonly withGuard: WithLock<Lock> | undefined;
 }
 
@@ -54,11 +59,11 @@ export function once<T>(
 async function runJob<T>(hold: Hold, job: Job, work: Work<T>): Promise<OnceResult<T>> {
   const check = await hold.checkJob(job);
   if (check.kind === "not-a-number") {
-    const detail = `The note of ${hold.name} is ${JSON.stringify(check.note)}, not a number. Remove it with lock.write("").`;
+    const detail = `The note of ${hold.name} is ${JSON.stringify(check.note)}, which is not a number. Remove it with lock.write("").`;
     throw new RefusedError({ code: "invalid", detail });
   }
   if (check.kind !== "due") return { ran: false, note: check.note };
-  // The check may have taken longer than the lease.
+  // The lease may have expired during the check.
   hold.assertHeld();
   const result = await work(hold);
   await hold.recordJob(job);

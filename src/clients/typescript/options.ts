@@ -1,6 +1,6 @@
 /**
- * The options of the library's calls, and the checks of the arguments. Without these checks, a program without types would not notice a
- * misspelt option, because the default would apply.
+ * The library's option types, and runtime checks of its arguments. Without the checks, untyped code would
+ * silently get the default for a misspelled option.
  */
 import type { BlockerView } from "../../api/types.ts";
 import type { LockLostError } from "./errors.ts";
@@ -9,158 +9,187 @@ import type { LeasePhase } from "./lease.ts";
 
 export interface HoldfastOptions {
   /**
-   * Addresses at which nodes serve clients, such as `http://10.0.3.7:7400`: an array, or one text with commas between them. One address is
-   * enough, because the client learns the others. Default: the environment variable HOLDFAST_ENDPOINTS, as for the command line, else the
-   * ports 7400 to 7402 of this machine, where `npm start` has its nodes.
+   * The nodes' client addresses, such as `http://10.0.3.7:7400`, as an array or a comma-separated string. One
+   * address is enough, because the client discovers the others. Default: the HOLDFAST_ENDPOINTS environment
+   * variable, as for the CLI, or else local ports 7400 to 7402, which `npm start` uses.
    */
   readonly endpoints?: string | readonly string[] | undefined;
   /**
-   * The certificate of the authority that signs the nodes' certificates, for https: the cluster's `ca.crt`, as PEM text or as the name of
-   * the file. Default: the environment variable HOLDFAST_CA, else the authorities that Node.js trusts.
+   * The CA certificate for verifying nodes over https: the cluster's `ca.crt`, as PEM data or a file path.
+   * Default: the HOLDFAST_CA environment variable, or else Node.js's default CAs.
    */
   readonly ca?: string | undefined;
   /**
-   * The token that the client sends with each request. Default: the environment variable HOLDFAST_TOKEN, else the content of the file that
-   * HOLDFAST_TOKEN_FILE names.
+   * The access token sent with each request. Default: the HOLDFAST_TOKEN environment variable, or else the
+   * contents of the file at HOLDFAST_TOKEN_FILE.
    */
   readonly token?: string | undefined;
   /**
-   * A name to which the locks of this client belong, such as the id of a pipeline. All programs that say the same name are one holder, on
-   * any machine: what one of them has, all have. The locks stay with the name until `releaseAll`, or until nobody has used them for `ttlMs`.
+   * Holds locks as a named holder, such as a pipeline ID. All processes that use the same name, on any
+   * machine, count as one holder and share its locks. The locks are held until `releaseAll` is called, or
+   * until no process has used the name for `ttlMs`.
    */
   readonly as?: string | undefined;
-  /** How long the cluster keeps the locks of a client from which it hears nothing. Default: the setting of the cluster, 15 s. */
+  /**
+   * The session TTL: how long the cluster keeps this client's locks without a renewal. Default: the cluster's
+   * setting, normally 15 s.
+   */
   readonly ttlMs?: number | undefined;
-  /** How long a lock is granted to nobody after its holder vanished. Default: the setting of the cluster, 5 s. */
+  /**
+   * The lock-delay: how long a lock stays unavailable after its holder is lost. Default: the cluster's
+   * setting, normally 5 s.
+   */
   readonly lockDelayMs?: number | undefined;
-  /** A name for this client, shown to clients that wait for its locks. Default: the user and the machine, as `deploy@web3`. */
+  /**
+   * A name for this client, shown to clients that wait for its locks. Default: the user and host name, such
+   * as `deploy@web3`.
+   */
   readonly label?: string | undefined;
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   /**
-   * How long a call tries to reach the cluster before it fails. Waiting for a lock does not count. Default 10 s, or about 2 s if no node
-   * listens. A time that is given here is used up, so a program may start before its cluster.
+   * How long a call keeps trying to reach the cluster, excluding time spent waiting for a lock. Default: 10
+   * s, or about 2 s if no node is listening. An explicit value is always used in full, so an application can
+   * start before its cluster.
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long a separate thread renews the locks while the main loop is blocked, for example by a calculation or a breakpoint. After this
-   * time the locks are lost, because a program that hangs must not keep them. 0: there is no such thread, and a block that is longer than
-   * the lease loses the locks. Default 60 s.
+   * How long a worker thread keeps renewing the locks while the event loop is blocked, for example by a long
+   * computation or a breakpoint. After that the locks are lost, because a hung process must not keep them. 0
+   * disables the thread, so that any stall longer than the lease loses the locks. Default: 60 s.
    */
   readonly maxStallMs?: number | undefined;
-  /** Called when the phase of the session's lease changes. Use it for warnings or metrics. */
+  /** Called when the session's lease changes phase. Useful for warnings and metrics. */
   readonly onState?: ((state: LeasePhase) => void) | undefined;
-  /** Called when a call of this client waits for a lock or permits, gets them or loses them. Use it for metrics. */
+  /** Called when this client starts waiting for, acquires or loses a lock or permits. Useful for metrics. */
   readonly onLock?: ((event: LockEvent) => void) | undefined;
 }
 
 export type LockEvent =
-  /** The claim waits in the queue. `blockedBy` lists the claims that are in the way. */
+  /** The claim has been queued. `blockedBy` lists the claims that block it. */
   | { readonly kind: "waiting"; readonly name: string; readonly blockedBy: readonly BlockerView[] }
   | { readonly kind: "granted"; readonly name: string; readonly fence: number; readonly waitedMs: number }
   | { readonly kind: "lost"; readonly name: string; readonly error: LockLostError };
 
 export interface LockOptions {
-  /** `shared`: several shared holds are possible at the same time, but no exclusive one beside them. Default `exclusive`. */
+  /** Any number of `shared` holds can coexist, but not with an `exclusive` one. Default: `exclusive`. */
   readonly mode?: "exclusive" | "shared" | undefined;
-  /** How long to wait in the queue. Default: without limit. */
+  /** Maximum time to wait in the queue. Default: unlimited. */
   readonly waitMs?: number | undefined;
-  /** The cluster ends the hold this long after the grant, even if the client still renews its session. */
+  /**
+   * Maximum hold time. The cluster ends the hold this long after the grant, even if the client is still
+   * renewing its session.
+   */
   readonly maxHoldMs?: number | undefined;
   /**
-   * For at least this long after the grant, the lock is not granted again, even if it is released earlier. So a job that every machine
-   * starts at nearly the same time runs only once.
+   * Minimum time after the grant before the lock can be granted again, even if it is released earlier. Use it
+   * so that a job that starts on every machine at about the same time runs only once.
    */
   readonly minHoldMs?: number | undefined;
+/** Overrides the client's `lockDelayMs` for this hold. */
   readonly lockDelayMs?: number | undefined;
   /**
-   * Of all calls that wait for the same with the same text here, in whatever program, only the newest goes on. It takes the place of the one
-   * before it, which rejects with a NotAcquiredError of the reason `superseded`. For deploys: the newest version is enough.
+   * A key for coalescing waiters. Of all calls that wait for the same resource with the same key, in any
+   * process, only the newest keeps waiting. It takes the queue position of the previous one, which rejects
+   * with a NotAcquiredError whose reason is `superseded`. Useful for deploys, where only the newest version
+   * matters.
    */
   readonly latest?: string | undefined;
-  /** How new the call is, as the number of a build. Of two calls with the same `latest`, the higher number stays, whoever asked last. */
+  /**
+   * Orders calls with the same `latest` key, for example by build number. The higher number keeps waiting,
+   * regardless of arrival order.
+   */
   readonly latestNumber?: number | undefined;
   /**
-   * A lock that this client holds. The locks that the client shares already are then joined at once, past the queue. For programs that hold
-   * one thing of a folder and ask for another: those who wait for the whole folder wait for this client.
+   * A lock that this client already holds. Locks that the client already holds in shared mode are then
+   * granted immediately, bypassing the queue. Use it when holding one item in a hierarchy and acquiring
+   * another: waiters for the whole parent are waiting for this client, so queuing behind them would deadlock.
    */
   readonly beside?: Pick<Lock, "claimId"> | undefined;
-  /** Shown to clients that wait for this lock. */
+  /** Key-value pairs shown to clients that wait for this lock. */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
-  /** Aborting it ends the wait. */
+  /** Aborting this signal cancels the wait. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options of `withLock` and `withPermits`, which run a callback. */
+/** Options for `withLock` and `withPermits`, which run a callback. */
 export interface WorkOptions {
   /**
-   * How many times the callback may run in all. It runs again when the lock was lost or the cluster could not be reached. So set more than
-   * 1 only for work that may be done twice. Default 1.
+   * Maximum number of times to run the callback. It is retried if the lock is lost or the cluster is
+   * unreachable, so use more than 1 only for work that is safe to repeat. Default: 1.
    */
   readonly attempts?: number | undefined;
 }
 
 export interface PermitOptions extends Omit<LockOptions, "mode"> {
-  /** How many permits to get. They are granted together or not at all. Default 1. */
+  /** The number of permits to acquire, all or nothing. Default: 1. */
   readonly permits?: number | undefined;
   /**
-   * How many permits the semaphore has in all. If it does not exist yet, it is created with this capacity. If it has another capacity, the
-   * call is refused.
+   * The semaphore's total number of permits. The semaphore is created with this capacity if it does not
+   * exist. The call is rejected if it exists with a different capacity.
    */
   readonly capacity?: number | undefined;
-  /** True: the lock says which permits it has, as `slots`. For at most 64 of them. */
+  /**
+   * If true, the permits are numbered, and the numbers are returned in `Lock.slots`. Limited to 64 permits.
+   */
   readonly slots?: boolean | undefined;
 }
 
 export interface ElectOptions extends Pick<LockOptions, "lockDelayMs" | "metadata" | "signal"> {
-  /** A text that `observe` shows for this leader, such as the address at which it is reached. */
+  /** A string that `observe` reports for this leader, such as its address. */
   readonly value?: string | undefined;
 }
 
-/** The time for which an instance leads, from its election until it stops or loses the lock. */
+/** One instance's term as leader, from its election until it stops or loses the lock. */
 export interface Term extends Pick<Lock, "name" | "fence" | "sequencer" | "note"> {
-  /** As that of a lock: the next leader gets the text as its `note`. */
-  write(text: string): Promise<void>;
-  /** Aborted when this instance no longer leads, and also when the signal that was given to `elect` is aborted. */
+  /** Writes the note that the next leader receives as `note`. See `Lock.write`. */
+  write(message: string): Promise<void>;
+  /** Aborted when this instance loses leadership, or when the signal passed to `elect` is aborted. */
   readonly signal: AbortSignal;
-  /** Throws LockLostError when this instance no longer leads. Call it before each step that cannot be undone. */
+  /** Throws LockLostError if this instance is no longer the leader. Call it before each irreversible step. */
   assertLeading(): void;
 }
 
 export interface ObserveOptions {
   readonly signal?: AbortSignal | undefined;
-  /** How often to ask the cluster who leads, at most. It is asked when the lock has changed. Default 1 s. */
+  /**
+   * Minimum interval between queries for the leader, which are triggered by changes to the lock. Default: 1
+   * s.
+   */
   readonly everyMs?: number | undefined;
 }
 
 export interface ChangesOptions {
-  /** The `revision` of the last change that the program knows: it gets those after it. 0: all that the cluster remembers. Default: from now. */
+  /**
+   * Yields only the changes after this `revision`. Use 0 for all changes that the cluster retains. Default:
+   * the current revision.
+   */
   readonly since?: number | undefined;
-  /** Aborting it ends the loop. */
+  /** Aborting this signal ends the iteration. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface Leader {
-  /** The `value` that the leader gave to `elect`. */
+  /** The `value` that the leader passed to `elect`. */
   readonly value: string | undefined;
   readonly label: string;
   readonly fence: number;
 }
 
-/** The callback of a `with…` call. It runs while the lock is held. */
+/** The callback of `withLock` or `withPermits`, which runs while the lock is held. */
 export type Work<T> = (lock: Lock) => Promise<T> | T;
 
 export interface LockRequestOptions extends Pick<LockOptions, "mode" | "signal"> {
-  /** If the lock is not free at once, the callback gets `null`, and the call does not wait. */
+  /** If true, does not wait: the callback receives `null` if the lock is not immediately available. */
   readonly ifAvailable?: boolean | undefined;
 }
 
-/** A result of `typeof`. Each option may also be `undefined`. */
+/** A result of `typeof`. Any option may also be `undefined`. */
 type Kind = "string" | "number" | "boolean" | "object" | "function";
 
-/** The options of one call, each with its allowed types. */
-type Known<Options> = Readonly<Record<keyof Options, readonly Kind[]>>;
+/** Maps each option of a call to its allowed types. */
+type OptionTypes<Options> = Readonly<Record<keyof Options, readonly Kind[]>>;
 
-export const clientOptions: Known<HoldfastOptions> = {
+export const clientOptions: OptionTypes<HoldfastOptions> = {
   endpoints: ["string", "object"],
   ca: ["string"],
   token: ["string"],
@@ -175,7 +204,7 @@ export const clientOptions: Known<HoldfastOptions> = {
   onLock: ["function"],
 };
 
-export const lockOptions: Known<LockOptions> = {
+export const lockOptions: OptionTypes<LockOptions> = {
   mode: ["string"],
   waitMs: ["number"],
   maxHoldMs: ["number"],
@@ -188,47 +217,50 @@ export const lockOptions: Known<LockOptions> = {
   signal: ["object"],
 };
 
-export const workOptions: Known<WorkOptions> = { attempts: ["number"] };
+export const workOptions: OptionTypes<WorkOptions> = { attempts: ["number"] };
 
-export const electOptions: Known<ElectOptions> = {
+export const electOptions: OptionTypes<ElectOptions> = {
   value: ["string"],
   lockDelayMs: ["number"],
   metadata: ["object"],
   signal: ["object"],
 };
 
-export const observeOptions: Known<ObserveOptions> = { signal: ["object"], everyMs: ["number"] };
+export const observeOptions: OptionTypes<ObserveOptions> = { signal: ["object"], everyMs: ["number"] };
 
-export const changesOptions: Known<ChangesOptions> = { since: ["number"], signal: ["object"] };
+export const changesOptions: OptionTypes<ChangesOptions> = { since: ["number"], signal: ["object"] };
 
 const { mode: _mode, ...common } = lockOptions;
-export const permitOptions: Known<PermitOptions> = {
+export const permitOptions: OptionTypes<PermitOptions> = {
   permits: ["number"],
   capacity: ["number"],
   slots: ["boolean"],
   ...common,
 };
 
-export const requestOptions: Known<LockRequestOptions & LockOptions & { readonly steal?: false }> = {
+export const requestOptions: OptionTypes<LockRequestOptions & LockOptions & { readonly steal?: false }> = {
   ...lockOptions,
   ifAvailable: ["boolean"],
   steal: ["boolean"],
 };
 
-/** `null` means no signal, as with `fetch`. Throws TypeError for anything else that is no AbortSignal, before a request is sent. */
+/**
+ * Returns the `signal` option. `null` means no signal, as in `fetch`. Throws TypeError for any other value
+ * that is not an AbortSignal, before a request is sent.
+ */
 export function signalIn({ signal }: Pick<LockOptions, "signal">): AbortSignal | undefined {
   if (signal === undefined || signal === null) return undefined;
   if (typeof signal.addEventListener === "function") return signal;
-  throw new TypeError("signal must be an AbortSignal: of a controller give its `signal`");
+  throw new TypeError("signal must be an AbortSignal: for an AbortController, pass its `signal` property");
 }
 
-/** Warnings that were already given, so that a call in a loop warns once. */
+/** Warnings already emitted, so that a call in a loop warns only once. */
 const warned = new Set<string>();
 const warnedMax = 100;
 
 /**
- * Warns of unknown options and wrong types, and names the options that exist. It never throws, so that a program that worked so far still
- * works.
+ * Warns about unknown options and wrong types, and lists the valid options. Never throws, so that existing
+ * applications keep working.
  */
 export function checkOptions(
   call: string,
@@ -237,27 +269,30 @@ export function checkOptions(
 ): void {
   const names = (): string => Object.keys(known).join(", ");
   if (typeof options !== "object")
-    return warnOnce(`${call}: ${shown(options)} stands where an object with ${names()} may`);
+    return warnOnce(`${call}: expected an options object (${names()}), but got ${formatValue(options)}`);
   for (const [name, value] of Object.entries(options ?? {})) {
     if (value === undefined || value === null) continue;
     const kinds = Object.hasOwn(known, name) ? known[name] : undefined;
-    if (kinds === undefined) warnOnce(`${call} has no option ${name}; it has ${names()}`);
+    if (kinds === undefined) warnOnce(`${call}: unknown option ${name}; valid options: ${names()}`);
     else if (Number.isNaN(value) || !kinds.includes(typeof value as Kind))
-      warnOnce(`${call}: ${name} is ${shown(value)}, and should be of the type ${kinds.join(" or ")}`);
+      warnOnce(`${call}: ${name} must be of type ${kinds.join(" or ")}, but got ${formatValue(value)}`);
   }
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   return typeof value === "string" ? JSON.stringify(value) : String(value);
 }
 
-export function warnOnce(text: string): void {
-  if (warned.has(text) || warned.size === warnedMax) return;
-  warned.add(text);
-  process.emitWarning(text, "HoldfastWarning");
+export function warnOnce(message: string): void {
+  if (warned.has(message) || warned.size === warnedMax) return;
+  warned.add(message);
+  process.emitWarning(message, "HoldfastWarning");
 }
 
-/** The arguments of `call(work)` or `call(options, work)`. Throws TypeError before anything is requested. */
+/**
+ * Splits the arguments of `call(work)` or `call(options, work)`. Throws TypeError, before any request is
+ * sent, if `work` is not a function.
+ */
 export function workIn<Options extends object, W>(
   call: string,
   rest: readonly [W] | readonly [Options, W],

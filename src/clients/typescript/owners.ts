@@ -1,7 +1,7 @@
 /**
- * Owners inside one client: the callback of a `with…` call and everything that runs in it is one owner, and any other call is an owner of
- * its own. An owner makes one request after another. So the client notices when a request would wait for a lock that the owner itself
- * holds. SEMANTICS §3 (`owner`).
+ * Tracks owners within one client. The callback of `withLock` or `withPermits`, including everything that it
+ * calls, is one owner; any other call is its own owner. An owner's requests run sequentially, so the client
+ * can detect a request that would wait for a lock that the same owner holds. SEMANTICS §3 (`owner`).
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { untilAborted } from "./abort.ts";
@@ -9,24 +9,30 @@ import type { Hold } from "./hold.ts";
 
 export interface Owner {
   readonly id: string;
-  /** Settles when all requests so far are decided, and the cluster knows of those that were given up. */
+  /**
+   * Settles once all requests so far have been decided, and the aborted ones have been cancelled in the
+   * cluster.
+   */
   tail: Promise<unknown>;
-  /** Everything that it was granted. Some of these holds may be over. */
+  /** All holds granted to this owner, some of which may have ended. */
   readonly holds: Set<Pick<Hold, "names" | "state">>;
-  /** True when it has taken permits that are its own although the client has a name (`as`). */
+  /** True if the owner has acquired permits for itself, although the client is a named holder (`as`). */
   hasPermits: boolean;
-  /** True when its callback has ended. Code that the callback left running then no longer belongs to this owner. */
+  /**
+   * True once the owner's callback has ended. Code that the callback left running no longer belongs to this
+   * owner.
+   */
   isOver: boolean;
 }
 
 /**
- * The current owner of each client. All clients share this one: before Node.js 24, every AsyncLocalStorage that was ever used adds to the cost
- * of every promise in the process.
+ * The current owner for each client. All clients share one AsyncLocalStorage, because before Node.js 24 every
+ * instance ever used slows down every promise in the process.
  */
 const storage = new AsyncLocalStorage<ReadonlyMap<Owners, Owner>>();
 
 export class Owners {
-  /** The owner of the callback that this code runs in. */
+  /** Returns the owner of the enclosing callback, if any. */
   current(): Owner | undefined {
     const owner = storage.getStore()?.get(this);
     return owner?.isOver === true ? undefined : owner;
@@ -43,15 +49,16 @@ export class Owners {
   }
 
   run<T>(owner: Owner, work: () => Promise<T>): Promise<T> {
-    // Without the filter, a chain of callbacks that each start a new client would keep all earlier ones alive.
+    // Drop finished owners, or a chain of callbacks that each create a new client would keep all earlier
+    // clients alive.
     const outer = [...(storage.getStore() ?? [])].filter(([, other]) => !other.isOver);
     return storage.run(new Map(outer).set(this, owner), work);
   }
 }
 
 /**
- * The first of these names that the owner holds, in any mode. The cluster would let an owner with a shared hold wait for an exclusive one. Then the
- * owner would wait for itself.
+ * Returns the first of these names that the owner holds in any mode. The cluster would let an owner with a
+ * shared hold wait for an exclusive one, which is a self-deadlock.
  */
 export function heldAlready({ holds }: Owner, names: readonly string[]): string | undefined {
   for (const hold of holds) {
@@ -65,23 +72,27 @@ export function heldAlready({ holds }: Owner, names: readonly string[]): string 
   return undefined;
 }
 
-/** Receives the work that goes on in the background after a call has given up. */
+/** Registers cleanup that continues in the background after a call has been aborted. */
 export type Undoing = (work: Promise<unknown>) => void;
 
-/** Runs `ask` when all earlier requests of this owner are decided. It never runs if the signal is aborted before. */
+/**
+ * Runs `send` after all earlier requests of this owner have been decided. Skips it if the signal is aborted
+ * first.
+ */
 export function inTurn<T>(
   owner: Owner | undefined,
   signal: AbortSignal | undefined,
-  ask: (undoing: Undoing) => Promise<T>,
+  send: (undoing: Undoing) => Promise<T>,
 ): Promise<T> {
   const undone: Promise<unknown>[] = [];
   const undoing: Undoing = (work) => void undone.push(work);
-  if (owner === undefined) return ask(undoing);
+  if (owner === undefined) return send(undoing);
   const before = owner.tail;
-  const asked = untilAborted(before, signal).then(() => ask(undoing));
-  // If this request gives up, later ones still wait for those before it. The result is dropped, so that the chain keeps no memory.
-  owner.tail = Promise.allSettled([before, asked])
+  const result = untilAborted(before, signal).then(() => send(undoing));
+  // Later requests must still wait for earlier ones if this one is aborted. Drop the result, so that the
+  // chain retains no memory.
+  owner.tail = Promise.allSettled([before, result])
     .then(() => Promise.allSettled(undone))
     .then(() => undefined);
-  return asked;
+  return result;
 }

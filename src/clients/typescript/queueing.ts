@@ -1,4 +1,4 @@
-/** How a claim waits in its queue. `long-poll.ts` has the variant of the command line. */
+/** How the library waits for a queued claim. The CLI's variant is in `long-poll.ts`. */
 import type { WaitingClaimView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
 import { type ClaimFields, wasHeld } from "./claims.ts";
@@ -6,17 +6,23 @@ import { HoldfastError } from "./errors.ts";
 import type { RawResponse } from "./responses.ts";
 import type { ClientSession } from "./session.ts";
 
-/** How a claim is sent, and how its wait in the queue is followed. Both calls give undefined when the session ends first. */
+/**
+ * A strategy for sending a claim and waiting for its decision. Both methods resolve with undefined if the
+ * session ends first.
+ */
 export interface Queueing {
-  /** The first response. Status 202 means that the claim waits. `queued` is called when it waits, and the response comes when that is over. */
+  /**
+   * Sends the claim and returns the first response; 202 means that it is waiting. `queued` is called if the
+   * claim is queued and the response is deferred until the wait ends.
+   */
   ask(session: ClientSession, fields: ClaimFields, queued?: () => void): Promise<RawResponse | undefined>;
-  /** The response that ends the wait of a claim. `first` is the claim as the first response had it. */
+  /** Waits for the response that ends the claim's wait. `first` is the claim from the first response. */
   decided(session: ClientSession, claimId: string, first: WaitingClaimView): Promise<RawResponse | undefined>;
 }
 
 /**
- * Keeps the claim for as long as its session lives, with or without a connection. When a queued claim gets no response, it asks again until
- * the lease is over.
+ * Keeps the claim queued for as long as its session lives, even across disconnects. If a queued claim gets no
+ * response, retries until the lease ends.
  */
 export const patientQueueing: Queueing = {
   async ask(session, fields, queued) {
@@ -27,7 +33,7 @@ export const patientQueueing: Queueing = {
       } catch (error) {
         isQueued ||= wasHeld(error);
         if (!isQueued || !(error instanceof HoldfastError)) throw error;
-        await sleep(againAfterMs, undefined, session.clock.host);
+        await sleep(retryMs, undefined, session.clock.host);
       }
     }
   },
@@ -39,12 +45,12 @@ export const patientQueueing: Queueing = {
         if (response?.status !== 202) return response;
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
-        await sleep(againAfterMs, undefined, session.clock.host);
+        await sleep(retryMs, undefined, session.clock.host);
       }
     }
   },
 };
 
-/** Shorter than the time after which proxies close an idle connection. */
+/** Shorter than the idle timeouts of proxies. */
 const pollMs = 25_000;
-const againAfterMs = 200;
+const retryMs = 200;

@@ -1,6 +1,7 @@
 /**
- * The thread that renews the sessions of a program while its main loop is busy, and counts their leases (see `thread-keeper.ts`). It stops
- * renewing when the main loop has sent no sign of life for too long, because a program that hangs must lose its locks.
+ * The worker thread that renews a process's sessions and tracks their leases, even while the main thread is
+ * busy (see `thread-keeper.ts`). It stops renewing if the main thread has sent no heartbeat for too long,
+ * because a hung process must lose its locks.
  */
 import { parentPort } from "node:worker_threads";
 import { createConnectedHost } from "./connection.ts";
@@ -16,14 +17,17 @@ import type { LeaseReport, Renewal, RenewalTask } from "./thread-keeper.ts";
 const clock = createElapsedClock();
 let aliveAtMs = clock.now();
 
-/** While the main loop is blocked, its clock stands still. So it gets the time of this thread as often as the clocks are read. */
+/**
+ * The main thread cannot sample its clock while it is blocked, so this thread reports its own time at the
+ * sampling interval.
+ */
 const reports = new Set<() => void>();
 const reportEveryMs = 500;
 setInterval(() => {
   if (clock.now() - aliveAtMs > 2 * reportEveryMs) for (const report of reports) report();
 }, reportEveryMs);
 
-/** Sessions that began with the same endpoints share what they learn about the addresses of nodes. */
+/** Sessions with the same initial endpoints share their discovered node addresses. */
 const known = new Map<string, Requests>();
 
 function requestsTo({ endpoints, grant, trust }: RenewalTask): Requests {
@@ -43,7 +47,7 @@ function requestsTo({ endpoints, grant, trust }: RenewalTask): Requests {
 function renew(task: RenewalTask): void {
   const { port, sessionId, grant, sentAt, maxStallMs } = task;
   const requests = requestsTo(task);
-  const ask = renewalOver(requests, sessionId);
+  const send = renewalOver(requests, sessionId);
   const ended = new AbortController();
   let renewals = 0;
 
@@ -52,12 +56,12 @@ function renew(task: RenewalTask): void {
     grant,
     sentAtMs: clock.now() - passedMs(sentAt, readHostClocks()),
     ask: (request) =>
-      clock.now() - aliveAtMs > maxStallMs ? Promise.resolve({ kind: "unanswered" }) : ask(request),
+      clock.now() - aliveAtMs > maxStallMs ? Promise.resolve({ kind: "unanswered" }) : send(request),
   });
 
   /**
-   * Reads the clocks before the lease. The main loop counts on from this reading, so its time is never behind that of the thread, and it
-   * never ends a lease too late.
+   * Reads the clocks before the lease. The main thread extrapolates from this reading, so its time never lags
+   * behind this thread's and it never ends a lease too late.
    */
   const report = (): void => {
     const at = readHostClocks();
@@ -77,13 +81,13 @@ function renew(task: RenewalTask): void {
   });
   reports.add(report);
   void requests.learnMembers().then(report);
-  let told: Lease | undefined;
-  const reportNews = (lease: Lease): void => {
-    if (lease.phase === told?.phase && lease.renewedAtMs === told.renewedAtMs) return;
-    told = lease;
+  let reported: Lease | undefined;
+  const reportIfChanged = (lease: Lease): void => {
+    if (lease.phase === reported?.phase && lease.renewedAtMs === reported.renewedAtMs) return;
+    reported = lease;
     report();
   };
-  void keeper.keep(ended.signal, reportNews).then(report);
+  void keeper.keep(ended.signal, reportIfChanged).then(report);
 }
 
 parentPort?.on("message", (message: typeof alive | RenewalTask) => {

@@ -1,4 +1,7 @@
-/** Where the next attempt of one request goes: to the leader that a redirect names, or to the next endpoint in turn. */
+/**
+ * Chooses the node for a request's next attempt: the leader named by a redirect, or the next endpoint in
+ * rotation.
+ */
 import type { Attempt, AttemptFailure } from "./attempt.ts";
 
 const redirectsMax = 5;
@@ -7,9 +10,9 @@ export class RequestRoute {
   /** The node of the current attempt. */
   origin: string;
   readonly asked = new Set<string>();
-  /** The last node that was asked in its turn, and not because another one named it as the leader. */
+  /** The last node chosen by rotation rather than by a redirect. */
   #turn: string;
-  /** The nodes that have redirected the request since then, in order. */
+  /** The nodes that have redirected the request since the last rotation, in order. */
   #redirectedBy: string[] = [];
 
   constructor(origin: string) {
@@ -17,8 +20,8 @@ export class RequestRoute {
     this.#turn = origin;
   }
 
-  /** Follows a redirect and returns undefined, or returns why the attempt has failed. */
-  follow(result: Exclude<Attempt, { readonly kind: "answer" }>): AttemptFailure | undefined {
+  /** Follows a redirect and returns undefined, or returns the reason why the attempt failed. */
+  follow(result: Exclude<Attempt, { readonly kind: "response" }>): AttemptFailure | undefined {
     const { origin } = this;
     const via = this.#redirectedBy.at(-1);
     const isRedirect = result.kind === "redirect";
@@ -32,19 +35,22 @@ export class RequestRoute {
     const failure = isDowngrade
       ? downgrade(origin, result.origin)
       : isRedirect
-        ? circle(origin)
+        ? redirectLoop(origin)
         : result.trouble;
     return via === undefined || failure.isUnsent !== true ? failure : unreachedLeader(failure, via, origin);
   }
 
-  /** Moves to the next endpoint, so that each request tries all of them. Skips the one that was tried last, if there are several. */
+  /**
+   * Moves to the next endpoint, so that a request tries all of them. Skips the one just tried, if there are
+   * others.
+   */
   rotate(endpoints: readonly string[]): void {
     const first = endpoints.indexOf(this.#turn) + 1;
     const following = [...endpoints.slice(first), ...endpoints.slice(0, first)];
     this.#moveTo(following.find((each) => each !== this.origin) ?? this.origin);
   }
 
-  /** False if all endpoints have been asked. */
+  /** Moves to an endpoint that has not been tried yet. Returns false if there is none. */
   moveToUnasked(endpoints: readonly string[]): boolean {
     const other = endpoints.find((each) => !this.asked.has(each));
     if (other !== undefined) this.#moveTo(other);
@@ -57,24 +63,24 @@ export class RequestRoute {
   }
 }
 
-function unreachedLeader(trouble: AttemptFailure, via: string, origin: string): AttemptFailure {
-  return { ...trouble, via, text: `${via} names ${origin} as the leader, and there: ${trouble.text}` };
+function unreachedLeader(failure: AttemptFailure, via: string, origin: string): AttemptFailure {
+  return { ...failure, via, text: `${via} redirected to the leader at ${origin}, which failed: ${failure.text}` };
 }
 
-/** A client that followed such a redirect would send its ids in plain text. */
+/** Returns true for a redirect from https to http, which would expose the client's IDs in cleartext. */
 function isLessSecure(to: string, from: string): boolean {
   return from.startsWith("https:") && !to.startsWith("https:");
 }
 
 function downgrade(from: string, to: string): AttemptFailure {
-  const text = `${from} names ${to} as the leader, which speaks no TLS: nothing was sent there`;
+  const text = `${from} redirected to the leader at ${to}, which does not use TLS: the redirect was not followed`;
   return { kind: "stranger", text, code: undefined, retryAfterMs: undefined, isUnsent: true };
 }
 
-function circle(origin: string): AttemptFailure {
+function redirectLoop(origin: string): AttemptFailure {
   return {
     kind: "answered",
-    text: `${origin} and others redirect in a circle`,
+    text: `redirect loop between ${origin} and other nodes`,
     code: "no-leader",
     retryAfterMs: undefined,
   };

@@ -1,7 +1,7 @@
 /**
- * Requests to a cluster, for the library and the command line. Finds the leader, goes on to the next node when one fails, and repeats
- * requests. A repeated request has no second effect, because every request carries its own ids. Returns every answer that decides
- * something, and throws only when no node gave one in time.
+ * Sends requests to a cluster, for the library and the CLI. Finds the leader, fails over to the next node,
+ * and retries. Retries are idempotent, because every request carries its own IDs. Returns any definitive
+ * response, and throws only if no node gave one in time.
  */
 import { nodeUrl } from "../../api/endpoints.ts";
 import type { ClusterView } from "../../api/types.ts";
@@ -20,50 +20,64 @@ import { RequestRoute } from "./request-route.ts";
 import { viewOf } from "./responses.ts";
 
 export interface Requests {
-  /** The endpoints that were given, and those that were learned. */
+  /** The configured endpoints, plus those discovered from the cluster. */
   readonly endpoints: readonly string[];
-  /** Rejects with NoAnswer, or with the reason of an aborted signal. */
+  /** Rejects with NoResponse, or with the signal's reason if it is aborted. */
   request(request: ApiRequest): Promise<ApiResponse>;
   /**
-   * Asks the cluster for its members, so that there are more nodes to try. From then on, an answered request repeats this when
-   * `learnEveryMs` has passed. A failure changes nothing.
+   * Fetches the cluster's members to discover more endpoints. From then on, a successful request triggers a
+   * refresh once `learnEveryMs` has passed. Failures are ignored.
    */
   learnMembers(): Promise<void>;
-  /** Rejects with NoAnswer when the given endpoints are of different clusters. Asks them once. */
+  /**
+   * Rejects with NoResponse if the configured endpoints belong to different clusters. The check runs only
+   * once.
+   */
   checkCluster(): Promise<void>;
-  /** Replaces the learned endpoints by those that others have learned. The endpoints that were given at the start stay. */
+  /**
+   * Replaces the discovered endpoints with a list discovered elsewhere. The configured endpoints are kept.
+   */
   adopt(endpoints: readonly string[]): void;
 }
 
 export interface RequestsOptions {
-  /** Origins, at least one. */
+  /** Node origins. Must not be empty. */
   readonly endpoints: readonly string[];
-  /** The time limit of one request with all its attempts. The time for which the server may hold the request is added. */
+  /**
+   * Timeout for one request, including all attempts. The time for which the server may hold the request open
+   * is added to it.
+   */
   readonly timeoutMs: number;
-  /** True: a request uses all of its time also while nothing listens at any endpoint, because the nodes may start soon. Default: false. */
+  /**
+   * If true, a request uses its full timeout even if no endpoint is listening, because the nodes may start
+   * soon. Default: false.
+   */
   readonly isPatient?: boolean;
-  /** A request gives up after this many rounds in which all endpoints refused the connection. Default 7, which take about two seconds. */
+  /**
+   * A request fails after this many rounds in which every endpoint refused the connection. Default: 7, or
+   * about two seconds.
+   */
   readonly refusedRounds?: number;
-  /** The time limit of one attempt. Default 5000. */
+  /** Timeout of one attempt. Default: 5,000. */
   readonly attemptMs?: number;
   /**
-   * The shortest time between two requests for the list of members. The first one follows the first answer. Default: one minute, but only
-   * after the first call of `learnMembers`.
+   * Minimum interval between member discoveries, the first of which follows the first response. By default
+   * the interval is one minute, and discovery starts only after `learnMembers` is called.
    */
   readonly learnEveryMs?: number;
-  /** Aborting it ends all requests under way, which reject with its reason. */
+  /** Aborting this signal rejects all in-flight requests with its reason. */
   readonly ended?: AbortSignal;
-  /** Default: this machine. */
+  /** Default: the real machine. */
   readonly host?: ClientHost;
 }
 
 const defaultAttemptMs = 5000;
-/** With `attemptMs: "half"`, an attempt may take at least this time. */
+/** Minimum attempt timeout with `attemptMs: "half"`. */
 const halfMsMin = 250;
 const defaultRefusedRounds = 7;
 const learnMsMax = 2000;
-const askForCluster = { method: "GET", path: "/v1/cluster" } as const;
-/** For clients that run for a long time. */
+const getCluster = { method: "GET", path: "/v1/cluster" } as const;
+/** Member discovery interval for long-lived clients. */
 export const learnEveryMs = 60_000;
 const pauseMsMin = 50;
 const pauseMsMax = 1000;
@@ -76,16 +90,19 @@ class RotatingRequests implements Requests {
   readonly #options: RequestsOptions;
   readonly #host: ClientHost;
   #endpoints: readonly string[];
-  /** When to ask for the members again, by the monotonic clock. */
+  /** Monotonic time of the next member discovery. */
   #learnAgainMs: number;
-  /** True when a node has given an answer. */
+  /** True once any node has responded. */
   #hasAnswered = false;
   #check: Promise<void> | undefined;
-  /** The newest term with a leader of which a node has told. NaN, which no term exceeds, before the first answer. */
+  /**
+   * The latest term in which a node reported a leader. NaN until the first report, so that no term compares
+   * as greater.
+   */
   #term = Number.NaN;
   #doubts = 0;
   #asking: Promise<void> | undefined;
-  /** The node that gave the last answer. This is usually the leader. */
+  /** The node that gave the last response, which is usually the leader. */
   #origin: string;
 
   constructor(options: RequestsOptions) {
@@ -108,11 +125,11 @@ class RotatingRequests implements Requests {
 
   async request(request: ApiRequest): Promise<ApiResponse> {
     const { signal = this.#options.ended } = request;
-    const askedMs = this.#nowMs();
+    const startedMs = this.#nowMs();
     const time = new RequestTime(request, this.#options);
     const route = new RequestRoute(this.#origin);
     const failures = new RequestFailures();
-    /** A response that was not enough for the caller, kept in case no other node has a better one. */
+    /** A response that failed `isEnough`, kept in case no other node has a better one. */
     let fallback: ApiResponse | undefined;
     for (;;) {
       signal?.throwIfAborted();
@@ -122,15 +139,15 @@ class RotatingRequests implements Requests {
       const sentMs = this.#nowMs();
       const limits = this.#limitsOf(origin, limitMs);
       const result = await attempt(this.#host, origin, request, limits);
-      // An attempt exceeds its limit only when this process was busy, and that time does not count.
+      // An attempt overruns its timeout only if this process was busy, and that time is not counted.
       time.spend(Math.min(this.#nowMs() - sentMs, limitMs));
       if (limits.wasHeld) {
         failures.wasHeld = true;
         time.restart();
       }
-      if (result.kind === "answer") {
+      if (result.kind === "response") {
         if (request.isEnough?.(result.answer) !== false || !route.moveToUnasked(this.#endpoints)) {
-          this.#noteAnswer(origin, askedMs);
+          this.#noteAnswer(origin, startedMs);
           return result.answer;
         }
         fallback = result.answer;
@@ -142,7 +159,7 @@ class RotatingRequests implements Requests {
         continue;
       }
       const pauseMs = this.#pauseMs(failures.count, failure);
-      failures.add(origin, failure, { isCutShort, hasAnswered: this.#hasAnswered });
+      failures.add(origin, failure, { isCutShort, hasResponded: this.#hasAnswered });
       const isHopeless = failures.areAllHopeless(this.#endpoints);
       if (isHopeless || this.#isNobodyThere(failures) || pauseMs >= time.leftMs) {
         if (fallback !== undefined) return fallback;
@@ -165,32 +182,33 @@ class RotatingRequests implements Requests {
     return limits;
   }
 
-  #noteAnswer(origin: string, askedMs: number): void {
+  #noteAnswer(origin: string, startedMs: number): void {
     this.#origin = origin;
     this.#hasAnswered = true;
-    // Members come and go while a client lives.
-    if (askedMs >= this.#learnAgainMs) void this.learnMembers();
+    // Membership can change during a client's lifetime.
+    if (startedMs >= this.#learnAgainMs) void this.learnMembers();
   }
 
   #isNobodyThere({ isAnyReached, count }: RequestFailures): boolean {
-    const { refusedRounds = defaultRefusedRounds, isPatient = false } = this.#options;
-    return !isAnyReached && !isPatient && count >= refusedRounds * this.#endpoints.length;
+    const { refusedRounds = defaultRefusedRounds, isPatient: usesFullTimeout = false } = this.#options;
+    return !isAnyReached && !usesFullTimeout && count >= refusedRounds * this.#endpoints.length;
   }
 
   /**
-   * Tries all nodes without a pause, and then waits, longer after each round. The pause is random, so that clients do not retry all at the
-   * same time.
+   * Returns the delay before the next attempt: none within a round of all nodes, and exponential backoff with
+   * jitter between rounds.
    */
-  #pauseMs(failures: number, trouble: AttemptFailure): number {
-    if (trouble.retryAfterMs !== undefined) return Math.min(trouble.retryAfterMs, 2 * pauseMsMax);
+  #pauseMs(failures: number, failure: AttemptFailure): number {
+    if (failure.retryAfterMs !== undefined) return Math.min(failure.retryAfterMs, 2 * pauseMsMax);
     const round = Math.floor(failures / this.#endpoints.length);
     if ((failures + 1) % this.#endpoints.length !== 0) return 0;
     return Math.min(pauseMsMin * 2 ** round, pauseMsMax) * jitter(this.#host);
   }
 
   /**
-   * Asks another node whether there was an election since a request was sent. The leader before it may hang, and would then answer nothing
-   * for long. An answer that is only slow is lost at most once by this. One question serves all requests under way.
+   * Checks with another node whether there has been an election since the request was sent, in which case the
+   * old leader may be hung. This abandons a merely slow response at most once. One query serves all in-flight
+   * requests.
    */
   async #isPassed(origin: string, sentInTerm: number): Promise<boolean> {
     this.#asking ??= this.#askForTerm(origin).finally(() => {
@@ -205,8 +223,8 @@ class RotatingRequests implements Requests {
     const other = others[this.#doubts++ % others.length];
     if (other === undefined) return;
     const limits = { timeoutMs: learnMsMax, held: () => undefined };
-    const result = await attempt(this.#host, other, askForCluster, limits);
-    if (result.kind === "answer") this.#noteTerm(viewOf(result.answer));
+    const result = await attempt(this.#host, other, getCluster, limits);
+    if (result.kind === "response") this.#noteTerm(viewOf(result.answer));
   }
 
   #noteTerm({ term, leader }: Partial<ClusterView> = {}): void {
@@ -217,26 +235,26 @@ class RotatingRequests implements Requests {
   async learnMembers(): Promise<void> {
     this.#learnAgainMs = this.#nowMs() + (this.#options.learnEveryMs ?? learnEveryMs);
     try {
-      const cluster = viewOf<ClusterView>(await this.request({ ...askForCluster, timeoutMs: learnMsMax }));
+      const cluster = viewOf<ClusterView>(await this.request({ ...getCluster, timeoutMs: learnMsMax }));
       this.#noteTerm(cluster);
       const members = cluster?.members ?? [];
       const learned = members.flatMap(({ http }) => (typeof http === "string" ? [originOf(http)] : []));
       this.adopt(learned);
     } catch {
-      // The endpoints that are known stay.
+      // Keep the known endpoints.
     }
   }
 
   checkCluster(): Promise<void> {
-    this.#check ??= findOtherCluster(this.#host, this.#options.endpoints).then((trouble) => {
-      if (trouble !== undefined)
-        throw new NoAnswer(trouble, this.#options.endpoints, { isInDoubt: false, wasHeld: false });
+    this.#check ??= findOtherCluster(this.#host, this.#options.endpoints).then((failure) => {
+      if (failure !== undefined)
+        throw new NoAnswer(failure, this.#options.endpoints, { isInDoubt: false, wasHeld: false });
     });
     return this.#check;
   }
 
   adopt(endpoints: readonly string[]): void {
-    // If all given endpoints begin with https, the client never goes to a node without it.
+    // If all configured endpoints use https, never adopt an http endpoint.
     const { endpoints: given } = this.#options;
     const isPlain = given.some((origin) => origin.startsWith("http:"));
     const learned = endpoints.filter((origin) => isPlain || origin.startsWith("https:"));
@@ -245,7 +263,7 @@ class RotatingRequests implements Requests {
   }
 }
 
-/** The time that is left for one request with all its attempts. */
+/** The remaining time budget of one request, across all attempts. */
 class RequestTime {
   leftMs: number;
   readonly #totalMs: number;
@@ -272,15 +290,15 @@ class RequestTime {
     this.leftMs -= ms;
   }
 
-  /** After a node has held the request in a queue, there must be time to find another node. */
+  /** Resets the budget after a node has held the request in a queue, so that there is time to fail over. */
   restart(): void {
     this.leftMs = this.#totalMs;
   }
 }
 
-/** Throws TypeError for a text that is no address of a node. */
+/** Returns the origin of a node address. Throws TypeError if the address is invalid. */
 export function originOf(address: string): string {
   const url = nodeUrl(address);
   if (url !== undefined) return url.origin;
-  throw new TypeError(`${address} is no address of a node`);
+  throw new TypeError(`${address} is not a valid node address`);
 }

@@ -1,53 +1,59 @@
-/** The locks and permits that one claim asks for. */
+/** The locks and permits that one claim requests. */
 import { oneForm } from "../../api/names.ts";
 
+/** A lock to acquire as part of an atomic multi-lock acquisition. */
 export interface LockThing {
   readonly lock: string;
   readonly mode?: "exclusive" | "shared" | undefined;
 }
 
+/** Semaphore permits to acquire as part of an atomic multi-lock acquisition. */
 export interface PermitsThing {
   readonly semaphore: string;
-  /** Default 1. */
+  /** The number of permits to acquire. Default: 1. */
   readonly permits?: number | undefined;
-  /** If the semaphore does not exist yet, it is created with this capacity. */
+  /** If the semaphore does not exist, it is created with this capacity. */
   readonly capacity?: number | undefined;
-  /** True: also say which permits, as `slots` of the lock. */
+  /** If true, the permits are numbered, and the numbers are returned in `Lock.slots`. */
   readonly slots?: boolean | undefined;
 }
 
-/** One of several things that are granted together. A text is the name of a lock. */
+/** One resource of an atomic multi-lock acquisition. A string is a lock name. */
 export type Thing = string | LockThing | PermitsThing;
 
-/** The fields of an acquire that say what is wanted. */
+/** The fields of an acquire request that specify the resources. */
 export type RequestedResources =
   | { readonly lock: string; readonly mode: "exclusive" | "shared" }
   | (PermitsThing & { readonly permits: number })
   | { readonly resources: readonly (LockThing | PermitsThing)[] };
 
-/** `mode` is for the locks that name none. */
+/** Normalizes the resources argument. `mode` is the default for locks that do not specify one. */
 export function requestedResources(
-  things: string | readonly Thing[],
+  requested: string | readonly Thing[],
   mode: "exclusive" | "shared" = "exclusive",
 ): RequestedResources {
-  if (!Array.isArray(things)) return { lock: normalizeName(things as string), mode };
-  const resources = things.map((thing: Thing) => {
-    const named = typeof thing === "string" ? { lock: thing } : thing;
+  if (!Array.isArray(requested)) return { lock: normalizeName(requested as string), mode };
+  const resources = requested.map((resource: Thing) => {
+    const named = typeof resource === "string" ? { lock: resource } : resource;
     if ("lock" in named) return { mode, ...withoutEmpty({ ...named, lock: normalizeName(named.lock) }) };
     return { ...named, semaphore: normalizeName(named.semaphore) };
   });
   return { resources: withoutRepeats(resources) };
 }
 
-/** A lock that is listed twice in the same mode counts once. The cluster rejects other repeats, because they are ambiguous. */
+/**
+ * Removes locks that are listed twice in the same mode. The cluster rejects other duplicates as ambiguous.
+ */
 export function withoutRepeats(
-  things: readonly (LockThing | PermitsThing)[],
+  requested: readonly (LockThing | PermitsThing)[],
 ): readonly (LockThing | PermitsThing)[] {
-  const keys = things.map((thing, i) => ("lock" in thing ? `${thing.mode ?? "exclusive"} ${thing.lock}` : i));
-  return things.filter((_, i) => keys.indexOf(keys[i] ?? i) === i);
+  const keys = requested.map((resource, i) => ("lock" in resource ? `${resource.mode ?? "exclusive"} ${resource.lock}` : i));
+  return requested.filter((_, i) => keys.indexOf(keys[i] ?? i) === i);
 }
 
-/** Programs in JavaScript may give something else than a text, which is refused later. */
+/**
+ * Normalizes a name. JavaScript callers may pass a non-string, which is left unchanged and rejected later.
+ */
 export function normalizeName(name: string): string {
   return typeof name === "string" ? oneForm(name) : name;
 }
@@ -57,19 +63,22 @@ function withoutEmpty({ lock, mode }: LockThing): LockThing {
 }
 
 export function namesIn(wanted: RequestedResources): readonly string[] {
-  return resourcesIn(wanted).map(nameOfThing);
+  return resourcesIn(wanted).map(nameOfResource);
 }
 
-/** Those that only one owner can have: a second request for one of them would wait for the first. */
+/**
+ * Returns the requested lock names, without semaphores. An owner's second request for one of these would wait
+ * for its first.
+ */
 export function locksIn(wanted: RequestedResources): readonly string[] {
-  return resourcesIn(wanted).flatMap((thing) => ("lock" in thing ? [thing.lock] : []));
+  return resourcesIn(wanted).flatMap((resource) => ("lock" in resource ? [resource.lock] : []));
 }
 
 export function isOnlyPermits(wanted: RequestedResources): boolean {
-  return resourcesIn(wanted).every((thing) => "semaphore" in thing);
+  return resourcesIn(wanted).every((resource) => "semaphore" in resource);
 }
 
-/** For people: all names, with commas between them. */
+/** Returns the names as a comma-separated string, for display. */
 export function wantedName(wanted: RequestedResources): string {
   return namesIn(wanted).join(", ");
 }
@@ -78,6 +87,6 @@ export function resourcesIn(wanted: RequestedResources): readonly (LockThing | P
   return "resources" in wanted ? wanted.resources : [wanted];
 }
 
-function nameOfThing(thing: LockThing | PermitsThing): string {
-  return "lock" in thing ? thing.lock : thing.semaphore;
+function nameOfResource(resource: LockThing | PermitsThing): string {
+  return "lock" in resource ? resource.lock : resource.semaphore;
 }

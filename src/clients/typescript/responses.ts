@@ -1,6 +1,7 @@
 /**
- * The one place where the JSON of a response gets its type. `attempt.ts` has checked that it comes from a node, and the server's tests check
- * every response against the schemas of these types, so the fields are not validated again.
+ * The only place where response JSON is given a type. Fields are not validated here: `attempt.ts` has checked
+ * that the response came from a node, and the server's tests check every response against these types'
+ * schemas.
  */
 import type {
   ClaimView,
@@ -17,10 +18,12 @@ export interface RawResponse {
   readonly body: object;
 }
 
-/** An error response. Any field may be missing: a proxy, or a node of another release, may have sent it. */
+/**
+ * An error response. Any field may be missing, because it may come from a proxy or a node of another release.
+ */
 export type Problem = Partial<ProblemView>;
 
-/** The response to any request about one claim. */
+/** The response to any single-claim request. */
 export type ClaimResponse =
   | { readonly kind: "held"; readonly claim: HeldClaimView }
   | { readonly kind: "waiting"; readonly claim: WaitingClaimView }
@@ -29,17 +32,23 @@ export type ClaimResponse =
 
 const noProblem: Problem = {};
 
-/** The body of a successful response, as the type that its route documents. Undefined for any other status. */
+/**
+ * Returns the body of a successful response as its route's documented type, or undefined for any other
+ * status.
+ */
 export function viewOf<View extends object>({ status, body }: RawResponse): View | undefined {
   return isSuccess(status) ? (body as View) : undefined;
 }
 
-/** Without any field for a successful response. */
+/** Returns the body of an error response, or an empty object for a successful one. */
 export function problemOf({ status, body }: RawResponse): Problem {
   return isSuccess(status) ? noProblem : body;
 }
 
-/** The problem that an error has kept as JSON text or as an object. Without any field if there is none. */
+/**
+ * Parses the problem stored in an error as a JSON string or an object. Returns an empty object if there is
+ * none.
+ */
 export function parseProblem(kept: string | object | undefined): Problem {
   return (typeof kept === "string" ? parseObject(kept) : kept) ?? noProblem;
 }
@@ -58,7 +67,7 @@ export function parseClaim(response: RawResponse): ClaimResponse {
   }
 }
 
-/** Undefined unless the text is a JSON object. */
+/** Parses a JSON object. Returns undefined for any other input. */
 export function parseObject(text: string): object | undefined {
   try {
     const value: unknown = JSON.parse(text);
@@ -68,12 +77,12 @@ export function parseObject(text: string): object | undefined {
   }
 }
 
-/** The validation errors of a request's fields. */
+/** Returns the field-level validation errors of a problem. */
 export function fieldErrorsOf({ errors }: Problem): readonly FieldError[] {
   return Array.isArray(errors) ? errors : [];
 }
 
-/** `path`: a JSON pointer into the request's body. */
+/** Returns true if the problem has a validation error at `path`, a JSON pointer into the request body. */
 export function isInvalidField(problem: Problem, path: string): boolean {
   return fieldErrorsOf(problem).some((error) => error.path === path);
 }

@@ -1,7 +1,7 @@
 /**
- * One session of a client. The client opens it for its first lock, or borrows one that was opened elsewhere. It is renewed for as long as
- * the client lives. It knows the holds that depend on it, and tells each of them when it is over. `lease.ts` decides how long the session
- * may be relied on.
+ * A client's session, either opened for its first lock or borrowed from elsewhere. It is renewed for the
+ * client's lifetime, tracks the holds that depend on it, and notifies them when it ends. `lease.ts`
+ * determines how long the session is valid.
  */
 
 import type { EndedHold, KeepAliveView, SessionView } from "../../api/types.ts";
@@ -24,24 +24,27 @@ import { createThreadKeeper } from "./thread-keeper.ts";
 /** A hold that depends on the session. */
 export interface Dependent {
   readonly claimId: string;
-  /** Called when the lease was checked, because the hold may be over. */
+  /** Called after each lease check, because the hold may have ended. */
   checkLoss(): void;
-  /** Called when the session is being closed, which ends all its holds. */
+  /** Called when the session is closing, which ends all its holds. */
   closeDown(): void;
 }
 
-/** The options of a session, opened here or borrowed. */
+/** Options common to opened and borrowed sessions. */
 export interface SessionSurroundings {
   readonly requests: Requests;
   readonly claims: Claims;
   readonly clock: ElapsedClock;
-  /** How long the cluster may take to say whether the session lives. */
+  /** Timeout for verifying that the session is alive. */
   readonly timeoutMs: number;
-  /** How long a thread renews the session while the main loop is blocked. 0: the main loop renews it. */
+  /**
+   * How long a worker thread renews the session while the main thread is blocked. If 0, the main thread
+   * renews it.
+   */
   readonly maxStallMs: number;
-  /** Aborting it gives up the opening, which rejects with its reason. */
+  /** Aborting this signal cancels opening the session, which then rejects with the abort reason. */
   readonly signal?: AbortSignal | undefined;
-  /** Called at every change of phase. */
+  /** Called on every phase change. */
   readonly changed?: (phase: LeasePhase) => void;
 }
 
@@ -52,7 +55,7 @@ export interface SessionOptions extends SessionSurroundings {
   readonly metadata: Readonly<Record<string, string>> | undefined;
 }
 
-/** True when an answer to a release says that the claim holds nothing any more. */
+/** Returns true if the response to a release shows that the claim no longer holds anything. */
 export function isClaimOver({ status }: Pick<ApiResponse, "status">): boolean {
   return status === 200 || status === 404 || status === 409 || status === 410;
 }
@@ -60,14 +63,14 @@ export function isClaimOver({ status }: Pick<ApiResponse, "status">): boolean {
 const scopedPrefix = "run_";
 
 /**
- * True for the claim of a nested `holdfast run`, which releases it when its command ends. It covers only what runs inside that command, although
- * others have the same session and owner.
+ * Returns true for the claim of a nested `holdfast run`, which is released when its command exits. Such a
+ * claim covers only what runs inside that command, although other processes share its session and owner.
  */
 export function isScopedClaim(claimId: unknown): boolean {
   return typeof claimId === "string" && claimId.startsWith(scopedPrefix);
 }
 
-interface Beginning {
+interface SessionStart {
   readonly id: string;
   readonly isOwn: boolean;
   readonly path: string;
@@ -75,21 +78,23 @@ interface Beginning {
 }
 
 const openPath = "/v1/sessions";
-/** How long the first lock waits for endpoints that do not say which cluster they are of. */
+/** How long the first lock waits for endpoints that have not reported their cluster ID. */
 const checkMsMax = 200;
-/** How long the request that closes the session may take. */
+/** Timeout for the request that closes the session. */
 const closeMsMax = 2_000;
-const releaseAgainMs = 500;
+const releaseRetryMs = 500;
 
 export class ClientSession {
   readonly id: string;
   readonly ref: string;
   /**
-   * False: the session was opened elsewhere, and may have holds that are not known here. So this client neither closes it nor acknowledges
-   * the ends of its holds.
+   * False if the session was opened elsewhere and may have holds unknown to this client, which then neither
+   * closes it nor acknowledges ended holds.
    */
   readonly isOwn: boolean;
-  /** The lock-delay of claims that name none. Undefined when the answer that began the session did not say it. */
+  /**
+   * The default lock-delay for the session's claims. Undefined if the initial response did not include it.
+   */
   readonly lockDelayMs: number | undefined;
   readonly claims: Claims;
   readonly clock: ElapsedClock;
@@ -97,14 +102,19 @@ export class ClientSession {
   readonly #keeper: LeaseKeeper;
   readonly #ending = new AbortController();
   readonly #dependents = new Set<Dependent>();
-  /** Lost holds of which a caller has learned. Only for the session of a name, because others acknowledge them. */
+  /**
+   * Lost holds that have been reported to a caller. Used only for a named holder's session, whose losses are
+   * acknowledged by other processes.
+   */
   readonly #reported = new Set<string>();
   #leave: (() => void) | undefined;
-  /** Called when the session is over. */
+  /** Callbacks to run when the session ends. */
   readonly #waiting = new Set<() => void>();
   #claims = 0;
   #phase: LeasePhase = "healthy";
-  /** The newest revision up to which the client has stopped acting on all ended holds. Renewals send it as `seen`. */
+  /**
+   * The latest revision up to which the client has stopped using all ended holds. Renewals send it as `seen`.
+   */
   #seen: number | undefined;
   #isToAcknowledge = false;
   #isAcknowledging = false;
@@ -112,8 +122,8 @@ export class ClientSession {
   #isRetired = false;
 
   /**
-   * Opens a new session. Its id is made here, so that a repeated request finds the same session. Rejects as `Requests` do, or with
-   * RefusedError.
+   * Opens a new session. The ID is generated by the client, so that retries are idempotent. Rejects like
+   * `Requests`, or with RefusedError.
    */
   static async open(options: SessionOptions): Promise<ClientSession> {
     const { ttlMs, lockDelayMs, label = whoAndWhere(), metadata } = options;
@@ -123,15 +133,15 @@ export class ClientSession {
       try {
         return await ClientSession.#begin(options, { id, isOwn: true, path: openPath, body });
       } catch (error) {
-        // The answer did not come for so long that the session has expired meanwhile.
+        // The response was delayed for so long that the session has already expired, so open another.
         if (!(error instanceof RefusedError) || error.code !== "session-expired") throw error;
       }
     }
   }
 
   /**
-   * Uses the session of a name, which others use too, and opens it if it is not there. Everybody who says the name is one holder. Rejects as
-   * `open` does.
+   * Joins a named holder's session, opening it if it does not exist. All clients that use the name count as
+   * one holder. Rejects like `open`.
    */
   static openNamed(options: SessionOptions, name: string): Promise<ClientSession> {
     const { ttlMs, lockDelayMs, label = labelOf(name), metadata } = options;
@@ -140,14 +150,17 @@ export class ClientSession {
     return ClientSession.#begin(options, { id, isOwn: false, path: openPath, body });
   }
 
-  /** Uses a session that was opened elsewhere. Renews it at once, to check that it lives. Rejects as `open` does. */
-  static borrow(surroundings: SessionSurroundings, id: string): Promise<ClientSession> {
-    return ClientSession.#begin(surroundings, { id, isOwn: false, path: keepAlivePath(id), body: {} });
+  /**
+   * Uses a session that was opened elsewhere, and renews it immediately to verify that it is alive. Rejects
+   * like `open`.
+   */
+  static borrow(options: SessionSurroundings, id: string): Promise<ClientSession> {
+    return ClientSession.#begin(options, { id, isOwn: false, path: keepAlivePath(id), body: {} });
   }
 
   /**
-   * Takes up this session again after its lease was over by the client's clock alone. If the cluster still renews it, it never ended.
-   * Rejects as `open` does.
+   * Resumes this session after its lease expired by the client's clock only. If the cluster still accepts a
+   * renewal, the session never ended. Rejects like `open`.
    */
   async resume(signal: AbortSignal): Promise<ClientSession> {
     const { id, isOwn } = this;
@@ -159,47 +172,48 @@ export class ClientSession {
 
   static async #begin(
     options: SessionSurroundings,
-    beginning: Beginning,
+    beginning: SessionStart,
     isRepeated = false,
   ): Promise<ClientSession> {
     const { requests, clock, maxStallMs, signal } = options;
     const { id, path, body } = beginning;
-    // The lease counts from the first send, however often the request is repeated.
+    // The lease is measured from the first send, regardless of retries.
     const sentAtMs = clock.now();
     const sentAt = clock.host.readClocks();
     const checked = path === openPath ? requests.checkCluster() : Promise.resolve();
     checked.catch(() => undefined);
-    const answer = await requests.request({ method: "POST", path, body, signal });
-    // An endpoint that does not answer must not hold the first lock up for long.
+    const response = await requests.request({ method: "POST", path, body, signal });
+    // An unreachable endpoint must not delay the first acquire for long.
     await new Promise<void>((resolve, reject) => {
-      const callOff = clock.host.after(checkMsMax, resolve, true);
-      checked.then(resolve, reject).finally(callOff);
+      const cancelTimer = clock.host.after(checkMsMax, resolve, true);
+      checked.then(resolve, reject).finally(cancelTimer);
     });
-    const grant = grantIn(answer);
-    if (grant === undefined) throw new RefusedError(problemOf(answer));
-    // The cluster was unavailable for so long that little or nothing is left of this lease. The same request renews the session.
+    const grant = grantIn(response);
+    if (grant === undefined) throw new RefusedError(problemOf(response));
+    // The cluster was unavailable for so long that little of this lease is left. Resending the same request
+    // renews the session.
     if (clock.now() - sentAtMs > grant.leaseMs / 2 && !isRepeated)
       return ClientSession.#begin(options, beginning, true);
-    const ask = renewalOver(requests, id);
+    const send = renewalOver(requests, id);
     const learned = (endpoints: readonly string[]): void => requests.adopt(endpoints);
     const { endpoints } = requests;
     const { ca, token } = clock.host;
     const trust = { ca, token };
-    const task = { endpoints, sessionId: id, grant, sentAt, maxStallMs, trust, clock, ask, learned };
+    const task = { endpoints, sessionId: id, grant, sentAt, maxStallMs, trust, clock, ask: send, learned };
     const keeper =
       (maxStallMs > 0 ? createThreadKeeper(task) : undefined) ??
-      createLeaseKeeper({ clock, grant, sentAtMs, ask });
-    const session = new ClientSession(options, { ...beginning, answer, keeper });
+      createLeaseKeeper({ clock, grant, sentAtMs, ask: send });
+    const session = new ClientSession(options, { ...beginning, response, keeper });
     void session.#keep();
     return session;
   }
 
   private constructor(
     options: SessionSurroundings,
-    start: Beginning & { readonly answer: ApiResponse; readonly keeper: LeaseKeeper },
+    start: SessionStart & { readonly response: ApiResponse; readonly keeper: LeaseKeeper },
   ) {
-    const { id, isOwn, answer, keeper } = start;
-    const { sessionRef, lockDelayMs } = viewOf<Partial<SessionView>>(answer) ?? {};
+    const { id, isOwn, response, keeper } = start;
+    const { sessionRef, lockDelayMs } = viewOf<Partial<SessionView>>(response) ?? {};
     this.id = id;
     this.ref = String(sessionRef);
     this.isOwn = isOwn;
@@ -225,7 +239,7 @@ export class ClientSession {
     try {
       this.#options.changed?.(phase);
     } catch (error) {
-      // A listener that throws must not stop the renewals.
+      // A listener that throws must not stop renewals.
       process.emitWarning(error instanceof Error ? error : String(error));
     }
   }
@@ -238,14 +252,14 @@ export class ClientSession {
   #end(): void {
     this.#letGo();
     this.#ending.abort();
-    for (const tell of this.#waiting) tell();
+    for (const notify of this.#waiting) notify();
     this.#waiting.clear();
     this.#observe(this.#keeper.current());
   }
 
   /**
-   * The revision to send as `seen`. It leaves out ended holds under which work still runs, so that hand-back keeps other clients out until
-   * this work has stopped. SEMANTICS §4.
+   * Returns the revision to send as `seen`. It excludes ended holds whose work is still running, so that
+   * hand-back blocks other clients until that work has stopped. SEMANTICS §4.
    */
   #acknowledged(): number | undefined {
     if (!this.isOwn) return undefined;
@@ -258,8 +272,9 @@ export class ClientSession {
   }
 
   /**
-   * Called when the user of an ended hold has stopped. Other clients wait until the cluster is told so (hand-back), and with a long ttl the
-   * next regular renewal is far away. So this renews twice: the first answer names the end, and the second request acknowledges it.
+   * Acknowledges ended holds that are no longer in use. Hand-back blocks other clients until then, and with a
+   * long TTL the next regular renewal may be far off. Renews twice: the first response reports the end, and
+   * the second request acknowledges it.
    */
   acknowledgeSoon(): void {
     this.#isToAcknowledge = true;
@@ -270,29 +285,30 @@ export class ClientSession {
     this.#isAcknowledging = true;
     while (this.#isToAcknowledge && !this.isOver) {
       this.#isToAcknowledge = false;
-      const isTold = (await this.verify()) && (await this.verify());
-      if (isTold) continue;
+      const isAcknowledged = (await this.verify()) && (await this.verify());
+      if (isAcknowledged) continue;
       this.#isToAcknowledge = true;
-      await sleep(releaseAgainMs, undefined, this.clock.host);
+      await sleep(releaseRetryMs, undefined, this.clock.host);
     }
     this.#isAcknowledging = false;
   }
 
-  /** The state of a claim at this instant. Without `claimId`: the state of the session. */
+  /** Returns the current status of a claim, or of the session if `claimId` is undefined. */
   standingOf(claimId: string | undefined): ClaimStatus {
-    const standing = standingOf(this.#keeper.current(), claimId);
-    if (standing.kind === "over" || !this.#ending.signal.aborted) return standing;
-    // The session is being closed, so other clients may already be granted its locks, although its lease is still valid.
+    const status = standingOf(this.#keeper.current(), claimId);
+    if (status.kind === "over" || !this.#ending.signal.aborted) return status;
+    // The session is closing, so its locks may already have been granted to others although its lease is
+    // still valid.
     const over = { kind: "session-ended", detail: "closed", reason: "closed" } as const;
-    return { kind: "over", over, knownUntilMs: standing.untilMs };
+    return { kind: "over", over, knownUntilMs: status.untilMs };
   }
 
-  /** The end that an operator has set to this hold. Undefined when there is none. */
+  /** Returns the hold's pending revocation, if any. */
   revokeOf(claimId: string): Revoke | undefined {
     return this.#keeper.current().revokes.find((one) => one.claimId === claimId);
   }
 
-  /** Milliseconds until the lease is over, if nothing renews it. 0 when it is over. */
+  /** Returns the milliseconds until the lease expires without a renewal, or 0 if it has ended. */
   leftMs(): number {
     const lease = this.#keeper.current();
     return this.isOver ? 0 : lease.validUntilMs - lease.nowMs;
@@ -306,17 +322,18 @@ export class ClientSession {
     return this.#ending.signal.aborted || isOver(this.#keeper.current());
   }
 
-  /** True when the session takes no new claims. */
+  /** True if the session accepts no new claims. */
   get isRetired(): boolean {
     return this.#isRetired;
   }
 
   /**
-   * Called when a release was not confirmed. Renewals would keep that lock for as long as this client lives. So the session takes no new
-   * claims, and is not renewed any more when its last other hold is given up.
+   * Retires the session after an unconfirmed release, because renewals would otherwise keep that lock held
+   * for the client's lifetime. A retired session accepts no new claims, and stops renewing once its last hold
+   * is released.
    */
   retire(): void {
-    // The owner of a borrowed session decides how long it lives.
+    // A borrowed session is never retired, because its owner controls its lifetime.
     this.#isRetired = this.isOwn;
     this.#endIfUnused();
   }
@@ -325,129 +342,137 @@ export class ClientSession {
     if (this.#isRetired && this.#dependents.size === 0) this.#end();
   }
 
-  /** True for the session of a name. */
+  /** True for a named holder's session. */
   get isOfName(): boolean {
     return this.id.startsWith(namedPrefix);
   }
 
-  /** Aborted when no hold of the session can be relied on any more. */
+  /** Aborted when none of the session's holds can be relied on any longer. */
   get ended(): AbortSignal {
     return this.#ending.signal;
   }
 
-  /** The lease at this instant. */
+  /** Returns the current lease. */
   lease(): Lease {
     return this.#keeper.current();
   }
 
   /**
-   * Ids of the form `<sessionRef>_<n>` are safe for ever (SEMANTICS §3). In a borrowed session it is not known which numbers are used, so
-   * the id is random. `isScoped`: see `isScopedClaim`.
+   * Generates a claim ID. IDs of the form `<sessionRef>_<n>` stay safe to retry indefinitely (SEMANTICS §3).
+   * A borrowed session uses random IDs, because the numbers already in use are unknown. For `isScoped`, see
+   * `isScopedClaim`.
    */
   nextClaimId(isScoped = false): string {
     if (this.isOwn) return `${this.ref}_${++this.#claims}`;
     return `${isScoped ? scopedPrefix : "c_"}${randomHex(this.clock.host, 16)}`;
   }
 
-  /** The result of the work. Undefined when the session ends first. */
+  /** Resolves with the result of `work`, or with undefined if the session ends first. */
   whileAlive<T>(work: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
-      const tell = (): void => resolve(undefined);
-      if (this.#ending.signal.aborted) return tell();
-      this.#waiting.add(tell);
+      const notify = (): void => resolve(undefined);
+      if (this.#ending.signal.aborted) return notify();
+      this.#waiting.add(notify);
       work.then(
         (result) => {
-          this.#waiting.delete(tell);
+          this.#waiting.delete(notify);
           resolve(result);
         },
         (error: unknown) => {
-          this.#waiting.delete(tell);
+          this.#waiting.delete(notify);
           reject(error);
         },
       );
     });
   }
 
-  /** As long as a session has holds, it keeps the process alive. A program that has given everything back may end without `close`. */
+  /**
+   * Registers a hold. The session keeps the process alive only while it has holds, so a process that has
+   * released everything can exit without calling `close`.
+   */
   add(dependent: Dependent): void {
     this.#dependents.add(dependent);
     if (!this.#ending.signal.aborted) this.#leave ??= this.clock.host.stay?.();
   }
 
-  /** Called when the user of the hold has stopped acting on it. */
+  /** Unregisters a hold that is no longer in use. */
   remove(dependent: Dependent): void {
     this.#dependents.delete(dependent);
     if (this.#dependents.size === 0) this.#letGo();
     this.#endIfUnused();
   }
 
-  /** Called when a caller has learned that this hold of a name was lost. */
+  /** Records that the loss of a named holder's hold has been reported to a caller. */
   report({ claimId }: Dependent): void {
     this.#reported.add(claimId);
   }
 
   /**
-   * What the name of this session had and lost, if one of the wanted names is among it. Others may have worked meanwhile. This answer is
-   * given once: it also acknowledges the losses, so that the name can get its locks again. Rejects as `Requests` do.
+   * Returns the holds that this named holder has lost, if they include one of the wanted names. Other clients
+   * may have acquired them since. Each loss is returned once, because this call also acknowledges it, so that
+   * the named holder can acquire those locks again. Rejects like `Requests`.
    */
   async takeLost(wanted: readonly string[]): Promise<readonly EndedHold[]> {
     const renew = (body: Readonly<Record<string, unknown>>) =>
       this.#options.requests.request({ method: "POST", path: keepAlivePath(this.id), body });
-    const told = viewOf<KeepAliveView>(await renew({}));
-    // The session has ended since. Whoever opens it again learns of the loss.
-    if (told === undefined) return [];
-    const { ended, revision } = told;
+    const renewal = viewOf<KeepAliveView>(await renew({}));
+    // The session has ended in the meantime. The client that reopens it will learn of the loss.
+    if (renewal === undefined) return [];
+    const { ended, revision } = renewal;
     const lost = ended.filter(({ names = [] }) => names.some((name) => wanted.includes(name)));
     if (lost.length === 0) return [];
     await renew({ seen: revision });
-    const isNews = lost.some(({ claimId }) => !this.#reported.has(claimId));
+    const isUnreported = lost.some(({ claimId }) => !this.#reported.has(claimId));
     for (const { claimId } of ended) this.#reported.delete(claimId);
-    return isNews ? ended : [];
+    return isUnreported ? ended : [];
   }
 
-  /** Renews now, and lets all holds check whether they are over. False when the session is over, or when no answer came in time. */
+  /**
+   * Renews immediately, and has all holds check for a loss. Returns false if the session had already ended or
+   * the renewal timed out.
+   */
   async verify(timeoutMs = this.#options.timeoutMs): Promise<boolean> {
     if (this.isOver) return false;
     const seen = this.#acknowledged();
     const { controller, release } = deriveController(this.#ending.signal);
-    const callOff = this.clock.host.after(timeoutMs, () => controller.abort());
+    const cancelTimer = this.clock.host.after(timeoutMs, () => controller.abort());
     const { signal } = controller;
     const renewed = await this.#keeper
       .renew(seen === undefined ? { signal } : { signal, seen })
       .catch(() => undefined);
-    callOff();
+    cancelTimer();
     release();
     this.#observe(this.#keeper.current());
     return renewed !== undefined;
   }
 
   /**
-   * True while the cluster may still have the session. Cluster time stands still while there is no majority, so the session may live on after
-   * the client's own clock has ended the lease.
+   * True while the session may still exist in the cluster. Cluster time stops without a quorum, so a session
+   * can outlive the lease measured by the client's clock.
    */
   get #mayLive(): boolean {
     return this.#keeper.current().phase !== "lost" && !this.#isClosed;
   }
 
-  /** Releases a claim that may be held, or cancels it. Repeats the request until the claim is over or the session has ended. */
+  /** Releases or cancels a claim that may be held, retrying until the claim or the session has ended. */
   async releaseInTheEnd(claimId: string): Promise<void> {
     while (this.#mayLive) {
-      const answer = await this.claims.end({ claimId, sessionId: this.id }).catch((error: unknown) => {
+      const response = await this.claims.end({ claimId, sessionId: this.id }).catch((error: unknown) => {
         if (!(error instanceof HoldfastError)) throw error;
       });
-      if (answer !== undefined && isClaimOver(answer)) return;
+      if (response !== undefined && isClaimOver(response)) return;
       this.retire();
-      // When the lease is over, these repetitions do not keep the process alive.
+      // Once the lease has expired, these retries do not keep the process alive.
       const isIdle = isOver(this.#keeper.current());
-      // The cluster ends the claim soon, because nobody renews the session.
-      if (isIdle && answer !== undefined) return;
-      await new Promise<void>((again) => void this.clock.host.after(releaseAgainMs, again, isIdle));
+      // The session is no longer being renewed, so the cluster will end the claim soon.
+      if (isIdle && response !== undefined) return;
+      await new Promise<void>((again) => void this.clock.host.after(releaseRetryMs, again, isIdle));
     }
   }
 
   /**
-   * Closes the session, so that its locks are free at once. If the request fails, the session expires. A lost session and a borrowed one
-   * are not closed.
+   * Closes the session, which frees its locks immediately. If the request fails, the session expires instead.
+   * Lost and borrowed sessions are not closed in the cluster.
    */
   async close(): Promise<void> {
     const wasOver = this.#isClosed || isOver(this.#keeper.current());

@@ -1,4 +1,4 @@
-/** The one thread of this process that renews sessions: started for the first of them, ended with the last. */
+/** The process's single renewal thread, which starts with the first session and stops after the last. */
 import { SHARE_ENV, type TransferListItem, Worker } from "node:worker_threads";
 
 export interface SharedThread {
@@ -6,20 +6,26 @@ export interface SharedThread {
   leave(): void;
 }
 
-/** Sent to the thread regularly. Without it the thread stops renewing, because a program that hangs must lose its locks. */
+/**
+ * Heartbeat sent to the thread. Without it the thread stops renewing, because a hung process must lose its
+ * locks.
+ */
 export const alive = "alive";
 const aliveEveryMs = 500;
 
 interface Running {
   readonly worker: Worker;
   readonly telling: NodeJS.Timeout;
-  /** Each is called when the thread ends by itself. */
+  /** Callbacks to run if the thread exits unexpectedly. */
   readonly users: Set<() => void>;
 }
 
 let running: Running | undefined;
 
-/** Throws where the program may start no thread. `ended` is called when the thread ends by itself. */
+/**
+ * Joins the thread, starting it if necessary. Throws if the process may not start threads. `ended` is called
+ * if the thread exits unexpectedly.
+ */
 export function joinThread(file: URL, ended: () => void): SharedThread {
   const joined = (running ??= start(file));
   joined.users.add(ended);
@@ -33,17 +39,17 @@ export function joinThread(file: URL, ended: () => void): SharedThread {
 }
 
 function start(file: URL): Running {
-  // The thread does not get the flags of the program, because some of them (`--input-type`) would end it at once. It shares the environment,
-  // because the program may put a new token there.
+  // Do not inherit the process's flags, because some (`--input-type`) would make the thread exit immediately.
+  // Share the environment, because the application may update the token there.
   const worker = new Worker(file, { execArgv: [], env: SHARE_ENV });
-  const telling = setInterval(() => worker.postMessage(alive), aliveEveryMs).unref();
-  // A session keeps the process alive only while it has holds.
+  const heartbeat = setInterval(() => worker.postMessage(alive), aliveEveryMs).unref();
+  // Only a session with holds keeps the process alive.
   worker.unref();
-  const started: Running = { worker, telling, users: new Set() };
+  const started: Running = { worker, telling: heartbeat, users: new Set() };
   const end = (): void => {
     const { users } = started;
     stop(started);
-    for (const tell of users) tell();
+    for (const notify of users) notify();
   };
   worker.on("error", end);
   worker.on("exit", end);

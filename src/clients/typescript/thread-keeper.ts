@@ -1,7 +1,8 @@
 /**
- * A lease that a separate thread renews, so that it outlives a main loop that calculates for a minute. The thread counts the lease. The
- * main loop derives the state of the lease from the thread's newest message and the time since. Before that, it reads the messages that
- * came while it was blocked. Where no thread can be started, the main loop renews.
+ * A lease renewed by a worker thread, so that it survives a main thread that is blocked for a minute. The
+ * worker tracks the lease. The main thread first drains the messages that arrived while it was blocked, and
+ * then derives the lease's state from the latest one and the time since. If no worker can be started, the
+ * main thread renews instead.
  */
 import { existsSync } from "node:fs";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
@@ -14,50 +15,54 @@ import { beginLease, isOver, type Lease, type LeaseGrant, nextEndMs, stepLease }
 import { createLeaseKeeper, type LeaseKeeper, type LeaseKeeperOptions } from "./lease-keeper.ts";
 import { joinThread, type SharedThread } from "./shared-thread.ts";
 
-/** The message that gives a session to the thread. */
+/** The message that hands a session to the worker. */
 export interface RenewalTask {
   readonly port: MessagePort;
   readonly endpoints: readonly string[];
   readonly sessionId: string;
   readonly grant: LeaseGrant;
-  /** When the request that `grant` answers was sent. */
+  /** Send time of the request that returned `grant`. */
   readonly sentAt: ClockSample;
   readonly maxStallMs: number;
   readonly trust: Pick<ClientHost, "ca" | "token">;
 }
 
-/** A message of the thread, with the lease as the thread sees it. `lease.nowMs` is the time at which `at` was read, or a little later. */
+/** The worker's report of the lease. `lease.nowMs` is the time at which `at` was read, or slightly later. */
 export interface LeaseReport {
   readonly at: ClockSample;
   readonly lease: Lease;
-  /** The number of the newest `Renewal` that the thread has completed. */
+  /** The number of the latest `Renewal` that the worker has completed. */
   readonly renewals: number;
-  /** The endpoints that the thread knows. They are up to date, because the thread sends requests all the time. */
+  /** The endpoints known to the worker, which are current because it sends requests continuously. */
   readonly endpoints: readonly string[];
 }
 
-/** Asks the thread to renew now. */
+/** Tells the worker to renew immediately. */
 export interface Renewal {
   readonly renewal: number;
   readonly seen: number | undefined;
 }
 
 export interface ThreadKeeperOptions extends Omit<RenewalTask, "port"> {
-  /** The clock of the main loop. */
+  /** The main thread's clock. */
   readonly clock: ElapsedClock;
-  /** How the main loop renews when the thread is gone. */
+  /** Sends a keepalive from the main thread, if the worker has exited. */
   readonly ask: LeaseKeeperOptions["ask"];
-  /** Called with the endpoints when the thread has learned new ones. The main loop may have sent no request for days. */
+  /** Called when the worker discovers new endpoints. The main thread may not have sent a request for days. */
   readonly learned: (endpoints: readonly string[]) => void;
 }
 
-/** Undefined when the thread's file does not exist, as in a bundle, or when the program may not start threads. */
+/**
+ * Returns undefined if the worker's file does not exist, as in a bundle, or if the process may not start
+ * threads.
+ */
 export function createThreadKeeper(options: ThreadKeeperOptions): LeaseKeeper | undefined {
   try {
-    // Not at the top of this file: in a bundle in the CommonJS format `import.meta.url` is undefined, and loading the bundle would fail.
+    // Resolved here rather than at module level, because `import.meta.url` is undefined in a CommonJS bundle
+    // and loading the bundle would fail.
     const thread = new URL("./renewal-thread.js", import.meta.url);
-    const isThere = thread.protocol === "file:" && existsSync(thread);
-    return isThere ? new ThreadKeeper(thread, options) : undefined;
+    const exists = thread.protocol === "file:" && existsSync(thread);
+    return exists ? new ThreadKeeper(thread, options) : undefined;
   } catch {
     return undefined;
   }
@@ -66,22 +71,22 @@ export function createThreadKeeper(options: ThreadKeeperOptions): LeaseKeeper | 
 class ThreadKeeper implements LeaseKeeper {
   readonly clock: ElapsedClock;
   readonly #clock: ElapsedClock;
-  readonly #ask: LeaseKeeperOptions["ask"];
+  readonly #send: LeaseKeeperOptions["ask"];
   readonly #learned: ThreadKeeperOptions["learned"];
   readonly #port: MessagePort;
   readonly #thread: SharedThread;
   #word: LeaseReport;
-  /** The time of the thread when the clock of the main loop was at 0. */
+  /** Offset from the main thread's clock to the worker's. */
   #offsetMs: number;
-  /** The final lease. Later messages of the thread do not change it. */
+  /** The final lease. Later messages from the worker do not change it. */
   #over: Lease | undefined;
   #renewals = 0;
-  /** Renews from the main loop. Set when the thread has ended by itself. */
+  /** Renews from the main thread. Set if the worker has exited unexpectedly. */
   #inline: LeaseKeeper | undefined;
   #isEnded = false;
   readonly #nap = new Nap();
 
-  constructor(thread: URL, { ask, learned, clock, ...task }: ThreadKeeperOptions) {
+  constructor(thread: URL, { ask: send, learned, clock, ...task }: ThreadKeeperOptions) {
     const { grant, sentAt, endpoints } = task;
     this.#clock = clock;
     this.clock = {
@@ -90,9 +95,10 @@ class ThreadKeeper implements LeaseKeeper {
       watch: (wake) => clock.watch(wake),
       stop: () => undefined,
     };
-    this.#ask = ask;
+    this.#send = send;
     this.#learned = learned;
-    // The clock is read first here and in `#accept`. A pause after that can only make the lease end earlier.
+    // Read the clock first, here and in `#accept`, so that a pause afterwards can only make the lease end
+    // earlier.
     const clockMs = clock.now();
     const nowMs = passedMs(sentAt, readHostClocks());
     this.#offsetMs = nowMs - clockMs;
@@ -106,19 +112,19 @@ class ThreadKeeper implements LeaseKeeper {
     this.#port = port1;
     this.#thread = joinThread(thread, () => this.#fallBack());
     this.#thread.post({ ...task, port: port2 } satisfies RenewalTask, [port2]);
-    this.#port.on("message", (word: LeaseReport) => {
-      this.#accept(word);
+    this.#port.on("message", (report: LeaseReport) => {
+      this.#accept(report);
       this.#nap.wake();
     });
     this.#port.unref();
   }
 
-  #accept(word: LeaseReport): void {
-    const isNew = word.endpoints.join() !== this.#word.endpoints.join();
-    this.#word = word;
+  #accept(report: LeaseReport): void {
+    const isNew = report.endpoints.join() !== this.#word.endpoints.join();
+    this.#word = report;
     const clockMs = this.#clock.now();
-    this.#offsetMs = word.lease.nowMs + passedMs(word.at, readHostClocks()) - clockMs;
-    if (isNew) this.#learned(word.endpoints);
+    this.#offsetMs = report.lease.nowMs + passedMs(report.at, readHostClocks()) - clockMs;
+    if (isNew) this.#learned(report.endpoints);
   }
 
   #nowMs(): number {
@@ -137,11 +143,11 @@ class ThreadKeeper implements LeaseKeeper {
 
   #judged(): Lease {
     for (
-      let said = receiveMessageOnPort(this.#port);
-      said !== undefined;
-      said = receiveMessageOnPort(this.#port)
+      let received = receiveMessageOnPort(this.#port);
+      received !== undefined;
+      received = receiveMessageOnPort(this.#port)
     )
-      this.#accept(said.message as LeaseReport);
+      this.#accept(received.message as LeaseReport);
     return stepLease(this.#word.lease, { kind: "checked", nowMs: this.#nowMs() });
   }
 
@@ -185,7 +191,10 @@ class ThreadKeeper implements LeaseKeeper {
     this.#thread.leave();
   }
 
-  /** Called when the thread has ended by itself. The main loop then renews, beginning with the lease of the thread's last message. */
+  /**
+   * Handles an unexpected worker exit. The main thread takes over renewals, starting from the last reported
+   * lease.
+   */
   #fallBack(): void {
     const lease = this.current();
     if (this.#isEnded) return;
@@ -206,7 +215,7 @@ class ThreadKeeper implements LeaseKeeper {
         })),
       },
       sentAtMs: lease.renewedAtMs,
-      ask: this.#ask,
+      ask: this.#send,
     });
     this.#end();
     this.#nap.wake();

@@ -1,6 +1,6 @@
 /**
- * The locks with the interface of the Web Locks API (`navigator.locks`), for programs that are written for it. Two things differ: `steal`
- * is refused, and the locks are those of a whole cluster.
+ * An implementation of the Web Locks API (`navigator.locks`) for code written against it. It differs in two
+ * ways: `steal` is rejected, and locks are cluster-wide.
  */
 import type { ListView, LockView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
@@ -15,13 +15,15 @@ import {
   workIn,
 } from "./options.ts";
 
-/** Runs while the lock is held. With `ifAvailable`, it gets `null` when the lock is not free at once. */
+/**
+ * Runs while the lock is held. With `ifAvailable`, receives `null` if the lock is not immediately available.
+ */
 export type LockCallback<T> = (lock: Lock | null) => Promise<T> | T;
 
 export interface LockInfo {
   readonly name: string;
   readonly mode: "exclusive" | "shared";
-  /** The same for all locks of one client. */
+  /** Identifies the client. It is the same for all of a client's locks. */
   readonly clientId: string;
 }
 
@@ -31,19 +33,22 @@ export interface LockSnapshot {
 }
 
 export interface WebLocks {
-  /** Rejects with LockLostError when the lock was lost meanwhile, as `withLock` does. */
+  /**
+   * Acquires the lock, runs `callback`, and releases the lock. Like `withLock`, rejects with LockLostError if
+   * the lock was lost in the meantime.
+   */
   request<T>(name: string, callback: LockCallback<T>): Promise<T>;
   request<T>(name: string, options: LockRequestOptions, callback: LockCallback<T>): Promise<T>;
   /**
-   * Holders and waiters in the whole cluster. It reads the first 1000 names that begin with `prefix`, and the first 100 holders and 100
-   * waiters of each.
+   * Lists holders and waiters across the cluster. Limited to the first 1,000 names that start with `prefix`,
+   * and to the first 100 holders and 100 waiters of each.
    */
   query(options?: { readonly prefix?: string | undefined }): Promise<LockSnapshot>;
 }
 
 export interface WebLocksOptions {
   readonly withLock: <T>(name: string, options: LockOptions, work: Work<T>) => Promise<T>;
-  /** One answer; rejects as the client's other calls do. */
+  /** Sends a GET request. Rejects like the client's other calls. */
   readonly get: (path: string) => Promise<ApiResponse>;
 }
 
@@ -51,7 +56,7 @@ const namesMax = 1_000;
 
 export function createWebLocks({ withLock, get }: WebLocksOptions): WebLocks {
   const read = async <T extends object>(path: string): Promise<T> => expectView<T>(await get(path));
-  /** The first locks by name. A long list comes in several pages. */
+  /** Fetches the first locks in name order, following pagination. */
   const firstLocks = async (prefix: string): Promise<readonly LockView[]> => {
     const items: LockView[] = [];
     let next = "";
@@ -76,7 +81,7 @@ export function createWebLocks({ withLock, get }: WebLocksOptions): WebLocks {
       const wanted = { mode: "exclusive", ...others, ...(ifAvailable ? { waitMs: 0 } : {}) } as const;
       if (steal)
         throw new TypeError(
-          "steal: nobody can take a lock from its holder here; an operator may end its session",
+          "steal is not supported: a client cannot take a lock from its holder, but an operator can kill the holder's session",
         );
       let isCalled = false;
       try {
@@ -86,7 +91,7 @@ export function createWebLocks({ withLock, get }: WebLocksOptions): WebLocks {
         });
       } catch (error) {
         const isTaken = error instanceof NotAcquiredError || error instanceof AlreadyHeldError;
-        // An error that the callback threw belongs to the caller.
+        // Errors thrown by the callback propagate to the caller.
         if (!ifAvailable || isCalled || !isTaken) throw error;
         return callback(null);
       }
