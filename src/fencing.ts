@@ -1,4 +1,4 @@
-/** `holdfast/fencing`: for the resource that a lock protects. */
+/** `holdfast/fencing`: fencing token checks for the resource that a lock protects. */
 export {
   createFenceGuard,
   FenceError,

@@ -1,38 +1,48 @@
 /**
- * The guard of a resource that a lock protects. It refuses holders whose fence is lower than one that it has seen. A process that was
- * paused for longer than its lease acts too late, and only the resource can stop it (SEMANTICS §6; Chubby §2.4). The guard never asks the
- * cluster, because a fence is all that it needs.
+ * Guards a lock-protected resource by rejecting holders whose fencing token is lower than one already seen. A
+ * process that was paused beyond its lease may act too late, and only the resource can stop it (SEMANTICS §6;
+ * Chubby §2.4). The guard needs only the fencing token, and never contacts the cluster.
  */
 import { parseSequencer } from "../api/sequencer.ts";
 import { createVerifier } from "./signature.ts";
 
-/** The highest fence that was seen for a name, in each mode. 0 when there was none. */
+/** The highest fencing token seen for a name in each mode, or 0 if there was none. */
 export interface FenceMarks {
   readonly exclusive: number;
   readonly shared: number;
 }
 
-/** Keeps the marks. They must live at least as long as the data that the lock protects: if a mark is forgotten, a late holder is let in. */
+/**
+ * Storage for the marks. They must persist at least as long as the protected data, because losing a mark lets
+ * a stale holder in.
+ */
 export interface FenceStore {
   read(name: string): Promise<FenceMarks | undefined>;
-  /** Must resolve only when the marks are durable. */
+  /** Must not resolve until the marks are durable. */
   write(name: string, marks: FenceMarks): Promise<void>;
 }
 
-/** The proof of a holder: the sequencer of its lock, or the fence and the mode. Undefined when it presents nothing. */
+/**
+ * A holder's proof: its lock's sequencer, or its fencing token and mode. Undefined if it presented nothing.
+ */
 export type Presented =
   | string
   | { readonly fence: number; readonly mode?: "exclusive" | "shared" }
   | undefined;
 
 /**
- * `stale`: a holder with a later grant has already acted. `missing`: nothing was presented. `malformed`: the text is no sequencer, or is
- * not signed by any of `keys`. `other-lock`, `other-cluster`: the sequencer is of another lock or cluster than the one that protects this
- * resource. `unordered`: the sequencer is of a semaphore, whose holders have no order; ask the cluster instead (`POST
- * /v1/sequencers:check`).
+ * Why the guard rejected a holder:
+ * - `stale`: a holder with a later grant has already used the resource.
+ * - `missing`: nothing was presented.
+ * - `malformed`: the value is not a sequencer, or is not signed by any of `keys`.
+ * - `other-lock`, `other-cluster`: the sequencer belongs to a different lock or cluster than the one that
+ *   protects this resource.
+ * - `unordered`: the sequencer belongs to a semaphore, whose holders are unordered. Check it with the cluster
+ *   instead (`POST /v1/sequencers:check`).
  */
 export type FenceRefusal = "stale" | "missing" | "malformed" | "other-lock" | "other-cluster" | "unordered";
 
+/** The guard rejected a holder. `code` gives the reason. */
 export class FenceError extends Error {
   override readonly name = "FenceError";
   readonly code: FenceRefusal;
@@ -45,27 +55,31 @@ export class FenceError extends Error {
 
 export interface FenceGuard {
   /**
-   * Runs `work` if the holder that presents `presented` may act on what the lock `name` protects. Otherwise it rejects with FenceError, and
-   * does not run `work`. Uses of one name run one after the other, so that no later holder acts between the check and the work. `work` must
-   * not call `use` for the same name, because it would wait for itself.
+   * Runs `work` if `presented` entitles the holder to use the resource protected by the lock `name`.
+   * Otherwise rejects with FenceError without running `work`.
+   *
+   * Calls for the same name are serialized, so that no later holder can act between the check and the work.
+   * `work` must not call `use` for the same name, because that would deadlock.
    */
   use<T>(name: string, presented: Presented, work: () => Promise<T> | T): Promise<T>;
 }
 
 export interface FenceGuardOptions {
   /**
-   * Where the marks are kept. Default: the memory of this process, which is right only for a resource that does not outlive the process.
+   * Where the marks are stored. Default: in memory, which is safe only if the resource does not outlive the
+   * process.
    */
   readonly store?: FenceStore | undefined;
-  /** The id of the cluster. Sequencers of other clusters are refused. Default: those of any cluster are accepted. */
+  /** If set, sequencers from clusters with a different ID are rejected. Default: any cluster is accepted. */
   readonly clusterId?: string | undefined;
   /**
-   * The public keys of the cluster: the content of `sequencer.pub` (`holdfast cert`). With them, only signed sequencers are accepted
-   * (`lock.signedSequencer()`), so that nobody can use a fence that the cluster never gave.
+   * The cluster's public keys: the contents of `sequencer.pub`, written by `holdfast cert`. If set, only
+   * signed sequencers (`lock.signedSequencer()`) are accepted, so that clients cannot forge a fencing token.
    */
   readonly keys?: string | undefined;
 }
 
+/** Creates a guard that rejects stale lock holders. */
 export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
   const { store = createMemoryStore(), clusterId, keys } = options;
   const isSigned = keys === undefined ? undefined : createVerifier(keys);
@@ -76,7 +90,7 @@ export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
         await uses.get(name);
         if (isSigned !== undefined && presented !== undefined && presented !== "")
           if (typeof presented !== "string" || !isSigned(presented))
-            throw new FenceError("malformed", `${name}: present a sequencer that the cluster has signed`);
+            throw new FenceError("malformed", `${name}: a sequencer signed by the cluster is required`);
         const { fence, mode } = readPresented(name, presented, clusterId);
         const marks = await store.read(name);
         const next = marksAfter(marks ?? { exclusive: 0, shared: 0 }, fence, mode);
@@ -84,7 +98,7 @@ export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
           const highest = Math.max(marks?.exclusive ?? 0, marks?.shared ?? 0);
           throw new FenceError(
             "stale",
-            `${name}: fence ${fence} is older than ${highest}, which was used since`,
+            `${name}: fencing token ${fence} is stale, because ${highest} has already been used`,
           );
         }
         if (next.exclusive !== marks?.exclusive || next.shared !== marks.shared)
@@ -102,7 +116,10 @@ export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
   };
 }
 
-/** The marks after this use, by the two rules of SEMANTICS §6. Undefined when the use is refused. */
+/**
+ * Returns the marks after this use according to the two rules of SEMANTICS §6, or undefined if the use is
+ * rejected.
+ */
 export function marksAfter(
   { exclusive, shared }: FenceMarks,
   fence: number,
@@ -119,25 +136,25 @@ function readPresented(
   clusterId: string | undefined,
 ): { readonly fence: number; readonly mode: "exclusive" | "shared" } {
   if (presented === undefined || presented === "")
-    throw new FenceError("missing", `${name}: present the sequencer of the lock that you hold`);
+    throw new FenceError("missing", `${name}: the sequencer of the held lock is required`);
   if (typeof presented !== "string") {
     const { fence, mode = "exclusive" } = presented;
     if (Number.isSafeInteger(fence) && fence > 0) return { fence, mode };
-    // A JavaScript program may pass the fence as a plain number.
+    // JavaScript callers may pass the fencing token as a plain number.
     const given = String(fence ?? presented);
     throw new FenceError(
       "malformed",
-      `${name}: present lock.sequencer, or { fence: lock.fence }; ${given} is neither`,
+      `${name}: expected lock.sequencer or { fence: lock.fence }, but got ${given}`,
     );
   }
   const sequencer = parseSequencer(presented);
-  if (sequencer === undefined) throw new FenceError("malformed", `${name}: that is no sequencer`);
+  if (sequencer === undefined) throw new FenceError("malformed", `${name}: the sequencer is malformed`);
   if (clusterId !== undefined && sequencer.clusterId !== clusterId)
-    throw new FenceError("other-cluster", `${name}: this sequencer is of the cluster ${sequencer.clusterId}`);
+    throw new FenceError("other-cluster", `${name}: the sequencer belongs to another cluster (${sequencer.clusterId})`);
   if (sequencer.name !== name)
-    throw new FenceError("other-lock", `${name} protects this, and the sequencer is of ${sequencer.name}`);
+    throw new FenceError("other-lock", `this resource is protected by ${name}, but the sequencer is for ${sequencer.name}`);
   if (sequencer.mode === "permits")
-    throw new FenceError("unordered", `${name} is a semaphore: its holders have no order`);
+    throw new FenceError("unordered", `${name} is a semaphore, whose holders cannot be ordered by fencing token`);
   return { fence: sequencer.fence, mode: sequencer.mode };
 }
 

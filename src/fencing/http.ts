@@ -1,18 +1,22 @@
 /// <reference types="node" preserve="true" />
 /**
- * Puts the guard in front of an HTTP handler. Requests send the sequencer of their lock in the header `Holdfast-Sequencer`, and late ones
- * are refused with a problem (RFC 9457). It works with node:http, and with all frameworks whose handlers take `(request, response, next)`.
+ * HTTP middleware for the fence guard. Requests send their lock's sequencer in the `Holdfast-Sequencer`
+ * header, and stale ones are rejected with a problem document (RFC 9457). Works with node:http and any
+ * framework whose handlers take `(request, response, next)`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { FenceError, type FenceGuard, type FenceRefusal } from "./guard.ts";
 
-/** The handler that the guard protects. It is called once, and only for a holder that may act. */
+/** The protected handler. It is called once, and only for an accepted holder. */
 export type Next = () => unknown;
 
 /**
- * `name`: the lock that protects the data which this request changes. The next request for that name waits until this one is answered, and
- * until the promise that `next` returned, if any, has settled. So return the promise of your handler, because it may still run after its
- * client has disconnected.
+ * Creates middleware that rejects stale holders. `name` is the lock that protects the data that the request
+ * modifies.
+ *
+ * The next request for the same name waits until this one's response has ended and the promise returned by
+ * `next`, if any, has settled. Return your handler's promise from `next`, because the handler may keep
+ * running after its client disconnects.
  */
 export function fenced<Request extends IncomingMessage>(
   guard: FenceGuard,
@@ -24,29 +28,29 @@ export function fenced<Request extends IncomingMessage>(
     let hasBegun = false;
     const handled = async (): Promise<void> => {
       hasBegun = true;
-      // The client disconnected while it waited for its turn, and may have sent the request again.
+      // The client disconnected while it was queued, and may already have retried the request.
       if (response.destroyed) return;
       const over = new Promise((resolve) => response.once("close", resolve));
       await next();
       await over;
     };
     guard.use(typeof name === "string" ? name : name(request), presented, handled).catch((error: unknown) => {
-      // An error of the handler itself is not answered here. It goes where it would go without a guard.
+      // Rethrow errors from the handler itself, so that they propagate as they would without the guard.
       if (hasBegun) throw error;
-      // The error is not passed to `next`, because a handler that ignores its argument would act without protection.
-      if (error instanceof FenceError) refuse(response, statuses[error.code], error.code, error.message);
+      // Do not pass the error to `next`, because a handler that ignores its argument would run unprotected.
+      if (error instanceof FenceError) reject(response, statuses[error.code], error.code, error.message);
       else
-        refuse(
+        reject(
           response,
           503,
           "unknown",
-          "Whether this is late cannot be told now: its fences cannot be read",
+          "Cannot check the fencing token, because the stored marks are unavailable. Retry later.",
         );
     });
   };
 }
 
-/** 428 tells the client to send the header. A late holder gets 409, because trying again cannot help it. */
+/** 428 tells the client to send the header. A stale holder gets 409, because retrying cannot succeed. */
 const statuses: Readonly<Record<FenceRefusal, number>> = {
   missing: 428,
   malformed: 400,
@@ -56,8 +60,8 @@ const statuses: Readonly<Record<FenceRefusal, number>> = {
   stale: 409,
 };
 
-function refuse(response: ServerResponse, status: number, code: string, detail: string): void {
-  const title = "Not under this lock";
+function reject(response: ServerResponse, status: number, code: string, detail: string): void {
+  const title = "Fencing check failed";
   const retryable = status === 503;
   response.writeHead(status, { "content-type": "application/problem+json" });
   response.end(

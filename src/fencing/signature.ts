@@ -1,9 +1,9 @@
 /**
- * Signed sequencers. With the public keys of a cluster, a resource can check that the cluster made a grant, without asking the cluster.
- * Only fences or the cluster can tell whether the grant is still current (SEMANTICS §6). All nodes use one Ed25519 key, which is derived
- * from the key of their authority.
+ * Signed sequencers. With a cluster's public keys, a resource can verify offline that the cluster issued a
+ * grant. Whether the grant is still current can be determined only by fencing tokens or by the cluster
+ * (SEMANTICS §6). All nodes use the same Ed25519 key, derived from the CA key.
  *
- *   hf2.<fields as in hf1>.<first 8 digits of the key's SHA-256>.<signature of the text before, base64url>
+ *    hf2.<fields as in hf1>.<first 8 digits of the key's SHA-256>.<signature of the preceding part, base64url>
  */
 import {
   createHash,
@@ -15,12 +15,12 @@ import {
   verify,
 } from "node:crypto";
 
-/** The bytes that come before the 32 bytes of a private key (RFC 8410). */
+/** The DER prefix of a 32-byte Ed25519 private key (RFC 8410). */
 const privateHeader = Buffer.from("302e020100300506032b657004220420", "hex");
 
-/** The private key for sequencers that belongs to this authority, as PEM. */
-export function sequencerKeyOf(authorityKey: string): string {
-  const secret = createPrivateKey(authorityKey).export({ type: "pkcs8", format: "der" });
+/** Derives the sequencer signing key from the CA key, and returns it as PEM. */
+export function sequencerKeyOf(caKey: string): string {
+  const secret = createPrivateKey(caKey).export({ type: "pkcs8", format: "der" });
   const seed = Buffer.from(hkdfSync("sha256", secret, "", "holdfast sequencers", 32));
   const key = Buffer.concat([privateHeader, seed]);
   return createPrivateKey({ key, type: "pkcs8", format: "der" })
@@ -30,31 +30,34 @@ export function sequencerKeyOf(authorityKey: string): string {
 
 export const publicKeyBlock = /-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----/g;
 
-/** The public key of a private key, as PEM. */
+/** Returns the public key for a private key, as PEM. */
 export function publicPartOf(key: string): string {
   return createPublicKey(key).export({ type: "spki", format: "pem" }).toString();
 }
 
-/** The signed form of a sequencer. `key` is PEM. */
+/** Returns the signed form of a sequencer. `key` is a PEM private key. */
 export function signSequencer(sequencer: string, key: string): string {
   const [, fields = ""] = sequencer.split(".");
-  const text = `hf2.${fields}.${idOf(createPublicKey(key))}`;
-  return `${text}.${sign(null, Buffer.from(text), key).toString("base64url")}`;
+  const payload = `hf2.${fields}.${idOf(createPublicKey(key))}`;
+  return `${payload}.${sign(null, Buffer.from(payload), key).toString("base64url")}`;
 }
 
-/** `keys`: one public key or more as PEM, such as the content of `sequencer.pub`. Throws when there is none. */
+/**
+ * Creates a function that verifies signed sequencers. `keys` contains one or more PEM public keys, such as
+ * the contents of `sequencer.pub`. Throws if it contains none.
+ */
 export function createVerifier(keys: string): (sequencer: string) => boolean {
   const blocks = keys.match(publicKeyBlock) ?? [];
   if (blocks.length === 0)
     throw new TypeError(
-      "keys: there is no public key in PEM; `holdfast cert` writes them into sequencer.pub",
+      "keys: no PEM public key found; use the sequencer.pub file written by `holdfast cert`",
     );
   const known = new Map(blocks.map((block) => createPublicKey(block)).map((key) => [idOf(key), key]));
   return (sequencer) => {
-    const [, text = "", id = "", signature = ""] =
+    const [, payload = "", id = "", signature = ""] =
       /^(hf2\.[A-Za-z0-9_-]+\.([0-9a-f]{8}))\.([A-Za-z0-9_-]{86})$/.exec(sequencer) ?? [];
     const key = known.get(id);
-    return key !== undefined && verify(null, Buffer.from(text), key, Buffer.from(signature, "base64url"));
+    return key !== undefined && verify(null, Buffer.from(payload), key, Buffer.from(signature, "base64url"));
   };
 }
 
