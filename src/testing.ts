@@ -1,2 +1,2 @@
-/** `holdfast/testing`: a cluster inside a test, with a clock that the test moves (docs/CLIENT.md). */
+/** `holdfast/testing`: an in-process cluster with a test-controlled clock (docs/CLIENT.md). */
 export { createTestCluster, type TestCluster, type TestClusterOptions } from "./testing/cluster.ts";

@@ -1,6 +1,6 @@
 /**
- * A whole cluster inside a test, on virtual time: three real members and the real client library, without sockets, files or waiting. So a
- * unit test can check what a program does when it loses a lock.
+ * An in-process cluster on virtual time: three real members and the real client library, with no sockets,
+ * files or real delays. It lets a unit test check how an application behaves when it loses a lock.
  */
 import { createHoldfastOn, type Holdfast } from "../clients/typescript/holdfast.ts";
 import type { ClientHost } from "../clients/typescript/host.ts";
@@ -11,51 +11,56 @@ import { idOf, type TestAnswer, TestMember, urlOf } from "./member.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
 export interface TestClusterOptions {
-  /** The number of members. Default 3. */
+  /** The number of members. Default: 3. */
   readonly members?: 1 | 3 | 5 | undefined;
-  /** Seeds every random choice, such as which member leads first. The same seed gives the same run. Default 1. */
+  /**
+   * Seeds all random choices, such as the first leader. The same seed reproduces the same run. Default: 1.
+   */
   readonly seed?: number | undefined;
   /** The cluster's settings, as in the cluster file. */
   readonly settings?: Partial<Settings> | undefined;
 }
 
 export interface TestCluster {
-  /** Creates a client of this cluster, as `createHoldfast` does. It uses the virtual time of the cluster. */
+  /**
+   * Creates a client of this cluster, like `createHoldfast`. The client runs on the cluster's virtual time.
+   */
   connect(options?: Omit<HoldfastOptions, "endpoints" | "maxStallMs">): Holdfast;
   /** The virtual time since the cluster was created, in milliseconds. */
   readonly nowMs: number;
   /**
-   * Advances the virtual time by `ms`. Everything that is due in this time happens: renewals, expiries, elections, the timers of clients.
+   * Advances virtual time by `ms`, running everything that becomes due: renewals, expiries, elections and
+   * client timers.
    */
   advance(ms: number): Promise<void>;
   /**
-   * Advances the virtual time until `work` settles, and returns its result or throws its error. Also throws when `work` takes more than an
-   * hour of virtual time.
+   * Advances virtual time until `work` settles, and returns its result or throws its error. Also throws if
+   * `work` takes more than an hour of virtual time.
    */
   until<T>(work: Promise<T>): Promise<T>;
-  /** Cuts the client off from all members, in both directions, until `heal`. */
+  /** Partitions the client from all members, in both directions, until `heal` is called. */
   partition(client: Holdfast): void;
   heal(client: Holdfast): void;
   /**
-   * Pauses the client's process, as a long garbage collection or a suspended machine does. Time goes on, but none of the client's timers
-   * runs and no answer arrives. At `resume`, all of them come at once.
+   * Pauses the client's process, like a long garbage collection or a suspended machine. Time keeps advancing,
+   * but the client's timers do not fire and no responses arrive. They are all delivered on `resume`.
    */
   pause(client: Holdfast): void;
   resume(client: Holdfast): void;
-  /** Sets this client's wall clock forward by `byMs`, or back if it is negative. */
+  /** Shifts the client's wall clock by `byMs`, which may be negative. */
   setClock(client: Holdfast, byMs: number): void;
   /**
-   * Lets the client's session expire in the cluster, as if the client had been silent for its ttl. The client learns of it at its next
-   * renewal.
+   * Expires the client's session in the cluster, as if it had not been renewed within its TTL. The client
+   * finds out at its next renewal.
    */
   expire(client: Holdfast): Promise<void>;
-  /** Kills the leader's process. It starts again after `forMs`, with the content of its disk. Default 5 s. */
+  /** Kills the leader's process, and restarts it from its disk after `forMs` (default: 5 s). */
   killLeader(forMs?: number): void;
-  /** Kills the processes of all members. They start again after `forMs`. Default 1 s. */
+  /** Kills all members' processes, and restarts them after `forMs` (default: 1 s). */
   restart(forMs?: number): void;
 }
 
-/** Creates a cluster for a test. Resolves when a leader serves requests. */
+/** Creates a test cluster. Resolves once a leader is serving requests. */
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   checkOptions("createTestCluster", options, { members: ["number"], seed: ["number"], settings: ["object"] });
   const cluster = new Cluster(options);
@@ -64,15 +69,15 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
 }
 
 const beginMsMax = 30_000;
-const patienceMs = 3_600_000;
+const untilMsMax = 3_600_000;
 const stepMs = 50;
-/** Real time after which a test that forgot `until` is warned, before its runner ends it. */
-const stillMs = 2_000;
-const stillText =
-  "a call waits for something that takes time, and the time of the test cluster stands still: await cluster.until(…) around the call, or cluster.advance(ms), moves it";
-/** The real functions, because a test may have replaced the timers of the platform. */
+/** Real time after which a test that forgot `until` gets a warning, before the test runner times out. */
+const stallWarningMs = 2_000;
+const stallWarning =
+  "a call is waiting for time to pass, but the test cluster's clock is not advancing: wrap the call in await cluster.until(…), or call cluster.advance(ms)";
+/** Capture the real timers, because a test may install fake ones. */
 const { setTimeout, clearTimeout } = globalThis;
-/** The reason that `expire` gives for the end of a session. */
+/** The kill reason that `expire` uses. */
 const expiry = "expired by a test";
 
 class Cluster implements TestCluster {
@@ -99,7 +104,7 @@ class Cluster implements TestCluster {
   async begin(): Promise<void> {
     for (const member of this.#members) member.start();
     while (!this.#members.some(({ isLeading }) => isLeading)) {
-      if (this.nowMs > beginMsMax) throw new Error("nobody came to lead the cluster");
+      if (this.nowMs > beginMsMax) throw new Error("the test cluster did not elect a leader");
       await this.advance(50);
     }
   }
@@ -113,12 +118,12 @@ class Cluster implements TestCluster {
   }
 
   async until<T>(work: Promise<T>): Promise<T> {
-    let isOver = false;
-    const note = (): void => void (isOver = true);
+    let isSettled = false;
+    const note = (): void => void (isSettled = true);
     work.then(note, note);
-    const untilMs = this.nowMs + patienceMs;
-    for (let ms = 0; !isOver; ms = stepMs) {
-      if (this.nowMs >= untilMs) throw new Error("it came to nothing in an hour");
+    const untilMs = this.nowMs + untilMsMax;
+    for (let ms = 0; !isSettled; ms = stepMs) {
+      if (this.nowMs >= untilMs) throw new Error("the promise did not settle within an hour of virtual time");
       await this.advance(ms);
     }
     return work;
@@ -127,7 +132,8 @@ class Cluster implements TestCluster {
   connect(options: Omit<HoldfastOptions, "endpoints" | "maxStallMs"> = {}): Holdfast {
     const client = new Client(this.#time, this.#members);
     const endpoints = this.#members.map(({ id }) => urlOf(id));
-    // A thread would renew on real time. The default label has the machine's name, and a run must be the same on every machine.
+    // Disable the renewal thread, which would run on real time. Clear the default label, which contains the
+    // host name, so that runs are reproducible across machines.
     const holdfast = createHoldfastOn(client, { label: "", ...options, endpoints, maxStallMs: 0 });
     this.#clients.set(holdfast, client);
     return holdfast;
@@ -136,7 +142,7 @@ class Cluster implements TestCluster {
   #of(holdfast: Holdfast): Client {
     const client = this.#clients.get(holdfast);
     if (client === undefined)
-      throw new TypeError("this is no client of this cluster: make one with connect()");
+      throw new TypeError("the client does not belong to this cluster: create it with connect()");
     return client;
   }
 
@@ -165,14 +171,14 @@ class Cluster implements TestCluster {
     if (sessionRef === undefined) return;
     const operator = new Client(this.#time, this.#members);
     const leader = this.#members.find(({ isLeading }) => isLeading);
-    if (leader === undefined) throw new Error("nobody leads: let some time pass first");
+    if (leader === undefined) throw new Error("the cluster has no leader: advance the time first");
     const { status, text } = await operator.exchange(`${urlOf(leader.id)}/v1/sessions/${sessionRef}:kill`, {
       method: "POST",
       body: JSON.stringify({ reason: expiry }),
     });
     // 404 and 410 mean that the session had already ended.
     if (status !== 200 && status !== 404 && status !== 410)
-      throw new Error(`the session was not ended: ${text}`);
+      throw new Error(`failed to expire the session: ${text}`);
   }
 
   killLeader(forMs = 5_000): void {
@@ -189,14 +195,14 @@ class Cluster implements TestCluster {
   }
 }
 
-/** The machine of one client, as the client sees it. */
+/** The simulated machine of one client. */
 class Client implements ClientHost {
   isCut = false;
   wallAheadMs = 0;
   sessionRef: string | undefined;
   readonly #time: VirtualTime;
   readonly #members: readonly TestMember[];
-  /** Events that came while the client was paused. Undefined while it runs. */
+  /** Events that arrived while the client was paused. Undefined while it is running. */
   #backlog: (() => void)[] | undefined;
 
   constructor(time: VirtualTime, members: readonly TestMember[]) {
@@ -229,16 +235,16 @@ class Client implements ClientHost {
   }
 
   after(ms: number, run: () => void): () => void {
-    let isOff = false;
-    // Like a timer of the platform, this waits for whole milliseconds, and for at least one.
-    const callOff = this.#time.after(Math.max(1, Math.trunc(ms)), () =>
+    let isCancelled = false;
+    // Like real timers, truncate the delay to whole milliseconds, with a minimum of 1.
+    const cancelTimer = this.#time.after(Math.max(1, Math.trunc(ms)), () =>
       this.#run(() => {
-        if (!isOff) run();
+        if (!isCancelled) run();
       }),
     );
     return () => {
-      isOff = true;
-      callOff();
+      isCancelled = true;
+      cancelTimer();
     };
   }
 
@@ -248,46 +254,46 @@ class Client implements ClientHost {
   ): Promise<HttpAnswer> {
     const { origin, pathname, search } = new URL(url);
     const sentAtMs = this.#time.nowMs;
-    const patience = setTimeout(() => {
-      if (this.#time.nowMs === sentAtMs) warnOnce(stillText);
-    }, stillMs).unref();
-    const answer = new Promise<HttpAnswer>((resolve, reject) => {
+    const warningTimer = setTimeout(() => {
+      if (this.#time.nowMs === sentAtMs) warnOnce(stallWarning);
+    }, stallWarningMs).unref();
+    const pending = new Promise<HttpAnswer>((resolve, reject) => {
       let hangUp = (): void => undefined;
-      let isGivenUp = false;
+      let isAborted = false;
       ending.end = () => {
-        isGivenUp = true;
+        isAborted = true;
         hangUp();
-        reject(new Error("called off"));
+        reject(new Error("aborted"));
       };
       const failed = (code: string): void => {
         if (!this.isCut) this.#run(() => reject(Object.assign(new Error(code), { code })));
       };
       this.#time.after(0, () => {
-        // A client that is cut off gets neither a refusal nor an answer.
-        if (this.isCut || isGivenUp) return;
+        // A partitioned client gets neither a connection error nor a response.
+        if (this.isCut || isAborted) return;
         const member = this.#members.find(({ id }) => urlOf(id) === origin);
         if (member?.isUp !== true) return failed("ECONNREFUSED");
-        const asked = {
+        const request = {
           method,
           target: pathname + search,
           headers,
           body: body === undefined ? {} : (JSON.parse(body) as unknown),
         };
-        const heard = (answer: TestAnswer): void => {
+        const onResponse = (response: TestAnswer): void => {
           this.#time.after(0, () => {
-            if (!this.isCut) this.#run(() => resolve(this.#heard(answer)));
+            if (!this.isCut) this.#run(() => resolve(this.#heard(response)));
           });
         };
-        hangUp = member.request(asked, heard, () => failed("ECONNRESET"));
+        hangUp = member.request(request, onResponse, () => failed("ECONNRESET"));
       });
     });
-    return answer.finally(() => clearTimeout(patience));
+    return pending.finally(() => clearTimeout(warningTimer));
   }
 
   #heard({ status, headers, text }: TestAnswer): HttpAnswer {
     if (status === 201) this.sessionRef = (JSON.parse(text) as { readonly sessionRef?: string }).sessionRef;
-    // Only a kill ends a session early, so `expire` uses one. The answer is changed, because the client must see the expiry that the test
-    // wanted.
+    // `expire` uses a kill, the only way to end a session early. Rewrite the response so that the client sees
+    // an expiry instead.
     return { status, headers, text: text.replace(`"killed","note":"${expiry}"`, '"expired"') };
   }
 }

@@ -1,4 +1,7 @@
-/** Puts a node together for tests. A test names only what it is about, and everything else has a default. */
+/**
+ * Assembles a node for tests. A test specifies only the options that it cares about, and the rest have
+ * defaults.
+ */
 import { memberName } from "../base/identity.ts";
 import { createPrng } from "../base/prng.ts";
 import { defaultSettings, type Settings } from "../core/locks/settings.ts";
@@ -26,7 +29,7 @@ const boundless: NodeLimits = {
   claimBytes: Infinity,
 };
 
-/** Nobody else is there, and everything that must not happen throws. */
+/** Default host for a node without peers. Events that should never happen throw. */
 const alone = {
   send: () => undefined,
   probe: () => undefined,
@@ -34,10 +37,10 @@ const alone = {
   trace: () => undefined,
   guard: (input) => input(),
   removed: () => {
-    throw new Error("nobody is removed here");
+    throw new Error("unexpected removal of the test node");
   },
   diverged: (index) => {
-    throw new Error(`this node came to another state than the others at entry ${index}`);
+    throw new Error(`this node's state diverged from its peers at entry ${index}`);
   },
   storageFailed: (error) => {
     throw error;

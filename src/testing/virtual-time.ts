@@ -1,6 +1,6 @@
 /**
- * Time that goes on only when a test says so. Events that are due at once run by themselves, so a plain `await` works. Later events wait
- * for `advance`. Events of the same time run in the order in which they were scheduled.
+ * A clock that advances only when a test tells it to. Events that are already due run automatically, so a
+ * plain `await` works; later events wait for `advance`. Events with the same time run in scheduling order.
  */
 
 interface Event {
@@ -8,27 +8,33 @@ interface Event {
   readonly run: () => void;
 }
 
-/** The real function, because a test may have replaced the timers of the platform. */
+/** Capture the real function, because a test may install fake timers. */
 const { setImmediate } = globalThis;
 
-/** After this many turns of the real event loop without a new event, all programs are taken to wait for virtual time. */
+/**
+ * After this many real event loop iterations without a new event, all clients are assumed to be waiting for
+ * virtual time.
+ */
 const quietTurns = 4;
 
 export class VirtualTime {
   #nowMs = 0;
-  /** Sorted by time. Events of the same time are in the order in which they were scheduled. */
+  /** Sorted by time, then by scheduling order. */
   readonly #events: Event[] = [];
   #isPumping = false;
   #isAdvancing = false;
   #advancing: Promise<void> = Promise.resolve();
-  /** True when an event has woken a program since `#settle` last ended. The program may still have something to do. */
+  /**
+   * True if an event has woken a client since `#settle` last finished, so the client may still have work to
+   * do.
+   */
   #isAnybodyAwake = false;
 
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Schedules `run`. The returned function cancels it. */
+  /** Schedules `run`, and returns a function that cancels it. */
   after(ms: number, run: () => void): () => void {
     const event = { atMs: this.#nowMs + Math.max(0, ms), run };
     let at = this.#events.length;
@@ -41,7 +47,7 @@ export class VirtualTime {
     };
   }
 
-  /** To be called by events that wake a program. */
+  /** Must be called by any event that wakes a client. */
   noteAwake(): void {
     this.#isAnybodyAwake = true;
   }
@@ -55,7 +61,7 @@ export class VirtualTime {
     });
   }
 
-  /** Runs the events that are due. False when there were none. */
+  /** Runs the events that are due. Returns false if there were none. */
   #runDue(): boolean {
     let isAny = false;
     for (let next = this.#events[0]; next !== undefined && next.atMs <= this.#nowMs; next = this.#events[0]) {
@@ -66,7 +72,7 @@ export class VirtualTime {
     return isAny;
   }
 
-  /** Waits until programs and the cluster can only go on when virtual time passes. */
+  /** Waits until neither the clients nor the cluster can progress without virtual time advancing. */
   async #settle(): Promise<void> {
     for (let quiet = 0; quiet < quietTurns; quiet++) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -75,7 +81,7 @@ export class VirtualTime {
     this.#isAnybodyAwake = false;
   }
 
-  /** Several calls run one after the other. */
+  /** Advances the time. Concurrent calls run sequentially. */
   advance(ms: number): Promise<void> {
     this.#advancing = this.#advancing.then(() => this.#advance(ms));
     return this.#advancing;
