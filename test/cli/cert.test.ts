@@ -1,30 +1,30 @@
-/** `holdfast cert`: what it says to do next, and what stops it. */
+/** `holdfast cert`: the next steps that it prints, and its failure modes. */
 import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { run, temporaryDirectory, writeClusterFile } from "./process.ts";
 
-let place: ReturnType<typeof temporaryDirectory>;
+let directory: ReturnType<typeof temporaryDirectory>;
 
 beforeEach(() => {
-  place = temporaryDirectory();
+  directory = temporaryDirectory();
 });
 
-afterEach(() => place.remove());
+afterEach(() => directory.remove());
 
-it("says what to write for a new cluster, and what for one that runs without TLS", async () => {
-  const { code, stdout } = await run(["cert", "--config", writeClusterFile(place.path, 8100)]);
+it("cert prints the security settings for a new cluster and for one running without TLS", async () => {
+  const { code, stdout } = await run(["cert", "--config", writeClusterFile(directory.path, 8100)]);
 
   expect(code).toBe(0);
   expect(stdout).toMatch(/for a new cluster: {2}security: \{ tls: tls \}$/m);
   expect(stdout).toMatch(/runs already: {2}security: \{ tls: tls, plain: true, anonymous: admin \}/);
 });
 
-it("a folder that cannot be used is named, with the reason", async () => {
-  const folder = join(place.path, "tls");
+it("cert reports an unusable output directory with the cause", async () => {
+  const folder = join(directory.path, "tls");
   writeFileSync(folder, "");
 
-  const { code, stderr } = await run(["cert", "--config", writeClusterFile(place.path, 8100)]);
+  const { code, stderr } = await run(["cert", "--config", writeClusterFile(directory.path, 8100)]);
 
   expect(code).toBe(73);
   expect(stderr).toContain(`cannot use ${folder}: `);
@@ -35,29 +35,29 @@ it.each([
   ["tls", 0o777],
   ["tls", 0o775],
   ["tls/n1", 0o757],
-])("refuses the folder %s with the mode %o, and writes nothing before that is mended", async (name, mode) => {
-  const words = ["cert", "--config", writeClusterFile(place.path, 8100)];
-  const folder = join(place.path, name);
+])("cert rejects directory %s with mode %o and writes nothing until the mode is fixed", async (name, mode) => {
+  const args = ["cert", "--config", writeClusterFile(directory.path, 8100)];
+  const folder = join(directory.path, name);
   mkdirSync(folder, { recursive: true });
   chmodSync(folder, mode);
 
-  const refused = await run(words);
+  const rejected = await run(args);
   const written = readdirSync(folder);
   chmodSync(folder, mode & ~0o022);
-  const done = await run(words);
+  const done = await run(args);
 
-  expect(refused).toMatchObject({ code: 78, stderr: expect.stringContaining(`chmod go-w ${folder}`) });
+  expect(rejected).toMatchObject({ code: 78, stderr: expect.stringContaining(`chmod go-w ${folder}`) });
   expect(written).toEqual([]);
   expect(done.code).toBe(0);
 });
 
-it("makes folders and files that only their owner may write, whatever the umask", async () => {
+it("cert creates directories and files writable only by their owner, regardless of the umask", async () => {
   const umask = process.umask(0);
-  const { code } = await run(["cert", "--config", writeClusterFile(place.path, 8100)]).finally(() =>
+  const { code } = await run(["cert", "--config", writeClusterFile(directory.path, 8100)]).finally(() =>
     process.umask(umask),
   );
-  const names = readdirSync(join(place.path, "tls"), { recursive: true }) as readonly string[];
+  const names = readdirSync(join(directory.path, "tls"), { recursive: true }) as readonly string[];
 
   expect(code).toBe(0);
-  for (const name of ["", ...names]) expect(statSync(join(place.path, "tls", name)).mode & 0o022).toBe(0);
+  for (const name of ["", ...names]) expect(statSync(join(directory.path, "tls", name)).mode & 0o022).toBe(0);
 });

@@ -33,7 +33,7 @@ function exitCodeOf(work: () => unknown): number | undefined {
   }
 }
 
-test("what was written is read, by its owner only", () => {
+test("a claim file round-trips its record and is readable only by its owner", () => {
   const file = new ClaimFile(path);
   file.write(record);
   file.write({ ...record, fence: 7 });
@@ -46,7 +46,7 @@ test("what was written is read, by its owner only", () => {
   expect(existsSync(path)).toBe(false);
 });
 
-test("a file that is there is never written over: it may be all that is left of a held claim", () => {
+test("an existing claim file is never overwritten, since it may be the only record of a held claim", () => {
   new ClaimFile(path).write(record);
   const other = new ClaimFile(path);
 
@@ -56,7 +56,7 @@ test("a file that is there is never written over: it may be all that is left of 
   expect(readClaimFile(path).lock).toBe("a/b");
 });
 
-test("one that cannot be written or read is 73, one that is something else 64", () => {
+test("an unwritable or unreadable claim file gives exit code 73, and a malformed one 64", () => {
   expect(exitCodeOf(() => new ClaimFile(join(temporary.path, "no", "claim")).write(record))).toBe(73);
   expect(exitCodeOf(() => readClaimFile(path))).toBe(73);
   mkdirSync(join(temporary.path, "directory"));

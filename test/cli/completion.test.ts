@@ -9,19 +9,19 @@ import { run, temporaryDirectory } from "./process.ts";
 
 const program = createProgram({ argv: [], ended: () => {} }, "0.0.0");
 
-function everyCommand(command: Command): readonly Command[] {
-  return [command, ...command.commands.flatMap(everyCommand)];
+function allCommands(command: Command): readonly Command[] {
+  return [command, ...command.commands.flatMap(allCommands)];
 }
 
-function has(shell: string): boolean {
+function isInstalled(shell: string): boolean {
   return spawnSync(shell, ["--version"]).status === 0;
 }
 
-describe.each(shells)("the completion of %s", (shell) => {
+describe.each(shells)("the %s completion script", (shell) => {
   const script = completionScript(shell, program);
 
-  test("knows every command and every flag that help shows", () => {
-    for (const command of everyCommand(program)) {
+  test("includes every command and flag shown in the help", () => {
+    for (const command of allCommands(program)) {
       if (command !== program) expect(script).toContain(command.name());
       for (const { long, short, hidden } of command.options) {
         const words = [long, short].filter((word) => word !== undefined && word !== null);
@@ -34,14 +34,14 @@ describe.each(shells)("the completion of %s", (shell) => {
     }
   });
 
-  test("is what the command prints", async () => {
+  test("is printed by `holdfast completion`", async () => {
     expect(await run(["completion", shell])).toMatchObject({ code: 0, stdout: script, stderr: "" });
   });
 });
 
-/** Which shells a machine has is its own affair; bash is everywhere where these tests run. */
-test.each(shells.filter((shell) => shell === "bash" || has(shell)))("%s accepts the syntax", (shell) => {
-  // A file: fish does not read a script from a pipe.
+/** Only bash is required; the other shells are tested if they are installed. */
+test.each(shells.filter((shell) => shell === "bash" || isInstalled(shell)))("%s accepts the syntax of its completion script", (shell) => {
+  // Use a file, because fish does not read a script from a pipe.
   const temporary = temporaryDirectory();
   const file = join(temporary.path, "completion");
   writeFileSync(file, completionScript(shell, program));
@@ -51,13 +51,13 @@ test.each(shells.filter((shell) => shell === "bash" || has(shell)))("%s accepts 
   expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
 });
 
-describe("bash completes", () => {
+describe("bash completion", () => {
   const script = completionScript("bash", program);
 
-  function offers(...words: readonly string[]): readonly string[] {
+  function completionsOf(...words: readonly string[]): readonly string[] {
     const array = ["holdfast", ...words].map((word) => `'${word}'`).join(" ");
-    const ask = `COMP_WORDS=(${array}); COMP_CWORD=${words.length}; _holdfast; printf '%s\\n' "\${COMPREPLY[@]}"`;
-    const { stdout } = spawnSync("bash", ["--norc", "-c", `${script}\n${ask}`], {
+    const invocation = `COMP_WORDS=(${array}); COMP_CWORD=${words.length}; _holdfast; printf '%s\\n' "\${COMPREPLY[@]}"`;
+    const { stdout } = spawnSync("bash", ["--norc", "-c", `${script}\n${invocation}`], {
       encoding: "utf8",
       cwd: "/",
     });
@@ -78,14 +78,14 @@ describe("bash completes", () => {
       ["config", "s"],
       ["show", "schema"],
     ],
-  ])("%j with %j", (words, expected) => {
-    expect(offers(...words)).toEqual(expected);
+  ])("completes %j to %j", (words, expected) => {
+    expect(completionsOf(...words)).toEqual(expected);
   });
 });
 
-test("a shell that is not known is named with those that are", async () => {
-  const ran = await run(["completion", "csh"]);
+test("`completion` rejects an unknown shell and lists the supported ones", async () => {
+  const result = await run(["completion", "csh"]);
 
-  expect(ran).toMatchObject({ code: 64, stdout: "" });
-  expect(ran.stderr).toMatch(/no completion for csh: name bash, zsh, fish/);
+  expect(result).toMatchObject({ code: 64, stdout: "" });
+  expect(result.stderr).toMatch(/no completion for csh: name bash, zsh, fish/);
 });

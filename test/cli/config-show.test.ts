@@ -12,7 +12,7 @@ beforeEach(() => {
 afterEach(() => temporary.remove());
 
 describe("config show --origin", () => {
-  test("says of every value where it is from, the strongest source winning", async () => {
+  test("reports the source of every value, with the highest-precedence source winning", async () => {
     const more = "timing: { tickMs: 25, heartbeatMs: 50 }\nsettings: { sessions: 10 }\n";
     const file = writeClusterFile(temporary.path, 18_000, more);
     const environment = { HOLDFAST_TIMING_HEARTBEAT_MS: "75", HOLDFAST_SETTINGS_SESSIONS: "11" };
@@ -39,7 +39,7 @@ describe("config show --origin", () => {
     expect(rows["listen.http"]).toBeUndefined();
   });
 
-  test("without --origin shows the values alone; as JSON both are data", async () => {
+  test("prints only the values if --origin is omitted, and supports JSON output in both modes", async () => {
     const file = writeClusterFile(temporary.path, 18_000);
 
     const [plain, json, lines] = await Promise.all([
@@ -58,7 +58,7 @@ describe("config show --origin", () => {
     expect(lines.stdout.split("\n")).toContain('{"path":"timing.tickMs","value":50}');
   });
 
-  test("of a file that is wrong is 78", async () => {
+  test("exits with 78 if the cluster file does not exist", async () => {
     expect((await run(["config", "show", join(temporary.path, "none.yaml")])).code).toBe(78);
   });
 });

@@ -1,4 +1,7 @@
-/** The files of docs/containers: their cluster files are right and fit what stands around them, and the image's command starts a node. */
+/**
+ * Tests the files in docs/containers: the embedded cluster files are valid and match their manifests, and the
+ * image's command starts a node.
+ */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -8,7 +11,7 @@ import { lateFileName } from "../../src/server/storage/rejoin.ts";
 import { freeBase } from "../support/ports.ts";
 import { endAll, type Running, run, startFile, temporaryDirectory, writeClusterFile } from "./process.ts";
 
-const textOf = (name: string): string =>
+const readExample = (name: string): string =>
   readFileSync(new URL(`../../docs/containers/${name}`, import.meta.url), "utf8");
 
 const temporary = temporaryDirectory();
@@ -17,12 +20,12 @@ afterAll(async () => {
   temporary.remove();
 });
 
-/** Throws with all that is wrong. */
+/** Throws an error that lists all validation errors. */
 const clusterOf = (text: string) =>
   parseClusterFile({ file: "cluster.yaml", text, environment: {}, flags: new Map() });
 
-test("each service of compose.yaml is a member, where its name leads", () => {
-  const file = parse(textOf("compose.yaml"), { merge: true }) as {
+test("each service in compose.yaml is a cluster member addressed by its service name", () => {
+  const file = parse(readExample("compose.yaml"), { merge: true }) as {
     readonly services: Readonly<Record<string, { readonly environment: { readonly HOLDFAST_ID: string } }>>;
     readonly configs: { readonly cluster: { readonly content: string } };
   };
@@ -38,8 +41,8 @@ test("each service of compose.yaml is a member, where its name leads", () => {
     ]);
 });
 
-test("each pod of kubernetes.yaml is a member, where the service gives it a name", () => {
-  const [config, service, , set] = parseAllDocuments(textOf("kubernetes.yaml")).map((each) => each.toJS());
+test("each pod in kubernetes.yaml is a cluster member addressed by its DNS name in the service", () => {
+  const [config, service, , set] = parseAllDocuments(readExample("kubernetes.yaml")).map((each) => each.toJS());
   const { members } = clusterOf(config.data["cluster.yaml"]).config;
   const pods = Array.from({ length: set.spec.replicas }, (_, i) => `${set.metadata.name}-${i}`);
 
@@ -49,9 +52,9 @@ test("each pod of kubernetes.yaml is a member, where the service gives it a name
     expect([peer.host, http.host]).toEqual(Array(2).fill(`${id}.${service.metadata.name}`));
 });
 
-test("only members and labelled clients reach the open clusters", () => {
-  const compose = parse(textOf("compose.yaml"), { merge: true });
-  const documents = parseAllDocuments(textOf("kubernetes.yaml")).map((each) => each.toJS());
+test("the unsecured example clusters are reachable only from localhost, members and labeled clients", () => {
+  const compose = parse(readExample("compose.yaml"), { merge: true });
+  const documents = parseAllDocuments(readExample("kubernetes.yaml")).map((each) => each.toJS());
   const policy = documents.find(({ kind }) => kind === "NetworkPolicy");
   const { template } = documents.find(({ kind }) => kind === "StatefulSet").spec;
   const [container] = template.spec.containers;
@@ -66,12 +69,12 @@ test("only members and labelled clients reach the open clusters", () => {
   ]);
 });
 
-describe("the image", () => {
-  const [, command = "[]"] = /^CMD (\[.*\])$/m.exec(textOf("Dockerfile")) ?? [];
-  const [file = "", ...words] = JSON.parse(command) as readonly string[];
+describe("the container image", () => {
+  const [, command = "[]"] = /^CMD (\[.*\])$/m.exec(readExample("Dockerfile")) ?? [];
+  const [file = "", ...args] = JSON.parse(command) as readonly string[];
 
   const startContainer = (id: string, config: string, data: string): Running =>
-    startFile(file, words, {
+    startFile(file, args, {
       environment: {
         PATH: `${temporary.path}:${process.env["PATH"]}`,
         HOLDFAST_CONFIG: config,
@@ -86,20 +89,20 @@ describe("the image", () => {
     writeFileSync(join(temporary.path, "holdfast"), script, { mode: 0o700 });
   });
 
-  test("makes its data directory at the first start, on an empty volume of ext4, and goes on with it at the next", async () => {
+  test("initializes its data directory on an empty ext4 volume and reuses it on the next start", async () => {
     const base = await freeBase();
     const config = writeClusterFile(temporary.path, base);
     const data = join(temporary.path, "volume");
     mkdirSync(join(data, "lost+found"), { recursive: true });
-    for (const said of ["is the data directory of n1 now", "is a data directory already"]) {
+    for (const message of ["is the data directory of n1 now", "is a data directory already"]) {
       const node = startContainer("n1", config, data);
       await node.said("stderr", /role=leader/);
       node.child.kill("SIGTERM");
-      expect(await node.ended).toMatchObject({ code: 0, stdout: expect.stringContaining(said) });
+      expect(await node.ended).toMatchObject({ code: 0, stdout: expect.stringContaining(message) });
     }
   });
 
-  test("whose volume was lost is a member again when it is named, and so is one that is new", async () => {
+  test("rejoins with `cluster replace` after losing its volume, and joins as a new node with `cluster add`", async () => {
     const base = await freeBase();
     const ids = ["n1", "n2", "n3", "n4"];
     const entries = ids.map(
@@ -113,10 +116,10 @@ describe("the image", () => {
     const volumeOf = (id: string): string => join(temporary.path, `volume-of-${id}`);
     const environment = { HOLDFAST_ENDPOINTS: `http://127.0.0.1:${base}` };
     const config = configOf(3);
-    const founders = ids.slice(0, 3).map((id) => startContainer(id, config, volumeOf(id)));
-    await Promise.all(founders.map((node) => node.said("stderr", /role=/)));
-    founders[2]?.child.kill("SIGKILL");
-    await founders[2]?.ended;
+    const initialMembers = ids.slice(0, 3).map((id) => startContainer(id, config, volumeOf(id)));
+    await Promise.all(initialMembers.map((node) => node.said("stderr", /role=/)));
+    initialMembers[2]?.child.kill("SIGKILL");
+    await initialMembers[2]?.ended;
     rmSync(volumeOf("n3"), { recursive: true });
 
     for (const [id, verb, known] of [
@@ -125,7 +128,8 @@ describe("the image", () => {
     ] as const) {
       const late = join(volumeOf(id), lateFileName);
       expect(await startContainer(id, known, volumeOf(id)).ended).toMatchObject({ code: 78 });
-      // Another node of an old cluster may have refused it, so it tries again for a while.
+      // The rejection may have come from another node of an old cluster, so the container keeps retrying for
+      // a while.
       expect(await startContainer(id, known, volumeOf(id)).ended).toMatchObject({ code: 78 });
       const [first, last] = readFileSync(late, "utf8").split(" ").map(Number);
       writeFileSync(late, `${(first ?? 0) - 20_000} ${last}\n`);

@@ -22,7 +22,7 @@ import {
 let temporary: ReturnType<typeof temporaryDirectory>;
 let base: number;
 let data: string;
-/** Serves several tests. */
+/** A dev cluster shared by several tests. */
 let shared: Running | undefined;
 
 beforeEach(async () => {
@@ -67,57 +67,57 @@ function json(text: string): Record<string, unknown> {
   return JSON.parse(text) as Record<string, unknown>;
 }
 
-describe("dev of one node", () => {
+describe("`holdfast dev` with one node", () => {
   let ready: Ready;
   let options: ReturnType<typeof environmentOf>;
-  let words: readonly string[];
-  const place = temporaryDirectory();
-  const its = join(place.path, "dev");
+  let args: readonly string[];
+  const directory = temporaryDirectory();
+  const dataPath = join(directory.path, "dev");
 
   beforeAll(async () => {
-    words = ["dev", "-o", "json", "--data", its, "--port", String(await freeBase())];
-    await begin("--nodes", "1");
+    args = ["dev", "-o", "json", "--data", dataPath, "--port", String(await freeBase())];
+    await startDev("--nodes", "1");
   });
 
-  async function begin(...more: readonly string[]): Promise<Running> {
-    shared = start([...words, ...more]);
+  async function startDev(...more: readonly string[]): Promise<Running> {
+    shared = start([...args, ...more]);
     ready = await readyOf(shared);
     options = environmentOf(ready);
     return shared;
   }
 
-  /** By somebody who does not renew. */
+  /** Acquires the lock in a session that is never renewed. */
   async function hold(lock: string, ttlMs = 60_000): Promise<void> {
     const sessionId = randomBytes(16).toString("hex");
     for (const [path, body] of [
       ["sessions", { sessionId, ttlMs, label: "first" }],
       [`locks/${lock}:acquire`, { sessionId }],
     ] as const) {
-      const answer = await fetch(`${ready.endpoints[0]}/v1/${path}`, {
+      const response = await fetch(`${ready.endpoints[0]}/v1/${path}`, {
         method: "POST",
         headers: { "content-type": "application/json" },
         body: JSON.stringify(body),
       });
-      expect(answer.ok, await answer.text()).toBe(true);
+      expect(response.ok, await response.text()).toBe(true);
     }
   }
 
-  /** An `acquire` that gets nothing leaves nothing behind, and needs no process. */
-  function refused(...words: readonly string[]): Promise<Ran> {
-    return run(["acquire", ...words], { ...options, isHere: true });
+  /** Runs an `acquire` that is expected to fail. It leaves nothing behind, so it needs no child process. */
+  function acquireInProcess(...args: readonly string[]): Promise<Ran> {
+    return run(["acquire", ...args], { ...options, isHere: true });
   }
 
   afterAll(async () => {
     shared = undefined;
     await endAll();
-    place.remove();
+    directory.remove();
   });
 
   async function sessionCount(): Promise<number> {
     return (await run(["session", "ls", "-o", "ndjson"], options)).stdout.split("\n").length - 1;
   }
 
-  test("serves every command, as people and as programs want it", async () => {
+  test("serves every command, with both human-readable and JSON output", async () => {
     const file = join(temporary.path, "claim");
     const acquired = await run(
       ["acquire", "a/b", "--claim-file", file, "--label", "me", "--ttl", "1m"],
@@ -176,14 +176,14 @@ describe("dev of one node", () => {
     expect((await run(["session", "ls"], options)).stdout).toBe("");
   });
 
-  test("a lock that is held is 75 and names its holder; waiting has its limit", async () => {
+  test("acquiring a held lock exits with 75 and names the holder, with -n or after -w elapses", async () => {
     const before = await sessionCount();
     await hold("x");
 
     const [tried, waited, asJson] = await Promise.all([
-      refused("x", "-n"),
-      refused("x", "-w", "300ms"),
-      refused("x", "-n", "-o", "json"),
+      acquireInProcess("x", "-n"),
+      acquireInProcess("x", "-w", "300ms"),
+      acquireInProcess("x", "-n", "-o", "json"),
     ]);
 
     expect(tried).toMatchObject({ code: 75, stdout: "", stderr: expect.stringMatching(/held by first/) });
@@ -197,7 +197,7 @@ describe("dev of one node", () => {
     expect(await sessionCount()).toBe(before + 1);
   });
 
-  test("sessions live on their own, and claims in them need their id", async () => {
+  test("supports standalone sessions, whose claims can be released only with the session ID", async () => {
     const created = json(
       (await run(["session", "create", "--ttl", "1m", "--label", "job", "-o", "json"], options)).stdout,
     );
@@ -211,34 +211,34 @@ describe("dev of one node", () => {
     const shown = await run(["session", "show", String(created["sessionRef"])], options);
     expect(shown.stdout).toMatch(/label +job/);
     expect(shown.stdout).toContain(claimId);
-    const stranger = await run(["release", claimId, "--session", "f".repeat(32)], options);
-    expect([1, 77]).toContain(stranger.code);
+    const otherSession = await run(["release", claimId, "--session", "f".repeat(32)], options);
+    expect([1, 77]).toContain(otherSession.code);
     expect(await run(["release", claimId], inSession)).toMatchObject({ code: 0 });
     expect(await run(["release", claimId], inSession)).toMatchObject({ code: 0 });
     expect(await run(["session", "close"], inSession)).toMatchObject({ code: 0 });
     expect(await run(["session", "close", sessionId], options)).toMatchObject({ code: 0 });
     expect((await run(["session", "close", "f".repeat(32)], options)).code).toBe(1);
     expect((await run(["session", "show", sessionId], options)).code).toBe(1);
-    expect(await refused("y", "--session", sessionId)).toMatchObject({
+    expect(await acquireInProcess("y", "--session", sessionId)).toMatchObject({
       code: 1,
       stdout: "",
     });
   });
 
-  test("a claim file that is there is not written over, and a refused acquire leaves none", async () => {
+  test("acquire never overwrites an existing claim file, and leaves none behind if it fails", async () => {
     const file = join(temporary.path, "claim");
     writeFileSync(file, "of another claim");
     await hold("z");
 
-    expect((await refused("other", "--claim-file", file)).code).toBe(73);
+    expect((await acquireInProcess("other", "--claim-file", file)).code).toBe(73);
     expect(readFileSync(file, "utf8")).toBe("of another claim");
     const second = join(temporary.path, "second");
-    expect((await refused("z", "-n", "--claim-file", second)).code).toBe(75);
+    expect((await acquireInProcess("z", "-n", "--claim-file", second)).code).toBe(75);
     expect(existsSync(second)).toBe(false);
     expect((await run(["try", "other"], options)).code).toBe(0);
   });
 
-  test("releasing what was lost meanwhile is 90, once; what its own session closed is not lost", async () => {
+  test("release exits with 90 for a lost claim and 0 if its session was closed, and removes the claim file", async () => {
     const lost = join(temporary.path, "lost");
     const closed = join(temporary.path, "closed");
     await Promise.all([
@@ -260,33 +260,33 @@ describe("dev of one node", () => {
     expect(afterClose).toMatchObject({ code: 0, stdout: expect.stringMatching(/session-closed/) });
     expect(existsSync(lost)).toBe(false);
     expect(existsSync(closed)).toBe(false);
-    expect((await refused("lost", "-n")).stderr).toMatch(/\(lock-delay\)\n {2}available in/);
+    expect((await acquireInProcess("lost", "-n")).stderr).toMatch(/\(lock-delay\)\n {2}available in/);
   });
 
-  test("--keep holds on, and lets go at SIGTERM, at SIGINT and at the end of stdin", async () => {
+  test("acquire --keep holds the lock until SIGTERM, SIGINT or the end of stdin", async () => {
     const before = await sessionCount();
-    let keeper = start(["acquire", "k", "--keep"], options);
-    await keeper.said("stdout", /fence/);
+    let holder = start(["acquire", "k", "--keep"], options);
+    await holder.said("stdout", /fence/);
     for (const signal of ["SIGTERM", "SIGINT"] as const) {
       const waiter = start(["acquire", "k", "--keep"], options);
       await waiter.said("stderr", /waiting for k at place 1, held by /);
 
-      keeper.child.kill(signal);
+      holder.child.kill(signal);
       await waiter.said("stdout", /fence/);
 
-      expect(await keeper.ended).toMatchObject(letGo);
-      keeper = waiter;
+      expect(await holder.ended).toMatchObject(releasedCleanly);
+      holder = waiter;
     }
 
-    keeper.child.stdin?.end();
+    holder.child.stdin?.end();
 
-    expect(await keeper.ended).toMatchObject(letGo);
+    expect(await holder.ended).toMatchObject(releasedCleanly);
     expect(await sessionCount()).toBe(before);
   });
 
-  const letGo = { code: 0, signal: null, stderr: expect.stringMatching(/released k/) };
+  const releasedCleanly = { code: 0, signal: null, stderr: expect.stringMatching(/released k/) };
 
-  test("--keep says 90 when its session is taken from it", async () => {
+  test("acquire --keep exits with 90 when another process closes its session", async () => {
     const sessionId = json((await run(["session", "create", "--ttl", "60s", "-o", "json"], options)).stdout)[
       "sessionId"
     ];
@@ -298,7 +298,7 @@ describe("dev of one node", () => {
     expect(await borrowed.ended).toMatchObject({ code: 90, stderr: expect.stringMatching(/m is lost/) });
   });
 
-  test("a wait that is interrupted leaves nothing in the queue", async () => {
+  test("an interrupted acquire leaves no waiter in the queue", async () => {
     await hold("q");
     const waiter = start(["acquire", "q"], options);
     await waiter.said("stderr", /waiting for q/);
@@ -309,7 +309,7 @@ describe("dev of one node", () => {
     expect(json((await run(["show", "q", "-o", "json"], options)).stdout)).toMatchObject({ queueLength: 0 });
   });
 
-  test("the commands that it tells to try take a lock, with any curl, and not that of the README", async () => {
+  test("suggests commands that work with any curl version and do not use the README's lock", async () => {
     const lines = nextCommands(ready.endpoints).filter((line) => line.startsWith(" "));
     const twice = [...lines, ...lines].join("\n");
     const { status, stdout, stderr } = spawnSync("sh", ["-ec", twice], { encoding: "utf8" });
@@ -324,15 +324,15 @@ describe("dev of one node", () => {
     expect((await run(["try", "demo"], options)).stdout).toBe("demo is free\n");
   });
 
-  // From here on each goes on with the data that the one before has left.
-  test("is refused on data that a cluster runs on, and later with another number of nodes", async () => {
+  // From here on, each test continues with the data left by the previous one.
+  test("rejects a data directory that is in use or was created for a different number of nodes", async () => {
     await hold("kept", 3_600_000);
     const port = String(await freeBase());
 
-    const running = await run(["dev", "--data", its, "--port", port, "--fresh"], { isHere: true });
+    const running = await run(["dev", "--data", dataPath, "--port", port, "--fresh"], { isHere: true });
     shared?.child.kill("SIGINT");
     await shared?.ended;
-    const more = await run(["dev", "--data", its, "--nodes", "3", "--port", port], { isHere: true });
+    const more = await run(["dev", "--data", dataPath, "--nodes", "3", "--port", port], { isHere: true });
 
     expect(running).toMatchObject({
       code: 73,
@@ -344,8 +344,8 @@ describe("dev of one node", () => {
     });
   });
 
-  test("knows its data again at the second start, and ends when all nodes are dead", async () => {
-    const dev = await begin();
+  test("keeps its data across a restart, and exits when all nodes have died", async () => {
+    const dev = await startDev();
     expect((await run(["try", "kept"], options)).code).toBe(75);
 
     for (const { pid } of ready.nodes) process.kill(pid, "SIGKILL");
@@ -354,10 +354,10 @@ describe("dev of one node", () => {
     expect(eventsOf(dev, "node-down")).toHaveLength(1);
   });
 
-  test("ends with the shell in which npm has started it", async () => {
-    const words = ["dev", "--nodes", "1", "--port", String(base), "--data", data, "-o", "json"];
+  test("exits when the shell that npm started it in is killed", async () => {
+    const args = ["dev", "--nodes", "1", "--port", String(base), "--data", data, "-o", "json"];
     const environment = { npm_lifecycle_event: "start" };
-    const shell = startFile("sh", ["-c", `${commandLine(words)}; true`], { environment });
+    const shell = startFile("sh", ["-c", `${commandLine(args)}; true`], { environment });
     const { nodes } = await readyOf(shell);
 
     shell.child.kill();
@@ -365,8 +365,8 @@ describe("dev of one node", () => {
     await until(() => nodes.every(({ pid }) => !isAlive(pid)));
   });
 
-  test("begins anew with --fresh, and leaves no node behind at kill -9", async () => {
-    const dev = await begin("--nodes", "1", "--fresh");
+  test("discards its data with --fresh, and leaves no node running after kill -9", async () => {
+    const dev = await startDev("--nodes", "1", "--fresh");
     expect((await run(["try", "kept"], options)).code).toBe(0);
 
     dev.child.kill("SIGKILL");
@@ -376,13 +376,13 @@ describe("dev of one node", () => {
     expect(ready.nodes).toHaveLength(1);
   });
 
-  test("refuses to go on alone when a node cannot start before the cluster is founded", async () => {
-    rmSync(join(its, "n1", "identity.json"));
+  test("exits with 70 if a node fails to start before the cluster is bootstrapped", async () => {
+    rmSync(join(dataPath, "n1", "identity.json"));
 
-    const ran = await run(words);
+    const result = await run(args);
 
-    expect(ran.code).toBe(70);
-    expect(json(ran.stdout)).toMatchObject({
+    expect(result.code).toBe(70);
+    expect(json(result.stdout)).toMatchObject({
       event: "node-down",
       node: "n1",
       exitCode: 70,
@@ -391,8 +391,8 @@ describe("dev of one node", () => {
   });
 });
 
-describe("dev of three nodes", () => {
-  test("says who leads, hands over, survives the leader's death, and stops everything on TERM", async () => {
+describe("`holdfast dev` with three nodes", () => {
+  test("reports the leader, transfers leadership, survives a leader crash and stops all nodes on SIGTERM", async () => {
     const dev = start(["dev", "--data", data, "--port", String(base), "-o", "json"]);
     const ready = await readyOf(dev);
     const options = environmentOf(ready);
@@ -427,11 +427,11 @@ describe("dev of three nodes", () => {
   });
 });
 
-// util-linux's; that of the BSDs has other flags.
+// Requires util-linux's `script`; the BSD version has different flags.
 const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
-test.skipIf(!hasScript)("dev says once that no majority is left, and who leads when it is back", async () => {
+test.skipIf(!hasScript)("`holdfast dev` reports quorum loss once, and the new leader when quorum is restored", async () => {
   const line = `exec ${commandLine(["dev", "--data", data, "--port", String(base)])}`;
   const dev = startFile("script", ["-qefc", line, "/dev/null"], { environment: { NO_COLOR: "1" } });
   const type = (key: string) => dev.child.stdin?.write(key);
@@ -451,18 +451,18 @@ test.skipIf(!hasScript)("dev says once that no majority is left, and who leads w
   expect(dev.stdout().match(/no majority/g)).toHaveLength(1);
 });
 
-describe("dev refuses", () => {
+describe("`holdfast dev` rejects", () => {
   test.each([0, 2, 10, 12])(
-    "a port that is taken (%d after the first), and names the remedy",
+    "a port that is in use (base port + %d) and suggests --port",
     async (offset) => {
-      const squatter = createServer();
-      await new Promise<void>((resolve) => squatter.listen(base + offset, "127.0.0.1", resolve));
+      const portOwner = createServer();
+      await new Promise<void>((resolve) => portOwner.listen(base + offset, "127.0.0.1", resolve));
 
-      const ran = await run(["dev", "--data", data, "--port", String(base)], { isHere: true });
-      squatter.close();
+      const result = await run(["dev", "--data", data, "--port", String(base)], { isHere: true });
+      portOwner.close();
 
-      expect(ran).toMatchObject({ code: 71, stdout: "" });
-      expect(ran.stderr).toMatch(
+      expect(result).toMatchObject({ code: 71, stdout: "" });
+      expect(result.stderr).toMatch(
         new RegExp(
           `port ${base + offset} is in use by another process\nChoose others with --port: .holdfast dev --port \\d+`,
         ),
@@ -471,7 +471,7 @@ describe("dev refuses", () => {
     },
   );
 
-  test("a directory that it did not make, also with --fresh", async () => {
+  test("a directory that it did not create, even with --fresh", async () => {
     mkdirSync(join(data, "n1"), { recursive: true });
     writeFileSync(join(data, "cluster.yaml"), "clusterName: mine\n");
 
@@ -480,8 +480,8 @@ describe("dev refuses", () => {
       run(["dev", "--data", data, "--port", String(base), "--fresh"], { isHere: true }),
     ]);
 
-    for (const ran of [plain, fresh]) {
-      expect(ran).toMatchObject({
+    for (const result of [plain, fresh]) {
+      expect(result).toMatchObject({
         code: 73,
         stderr: expect.stringMatching(/was not made by `holdfast dev`\nName another/),
       });

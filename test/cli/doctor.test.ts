@@ -1,6 +1,7 @@
 /**
- * `holdfast doctor` and `holdfast log dump` on directories that a real node has written, whole and damaged. The doctor may
- * never change what it looks at, never say anything but what a start would do, and never show a session's id.
+ * Tests `holdfast doctor` and `holdfast log dump` on intact and damaged data directories written by a real
+ * node. The doctor must never modify the directory, disagree with what a real start would do, or print a
+ * session ID.
  */
 
 import { spawn } from "node:child_process";
@@ -50,30 +51,30 @@ import {
   writeClusterFile,
 } from "./process.ts";
 
-/** What a later release may have made of its cluster. */
+/** A cluster version that only a later release supports. */
 const later = newestVersion + 1;
 const secret = "doctor-test-session-secret";
 
-const whole = temporaryDirectory();
-/** Two runs of a node of its own, with snapshots. */
-const base = join(whole.path, "n1");
+const fixtureDirectory = temporaryDirectory();
+/** A data directory with snapshots, written by two runs of a single-node cluster. */
+const base = join(fixtureDirectory.path, "n1");
 let config: string;
 
 beforeAll(async () => {
   const port = await freeBase();
-  config = writeClusterFile(whole.path, port, "node: { snapshotEveryBytes: 8192 }\n");
+  config = writeClusterFile(fixtureDirectory.path, port, "node: { snapshotEveryBytes: 8192 }\n");
   await run(["init", "--config", config, "--id", "n1", "--data", base]);
   for (const turn of ["first", "second"]) {
     let log = "";
     const server = startNodeHere({ config, id: "n1", data: base }, (text) => (log += text));
     const ended = server.exit.then(() => {
-      throw new Error(`the node ended: ${log}`);
+      throw new Error(`the node exited: ${log}`);
     });
     const worked = async (): Promise<void> => {
-      await until(async () => (await answer(`http://127.0.0.1:${port}/readyz`))?.status === 200);
-      await work(`http://127.0.0.1:${port}`, turn);
-      // A snapshot that the log does not tell of yet would be one that a start removes.
-      await until(() => settled(log));
+      await until(async () => (await tryFetch(`http://127.0.0.1:${port}/readyz`))?.status === 200);
+      await writeEntries(`http://127.0.0.1:${port}`, turn);
+      // A start would delete a snapshot that the log does not reference yet.
+      await until(() => hasSettled(log));
     };
     await Promise.race([worked(), ended]);
     server.signal("SIGTERM");
@@ -81,11 +82,11 @@ beforeAll(async () => {
   }
 }, 120_000);
 
-afterAll(() => whole.remove());
+afterAll(() => fixtureDirectory.remove());
 
 let temporary: ReturnType<typeof temporaryDirectory>;
 let data: string;
-const usualTemporary = process.env["TMPDIR"];
+const originalTmpdir = process.env["TMPDIR"];
 
 beforeEach(() => {
   temporary = temporaryDirectory();
@@ -96,12 +97,12 @@ beforeEach(() => {
 
 afterEach(async () => {
   await endAll();
-  if (usualTemporary === undefined) delete process.env["TMPDIR"];
-  else process.env["TMPDIR"] = usualTemporary;
+  if (originalTmpdir === undefined) delete process.env["TMPDIR"];
+  else process.env["TMPDIR"] = originalTmpdir;
   temporary.remove();
 });
 
-function answer(url: string, body?: object): Promise<Response | undefined> {
+function tryFetch(url: string, body?: object): Promise<Response | undefined> {
   const init =
     body === undefined
       ? {}
@@ -109,27 +110,30 @@ function answer(url: string, body?: object): Promise<Response | undefined> {
   return fetch(url, init).catch(() => undefined);
 }
 
-/** Some three hundred entries. */
-async function work(url: string, turn: string): Promise<void> {
-  await answer(`${url}/v1/sessions`, { sessionId: secret, ttlMs: 600_000, label: `${turn} \u009b` });
+/** Writes about 300 log entries. */
+async function writeEntries(url: string, turn: string): Promise<void> {
+  await tryFetch(`${url}/v1/sessions`, { sessionId: secret, ttlMs: 600_000, label: `${turn} \u009b` });
   for (let from = 0; from < 300; from += 50) {
     const operations = Array.from({ length: 50 }, (_, i) => {
       const name = `${turn}-${from + i}`;
       return { op: "acquire", lock: name, sessionId: secret, claimId: name };
     });
-    expect((await answer(`${url}/v1/batch`, { operations }))?.status).toBe(200);
+    expect((await tryFetch(`${url}/v1/batch`, { operations }))?.status).toBe(200);
   }
 }
 
-/** What a start on `data` comes to that is refused. */
-async function refusedStart(): Promise<{ readonly code: number | null; readonly stderr: string }> {
+/** Starts a node on `data`, expecting startup to fail, and returns its exit code and stderr. */
+async function failedStart(): Promise<{ readonly code: number | null; readonly stderr: string }> {
   let stderr = "";
   const { code } = await startNodeHere({ config, id: "n1", data }, (text) => (stderr += text)).exit;
   return { code, stderr };
 }
 
-/** As many snapshots were made as begun, at least two; the log tells of the newest, and two are kept. */
-function settled(log: string): boolean {
+/**
+ * Returns true once at least two snapshots were started and all have finished, the log references the newest,
+ * and exactly two are retained.
+ */
+function hasSettled(log: string): boolean {
   const begun = log.match(/snapshot-begun/g)?.length ?? 0;
   const made = log.match(/snapshot-made/g)?.length ?? 0;
   if (begun < 2 || begun !== made || log.lastIndexOf("compact") < log.lastIndexOf("snapshot-made"))
@@ -137,7 +141,7 @@ function settled(log: string): boolean {
   return readdirSync(join(base, "snapshots")).length === 2;
 }
 
-/** Every file and folder with name, size, time of change and contents. */
+/** Returns the inode, size, timestamps and content hash of every file and directory under `path`. */
 function fingerprint(path: string): Readonly<Record<string, string>> {
   const names = ["", ...readdirSync(path, { recursive: true, encoding: "utf8" }).sort()];
   return Object.fromEntries(
@@ -150,22 +154,22 @@ function fingerprint(path: string): Readonly<Record<string, string>> {
   );
 }
 
-/** Runs the command on `data`; whatever comes of it, nothing may be changed there or left elsewhere. */
-async function look(words: readonly string[], path = data): Promise<Ran> {
+/** Runs the command and asserts that it neither modifies `path` nor leaves temporary files behind. */
+async function runReadOnly(args: readonly string[], path = data): Promise<Ran> {
   const before = existsSync(path) && statSync(path).isDirectory() ? fingerprint(path) : undefined;
-  const ran = await run(words);
+  const result = await run(args);
   if (before !== undefined) expect(fingerprint(path)).toEqual(before);
   expect(readdirSync(join(temporary.path, "tmp"))).toEqual([]);
-  expect(ran.stdout + ran.stderr).not.toContain(secret);
-  expect(ran.stderr, "no stack for people").not.toMatch(/\n\s+at /);
-  return ran;
+  expect(result.stdout + result.stderr).not.toContain(secret);
+  expect(result.stderr, "must not print a stack trace").not.toMatch(/\n\s+at /);
+  return result;
 }
 
-async function examined(path = data): Promise<DoctorReport> {
-  const ran = await look(["doctor", path, "-o", "json"], path);
-  expect(ran.stderr).toBe("");
-  const report = JSON.parse(ran.stdout) as DoctorReport;
-  expect(ran.code).toBe(report.verdict.exitCode);
+async function runDoctor(path = data): Promise<DoctorReport> {
+  const result = await runReadOnly(["doctor", path, "-o", "json"], path);
+  expect(result.stderr).toBe("");
+  const report = JSON.parse(result.stdout) as DoctorReport;
+  expect(result.code).toBe(report.verdict.exitCode);
   return report;
 }
 
@@ -176,19 +180,19 @@ interface Line {
   readonly undecodable?: string;
 }
 
-async function dumped(words: readonly string[] = []): Promise<{
+async function runDump(args: readonly string[] = []): Promise<{
   readonly ran: Ran;
   readonly head: unknown;
   readonly lines: readonly Line[];
 }> {
-  const ran = await look(["log", "dump", data, ...words]);
-  // Other people chose the labels in it.
-  expect(ran.stdout.includes("\u009b")).toBe(false);
-  const [head, ...lines] = ran.stdout
+  const result = await runReadOnly(["log", "dump", data, ...args]);
+  // The labels in the dump are untrusted input.
+  expect(result.stdout.includes("\u009b")).toBe(false);
+  const [head, ...lines] = result.stdout
     .split("\n")
     .filter((line) => line !== "")
     .map((line) => JSON.parse(line) as Line);
-  return { ran, head, lines };
+  return { ran: result, head, lines };
 }
 
 function copyBase(): void {
@@ -199,14 +203,14 @@ function fileOf(folder: string, pattern: RegExp, path = data): string {
   const name = readdirSync(join(path, folder))
     .filter((one) => pattern.test(one) && statSync(join(path, folder, one)).size > 0)
     .at(-1);
-  if (name === undefined) throw new Error(`${folder} has no ${pattern}`);
+  if (name === undefined) throw new Error(`no file in ${folder} matches ${pattern}`);
   return join(folder, name);
 }
 
 function flip(file: string, at?: number): void {
   const bytes = readFileSync(join(data, file));
-  const place = at ?? bytes.length >> 1;
-  bytes[place] = (bytes[place] as number) ^ (1 << ((place * 5) % 8));
+  const offset = at ?? bytes.length >> 1;
+  bytes[offset] = (bytes[offset] as number) ^ (1 << ((offset * 5) % 8));
   writeFileSync(join(data, file), bytes);
 }
 
@@ -214,8 +218,11 @@ function newestSnapshot(): number {
   return Math.max(...readdirSync(join(base, "snapshots")).map((name) => Number.parseInt(name, 10)));
 }
 
-/** A founded directory whose log holds these commands, or bytes that should be some, behind the entry of its term. */
-async function foundWith(path: string, contents: readonly Uint8Array[]): Promise<void> {
+/**
+ * Creates a bootstrapped directory whose log holds the term's no-op entry followed by `contents` as commands,
+ * which need not be valid.
+ */
+async function bootstrapWith(path: string, contents: readonly Uint8Array[]): Promise<void> {
   const { storage } = await foundAt(path);
   const entries: Entry[] = [];
   for (const data of [new Uint8Array(), ...contents]) {
@@ -229,12 +236,12 @@ async function foundWith(path: string, contents: readonly Uint8Array[]): Promise
 }
 
 describe("doctor", () => {
-  test("calls a node sound that was stopped, and says what stands in each part", async () => {
+  test("reports a cleanly stopped node as sound and describes each part of its directory", async () => {
     copyBase();
 
-    const report = await examined();
+    const report = await runDoctor();
 
-    const place = {
+    const position = {
       index: expect.any(Number),
       term: expect.any(Number),
       time: expect.any(Number),
@@ -287,10 +294,10 @@ describe("doctor", () => {
         step: expect.any(Number),
         term: 2,
         vote: self,
-        boundary: place,
-        snapshot: { ...place, index: newest },
-        first: place,
-        last: place,
+        boundary: position,
+        snapshot: { ...position, index: newest },
+        first: position,
+        last: position,
         entries: expect.any(Number),
         logBytes: expect.any(Number),
         fileBytes: expect.any(Number),
@@ -305,42 +312,42 @@ describe("doctor", () => {
       unfinished: [],
     });
     const { store, anchor } = report;
-    if (store?.readable !== true || anchor?.readable !== true) throw new Error("both are readable");
+    if (store?.readable !== true || anchor?.readable !== true) throw new Error("the store and the anchor must be readable");
     expect(anchor.step).toBe(store.step);
     expect(store.first?.index).toBe(store.boundary.index + 1);
     expect(store.last?.index).toBe(store.boundary.index + store.entries);
-    const text = await look(["doctor", data]);
+    const text = await runReadOnly(["doctor", data]);
     expect(text).toMatchObject({ code: 0, stderr: "" });
     expect(text.stdout.split("\n")[0]).toBe(`sound: ${report.verdict.text}`);
     for (const word of [self, `step      ${store.step}`, `${newest}.snap`, "whole; the newest"])
       expect(text.stdout).toContain(word);
   });
 
-  test("calls a directory new that no cluster has claimed", async () => {
+  test("reports a directory that belongs to no cluster yet as new", async () => {
     await run(["init", "--config", config, "--id", "n1", "--data", data]);
 
-    const report = await examined();
+    const report = await runDoctor();
 
     expect(report).toMatchObject({ verdict: { kind: "new" }, identity: { state: "new" }, snapshots: [] });
     expect(report.store).toBeUndefined();
-    expect(await dumped()).toMatchObject({ ran: { code: 0, stderr: "" }, lines: [] });
+    expect(await runDump()).toMatchObject({ ran: { code: 0, stderr: "" }, lines: [] });
   });
 
-  test("a store that was wiped, or is an older copy, is lost", async () => {
+  test("reports data loss if the store was wiped or replaced by an older copy", async () => {
     copyBase();
     rmSync(join(data, "store"), { recursive: true });
-    const gone = await examined();
-    const dump = await dumped();
-    await foundWith(join(temporary.path, "other"), []);
+    const gone = await runDoctor();
+    const dump = await runDump();
+    await bootstrapWith(join(temporary.path, "other"), []);
     rmSync(data, { recursive: true });
     cpSync(join(temporary.path, "other"), data, { recursive: true });
     const before = join(temporary.path, "older");
     cpSync(join(data, "store"), before, { recursive: true });
-    await foundOn(data);
+    await appendStep(data);
     rmSync(join(data, "store"), { recursive: true });
     cpSync(before, join(data, "store"), { recursive: true });
 
-    const older = await examined();
+    const older = await runDoctor();
 
     expect(gone.verdict).toMatchObject({ kind: "lost", exitCode: 70 });
     expect(gone.verdict.text).toMatch(/has lost data: the store has gone\nThis node does not start, because/);
@@ -355,27 +362,27 @@ describe("doctor", () => {
   test.each([
     ["identity", () => "identity.json", /the identity file has a wrong CRC/],
     ["log", () => fileOf("store", /\.log$/), /is unreadable at byte/],
-  ])("a flipped byte in the %s is damage, with what to do", async (_part, file, text) => {
+  ])("reports a flipped bit in the %s file as damage and explains what to do", async (_part, file, text) => {
     copyBase();
     flip(file());
 
-    const ran = await look(["doctor", data]);
+    const result = await runReadOnly(["doctor", data]);
 
-    expect(ran.code).toBe(70);
-    const [first, second] = ran.stdout.split("\n");
+    expect(result.code).toBe(70);
+    const [first, second] = result.stdout.split("\n");
     expect(first).toMatch(text);
     expect(first).toMatch(/^damaged: /);
     expect(second).toMatch(/Never just delete it/);
-    expect((await dumped()).ran).toMatchObject({ code: 70, stderr: expect.stringMatching(text) });
+    expect((await runDump()).ran).toMatchObject({ code: 70, stderr: expect.stringMatching(text) });
   });
 
-  test("one slot of the anchor may be torn, both may not", async () => {
+  test("tolerates one torn anchor slot, but not two", async () => {
     copyBase();
     flip("anchor", 20);
-    const one = await examined();
+    const one = await runDoctor();
     flip("anchor", 4096 + 20);
 
-    const both = await examined();
+    const both = await runDoctor();
 
     expect(one).toMatchObject({
       verdict: { kind: "sound" },
@@ -388,17 +395,17 @@ describe("doctor", () => {
     });
   });
 
-  test("a snapshot may be damaged while the one before is whole", async () => {
+  test("tolerates a damaged snapshot as long as the previous one is intact", async () => {
     copyBase();
     const newest = newestSnapshot();
     flip(join("snapshots", `${newest}.snap`));
     writeFileSync(join(data, "snapshots", "77.part"), "some");
     writeFileSync(join(data, "snapshots", "5.snap"), "none");
-    const one = await examined();
+    const one = await runDoctor();
     const older = one.snapshots.find(({ place }) => place === "older");
     flip(join("snapshots", older?.file ?? ""));
 
-    const both = await examined();
+    const both = await runDoctor();
 
     expect(one.verdict.kind).toBe("sound");
     expect(one.warnings).toEqual([`the snapshot at ${newest} is of no use: snapshot has a wrong sum`]);
@@ -414,15 +421,15 @@ describe("doctor", () => {
     );
   });
 
-  test("a refusal that was spoken stands, whatever shows today", async () => {
+  test("keeps reporting an earlier failed start even if the damage is no longer visible", async () => {
     copyBase();
     const log = fileOf("store", /\.log$/);
     flip(log);
-    const server = await refusedStart();
+    const server = await failedStart();
     flip(log);
 
-    const report = await examined();
-    const text = await look(["doctor", data]);
+    const report = await runDoctor();
+    const text = await runReadOnly(["doctor", data]);
 
     expect(server.code).toBe(70);
     expect(report.verdict).toMatchObject({ kind: "damaged", exitCode: 70 });
@@ -432,28 +439,28 @@ describe("doctor", () => {
     expect(text.stdout).toMatch(/^REFUSED\n {2}damaged: .*\n {2}Nothing of that shows any more/m);
   });
 
-  test("the store of another node is damage", async () => {
+  test("reports a store that belongs to another node as damage", async () => {
     const other = join(temporary.path, "other");
-    await foundWith(data, []);
-    await foundWith(other, []);
+    await bootstrapWith(data, []);
+    await bootstrapWith(other, []);
     rmSync(join(data, "store"), { recursive: true });
     cpSync(join(other, "store"), join(data, "store"), { recursive: true });
 
-    const { verdict } = await examined();
+    const { verdict } = await runDoctor();
 
     expect(verdict).toMatchObject({ kind: "damaged", exitCode: 70 });
     expect(verdict.text).toContain("the store belongs to another node");
   });
 
-  test("a torn tail is told of, and is sound where the anchor lags", async () => {
-    await foundWith(data, []);
+  test("reports a torn log tail as sound if the anchor had not recorded the torn step", async () => {
+    await bootstrapWith(data, []);
     const anchor = readFileSync(join(data, "anchor"));
-    await foundOn(data);
+    await appendStep(data);
     writeFileSync(join(data, "anchor"), anchor);
     const log = fileOf("store", /\.log$/);
     truncateSync(join(data, log), statSync(join(data, log)).size - 3);
 
-    const report = await examined();
+    const report = await runDoctor();
 
     expect(report).toMatchObject({
       verdict: { kind: "sound" },
@@ -461,31 +468,31 @@ describe("doctor", () => {
     });
   });
 
-  test("does not look at a directory that a node runs on, and does not disturb it", async () => {
+  test("rejects a directory that is in use, without disturbing the running node", async () => {
     const port = await freeBase();
     const file = writeClusterFile(temporary.path, port);
     await run(["init", "--config", file, "--id", "n1", "--data", data]);
     const server = start(["server", "--config", file, "--id", "n1", "--data", data]);
-    await until(async () => (await answer(`http://127.0.0.1:${port}/readyz`))?.status === 200);
+    await until(async () => (await tryFetch(`http://127.0.0.1:${port}/readyz`))?.status === 200);
     const inodes = () =>
       readdirSync(join(data, "store")).map((name) => [name, statSync(join(data, "store", name)).ino]);
     const before = inodes();
 
     const [doctor, dump] = await Promise.all([run(["doctor", data]), run(["log", "dump", data])]);
 
-    for (const ran of [doctor, dump]) {
-      expect(ran).toMatchObject({ code: 73, stdout: "" });
-      expect(ran.stderr).toMatch(/is open in another process\nStop the process/);
+    for (const result of [doctor, dump]) {
+      expect(result).toMatchObject({ code: 73, stdout: "" });
+      expect(result.stderr).toMatch(/is open in another process\nStop the process/);
     }
     expect(inodes()).toEqual(before);
     expect(readdirSync(join(temporary.path, "tmp"))).toEqual([]);
-    expect((await answer(`http://127.0.0.1:${port}/v1/sessions`, { ttlMs: 60_000 }))?.status).toBe(201);
+    expect((await tryFetch(`http://127.0.0.1:${port}/v1/sessions`, { ttlMs: 60_000 }))?.status).toBe(201);
     server.child.kill("SIGTERM");
     expect(await server.ended).toMatchObject({ code: 0 });
-    expect((await examined()).verdict.kind).toBe("sound");
+    expect((await runDoctor()).verdict.kind).toBe("sound");
   });
 
-  test("outlives a LevelDB that aborts, and says what it knows without the store", async () => {
+  test("survives a LevelDB abort and reports everything except the store", async () => {
     copyBase();
     const preload = join(temporary.path, "abort.mjs");
     writeFileSync(preload, 'if (/store-child/.test(process.argv[1])) process.kill(process.pid, "SIGABRT");');
@@ -510,7 +517,7 @@ describe("doctor", () => {
     expect(readdirSync(environment.TMPDIR)).toEqual([]);
   });
 
-  test("leaves `recover` the next directory when LevelDB aborts at one", async () => {
+  test("`recover` continues with the next directory when LevelDB aborts on one", async () => {
     copyBase();
     const preload = join(temporary.path, "abort-once.mjs");
     const mark = join(temporary.path, "aborted");
@@ -523,13 +530,13 @@ describe("doctor", () => {
       }`,
     );
     const environment = { NODE_OPTIONS: `--import ${preload}` };
-    const words = ["recover", data, base, "--to", join(temporary.path, "one.backup"), "-o", "json"];
+    const args = ["recover", data, base, "--to", join(temporary.path, "one.backup"), "-o", "json"];
 
-    const ran = await run(words, { environment });
+    const result = await run(args, { environment });
 
     expect(existsSync(mark)).toBe(true);
-    expect(ran.code, ran.stderr).toBe(0);
-    expect(JSON.parse(ran.stdout)).toMatchObject({
+    expect(result.code, result.stderr).toBe(0);
+    expect(JSON.parse(result.stdout)).toMatchObject({
       directories: [
         { path: data, verdict: "damaged" },
         { path: base, verdict: "sound" },
@@ -537,19 +544,19 @@ describe("doctor", () => {
     });
   });
 
-  test("a directory of a member that was let go is recovered as such, and not called damaged", async () => {
+  test("`recover` reports a removed member's directory as removed, not as damaged", async () => {
     copyBase();
     const identity = present(readIdentity(data), "an identity");
     writeIdentity(data, { ...identity, format: 2, state: "removed" } as Identity);
 
-    const ran = await run(["recover", data, "--to", join(temporary.path, "gone.backup")]);
+    const result = await run(["recover", data, "--to", join(temporary.path, "gone.backup")]);
 
-    expect(ran.code, ran.stderr).toBe(0);
-    expect(ran.stdout).toContain("That directory is of a member that was let go");
-    expect(ran.stdout).not.toContain("damaged");
+    expect(result.code, result.stderr).toBe(0);
+    expect(result.stdout).toContain("That directory is of a member that was let go");
+    expect(result.stdout).not.toContain("damaged");
   });
 
-  test("leaves no copy behind when it is ended early, or cannot make one", async () => {
+  test("leaves no temporary copy behind when it is terminated or cannot create one", async () => {
     copyBase();
     const folder = join(temporary.path, "tmp");
     const running = start(["doctor", data], { environment: { TMPDIR: folder } });
@@ -566,44 +573,44 @@ describe("doctor", () => {
     expect(nowhere.stderr).toMatch(/cannot make a temporary folder in .*nowhere, where TMPDIR says/);
   });
 
-  test("removes its copy while somebody still writes in it", async () => {
-    const workshop = createWorkshop();
-    const folder = join(workshop.path, "busy");
+  test("removes its temporary copy even while another process is still writing to it", async () => {
+    const scratch = createWorkshop();
+    const folder = join(scratch.path, "busy");
     mkdirSync(folder);
-    const writeOn = `const { writeFileSync } = require("node:fs");
+    const writerScript = `const { writeFileSync } = require("node:fs");
       for (const end = Date.now() + 300, i = { n: 0 }; Date.now() < end; i.n++)
         try { writeFileSync(process.argv[1] + "/" + i.n, ""); } catch { break; }`;
-    const writer = spawn(process.execPath, ["-e", writeOn, folder], { stdio: "ignore" });
+    const writer = spawn(process.execPath, ["-e", writerScript, folder], { stdio: "ignore" });
     const ended = new Promise((resolve) => writer.on("close", resolve));
     while (readdirSync(folder).length === 0) await new Promise((resolve) => setTimeout(resolve, 5));
 
-    workshop.remove();
+    scratch.remove();
     await ended;
 
-    expect(existsSync(workshop.path)).toBe(false);
+    expect(existsSync(scratch.path)).toBe(false);
   });
 
-  test("what is no data directory is 73, with a hint", async () => {
+  test("exits with 73 and a hint if the path is not a data directory", async () => {
     mkdirSync(data);
     writeFileSync(join(temporary.path, "file"), "x");
 
     const [missing, file, empty, json] = [
-      await look(["doctor", join(temporary.path, "nowhere")]),
-      await look(["doctor", join(temporary.path, "file")]),
-      await look(["log", "dump", data]),
-      await look(["doctor", data, "-o", "json"]),
+      await runReadOnly(["doctor", join(temporary.path, "nowhere")]),
+      await runReadOnly(["doctor", join(temporary.path, "file")]),
+      await runReadOnly(["log", "dump", data]),
+      await runReadOnly(["doctor", data, "-o", "json"]),
     ];
 
     expect(missing.stderr).toMatch(/there is no data directory .*\nCreate it once with `holdfast init`/);
     expect(file.stderr).toMatch(/file is not a directory\nCorrect the path/);
     expect(empty.stderr).toMatch(/is not a data directory: it has no identity\.json\nCreate it once/);
     expect(JSON.parse(json.stderr)).toMatchObject({ code: "missing", exitCode: 73 });
-    for (const ran of [missing, file, empty, json]) expect(ran).toMatchObject({ code: 73, stdout: "" });
+    for (const result of [missing, file, empty, json]) expect(result).toMatchObject({ code: 73, stdout: "" });
   });
 });
 
-/** One more step on top of what `foundWith` left. */
-async function foundOn(path: string): Promise<void> {
+/** Appends one more step to a directory created by `bootstrapWith`. */
+async function appendStep(path: string): Promise<void> {
   const { reopenAt } = await import("../server/storage/log-builder.ts");
   const storage = await reopenAt(path);
   const last = storage.restored.entries.at(-1);
@@ -616,35 +623,35 @@ function advance(wallMs: number): Uint8Array {
   return encodeCommand({ kind: "advance-time", wallMs });
 }
 
-describe("what a start would do, over a sample of the damage table", () => {
-  interface Fault {
+describe("doctor compared with a real start, on a sample of corruptions", () => {
+  interface Damage {
     readonly name: string;
     readonly apply: () => void;
   }
 
-  function faults(): readonly Fault[] {
+  function damages(): readonly Damage[] {
     const files = readdirSync(base, { recursive: true, encoding: "utf8" })
       .filter((name) => statSync(join(base, name)).isFile())
       .sort();
-    return files.flatMap((file): readonly Fault[] => {
+    return files.flatMap((file): readonly Damage[] => {
       const { size } = statSync(join(base, file));
-      // LevelDB's diary, which it never reads, is left alone.
+      // Skip LevelDB's info log, which it never reads.
       const isRead = size > 5 && !file.startsWith("store/LOG");
-      const places = isRead ? [Math.floor(size * 0.31), size - 5] : [];
+      const offsets = isRead ? [Math.floor(size * 0.31), size - 5] : [];
       return [
-        ...places.map((at) => ({ name: `${file} flipped at ${at}`, apply: () => flip(file, at) })),
+        ...offsets.map((at) => ({ name: `${file} flipped at ${at}`, apply: () => flip(file, at) })),
         { name: `${file} cut`, apply: () => truncateSync(join(data, file), size >> 1) },
         { name: `${file} removed`, apply: () => rmSync(join(data, file)) },
       ];
     });
   }
 
-  /** What comes of a start on each; undefined where LevelDB aborts the process. */
+  /** Returns the outcome of starting a node on each path, or undefined where LevelDB aborts the process. */
   async function outcomesOf(paths: readonly string[]): Promise<readonly unknown[]> {
     const outcomes: unknown[] = [];
     while (outcomes.length < paths.length) {
-      const words = [join(import.meta.dirname, "start-child.mjs"), ...paths.slice(outcomes.length)];
-      const { code, signal, stdout, stderr } = await startFile(process.execPath, words).ended;
+      const args = [join(import.meta.dirname, "start-child.mjs"), ...paths.slice(outcomes.length)];
+      const { code, signal, stdout, stderr } = await startFile(process.execPath, args).ended;
       const lines = stdout.split("\n").slice(0, -1);
       outcomes.push(...lines.map((line): unknown => JSON.parse(line)));
       if (signal === null) expect(code, stderr).toBe(0);
@@ -653,46 +660,46 @@ describe("what a start would do, over a sample of the damage table", () => {
     return outcomes;
   }
 
-  test("the doctor says it, in the same words and with the same code", async () => {
-    const said: unknown[] = [];
+  test("reports the same message and exit code as the start", async () => {
+    const verdicts: unknown[] = [];
     const kinds = new Set<string>();
-    const sample = shareOf(faults(), 9);
+    const sample = shareOf(damages(), 9);
     const paths = sample.map((_, i) => join(temporary.path, `damaged-${i}`));
     for (const [i, { apply }] of sample.entries()) {
       data = paths[i] as string;
       copyBase();
       apply();
-      const { verdict, warnings } = await examined();
+      const { verdict, warnings } = await runDoctor();
       kinds.add(verdict.kind);
       const { text, ...bare } = verdict;
-      // Where LevelDB has put what a start does not read differs from run to run. Only the doctor looks there.
-      const alike = warnings.filter(
+      // Only the doctor reads data that a start skips, and where LevelDB puts that data varies between runs.
+      const comparable = warnings.filter(
         (one) => !one.startsWith("the log is damaged where a start reads it only"),
       );
-      said.push(verdict.exitCode === 0 ? { ...bare, warnings: alike } : { ...bare, text });
+      verdicts.push(verdict.exitCode === 0 ? { ...bare, warnings: comparable } : { ...bare, text });
     }
 
     const outcomes = await outcomesOf(paths);
 
     for (const [i, { name }] of sample.entries()) {
       const outcome = outcomes[i];
-      if (outcome === undefined) expect(said[i], name).toMatchObject({ kind: "damaged", exitCode: 70 });
-      else expect(said[i], name).toEqual(outcome);
+      if (outcome === undefined) expect(verdicts[i], name).toMatchObject({ kind: "damaged", exitCode: 70 });
+      else expect(verdicts[i], name).toEqual(outcome);
     }
     expect([...kinds].sort()).toEqual(["damaged", "lost", "sound"]);
   });
 });
 
-/** How far its node had come. */
-function stood({ store }: DoctorReport): unknown {
+/** Returns the node's step, term and last log position. */
+function progressOf({ store }: DoctorReport): unknown {
   return store?.readable === true ? [store.step, store.term, store.last] : store;
 }
 
-describe("a directory of a cluster that went on to a later version of the lock machine", () => {
-  const words = `version ${later} of the lock machine, and this build knows ${newestVersion}`;
+describe("a data directory from a newer lock machine version", () => {
+  const message = `version ${later} of the lock machine, and this build knows ${newestVersion}`;
 
-  /** Its newest snapshot is of the next version, and right in all else. */
-  async function makeLater(): Promise<void> {
+  /** Rewrites the newest snapshot with the next version, leaving it otherwise valid. */
+  async function upgradeSnapshot(): Promise<void> {
     const index = newestSnapshot();
     const files = openSnapshotFiles(join(data, "snapshots"));
     const read = await new Promise<WholeRead>((resolve) =>
@@ -705,21 +712,21 @@ describe("a directory of a cluster that went on to a later version of the lock m
     await files.close();
   }
 
-  test("is refused for what its snapshot says, by doctor and server alike", async () => {
+  test("is rejected by both doctor and server because of its snapshot's version", async () => {
     copyBase();
-    await makeLater();
+    await upgradeSnapshot();
 
-    const { verdict } = await examined();
-    const served = await refusedStart();
+    const { verdict } = await runDoctor();
+    const served = await failedStart();
 
     expect(verdict).toMatchObject({ kind: "newer-format", exitCode: 78 });
-    expect(verdict.text).toContain(words);
+    expect(verdict.text).toContain(message);
     expect(served.code).toBe(78);
-    expect(served.stderr).toContain(words);
+    expect(served.stderr).toContain(message);
     expect(served.stderr).toContain("Start the node with the version that wrote it");
   });
 
-  test("is refused for an entry of its log that leads there, and takes no step before", async () => {
+  test("is rejected if a log entry raises the version, and is left unmodified", async () => {
     copyBase();
     const opened = await openDataDirectory({ path: data, expect: expected });
     if (opened.kind !== "founded") throw new Error(opened.kind);
@@ -730,25 +737,25 @@ describe("a directory of a cluster that went on to a later version of the lock m
     await mustWrite(opened.storage, { entries: [{ ...body, chain: chainOf(chain, body) }] });
     await opened.storage.close();
 
-    const before = await examined();
-    const served = await refusedStart();
-    const after = await examined();
+    const before = await runDoctor();
+    const served = await failedStart();
+    const after = await runDoctor();
 
     expect(before.verdict).toMatchObject({ kind: "newer-format", exitCode: 78 });
     expect(served.code).toBe(78);
-    expect(served.stderr).toContain(words);
+    expect(served.stderr).toContain(message);
     expect(before.store).toMatchObject({ last: { index: index + 1, term } });
-    expect(stood(after)).toEqual(stood(before));
+    expect(progressOf(after)).toEqual(progressOf(before));
   });
 
-  test("is not passed over by recover, and no backup for restore", async () => {
+  test("makes `recover` fail rather than skip it, and its snapshot is rejected by `cluster restore`", async () => {
     copyBase();
-    await makeLater();
+    await upgradeSnapshot();
     const file = join(temporary.path, "one.backup");
 
     const recovered = await run(["recover", data, "--to", file]);
     const snapshot = join(data, "snapshots", `${newestSnapshot()}.snap`);
-    const words = [
+    const args = [
       "cluster",
       "restore",
       snapshot,
@@ -759,7 +766,7 @@ describe("a directory of a cluster that went on to a later version of the lock m
       "--data",
       join(temporary.path, "new"),
     ];
-    const restored = await run(words);
+    const restored = await run(args);
 
     expect([recovered.code, restored.code]).toEqual([78, 78]);
     expect(recovered.stderr).toContain("Recover with that release, or a later one.");
@@ -769,15 +776,15 @@ describe("a directory of a cluster that went on to a later version of the lock m
 });
 
 describe("log dump", () => {
-  test("prints where the log begins and every entry behind it, and a range of them", async () => {
+  test("prints the log boundary followed by all entries, or by the requested range", async () => {
     copyBase();
-    const { store } = await examined();
-    if (store?.readable !== true) throw new Error("it is sound");
+    const { store } = await runDoctor();
+    if (store?.readable !== true) throw new Error("the store must be readable");
     const { boundary, snapshot, entries } = store;
 
-    const all = await dumped();
-    const some = await dumped(["--from", String(boundary.index + 5), "--to", String(boundary.index + 9)]);
-    const none = await dumped(["--to", String(boundary.index)]);
+    const all = await runDump();
+    const some = await runDump(["--from", String(boundary.index + 5), "--to", String(boundary.index + 9)]);
+    const none = await runDump(["--to", String(boundary.index)]);
 
     expect(all.ran).toMatchObject({ code: 0, stderr: "" });
     expect(all.head).toEqual({ boundary, snapshot });
@@ -808,7 +815,7 @@ describe("log dump", () => {
     expect(none).toMatchObject({ ran: { code: 0 }, head: all.head, lines: [] });
   });
 
-  test("shows sessions by their ref, in every kind of command that names one", async () => {
+  test("prints session refs instead of session IDs for every kind of command", async () => {
     const wallMs = 7;
     const claimId = "c";
     const session = { wallMs, sessionId: secret };
@@ -883,17 +890,17 @@ describe("log dump", () => {
       "set-settings": { kind: "set-settings", wallMs, changes: [["lockDelayMs", 3]] },
       "raise-version": { kind: "raise-version", wallMs, version: later },
     };
-    await foundWith(data, Object.values(commands).map(encodeCommand));
+    await bootstrapWith(data, Object.values(commands).map(encodeCommand));
 
-    const { ran, lines } = await dumped();
+    const { ran: result, lines } = await runDump();
 
-    // The last one leads to what this build does not know.
-    expect(ran).toMatchObject({
+    // The last command raises the version beyond what this build supports.
+    expect(result).toMatchObject({
       code: 78,
       stderr: expect.stringContaining(`version ${later} of the lock machine`),
     });
-    expect(ran.stdout).not.toContain("sessionId");
-    expect(ran.stdout).not.toContain(secret);
+    expect(result.stdout).not.toContain("sessionId");
+    expect(result.stdout).not.toContain(secret);
     const ref = { sessionRef: refOf(secret) };
     expect(lines.map(({ command }) => command)).toMatchObject([
       undefined,
@@ -922,14 +929,14 @@ describe("log dump", () => {
     ]);
   });
 
-  test("shows what cannot be decoded, without what it quotes, and ends with 70", async () => {
+  test("reports undecodable entries without their contents, and exits with 70", async () => {
     const misplaced = encodeCommand({ kind: "advance-time", wallMs: secret as unknown as number });
-    await foundWith(data, [Uint8Array.of(1, 2, 3), misplaced, advance(9)]);
+    await bootstrapWith(data, [Uint8Array.of(1, 2, 3), misplaced, advance(9)]);
 
-    const { ran, lines } = await dumped();
+    const { ran: result, lines } = await runDump();
 
-    expect(ran.code).toBe(70);
-    expect(ran.stderr).toMatch(/2 of the entries cannot be decoded/);
+    expect(result.code).toBe(70);
+    expect(result.stderr).toMatch(/2 of the entries cannot be decoded/);
     expect(lines).toMatchObject([
       { kind: "noop" },
       { index: 2, kind: "command", undecodable: "command is not an array" },
@@ -938,25 +945,25 @@ describe("log dump", () => {
     ]);
   });
 
-  test("ends quietly when nobody reads on", async () => {
-    // More than a pipe holds.
-    await foundWith(
+  test("exits quietly when the reader closes the pipe", async () => {
+    // More output than fits in a pipe buffer.
+    await bootstrapWith(
       data,
       Array.from({ length: 2000 }, (_, i) => advance(i)),
     );
     const environment = { TMPDIR: join(temporary.path, "tmp") };
     const line = `set -o pipefail; ${commandLine(["log", "dump", data])} | head -n 1`;
 
-    const ran = await startFile("bash", ["-c", line], { environment }).ended;
+    const result = await startFile("bash", ["-c", line], { environment }).ended;
 
-    expect(ran).toMatchObject({ code: 0, stderr: "" });
-    expect(JSON.parse(ran.stdout)).toMatchObject({ boundary: { index: 0 } });
+    expect(result).toMatchObject({ code: 0, stderr: "" });
+    expect(JSON.parse(result.stdout)).toMatchObject({ boundary: { index: 0 } });
     expect(readdirSync(environment.TMPDIR)).toEqual([]);
   });
 
-  test("a range that ends before it begins is a mistake", async () => {
-    const ran = await run(["log", "dump", data, "--from", "3", "--to", "2"]);
+  test("rejects a --from that is greater than --to", async () => {
+    const result = await run(["log", "dump", data, "--from", "3", "--to", "2"]);
 
-    expect(ran).toMatchObject({ code: 64, stderr: expect.stringMatching(/--from 3 is behind --to 2/) });
+    expect(result).toMatchObject({ code: 64, stderr: expect.stringMatching(/--from 3 is behind --to 2/) });
   });
 });

@@ -11,14 +11,14 @@ import { run, temporaryDirectory } from "./process.ts";
 
 const program = createProgram({ argv: [], ended: () => {} }, "0.0.0");
 
-function wholeTree(command: Command, words: string): readonly (readonly [string, Command])[] {
+function commandTree(command: Command, path: string): readonly (readonly [string, Command])[] {
   return [
-    [words, command],
-    ...command.commands.flatMap((child) => wholeTree(child, `${words} ${child.name()}`)),
+    [path, command],
+    ...command.commands.flatMap((child) => commandTree(child, `${path} ${child.name()}`)),
   ];
 }
 
-const tree = wholeTree(program, "holdfast");
+const tree = commandTree(program, "holdfast");
 
 function helpOf(command: Command): string {
   let text = "";
@@ -27,8 +27,8 @@ function helpOf(command: Command): string {
   return text;
 }
 
-test("the commands of this version are there, and no others", () => {
-  expect(tree.map(([words]) => words)).toEqual([
+test("the CLI has exactly the expected commands", () => {
+  expect(tree.map(([args]) => args)).toEqual([
     "holdfast",
     "holdfast dev",
     "holdfast init",
@@ -90,8 +90,8 @@ test("the commands of this version are there, and no others", () => {
   ]);
 });
 
-describe("every command", () => {
-  test.each(tree)("%s", (words, command) => {
+describe("command help", () => {
+  test.each(tree)("`%s` has a description, examples and documented options", (args, command) => {
     const help = helpOf(command);
 
     expect(command.description()).not.toBe("");
@@ -99,24 +99,24 @@ describe("every command", () => {
     expect(help).toContain("HOLDFAST_OUTPUT");
     expect(help).toMatch(/Examples:\n {2}# \S/);
     expect(help).toContain(
-      `$ ${words === "holdfast" ? "holdfast " : words.split(" ").slice(0, 2).join(" ")}`,
+      `$ ${args === "holdfast" ? "holdfast " : args.split(" ").slice(0, 2).join(" ")}`,
     );
     for (const option of command.options) expect(option.description, option.flags).not.toBe("");
     for (const argument of command.registeredArguments)
       expect(argument.description, argument.name()).not.toBe("");
   });
 
-  test("that talks to a cluster has endpoints and a timeout, with their defaults", () => {
+  test("lists --endpoint and --timeout with their defaults for every command that contacts a cluster", () => {
     const local =
       /^holdfast (dev|init|server|cert|doctor|recover|log dump|completion|config .*|cluster restore)$/;
-    const talking = tree.filter(([words, command]) => command.commands.length === 0 && !local.test(words));
+    const remoteCommands = tree.filter(([args, command]) => command.commands.length === 0 && !local.test(args));
 
-    for (const [words, command] of talking) {
+    for (const [args, command] of remoteCommands) {
       const help = helpOf(command).replace(/\s+/g, " ");
-      expect(help, words).toMatch(
+      expect(help, args).toMatch(
         /--endpoint <url>[\s\S]*http:\/\/127\.0\.0\.1:7400[\s\S]*HOLDFAST_ENDPOINTS/,
       );
-      expect(help, words).toMatch(/--timeout <duration>[\s\S]*default: 30s/);
+      expect(help, args).toMatch(/--timeout <duration>[\s\S]*default: 30s/);
     }
   });
 });
@@ -136,15 +136,15 @@ test.each([
   ["cluster list", "cluster members"],
   ["cluster create", "init"],
   ["cluster rm", "cluster remove"],
-])("%s, as other programs call it, leads to %s", async (words, right) => {
-  const { code, stderr } = await run(words.split(" "), { isHere: true });
+])("`%s`, a name used by other tools, suggests `%s`", async (args, suggestion) => {
+  const { code, stderr } = await run(args.split(" "), { isHere: true });
 
   expect(code).toBe(64);
-  expect(stderr).toContain(`\n(Did you mean ${right}?)\n`);
-  expect(tree.map(([path]) => path)).toContain(`holdfast ${right}`);
+  expect(stderr).toContain(`\n(Did you mean ${suggestion}?)\n`);
+  expect(tree.map(([path]) => path)).toContain(`holdfast ${suggestion}`);
 });
 
-test("the help is grouped", () => {
+test("the top-level help groups commands by topic", () => {
   const help = helpOf(program);
 
   expect(help.match(/^\w+:$/gm)).toEqual([
@@ -161,7 +161,7 @@ test("the help is grouped", () => {
   ]);
 });
 
-describe("the format is found wherever -o stands, also when the rest cannot be parsed", () => {
+describe("output format detection, with -o in any position and even if the other arguments are invalid", () => {
   test.each([
     [["ls"], undefined, "text"],
     [["ls", "-o", "json"], undefined, "json"],
@@ -173,12 +173,12 @@ describe("the format is found wherever -o stands, also when the rest cannot be p
     [["ls", "-o"], "json", "text"],
     [["ls", "-o", "xml"], "json", "text"],
     [["ls", "--", "-o", "json"], undefined, "text"],
-  ])("%j with %s is %s", (argv, variable, format) => {
+  ])("arguments %j with HOLDFAST_OUTPUT=%s select %s", (argv, variable, format) => {
     expect(outputFormatOf(argv, variable === undefined ? {} : { HOLDFAST_OUTPUT: variable })).toBe(format);
   });
 });
 
-describe("wrong words end with 64", () => {
+describe("usage errors", () => {
   test.each([
     [["aquire", "x"], /unknown command 'aquire'\n\(Did you mean acquire\?\)/],
     [["session", "craete"], /unknown command 'craete'\n\(Did you mean create\?\)/],
@@ -225,10 +225,10 @@ describe("wrong words end with 64", () => {
     [["server", "--config", "c", "--id", "n1", "--data", "d", "--bogus"], /unknown option '--bogus'/],
     [[], /Usage: holdfast/],
     [["session"], /Usage: holdfast session/],
-  ])("%j", async (words, text) => {
-    // Refused before anything begins.
+  ])("%j exits with 64 and an explanation, as text and as JSON", async (args, text) => {
+    // These fail before starting anything, so they can run in-process.
     const here = { isHere: true };
-    const [plain, json] = await Promise.all([run(words, here), run(["-o", "json", ...words], here)]);
+    const [plain, json] = await Promise.all([run(args, here), run(["-o", "json", ...args], here)]);
 
     expect(plain).toMatchObject({ code: 64, stdout: "" });
     expect(plain.stderr).toMatch(text);
@@ -241,7 +241,7 @@ describe("wrong words end with 64", () => {
   });
 });
 
-test("help and version are data, and loading them loads nothing but commander", async () => {
+test("--help and --version print to stdout, and --help loads no dependency except commander", async () => {
   const temporary = temporaryDirectory();
   const environment = { NODE_V8_COVERAGE: temporary.path };
   const [help, version] = await Promise.all([run(["--help"], { environment }), run(["--version"])]);
@@ -262,31 +262,31 @@ test("help and version are data, and loading them loads nothing but commander", 
   expect(loaded.filter((path) => !known.test(path))).toEqual([]);
 });
 
-/** What was put together to a file, as its source map says. */
+/** Returns the source files that were bundled into `file`, according to its source map. */
 function sourcesOf(file: string): readonly string[] {
   if (file.endsWith("/rolldown-runtime.js")) return [];
   if (!existsSync(`${file}.map`)) return [file];
   return (JSON.parse(readFileSync(`${file}.map`, "utf8")) as { readonly sources: readonly string[] }).sources;
 }
 
-test("a variable that is empty is none", async () => {
+test("an empty environment variable is treated as unset", async () => {
   const empty = { HOLDFAST_ENDPOINTS: "", HOLDFAST_OUTPUT: "", HOLDFAST_SESSION: "" };
 
-  const ran = await run(["release", "3f9a_1"], { environment: empty });
+  const result = await run(["release", "3f9a_1"], { environment: empty });
 
-  expect(ran).toMatchObject({ code: 64, stderr: expect.stringMatching(/^holdfast: the session is missing/) });
+  expect(result).toMatchObject({ code: 64, stderr: expect.stringMatching(/^holdfast: the session is missing/) });
 });
 
-test("a program that was not built says so", () => {
+test("the launcher reports a missing build", () => {
   const temporary = temporaryDirectory();
   mkdirSync(join(temporary.path, "bin"));
   const copy = join(temporary.path, "bin", "holdfast.mjs");
   copyFileSync(new URL("../../bin/holdfast.js", import.meta.url), copy);
 
-  const ran = spawnSync(process.execPath, [copy, "ls"], { encoding: "utf8" });
+  const result = spawnSync(process.execPath, [copy, "ls"], { encoding: "utf8" });
   temporary.remove();
 
-  expect(ran).toMatchObject({
+  expect(result).toMatchObject({
     status: 78,
     stdout: "",
     stderr: "holdfast: not built yet: run npm run build\n",
@@ -299,15 +299,15 @@ test.each([
   ["20.18.3", false],
   ["20.19.0", true],
   ["22.0.0", true],
-])("with Node %s it runs: %s; else it says which one it needs", (node, isEnough) => {
+])("the launcher accepts Node %s: %s (if not, it reports the required version)", (node, isSupported) => {
   const temporary = temporaryDirectory();
   const preload = join(temporary.path, "version.cjs");
   const versions = `{ value: { ...process.versions, node: "${node}" } }`;
   writeFileSync(preload, `Object.defineProperty(process, "versions", ${versions});`);
 
-  const ran = spawnSync(process.execPath, ["--require", preload, command, "--version"], { encoding: "utf8" });
+  const result = spawnSync(process.execPath, ["--require", preload, command, "--version"], { encoding: "utf8" });
   temporary.remove();
 
-  const refusal = `holdfast: Node 20.19 or newer is needed, and this is ${node} (${process.execPath})\n`;
-  expect([ran.status, ran.stderr]).toEqual(isEnough ? [0, ""] : [78, refusal]);
+  const rejection = `holdfast: Node 20.19 or newer is needed, and this is ${node} (${process.execPath})\n`;
+  expect([result.status, result.stderr]).toEqual(isSupported ? [0, ""] : [78, rejection]);
 });

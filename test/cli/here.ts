@@ -1,7 +1,8 @@
 /**
- * A command of the built program in the test's own process: starting Node costs more than most commands do. Several may run at
- * once, each with an environment and output of its own, which follow the asynchronous calls that it makes. None gets a signal.
- * Not for a command that relies on the end of its process to be rid of what it began.
+ * Runs a command of the built CLI inside the test process, because starting Node costs more than most
+ * commands do. Commands may run concurrently: each has its own environment and output, tracked across
+ * asynchronous calls. They receive no signals. Not suitable for a command that relies on process exit for
+ * cleanup.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { join } from "node:path";
@@ -9,13 +10,13 @@ import { pathToFileURL } from "node:url";
 import { root } from "../support/root.ts";
 import type { Ran } from "./process.ts";
 
-interface Surroundings {
+interface CommandContext {
   readonly environment: Record<string, string | undefined>;
   stdout: string;
   stderr: string;
 }
 
-const leavingNothing = new Set([
+const selfCleaningCommands = new Set([
   "check",
   "cluster",
   "completion",
@@ -34,24 +35,27 @@ const leavingNothing = new Set([
   "try",
 ]);
 
-export function runsHere(words: readonly string[]): boolean {
-  const [command = ""] = words.filter((word, i) => !word.startsWith("-") && words[i - 1] !== "-o");
-  return leavingNothing.has(command);
+export function runsHere(args: readonly string[]): boolean {
+  const [command = ""] = args.filter((word, i) => !word.startsWith("-") && args[i - 1] !== "-o");
+  return selfCleaningCommands.has(command);
 }
 
-const surroundings = new AsyncLocalStorage<Surroundings>();
-let isPrepared = false;
+const contexts = new AsyncLocalStorage<CommandContext>();
+let isPatched = false;
 
-/** From now on a command in this process finds what is its own where it looks for that of its process. */
-function prepare(): void {
-  isPrepared = true;
+/**
+ * Patches `process` so that each in-process command sees its own streams and environment, and installs no
+ * signal handlers.
+ */
+function patchProcess(): void {
+  isPatched = true;
   for (const name of ["stdout", "stderr"] as const) {
     const stream = process[name];
-    // Every command listens for a reader that goes away.
+    // Every command adds a listener to detect a closed pipe.
     stream.setMaxListeners(0);
-    const write = stream.write.bind(stream) as (...words: readonly unknown[]) => boolean;
+    const write = stream.write.bind(stream) as (...args: readonly unknown[]) => boolean;
     stream.write = (chunk: string | Uint8Array, ...rest: readonly unknown[]): boolean => {
-      const own = surroundings.getStore();
+      const own = contexts.getStore();
       if (own === undefined) return write(chunk, ...rest);
       own[name] += typeof chunk === "string" ? chunk : Buffer.from(chunk).toString();
       return true;
@@ -59,12 +63,12 @@ function prepare(): void {
   }
   const on = process.on.bind(process) as (event: string, listener: () => void) => NodeJS.Process;
   const listen = (event: string, listener: () => void): NodeJS.Process =>
-    surroundings.getStore() !== undefined && /^(SIG|uncaughtException)/.test(event)
+    contexts.getStore() !== undefined && /^(SIG|uncaughtException)/.test(event)
       ? process
       : on(event, listener);
   process.on = listen as typeof process.on;
   const real = process.env;
-  const own = (): NodeJS.ProcessEnv => surroundings.getStore()?.environment ?? real;
+  const own = (): NodeJS.ProcessEnv => contexts.getStore()?.environment ?? real;
   process.env = new Proxy(real, {
     get: (_, name) => Reflect.get(own(), name),
     has: (_, name) => Reflect.has(own(), name),
@@ -75,16 +79,16 @@ function prepare(): void {
   });
 }
 
-/** `environment` is all that there is of it. */
+/** `environment` is the command's entire environment; nothing is inherited. */
 export function runHere(
-  words: readonly string[],
+  args: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<Ran> {
-  if (!isPrepared) prepare();
-  const own: Surroundings = { environment: { ...environment }, stdout: "", stderr: "" };
-  return surroundings.run(own, async () => {
+  if (!isPatched) patchProcess();
+  const own: CommandContext = { environment: { ...environment }, stdout: "", stderr: "" };
+  return contexts.run(own, async () => {
     const built = pathToFileURL(join(root, "dist/cli/main.js")).href;
     const { main } = (await import(built)) as typeof import("../../src/cli/main.ts");
-    return { code: await main(words), signal: null, stdout: own.stdout, stderr: own.stderr };
+    return { code: await main(args), signal: null, stdout: own.stdout, stderr: own.stderr };
   });
 }

@@ -18,13 +18,13 @@ afterEach(async () => {
   await Promise.all(stubs.splice(0).map((stub) => stub.close()));
 });
 
-async function stub(answer: Parameters<typeof createStub>[0]): Promise<Stub> {
-  const made = await createStub(answer);
-  stubs.push(made);
-  return made;
+async function stub(respond: Parameters<typeof createStub>[0]): Promise<Stub> {
+  const created = await createStub(respond);
+  stubs.push(created);
+  return created;
 }
 
-const fine: StubAnswer = { status: 200, body: { ok: true } };
+const success: StubAnswer = { status: 200, body: { ok: true } };
 const noLeader: StubAnswer = {
   status: 503,
   body: { code: "no-leader", detail: "No node leads.", retryAfterMs: 5 },
@@ -40,21 +40,21 @@ async function failureOf(promise: Promise<unknown>): Promise<CliError["failure"]
     () => undefined,
     (reason: unknown) => reason,
   );
-  if (!(error instanceof CliError)) throw new Error(`no CliError: ${String(error)}`);
+  if (!(error instanceof CliError)) throw new Error(`expected a CliError, got: ${String(error)}`);
   return error.failure;
 }
 
-describe("the client", () => {
-  test("gives the body of an answer unchanged", async () => {
+describe("the CLI's HTTP client", () => {
+  test("returns the response body unchanged", async () => {
     const { origin } = await stub(() => ({ status: 409, body: '{ "code":  "claim-lost" }' }));
 
-    const answer = await createHttpClient({ endpoints: [origin], timeoutMs: 5000 }).request(post);
+    const response = await createHttpClient({ endpoints: [origin], timeoutMs: 5000 }).request(post);
 
-    expect(answer).toEqual({ status: 409, text: '{ "code":  "claim-lost" }', body: { code: "claim-lost" } });
+    expect(response).toEqual({ status: 409, text: '{ "code":  "claim-lost" }', body: { code: "claim-lost" } });
   });
 
-  test("follows a 307 with the same method, path, body and session, and stays with the leader", async () => {
-    const leader = await stub(() => fine);
+  test("follows a 307 with the same method, path, body and session, then keeps using the leader", async () => {
+    const leader = await stub(() => success);
     const follower = await stub(() => ({ status: 307, headers: { location: `${leader.origin}/elsewhere` } }));
     const client = createHttpClient({ endpoints: [follower.origin], timeoutMs: 5000 });
 
@@ -72,8 +72,8 @@ describe("the client", () => {
     });
   });
 
-  test("repeats a 503 with the very same ids until it is decided", async () => {
-    const node = await stub((_, count) => (count < 4 ? noLeader : fine));
+  test("retries a 503 with the same IDs until it gets a definite response", async () => {
+    const node = await stub((_, count) => (count < 4 ? noLeader : success));
 
     await createHttpClient({ endpoints: [node.origin], timeoutMs: 20_000 }).request(post);
 
@@ -81,33 +81,33 @@ describe("the client", () => {
     expect(node.asked).toHaveLength(4);
   });
 
-  test("goes on to the next node when one is gone, hangs up, is silent or knows no leader", async () => {
-    const gone = await nobodyAt();
-    const rude = await stub(() => "hang-up");
+  test("tries the next node when one is down, hangs up, does not respond or has no leader", async () => {
+    const unreachable = await nobodyAt();
+    const hangingUp = await stub(() => "hang-up");
     const silent = await stub(() => "silence");
     const lost = await stub(() => noLeader);
-    const good = await stub(() => fine);
-    const endpoints = [gone, rude.origin, silent.origin, lost.origin, good.origin];
+    const good = await stub(() => success);
+    const endpoints = [unreachable, hangingUp.origin, silent.origin, lost.origin, good.origin];
 
-    const answer = await createHttpClient({ endpoints, timeoutMs: 30_000, attemptMs: 300 }).request(post);
+    const response = await createHttpClient({ endpoints, timeoutMs: 30_000, attemptMs: 300 }).request(post);
 
-    expect(answer.status).toBe(200);
-    expect([rude, silent, lost, good].map(({ asked }) => asked.length)).toEqual([1, 1, 1, 1]);
+    expect(response.status).toBe(200);
+    expect([hangingUp, silent, lost, good].map(({ asked }) => asked.length)).toEqual([1, 1, 1, 1]);
   });
 
-  test("comes back to the endpoints when the leader that it was sent to has gone", async () => {
+  test("falls back to the configured endpoints when the redirect target is down", async () => {
     const dead = await nobodyAt();
     const follower = await stub((_, count) =>
-      count === 1 ? { status: 307, headers: { location: `${dead}/` } } : fine,
+      count === 1 ? { status: 307, headers: { location: `${dead}/` } } : success,
     );
 
-    const answer = await createHttpClient({ endpoints: [follower.origin], timeoutMs: 20_000 }).request(post);
+    const response = await createHttpClient({ endpoints: [follower.origin], timeoutMs: 20_000 }).request(post);
 
-    expect(answer.status).toBe(200);
+    expect(response.status).toBe(200);
     expect(follower.asked).toHaveLength(2);
   });
 
-  test("nobody listening is unreachable, well before the time is over", async () => {
+  test("fails as unreachable long before the timeout if every connection is refused", async () => {
     const endpoints = [await nobodyAt(), await nobodyAt()];
 
     const failure = await failureOf(createHttpClient({ endpoints, timeoutMs: 600_000 }).request(post));
@@ -117,7 +117,7 @@ describe("the client", () => {
     for (const origin of endpoints) expect(failure.detail).toContain(origin);
   });
 
-  test("no leader is another failure than nobody there", async () => {
+  test("reports no-leader, not unreachable, if a node responds but has no leader", async () => {
     const node = await stub(() => noLeader);
 
     const failure = await failureOf(
@@ -128,7 +128,7 @@ describe("the client", () => {
     expect(failure.detail).toMatch(/No node leads/);
   });
 
-  test("what a member says counts more than what a node says that waits to join", async () => {
+  test("prefers a member's error to that of a node waiting to join", async () => {
     const waiting = await stub(() => ({
       status: 503,
       body: { code: "no-leader", detail: "n4 takes no part in a cluster yet.", reason: "not-started" },
@@ -140,23 +140,23 @@ describe("the client", () => {
       const failure = await failureOf(createHttpClient({ endpoints: order, timeoutMs: 300 }).request(post));
       expect(failure.detail).toMatch(/No node leads/);
     }
-    // Of one alone the newest word counts.
+    // With a single node, its latest error is reported.
     const reading = await stub((_, count) => ({
       status: 503,
       body: { code: "no-leader", detail: `n4: ${count}`, reason: "not-started", retryAfterMs: 5 },
     }));
-    const patient = createHttpClient({ endpoints: [reading.origin], timeoutMs: 300 });
-    const [, last] = /n4: (\d+)/.exec((await failureOf(patient.request(post))).detail) ?? [];
+    const retryingClient = createHttpClient({ endpoints: [reading.origin], timeoutMs: 300 });
+    const [, last] = /n4: (\d+)/.exec((await failureOf(retryingClient.request(post))).detail) ?? [];
     expect(Number(last)).toBeGreaterThan(1);
     const alone = createHttpClient({ endpoints: [waiting.origin], timeoutMs: 100 });
-    // What it waits for is all there is to say.
+    // The error contains only what the node is waiting for, with no further advice.
     expect((await failureOf(alone.request(post))).detail).toMatch(/n4 takes no part .*\. Asked: \S+$/);
   });
 
   test.each(["silence", "hang-up"] as const)(
-    "what a node said is not forgotten for a later %s",
+    "still reports a node's earlier error after a later %s",
     async (end) => {
-      const node = await stub((_asked, count) => (count === 1 ? noLeader : end));
+      const node = await stub((_request, count) => (count === 1 ? noLeader : end));
 
       const failure = await failureOf(
         createHttpClient({ endpoints: [node.origin], timeoutMs: 200 }).request(post),
@@ -167,29 +167,29 @@ describe("the client", () => {
     },
   );
 
-  test("silence ends with the time, and time that the server may hold a request comes on top", async () => {
+  test("times out on a silent node, extending the timeout by the long-poll duration", async () => {
     const node = await stub(() => "silence");
     const client = createHttpClient({ endpoints: [node.origin], timeoutMs: 200 });
 
     const failure = await failureOf(client.request(post));
     expect(failure).toMatchObject({ exitCode: 69, code: "timeout" });
 
-    const slow = await stub(() => fine);
+    const slow = await stub(() => success);
     await createHttpClient({ endpoints: [slow.origin], timeoutMs: 200 }).request({ ...post, heldMs: 10_000 });
     expect(slow.asked).toHaveLength(1);
   });
 
-  test("redirects in a circle are no leader", async () => {
-    const circle: Stub = await stub(() => ({ status: 307, headers: { location: circle.origin } }));
+  test("reports a redirect loop as no-leader", async () => {
+    const looping: Stub = await stub(() => ({ status: 307, headers: { location: looping.origin } }));
 
     const failure = await failureOf(
-      createHttpClient({ endpoints: [circle.origin], timeoutMs: 300 }).request(post),
+      createHttpClient({ endpoints: [looping.origin], timeoutMs: 300 }).request(post),
     );
 
     expect(failure).toMatchObject({ exitCode: 69, code: "no-leader" });
   });
 
-  test("something that is no node is said at once", async () => {
+  test("fails immediately if the endpoint is not a Holdfast node", async () => {
     const other = await stub(() => ({ status: 200, body: "<html>hello</html>" }));
 
     const failure = await failureOf(
@@ -199,25 +199,25 @@ describe("the client", () => {
     expect(failure).toMatchObject({ exitCode: 69, code: "not-holdfast" });
   });
 
-  test("learns where the other members are", async () => {
-    const good = await stub(() => fine);
+  test("discovers the addresses of the other members", async () => {
+    const good = await stub(() => success);
     const node = await stub((_, count) =>
       count === 1 ? { status: 200, body: { members: [{ http: good.origin }, {}] } } : "hang-up",
     );
     const client = createHttpClient({ endpoints: [node.origin], timeoutMs: 20_000 });
 
     await client.learnMembers();
-    const answer = await client.request(post);
+    const response = await client.request(post);
 
     expect(client.endpoints).toEqual([node.origin, good.origin]);
-    expect(answer.status).toBe(200);
+    expect(response.status).toBe(200);
   });
 
-  test("learns again, when it lives long, where the members are by then", async () => {
-    const looks: string[] = [];
+  test("refreshes the member addresses periodically in a long-running command", async () => {
+    const clusterPolls: string[] = [];
     const node = await stub(({ url }) => {
-      if (url === "/v1/cluster") looks.push(url);
-      return fine;
+      if (url === "/v1/cluster") clusterPolls.push(url);
+      return success;
     });
     let aheadMs = 0;
     const readClocks = () => {
@@ -228,17 +228,17 @@ describe("the client", () => {
     const client = createHttpClient({ endpoints: [node.origin], timeoutMs: 20_000, host });
 
     await client.request(post);
-    expect(looks).toHaveLength(0);
+    expect(clusterPolls).toHaveLength(0);
     await client.learnMembers();
     await client.request(post);
-    expect(looks).toHaveLength(1);
+    expect(clusterPolls).toHaveLength(1);
     aheadMs = 61_000;
     await client.request(post);
 
-    await until(() => looks.length === 2);
+    await until(() => clusterPolls.length === 2);
   });
 
-  test("a leader that cannot be reached is named, with who named it", async () => {
+  test("reports an unreachable leader and the node that redirected to it", async () => {
     const leader = await nobodyAt();
     const follower = await stub(() => ({ status: 307, headers: { location: `${leader}/elsewhere` } }));
 
@@ -250,15 +250,15 @@ describe("the client", () => {
     expect(failure.detail).toContain(`${follower.origin} names ${leader} as the leader`);
   });
 
-  test("what reached nobody has not happened, whatever kept it away", async () => {
+  test("reports an unknown outcome only if the request was sent", async () => {
     const endpoints = [await nobodyAt()];
-    const answers = [
+    const errors = [
       { code: "EHOSTUNREACH", isSent: false },
       { code: "ETIMEDOUT", isSent: false },
       { code: "ECONNRESET", isSent: true },
     ];
 
-    const inDoubt = answers.map(async (failure) => {
+    const inDoubt = errors.map(async (failure) => {
       const exchange = () => Promise.reject(Object.assign(new Error(failure.code), failure));
       const requests = createRequests({ endpoints, timeoutMs: 50, host: { ...machineHost, exchange } });
       return requests.request(post).catch((error: unknown) => (error as NoAnswer).isInDoubt);
@@ -267,23 +267,23 @@ describe("the client", () => {
     expect(await Promise.all(inDoubt)).toEqual([false, false, true]);
   });
 
-  test("goes on to the next node when one answers with another protocol", async () => {
-    const odd = createServer((socket) => {
+  test("tries the next node when one responds with a protocol upgrade", async () => {
+    const upgrading = createServer((socket) => {
       socket.on("error", () => undefined);
       socket.once("data", () => socket.write("HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n"));
     });
-    await new Promise<void>((resolve) => odd.listen(0, "127.0.0.1", resolve));
-    const good = await stub(() => fine);
-    const endpoints = [`http://127.0.0.1:${(odd.address() as AddressInfo).port}`, good.origin];
+    await new Promise<void>((resolve) => upgrading.listen(0, "127.0.0.1", resolve));
+    const good = await stub(() => success);
+    const endpoints = [`http://127.0.0.1:${(upgrading.address() as AddressInfo).port}`, good.origin];
 
-    const answer = await createHttpClient({ endpoints, timeoutMs: 5_000 }).request(post);
+    const response = await createHttpClient({ endpoints, timeoutMs: 5_000 }).request(post);
 
-    expect(answer.status).toBe(200);
-    odd.close();
+    expect(response.status).toBe(200);
+    upgrading.close();
   });
 
-  test("does not follow a redirect that leaves TLS, and sends nothing there", async () => {
-    const plain = await stub(() => fine);
+  test("does not follow a redirect from HTTPS to HTTP", async () => {
+    const plain = await stub(() => success);
     const { certificate: cert, key } = issued("n1");
     const secure = createSecureServer({ cert, key }, (_request, response) =>
       response.writeHead(307, { location: plain.origin + post.path }).end(),
@@ -302,7 +302,7 @@ describe("the client", () => {
     secure.close();
   });
 
-  test("stops at once when it is told to", async () => {
+  test("stops immediately when its signal is aborted", async () => {
     const node = await stub(() => "silence");
     const controller = new AbortController();
     const pending = createHttpClient({ endpoints: [node.origin], timeoutMs: 600_000 }).request({
@@ -316,7 +316,7 @@ describe("the client", () => {
   });
 });
 
-describe("what an answer means for the exit code", () => {
+describe("API errors in the CLI", () => {
   test.each([
     [423, "locked", 75],
     [423, "wait-timeout", 75],
@@ -332,7 +332,7 @@ describe("what an answer means for the exit code", () => {
     [410, "session-expired", 1],
     [429, "quota", 1],
     [500, "internal", 1],
-  ])("%d %s is %d", (status, code, exitCode) => {
+  ])("%d %s maps to exit code %d", (status, code, exitCode) => {
     const body = { code, detail: "Words." };
 
     const { failure } = apiFailure({ status, text: JSON.stringify(body), body });
@@ -344,7 +344,7 @@ describe("what an answer means for the exit code", () => {
     ["semaphore", "db", "`holdfast semaphore show db` shows it."],
     ["lock", "billing/close", "`holdfast show billing/close` shows it."],
     ["semaphore", "a; b", "`holdfast semaphore show NAME` shows it."],
-  ])("a %s that was taken for the other kind: %s is shown by another command", (is, name, remedy) => {
+  ])("a kind-mismatch on the %s \"%s\" suggests the matching show command", (is, name, remedy) => {
     const body = { code: "kind-mismatch", detail: "Words.", name, is };
 
     expect(apiFailure({ status: 409, text: "", body }).failure.detail).toBe(`Words.\n${remedy}`);
@@ -356,13 +356,13 @@ describe("what an answer means for the exit code", () => {
       "Words.\nThe note of a lock counts as a claim, too: `holdfast notes ls` lists them, and `holdfast run NAME -- holdfast note ''` removes one.",
     ],
     ["sessionsMax", "Words."],
-  ])("a limit that notes may have reached says so: %s", (limit, detail) => {
+  ])("a quota error mentions notes only if they count toward the limit: %s", (limit, detail) => {
     const body = { code: "quota", detail: "Words.", limit, max: 3 };
 
     expect(apiFailure({ status: 429, text: "", body }).failure.detail).toBe(detail);
   });
 
-  test("a refusal names who is in the way, and never lets his label reach the terminal raw", () => {
+  test("a locked error names the holder and sanitizes its label for the terminal", () => {
     const blockedBy = [
       { claimId: "c", sessionRef: "3f9a", label: "evil\u001b[2J", heldMs: 25_010, metadata: {} },
     ];
@@ -376,7 +376,7 @@ describe("what an answer means for the exit code", () => {
   });
 });
 
-test("a closed lock is told with who had it, and when it opens", () => {
+test("a lock-delay error reports the previous holder and when the lock becomes available", () => {
   const delayedBy = { claimId: "c", sessionRef: "3f9a", label: "ann\u001b[2J", reason: "session-expired" };
   const body = { code: "locked", reason: "lock-delay", blockedBy: [], availableInMs: 14_000, delayedBy };
 
@@ -388,7 +388,7 @@ test("a closed lock is told with who had it, and when it opens", () => {
 });
 
 test.each(["released", "session-closed"])(
-  "a lock that --at-least keeps closed after a job that ended well (%s) is told so everywhere",
+  "every command attributes the delay to --at-least after a hold that ended cleanly (%s)",
   async (reason) => {
     const delayedBy = { claimId: "c", sessionRef: "3f9a", label: "ann\u001b[2J", reason };
     const closed = { availableInMs: 57_400, delayedBy };
@@ -402,29 +402,29 @@ test.each(["released", "session-closed"])(
     };
     const body = { code: "locked", reason: "lock-delay", blockedBy: [], ...closed };
     const { origin } = await stub(() => ({ status: 200, body: { ...lock, items: [lock], changes: [] } }));
-    const words = "closed for 57s more, as ann\ufffd[2J asked (--at-least)";
+    const message = "closed for 57s more, as ann\ufffd[2J asked (--at-least)";
 
-    const refusal = apiFailure({ status: 423, text: "", body }).failure.detail;
+    const rejection = apiFailure({ status: 423, text: "", body }).failure.detail;
     const [show, tried, ls] = await Promise.all(
       [["show", "backup"], ["try", "backup"], ["ls"]].map((line) => run([...line, "--endpoint", origin])),
     );
 
-    expect(refusal).toBe(`not acquired\n  ${words}`);
-    expect(waitingText("backup", { position: 1, ...body })).toBe(`waiting for backup at place 1, ${words}`);
+    expect(rejection).toBe(`not acquired\n  ${message}`);
+    expect(waitingText("backup", { position: 1, ...body })).toBe(`waiting for backup at place 1, ${message}`);
     expect(show?.stdout).toMatch(/^backup is closed for 57s more/);
     expect(show?.stdout).not.toContain("closed after");
-    expect(tried).toMatchObject({ code: 75, stdout: `backup is ${words}, 1 waiting\n` });
-    expect(ls?.stdout).toContain(`backup\t${words}\t`);
+    expect(tried).toMatchObject({ code: 75, stdout: `backup is ${message}, 1 waiting\n` });
+    expect(ls?.stdout).toContain(`backup\t${message}\t`);
   },
 );
 
-test("a command whose --timeout was given goes on for this time, though nobody listens", async () => {
+test("a command with an explicit --timeout keeps retrying even if connections are refused", async () => {
   const { stderr } = await run(["ls", "--timeout", "5s", "--endpoint", await nobodyAt()]);
 
   expect(stderr).toMatch(/^no answer yet: asking for up to 5s/);
 });
 
-test("a command that has no answer for a while says so, and how long it goes on", async () => {
+test("a command that keeps retrying prints a notice with its timeout", async () => {
   const { origin } = await stub(() => noLeader);
   const ls = (format: string) => run(["ls", "--timeout", "3200ms", "-o", format, "--endpoint", origin]);
 

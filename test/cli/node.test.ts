@@ -32,22 +32,22 @@ afterEach(async () => {
   temporary.remove();
 });
 
-function nodeWords(
+function nodeArgs(
   command: "init" | "server",
   { id = "n1", file = config, at = data } = {},
 ): readonly string[] {
   return [command, "--config", file, "--id", id, "--data", at];
 }
 
-/** A start that is refused, in this process. */
-function refused(words: readonly string[]): Promise<Ran> {
-  return run(words, { isHere: true });
+/** Runs a start that is expected to fail, in-process. */
+function runExpectingFailure(args: readonly string[]): Promise<Ran> {
+  return run(args, { isHere: true });
 }
 
-function expectRefusal(ran: Ran, code: number, ...texts: readonly RegExp[]): void {
-  expect({ code: ran.code, stdout: ran.stdout }, ran.stderr).toEqual({ code, stdout: "" });
-  for (const text of texts) expect(ran.stderr).toMatch(text);
-  expect(ran.stderr, "no stack for people").not.toMatch(/\n\s+at /);
+function expectFailure(result: Ran, code: number, ...patterns: readonly RegExp[]): void {
+  expect({ code: result.code, stdout: result.stdout }, result.stderr).toEqual({ code, stdout: "" });
+  for (const text of patterns) expect(result.stderr).toMatch(text);
+  expect(result.stderr, "must not print a stack trace").not.toMatch(/\n\s+at /);
 }
 
 function listenOn(port: number): Promise<Server> {
@@ -57,25 +57,25 @@ function listenOn(port: number): Promise<Server> {
 }
 
 describe("init", () => {
-  test("makes the directory and says how to go on", async () => {
-    const ran = await run([...nodeWords("init"), "-o", "json"]);
+  test("creates the data directory and reports it as JSON", async () => {
+    const result = await run([...nodeArgs("init"), "-o", "json"]);
 
-    expect(ran).toMatchObject({ code: 0, stderr: "" });
-    expect(JSON.parse(ran.stdout)).toMatchObject({ id: "n1", clusterName: "test", data });
+    expect(result).toMatchObject({ code: 0, stderr: "" });
+    expect(JSON.parse(result.stdout)).toMatchObject({ id: "n1", clusterName: "test", data });
     expect(existsSync(data)).toBe(true);
   });
 
-  test("fills no directory that holds something", async () => {
+  test("rejects a non-empty directory", async () => {
     mkdirSync(data);
     writeFileSync(join(data, "letter.txt"), "dear");
 
-    expectRefusal(await run(nodeWords("init")), 73, /is not empty: it holds letter\.txt/, /holdfast server/);
+    expectFailure(await run(nodeArgs("init")), 73, /is not empty: it holds letter\.txt/, /holdfast server/);
     expect(readdirSync(data)).toEqual(["letter.txt"]);
   });
 
-  test("refuses a node that the file does not know, with those it does", async () => {
-    expectRefusal(
-      await run(nodeWords("init", { id: "n9" })),
+  test("rejects a node ID that is not in the cluster file, and lists the valid ones", async () => {
+    expectFailure(
+      await run(nodeArgs("init", { id: "n9" })),
       78,
       /n9 is not among its members: name one of n1 with --id/,
     );
@@ -84,19 +84,19 @@ describe("init", () => {
 });
 
 describe("server", () => {
-  test("runs one node, keeps others from its directory, outlives HUP as under nohup, and stops in good order on TERM", async () => {
-    await run(nodeWords("init"));
-    const server = start([...nodeWords("server"), "-o", "ndjson"]);
+  test("runs a node, locks its data directory, survives SIGHUP and shuts down gracefully on SIGTERM", async () => {
+    await run(nodeArgs("init"));
+    const server = start([...nodeArgs("server"), "-o", "ndjson"]);
     await server.said("stderr", /"event":"listening"/);
     await until(async () => (await fetch(`http://127.0.0.1:${base}/readyz`)).status === 200);
-    expectRefusal(await refused(nodeWords("server")), 73, /is open in another process/);
+    expectFailure(await runExpectingFailure(nodeArgs("server")), 73, /is open in another process/);
 
     server.child.kill("SIGHUP");
     server.child.kill("SIGTERM");
-    const ran = await server.ended;
+    const result = await server.ended;
 
-    expect(ran).toMatchObject({ code: 0, signal: null, stdout: "" });
-    const events = ran.stderr
+    expect(result).toMatchObject({ code: 0, signal: null, stdout: "" });
+    const events = result.stderr
       .trim()
       .split("\n")
       .map((line) => JSON.parse(line) as { readonly event: string });
@@ -105,10 +105,10 @@ describe("server", () => {
     );
   });
 
-  test("goes by the file again after HUP, and says what waits for the next start", async () => {
+  test("reloads the cluster file on SIGHUP, and logs settings that need a restart", async () => {
     const file = writeClusterFile(temporary.path, base, "");
-    await run(nodeWords("init", { file }));
-    const server = start([...nodeWords("server", { file }), "-o", "ndjson"]);
+    await run(nodeArgs("init", { file }));
+    const server = start([...nodeArgs("server", { file }), "-o", "ndjson"]);
     const whoami = async (): Promise<number> => (await fetch(`http://127.0.0.1:${base}/v1/whoami`)).status;
     await server.said("stderr", /"event":"listening"/);
     await until(async () => (await whoami()) === 200);
@@ -125,15 +125,15 @@ describe("server", () => {
     expect(await server.ended).toMatchObject({ code: 0 });
   });
 
-  test("takes its settings from file, environment and --set, answers to its names alone, and ends with its parent", async () => {
+  test("merges file, environment and --set, serves only allowed hosts, and exits with its parent", async () => {
     const file = writeClusterFile(
       temporary.path,
       base,
       "settings: { lockDelayMs: 1000, sessions: 10, claims: 20000 }\n",
     );
-    await run(nodeWords("init", { file }));
-    const words = [...nodeWords("server", { file }), "--set", "settings.claims=30000", "--until-stdin-ends"];
-    const server = start(words, {
+    await run(nodeArgs("init", { file }));
+    const args = [...nodeArgs("server", { file }), "--set", "settings.claims=30000", "--until-stdin-ends"];
+    const server = start(args, {
       environment: {
         HOLDFAST_SETTINGS_SESSIONS: "11",
         HOLDFAST_SETTINGS_CLAIMS: "25000",
@@ -142,8 +142,8 @@ describe("server", () => {
     });
     let settings: unknown;
     await until(async () => {
-      const answer = await fetch(`http://127.0.0.1:${base}/v1/cluster`).catch(() => undefined);
-      settings = answer && ((await answer.json()) as { readonly settings?: unknown }).settings;
+      const response = await fetch(`http://127.0.0.1:${base}/v1/cluster`).catch(() => undefined);
+      settings = response && ((await response.json()) as { readonly settings?: unknown }).settings;
       return settings !== undefined;
     });
 
@@ -157,13 +157,13 @@ describe("server", () => {
     const statusTo = (host: string): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
         const request = get({ host: "127.0.0.1", port: base, path: "/v1/cluster", headers: { host } });
-        request.on("error", reject).on("response", (answer) => resolve(answer.resume().statusCode));
+        request.on("error", reject).on("response", (response) => resolve(response.resume().statusCode));
       });
 
     expect(await statusTo("locks.internal")).not.toBe(421);
     expect(await statusTo("evil.example")).toBe(421);
 
-    // On a terminal it gets that too, and its parent says when it stops.
+    // In a terminal the node receives SIGINT too, but its parent decides when it stops.
     server.child.kill("SIGINT");
     server.child.stdin?.end();
 
@@ -171,12 +171,12 @@ describe("server", () => {
     expect(isAlive(server.pid)).toBe(false);
   });
 
-  test("never makes a data directory by itself", async () => {
-    expectRefusal(await refused(nodeWords("server")), 73, /there is no data directory/, /holdfast init/);
+  test("never creates a data directory itself", async () => {
+    expectFailure(await runExpectingFailure(nodeArgs("server")), 73, /there is no data directory/, /holdfast init/);
     expect(existsSync(data)).toBe(false);
   });
 
-  test("refuses the directory of another node and of another cluster", async () => {
+  test("rejects a data directory that belongs to another node or cluster", async () => {
     const two = join(temporary.path, "two.yaml");
     const members = ["n1", "n2"].map(
       (id, i) => `  - { id: ${id}, peer: 127.0.0.1:${base + 10 + i}, http: 127.0.0.1:${base + i} }`,
@@ -184,38 +184,38 @@ describe("server", () => {
     writeFileSync(two, `clusterName: test\nmembers:\n${members.join("\n")}\n`);
     const other = join(temporary.path, "other.yaml");
     writeFileSync(other, `clusterName: other\nmembers:\n${members.join("\n")}\n`);
-    await run(nodeWords("init"));
+    await run(nodeArgs("init"));
 
     const [node, cluster] = await Promise.all([
-      refused(nodeWords("server", { id: "n2", file: two })),
-      refused(nodeWords("server", { file: other })),
+      runExpectingFailure(nodeArgs("server", { id: "n2", file: two })),
+      runExpectingFailure(nodeArgs("server", { file: other })),
     ]);
 
-    expectRefusal(node, 78, /belongs to the node n1, not to n2/, /--id/);
-    expectRefusal(cluster, 78, /belongs to the cluster test, not to other/);
+    expectFailure(node, 78, /belongs to the node n1, not to n2/, /--id/);
+    expectFailure(cluster, 78, /belongs to the cluster test, not to other/);
   });
 
   test.each([
     ["members", 10, /cannot listen for members on 127\.0\.0\.1:\d+: the port is in use/],
     ["clients", 0, /in use/],
-  ])("ends with 71 when the port for %s is taken", async (_who, offset, text) => {
-    await run(nodeWords("init"));
-    const squatter = await listenOn(base + offset);
+  ])("exits with 71 if the port for %s is in use", async (_purpose, offset, text) => {
+    await run(nodeArgs("init"));
+    const portOwner = await listenOn(base + offset);
 
-    const ran = await refused(nodeWords("server"));
-    squatter.close();
+    const result = await runExpectingFailure(nodeArgs("server"));
+    portOwner.close();
 
-    expectRefusal(ran, 71, text, new RegExp(String(base + offset)));
+    expectFailure(result, 71, text, new RegExp(String(base + offset)));
   });
 
-  test("says every mistake in the cluster file with its place, as text and as JSON", async () => {
+  test("reports every error in the cluster file with its location, as text and as JSON", async () => {
     const file = writeClusterFile(temporary.path, base, "timing: { tikMs: 1, heartbeatMs: 1s }\n");
     const [text, json] = await Promise.all([
-      refused(nodeWords("server", { file })),
-      refused([...nodeWords("server", { file }), "-o", "json"]),
+      runExpectingFailure(nodeArgs("server", { file })),
+      runExpectingFailure([...nodeArgs("server", { file }), "-o", "json"]),
     ]);
 
-    expectRefusal(
+    expectFailure(
       text,
       78,
       /cluster\.yaml:4:11: timing\.tikMs is not known/,
@@ -232,25 +232,25 @@ describe("server", () => {
     });
   });
 
-  test("refuses a door to the world, and warns when told to open it", async () => {
+  test("rejects a public listen address unless security.open is set, and then warns", async () => {
     const open = `listen: { http: "0.0.0.0:${base}" }\n`;
     const shut = writeClusterFile(temporary.path, base, open);
-    expectRefusal(
-      await run(nodeWords("init", { file: shut })),
+    expectFailure(
+      await run(nodeArgs("init", { file: shut })),
       78,
       /cluster\.yaml:4:17: listen\.http .* open: true/,
     );
 
     const wide = writeClusterFile(temporary.path, base, `${open}security: { open: true }\n`);
-    const ran = await run(nodeWords("init", { file: wide }));
+    const result = await run(nodeArgs("init", { file: wide }));
 
-    expect(ran.code).toBe(0);
-    expect(ran.stderr).toMatch(/warning: security\.open is true: 0\.0\.0\.0:\d+ can be reached/);
+    expect(result.code).toBe(0);
+    expect(result.stderr).toMatch(/warning: security\.open is true: 0\.0\.0\.0:\d+ can be reached/);
   });
 
-  test("a file that is not there is 78 and says so", async () => {
-    expectRefusal(
-      await refused(nodeWords("server", { file: "nowhere.yaml" })),
+  test("exits with 78 if the cluster file does not exist", async () => {
+    expectFailure(
+      await runExpectingFailure(nodeArgs("server", { file: "nowhere.yaml" })),
       78,
       /^nowhere\.yaml: .*no such file/,
     );
@@ -258,7 +258,7 @@ describe("server", () => {
 });
 
 describe("config check", () => {
-  test("says yes with 0, and no with 78 and everything that is wrong, as data", async () => {
+  test("exits with 0 for a valid file, and with 78 and a list of errors for an invalid one", async () => {
     const right = await run(["config", "check", config]);
     const wrong = await run(["config", "check", config, "--set", "timing.tickMs=x", "-o", "json"]);
 
@@ -270,7 +270,7 @@ describe("config check", () => {
       problems: [{ kind: "flag", path: "timing.tickMs" }],
     });
   });
-  test("warns of certificates that are not there, or cannot be used", async () => {
+  test("warns about missing or unusable certificates", async () => {
     const folder = join(temporary.path, "tls");
     const flags = ["--set", `security.tls=${folder}`, "-o", "json"];
     const warnings = async (): Promise<readonly string[]> =>

@@ -1,9 +1,9 @@
-/** Text that commands line up for people. */
+/** Formatting of command output: column alignment and terminal-safe escaping. */
 import { expect, it, vi } from "vitest";
 import { printable } from "../../src/base/printable.ts";
 import { aligned, createOutput, jsonOf, outputFormats } from "../../src/cli/output.ts";
 
-it("lines up the columns of however many rows there are", () => {
+it("aligns table columns even with 300,000 rows", () => {
   const rows = Array.from({ length: 300_000 }, (_, i) => [`lock-${i}`, "held"]);
 
   const lines = aligned(rows);
@@ -14,13 +14,13 @@ it("lines up the columns of however many rows there are", () => {
 
 const text = "a\u009b31m\u202egnp\u2066.\u007f é 漢 \u001b[2J\u200e\u200f\u061c";
 
-it("writes JSON in which no character acts on a terminal, and which reads as the same text", () => {
+it("JSON output escapes terminal control characters and parses back to the same string", () => {
   expect(jsonOf({ text })).not.toMatch(/[\p{Cc}\p{Cf}]/u);
   expect(JSON.parse(jsonOf({ text }))).toEqual({ text });
 });
 
 it.each(outputFormats)(
-  "prints answers and refusals as %s without characters that act on a terminal",
+  "prints responses and errors as %s without terminal control characters",
   (format) => {
     const printed = { stdout: "", stderr: "" };
     for (const stream of ["stdout", "stderr"] as const)
@@ -29,11 +29,11 @@ it.each(outputFormats)(
         return true;
       });
     const body = { label: text };
-    const answer = { text: JSON.stringify(body), body };
+    const response = { text: JSON.stringify(body), body };
     const output = createOutput(format);
 
-    output.data(answer, printable(text));
-    output.failure({ exitCode: 1, code: "locked", detail: "not acquired", body: answer.text });
+    output.data(response, printable(text));
+    output.failure({ exitCode: 1, code: "locked", detail: "not acquired", body: response.text });
     vi.restoreAllMocks();
 
     for (const line of Object.values(printed)) expect(line.trimEnd()).not.toMatch(/[\p{Cc}\p{Cf}]/u);

@@ -1,5 +1,5 @@
 /**
- * Real processes of the built program for tests: temporary directories, and nothing left behind.
+ * Test helpers that run the built CLI in real processes and temporary directories, and clean up afterwards.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -18,41 +18,41 @@ export interface Ran {
 export interface RunOptions {
   readonly environment?: Readonly<Record<string, string>>;
   readonly cwd?: string;
-  /** In this process, or in one of its own. Default: here, if the command leaves nothing behind. */
+  /** Whether to run inside the test process. Defaults to true for commands that clean up after themselves. */
   readonly isHere?: boolean | undefined;
 }
 
-/** A running process with what it said so far. */
+/** A running process and its output so far. */
 export interface Running {
   readonly child: ChildProcess;
   readonly pid: number;
   readonly ended: Promise<Ran>;
   stdout(): string;
   stderr(): string;
-  /** Resolves when the text is there; rejects when the process ends without it. */
+  /** Resolves once the stream's output matches `pattern`. Rejects if the process exits first. */
   said(stream: "stdout" | "stderr", pattern: RegExp): Promise<string>;
 }
 
 const started = new Set<ChildProcess>();
 
-export function start(words: readonly string[], options: RunOptions = {}): Running {
-  return startFile(process.execPath, [program, ...words], options);
+export function start(args: readonly string[], options: RunOptions = {}): Running {
+  return startFile(process.execPath, [program, ...args], options);
 }
 
-/** As `start`, for a shell to call. */
-export function commandLine(words: readonly string[]): string {
-  return [process.execPath, program, ...words].map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
+/** Returns a quoted shell command line that runs the CLI with these arguments. */
+export function commandLine(args: readonly string[]): string {
+  return [process.execPath, program, ...args].map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
 }
 
-/** Nothing of the surroundings' own HOLDFAST_… gets in. stdin is a pipe that stays open. */
+/** Spawns `file` without the test's own `HOLDFAST_*` variables. stdin is a pipe that stays open. */
 export function startFile(
   file: string,
-  words: readonly string[],
+  args: readonly string[],
   { environment = {}, cwd }: RunOptions = {},
 ): Running {
-  const child = spawn(file, words, {
+  const child = spawn(file, args, {
     cwd,
-    env: { ...inherited(), ...environment },
+    env: { ...inheritedEnvironment(), ...environment },
     stdio: ["pipe", "pipe", "pipe"],
   });
   started.add(child);
@@ -79,45 +79,45 @@ export function startFile(
     stderr: () => text.stderr,
     said: (stream, pattern) =>
       new Promise((resolve, reject) => {
-        const look = () => {
+        const check = () => {
           if (!pattern.test(text[stream])) return;
-          listeners.delete(look);
+          listeners.delete(check);
           resolve(text[stream]);
         };
-        listeners.add(look);
-        void ended.then((ran) => reject(new Error(`ended without ${pattern}: ${JSON.stringify(ran)}`)));
-        look();
+        listeners.add(check);
+        void ended.then((result) => reject(new Error(`exited without printing ${pattern}: ${JSON.stringify(result)}`)));
+        check();
       }),
   };
 }
 
-/** Without the surroundings' own HOLDFAST_…. */
-function inherited(): Readonly<Record<string, string | undefined>> {
+/** Returns the test's environment without `HOLDFAST_*` and color variables. */
+function inheritedEnvironment(): Readonly<Record<string, string | undefined>> {
   const own = /^(HOLDFAST_|NO_COLOR|FORCE_COLOR)/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !own.test(name)));
 }
 
-/** Node itself looks at these, and asks the system for them. */
-function isOfProcess({ cwd, environment = {} }: RunOptions): boolean {
+/** Node reads these settings from the operating system, so they cannot be faked in-process. */
+function needsOwnProcess({ cwd, environment = {} }: RunOptions): boolean {
   return cwd !== undefined || ["TMPDIR", "NODE_OPTIONS"].some((name) => name in environment);
 }
 
-/** Runs to the end with an empty stdin, in a process of its own if the command needs one. */
-export function run(words: readonly string[], options: RunOptions = {}): Promise<Ran> {
-  if (options.isHere ?? (!isOfProcess(options) && runsHere(words)))
-    return runHere(words, { ...inherited(), ...options.environment });
-  const running = start(words, options);
+/** Runs a command to completion with empty stdin, in its own process if it needs one. */
+export function run(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
+  if (options.isHere ?? (!needsOwnProcess(options) && runsHere(args)))
+    return runHere(args, { ...inheritedEnvironment(), ...options.environment });
+  const running = start(args, options);
   running.child.stdin?.end();
   return running.ended;
 }
 
-/** Ends what a test left running, but for `kept`, and waits for it. */
+/** Terminates every process that the test left running, except `kept`, and waits for them to exit. */
 export async function endAll(kept?: Running): Promise<void> {
   const ending = [...started].filter((child) => child !== kept?.child);
   const endings = ending.map((child) => new Promise((resolve) => child.once("close", resolve)));
   for (const child of ending) {
     child.kill("SIGTERM");
-    // One that a test has stopped would not notice.
+    // A process stopped with SIGSTOP would not handle the SIGTERM.
     child.kill("SIGCONT");
   }
   await Promise.all(endings);
@@ -128,7 +128,7 @@ export function temporaryDirectory(): { readonly path: string; remove(): void } 
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
 }
 
-/** A cluster file of one node. */
+/** Writes a single-node cluster file and returns its path. */
 export function writeClusterFile(path: string, base: number, more = ""): string {
   const file = join(path, "cluster.yaml");
   const member = `  - { id: n1, peer: 127.0.0.1:${base + 10}, http: 127.0.0.1:${base} }`;
@@ -145,7 +145,7 @@ export function isAlive(pid: number): boolean {
   }
 }
 
-/** Asks again until it holds. The test's own time limit bounds it. */
-export async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) await new Promise((resolve) => setTimeout(resolve, 50));
+/** Polls until the condition is true. Bounded only by the test's timeout. */
+export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 50));
 }

@@ -4,7 +4,7 @@ import { createElapsedClock } from "../../src/clients/typescript/elapsed-clock.t
 import { machineHost } from "../../src/clients/typescript/host.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";
 
-test("a jump is what the wall clock ran further than the monotonic one since the lease was good", () => {
+test("a clock jump is how far the wall clock outran the monotonic clock since the lease was last valid", () => {
   const clocks = { monotonicMs: 5000, wallMs: 1_000_000 };
   const clock = createElapsedClock({ ...machineHost, readClocks: () => ({ ...clocks }) });
   const pass = (ranMs: number, setByMs = 0) => {
@@ -23,11 +23,11 @@ test("a jump is what the wall clock ran further than the monotonic one since the
   clock.stop();
 });
 
-test("a machine that is held up between two readings has not jumped", () => {
+test("a stall between two clock readings does not count as a jump", () => {
   let ms = 0;
   let reads = 0;
   const readClocks = () => {
-    // Two readings begin the clock; the next two see the good lease.
+    // Two readings initialize the clock; the next two are taken when the lease is seen to be valid.
     ms += ++reads === 4 ? 2000 : 10;
     return { monotonicMs: ms, wallMs: ms };
   };
@@ -38,17 +38,17 @@ test("a machine that is held up between two readings has not jumped", () => {
 });
 
 test.each([
-  ["the jump alone passed the deadline", "lapsed", 65_000, 60_000, true],
-  ["it would have passed without the jump", "lapsed", 75_000, 60_000, false],
-  ["the clocks differ by a rounding", "lapsed", 10_003, 5, false],
-  ["the cluster says that the session is over", "session-ended", 65_000, 60_000, false],
-] as const)("a lease is over by a jump or not: %s", (_, kind, nowMs, jumpedMs, isByJump) => {
+  ["yes if the deadline passed only because of the jump", "lapsed", 65_000, 60_000, true],
+  ["no if the deadline would have passed anyway", "lapsed", 75_000, 60_000, false],
+  ["no if the clocks differ only by rounding", "lapsed", 10_003, 5, false],
+  ["no if the cluster reports that the session ended", "session-ended", 65_000, 60_000, false],
+] as const)("attributes lease expiry to a clock jump: %s", (_, kind, nowMs, jumpedMs, isByJump) => {
   const over = kind === "lapsed" ? { kind } : { kind, detail: "" };
-  const standing = { kind: "over", over, knownUntilMs: 10_000 } satisfies ClaimStatus;
+  const status = { kind: "over", over, knownUntilMs: 10_000 } satisfies ClaimStatus;
 
-  expect(isOverByJump(standing, { nowMs, jumpedMs })).toBe(isByJump);
+  expect(isOverByJump(status, { nowMs, jumpedMs })).toBe(isByJump);
 });
 
-test("a jump is told in whole seconds", () => {
+test("a clock jump is reported rounded to whole seconds", () => {
   expect(jumpText(119_999.7)).toBe("the clock of this machine jumped by 2m");
 });

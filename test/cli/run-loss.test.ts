@@ -1,4 +1,6 @@
-/** `holdfast run` against a server that says what a test wants: notices, late answers, what is said afterwards. */
+/**
+ * Tests `holdfast run` against a stub server: loss notices, late responses, and what is reported afterwards.
+ */
 import { existsSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
 import { commandLine, endAll, type Ran, run, start, startFile, until } from "./process.ts";
@@ -27,11 +29,11 @@ const held = {
   resources: [{ lock: "a", mode: "exclusive", sequencer: "hf1.abc" }],
 };
 
-type Answers = Partial<
-  Record<"open" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve", (asked: Asked) => StubAnswer>
+type Handlers = Partial<
+  Record<"open" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve", (request: Asked) => StubAnswer>
 >;
 
-function kindOf({ method, url }: Asked): keyof Answers | "cluster" {
+function kindOf({ method, url }: Asked): keyof Handlers | "cluster" {
   if (url.endsWith(":keepalive")) return "keep";
   if (url.endsWith(":acquire")) return "acquire";
   if (url.endsWith(":reserve-note")) return "reserve";
@@ -41,8 +43,8 @@ function kindOf({ method, url }: Asked): keyof Answers | "cluster" {
   return method === "DELETE" ? "close" : "open";
 }
 
-async function serve(answers: Answers): Promise<Stub> {
-  const usual: Record<keyof Answers | "cluster", StubAnswer> = {
+async function serve(handlers: Handlers): Promise<Stub> {
+  const defaults: Record<keyof Handlers | "cluster", StubAnswer> = {
     open: { status: 201, body: session },
     keep: { status: 200, body: session },
     acquire: { status: 200, body: held },
@@ -52,30 +54,30 @@ async function serve(answers: Answers): Promise<Stub> {
     reserve: { status: 200, body: { claimId: "3f9a_1", done: false, note: "" } },
     cluster: { status: 200, body: { members: [], settings: { lockDelayMs: 5000 } } },
   };
-  stub = await createStub((asked) => {
-    const kind = kindOf(asked);
-    return (kind === "cluster" ? undefined : answers[kind]?.(asked)) ?? usual[kind];
+  stub = await createStub((request) => {
+    const kind = kindOf(request);
+    return (kind === "cluster" ? undefined : handlers[kind]?.(request)) ?? defaults[kind];
   });
   return stub;
 }
 
-function words(...more: readonly string[]): readonly string[] {
+function runArgs(...more: readonly string[]): readonly string[] {
   return ["run", "--json", "--endpoint", stub?.origin ?? "", "a", ...more];
 }
 
-/** In this process: the command neither reads nor writes. */
+/** Runs in-process, which works because the child command neither reads nor writes. */
 function runToEnd(
-  words: readonly string[],
+  args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
 ): Promise<Ran> {
-  return run(words, { environment, isHere: true });
+  return run(args, { environment, isHere: true });
 }
 
 function expectNothingRun({ stderr }: Ran): void {
   expect(eventsIn(stderr).map(({ event }) => event)).not.toContain("started");
 }
 
-/** The command writes to stderr too. */
+/** Skips non-JSON lines, because the child command also writes to stderr. */
 function eventsIn(text: string): readonly Record<string, unknown>[] {
   return text
     .split("\n")
@@ -83,7 +85,7 @@ function eventsIn(text: string): readonly Record<string, unknown>[] {
     .map((line) => JSON.parse(line) as Record<string, unknown>);
 }
 
-/** The notice comes once the command says `ready`, and not before. */
+/** Runs the script and delivers the notice only after it prints `ready`. */
 async function runUntilNotice(options: {
   readonly notice: object;
   readonly leaseMs?: number;
@@ -91,19 +93,19 @@ async function runUntilNotice(options: {
   readonly flags?: readonly string[];
 }) {
   const { notice, leaseMs = 60_000, script, flags = [] } = options;
-  let isTold = false;
+  let isNoticeDue = false;
   const good = { ...session, leaseMs };
-  const { asked } = await serve({
+  const { asked: requests } = await serve({
     open: () => ({ status: 201, body: good }),
-    keep: () => ({ status: 200, body: isTold ? { ...session, ...notice } : good }),
+    keep: () => ({ status: 200, body: isNoticeDue ? { ...session, ...notice } : good }),
     release: () => ({ status: 409, body: { code: "claim-lost", detail: "Lost." } }),
   });
-  const running = start(words(...flags, "-c", script));
+  const running = start(runArgs(...flags, "-c", script));
   await running.said("stdout", /ready/);
-  isTold = true;
-  const ran = await running.ended;
-  const lost = eventsIn(ran.stderr).find(({ event }) => event === "lost");
-  return { ran, lost, asked };
+  isNoticeDue = true;
+  const result = await running.ended;
+  const lost = eventsIn(result.stderr).find(({ event }) => event === "lost");
+  return { ran: result, lost, asked: requests };
 }
 
 const forever = "echo ready; while :; do sleep 0.1; done";
@@ -112,7 +114,7 @@ function endOf(reason: string): object {
   return { revision: 9, ended: [{ claimId: "3f9a_1", reason, revision: 8 }] };
 }
 
-describe("a command that is skipped", () => {
+describe("a skipped `holdfast run`", () => {
   const blockedBy = ["ann", "bob"].map((label) => ({
     claimId: "c",
     sessionRef: "1",
@@ -136,7 +138,7 @@ describe("a command that is skipped", () => {
       { reason: "lock-delay", ...closed },
       /^holdfast: skipped: .*closed for 57s more.*\n$/,
     ],
-  ])("with %j says so in one line on a terminal, and nothing in cron", async (flags, why, line) => {
+  ])("with %j prints one line on a terminal and nothing under cron", async (flags, why, line) => {
     await serve({ acquire: () => ({ status: 423, body: { code: "locked", ...why } }) });
     const skip = ["run", "--endpoint", stub?.origin ?? "", "a", ...flags, "--", "true"];
 
@@ -149,9 +151,9 @@ describe("a command that is skipped", () => {
   });
 });
 
-test("work that was done under the lock was protected, though no node hears of it until the lease is over", async () => {
+test("work completed under the lock is not reported as lost, even if no node responds until the lease expires", async () => {
   let notes = 0;
-  const unlessDown = (answer: StubAnswer) => () => (notes > 0 ? "hang-up" : answer);
+  const unlessDown = (response: StubAnswer) => () => (notes > 0 ? "hang-up" : response);
   const short = { ...session, ttlMs: 1_500, leaseMs: 1_000 };
   await serve({
     open: () => ({ status: 201, body: short }),
@@ -163,11 +165,11 @@ test("work that was done under the lock was protected, though no node hears of i
     },
   });
 
-  const ran = await runToEnd(words("--once", "monday", "--", "true"));
+  const result = await runToEnd(runArgs("--once", "monday", "--", "true"));
 
-  expect(ran.code).toBe(69);
-  // With so short a lease, a renewal may be overdue on a busy machine.
-  const events = eventsIn(ran.stderr).filter(({ event }) => event !== "jeopardy" && event !== "healthy");
+  expect(result.code).toBe(69);
+  // With such a short lease, a renewal may be overdue on a busy machine.
+  const events = eventsIn(result.stderr).filter(({ event }) => event !== "jeopardy" && event !== "healthy");
   expect(events.map(({ event }) => event)).toEqual([
     "acquired",
     "started",
@@ -177,39 +179,39 @@ test("work that was done under the lock was protected, though no node hears of i
   ]);
 });
 
-test("a note that the settings do not allow is not written again and again", async () => {
+test("a note that exceeds the cluster's size limit is not retried", async () => {
   const detail = "/note must have at most 5 bytes";
-  const { asked } = await serve({
+  const { asked: requests } = await serve({
     release: ({ url, body }) =>
       url.endsWith(":note") && body.includes("monday")
         ? { status: 422, body: { code: "invalid", detail } }
         : { status: 200, body: held },
   });
 
-  const ran = await runToEnd(words("--once", "monday", "--", "true"));
+  const result = await runToEnd(runArgs("--once", "monday", "--", "true"));
 
-  expect(ran.code).toBe(69);
-  expect(eventsIn(ran.stderr).find(({ event }) => event === "unnoted")?.["text"]).toContain(detail);
-  expect(asked.filter(({ url }) => url.endsWith(":note"))).toHaveLength(1);
+  expect(result.code).toBe(69);
+  expect(eventsIn(result.stderr).find(({ event }) => event === "unnoted")?.["text"]).toContain(detail);
+  expect(requests.filter(({ url }) => url.endsWith(":note"))).toHaveLength(1);
 });
 
-test("a signal ends a run at once that looks whether its work is done", async () => {
-  const { asked } = await serve({ reserve: () => "silence" });
-  const running = start(words("--once", "monday", "--", "true"));
-  await until(() => asked.some((one) => kindOf(one) === "reserve"));
-  const begunMs = performance.now();
+test("a signal immediately stops a run that is checking its --once key", async () => {
+  const { asked: requests } = await serve({ reserve: () => "silence" });
+  const running = start(runArgs("--once", "monday", "--", "true"));
+  await until(() => requests.some((one) => kindOf(one) === "reserve"));
+  const startMs = performance.now();
   process.kill(running.pid, "SIGTERM");
-  const ran = await running.ended;
+  const result = await running.ended;
 
-  expect(ran.code).toBe(143);
-  expectNothingRun(ran);
-  expect(performance.now() - begunMs).toBeLessThan(10_000);
+  expect(result.code).toBe(143);
+  expectNothingRun(result);
+  expect(performance.now() - startMs).toBeLessThan(10_000);
 });
 
 test.each([
   [["--once", "monday"], "knows no notes"],
   [["--latest", "web", "--newer", "7"], "does not know `latestNumber`"],
-])("with %j nothing is run while a node of an older release leads", async (flags, why) => {
+])("`run` with %j does not start the command while the leader runs an older release", async (flags, why) => {
   const detail = "/latestNumber is not a field of this request";
   const unknownVerb = {
     status: 404,
@@ -225,46 +227,46 @@ test.each([
     release: ({ url }) => (url.endsWith(":note") ? unknownVerb : { status: 200 }),
   });
 
-  const ran = await runToEnd(words(...flags, "--", "true"));
+  const result = await runToEnd(runArgs(...flags, "--", "true"));
 
-  expect(ran.code).toBe(69);
-  expectNothingRun(ran);
-  const failed = eventsIn(ran.stderr).at(-1);
+  expect(result.code).toBe(69);
+  expectNothingRun(result);
+  const failed = eventsIn(result.stderr).at(-1);
   expect(failed).toMatchObject({ event: "failed", code: "config-conflict" });
   expect(failed?.["detail"]).toMatch(new RegExp(`older release .*${why}.*\n.*new release on every member`));
 });
 
-describe("a notice that the hold was ended", () => {
-  test("ends the command, and only then is acknowledged and the session closed", async () => {
+describe("a keepalive notice that the hold has ended", () => {
+  test("stops the command before the notice is acknowledged and the session is closed", async () => {
     const script = `trap 'echo cleaned; exit 0' TERM; ${forever}`;
 
-    const { ran, lost, asked } = await runUntilNotice({ notice: endOf("forced"), script });
+    const { ran: result, lost, asked: requests } = await runUntilNotice({ notice: endOf("forced"), script });
 
-    expect(ran).toMatchObject({ code: 90, stdout: "ready\ncleaned\n" });
+    expect(result).toMatchObject({ code: 90, stdout: "ready\ncleaned\n" });
     expect(lost).toMatchObject({ cause: "claim-ended", reason: "forced" });
-    const last = asked.slice(-2).map(({ method, body }) => [method, body]);
+    const last = requests.slice(-2).map(({ method, body }) => [method, body]);
     expect(last).toEqual([
       ["POST", '{"seen":9}'],
       ["DELETE", ""],
     ]);
-    expect(asked.filter(({ body }) => body.includes("seen"))).toHaveLength(1);
+    expect(requests.filter(({ body }) => body.includes("seen"))).toHaveLength(1);
   });
 
-  test("leaves no more time than the deadline that was known before it, whatever --grace says", async () => {
+  test("caps the grace period at the previously known deadline, regardless of --grace", async () => {
     const flags = ["--grace", "1h", "--lock-delay", "1h"];
     const script = `trap '' TERM; ${forever}`;
 
-    const { ran, lost } = await runUntilNotice({ notice: endOf("forced"), leaseMs: 1200, script, flags });
+    const { ran: result, lost } = await runUntilNotice({ notice: endOf("forced"), leaseMs: 1200, script, flags });
 
-    expect(ran.code).toBe(90);
+    expect(result.code).toBe(90);
     expect(lost?.["killInMs"]).toBeLessThanOrEqual(1200);
   });
 
-  test("because of max-hold is 91", async () => {
+  test("exits with 91 if the reason is max-hold", async () => {
     expect((await runUntilNotice({ notice: endOf("max-hold"), script: forever })).ran.code).toBe(91);
   });
 
-  test("that comes before the command was started starts nothing", async () => {
+  test("prevents the command from starting if it arrives first", async () => {
     await serve({
       open: () => ({
         status: 201,
@@ -272,17 +274,17 @@ describe("a notice that the hold was ended", () => {
       }),
     });
 
-    const ran = await runToEnd(words("--", "true"));
+    const result = await runToEnd(runArgs("--", "true"));
 
-    expect(ran.code).toBe(75);
-    expectNothingRun(ran);
+    expect(result.code).toBe(75);
+    expectNothingRun(result);
   });
 
-  test("about another claim of the session means nothing", async () => {
+  test("is ignored if it concerns another claim of the session", async () => {
     const ended = [{ claimId: "3f9a_9", reason: "forced", revision: 8 }];
-    const { asked } = await serve({ keep: () => ({ status: 200, body: { ...session, ended } }) });
-    const running = start(words("-c", "read line; exit 3"));
-    await until(() => asked.filter((one) => kindOf(one) === "keep").length > 2);
+    const { asked: requests } = await serve({ keep: () => ({ status: 200, body: { ...session, ended } }) });
+    const running = start(runArgs("-c", "read line; exit 3"));
+    await until(() => requests.filter((one) => kindOf(one) === "keep").length > 2);
 
     running.child.stdin?.end("\n");
 
@@ -290,43 +292,43 @@ describe("a notice that the hold was ended", () => {
   });
 });
 
-describe("a wall clock that is set forward past the deadline", () => {
-  /** By two minutes, when the run gets WINCH. */
+describe("a wall clock jump past the lease deadline", () => {
+  /** Moves the wall clock forward by two minutes when the run receives SIGWINCH. */
   const setClock = `let ms = 0; const { now } = Date; Date.now = () => now() + ms; process.on("SIGWINCH", () => { ms = 120_000; });`;
   const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(setClock)}` };
 
-  test("stops the command until the cluster has said that the session lives", async () => {
-    const { asked } = await serve({});
+  test("pauses the command until the cluster confirms that the session is alive", async () => {
+    const { asked: requests } = await serve({});
     const script = `trap 'echo asked; exit 1' TERM; echo ready; read line; exit 3`;
-    const running = start(words("--max-hold", "1m", "-c", script), { environment });
+    const running = start(runArgs("--max-hold", "1m", "-c", script), { environment });
     await running.said("stdout", /ready/);
 
     running.child.kill("SIGWINCH");
     await running.said("stderr", /"event":"clock-jumped".*\n/);
-    const { length } = asked;
-    await until(() => asked.length > length + 2);
+    const { length } = requests;
+    await until(() => requests.length > length + 2);
     running.child.stdin?.end("\n");
 
-    const ran = await running.ended;
-    expect(ran).toMatchObject({ code: 3, stdout: "ready\n" });
-    expect(eventsIn(ran.stderr).at(-1)).toMatchObject({ event: "released" });
-    expect(asked.filter((one) => kindOf(one) === "close")).toHaveLength(1);
+    const result = await running.ended;
+    expect(result).toMatchObject({ code: 3, stdout: "ready\n" });
+    expect(eventsIn(result.stderr).at(-1)).toMatchObject({ event: "released" });
+    expect(requests.filter((one) => kindOf(one) === "close")).toHaveLength(1);
   });
 
-  test("ends it when the session is gone, and says by how much it jumped", async () => {
+  test("terminates the command if the session has expired, and reports the size of the jump", async () => {
     const rare = { ...session, renewAfterMs: 30_000 };
     await serve({
       open: () => ({ status: 201, body: rare }),
       keep: () => ({ status: 410, body: { code: "session-expired", detail: "Gone." } }),
     });
-    const running = start(words("-c", forever), { environment });
+    const running = start(runArgs("-c", forever), { environment });
     await running.said("stdout", /ready/);
 
     running.child.kill("SIGWINCH");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(90);
-    expect(eventsIn(ran.stderr)).toContainEqual(
+    const result = await running.ended;
+    expect(result.code).toBe(90);
+    expect(eventsIn(result.stderr)).toContainEqual(
       expect.objectContaining({
         event: "lost",
         cause: "lapsed",
@@ -336,56 +338,57 @@ describe("a wall clock that is set forward past the deadline", () => {
   });
 });
 
-test("a run within a run is ended when the hold of the one around it is ended by the cluster", async () => {
+test("a nested run is terminated when the cluster ends the outer run's hold", async () => {
   const outer = { ...held, claimId: "outer", resources: [{ lock: "a", mode: "exclusive", sequencer: "" }] };
-  let isTold = false;
+  let isNoticeDue = false;
   const ended = [{ claimId: "outer", reason: "max-hold", revision: 8 }];
-  const { asked } = await serve({
-    keep: () => ({ status: 200, body: isTold ? { ...session, revision: 9, ended } : session }),
+  const { asked: requests } = await serve({
+    keep: () => ({ status: 200, body: isNoticeDue ? { ...session, revision: 9, ended } : session }),
     acquire: () => ({ status: 409, body: { code: "already-held", detail: "Held.", claim: outer } }),
   });
   const environment = { HOLDFAST_SESSION: "s".repeat(16), HOLDFAST_OWNER: "run-outer" };
-  const running = start(words("-c", forever), { environment });
+  const running = start(runArgs("-c", forever), { environment });
   await running.said("stdout", /ready/);
-  isTold = true;
-  const ran = await running.ended;
+  isNoticeDue = true;
+  const result = await running.ended;
 
-  expect(ran.code).toBe(91);
-  expect(eventsIn(ran.stderr)).toContainEqual(
+  expect(result.code).toBe(91);
+  expect(eventsIn(result.stderr)).toContainEqual(
     expect.objectContaining({ event: "lost", cause: "claim-ended", reason: "max-hold" }),
   );
-  // The outer run may still believe in it: nothing is released, closed or acknowledged for it.
-  expect(asked.filter(({ method, body }) => method === "DELETE" || body.includes("seen"))).toEqual([]);
+  // The outer run may still consider the hold valid, so nothing is released, closed or acknowledged on its
+  // behalf.
+  expect(requests.filter(({ method, body }) => method === "DELETE" || body.includes("seen"))).toEqual([]);
 });
 
-test("a run within a run gives nothing of the one around it back when their session can no longer be renewed", async () => {
+test("a nested run does not release the outer run's hold when their session cannot be renewed", async () => {
   const outer = { ...held, claimId: "outer" };
   let isCut = false;
-  const { asked } = await serve({
+  const { asked: requests } = await serve({
     keep: () => (isCut ? "hang-up" : { status: 200, body: { ...session, leaseMs: 2_000 } }),
     acquire: () => ({ status: 409, body: { code: "already-held", detail: "Held.", claim: outer } }),
   });
   const environment = { HOLDFAST_SESSION: "s".repeat(16), HOLDFAST_OWNER: "run-outer" };
-  const running = start(words("-c", forever), { environment });
+  const running = start(runArgs("-c", forever), { environment });
   await running.said("stdout", /ready/);
   isCut = true;
-  const ran = await running.ended;
+  const result = await running.ended;
 
-  expect(ran.code).toBe(90);
-  // The outer command may still run.
-  expect(asked.filter(({ method }) => method === "DELETE")).toEqual([]);
+  expect(result.code).toBe(90);
+  // The outer command may still be running.
+  expect(requests.filter(({ method }) => method === "DELETE")).toEqual([]);
 });
 
-test("a grant whose lease has lapsed by then starts nothing", async () => {
+test("`run` does not start the command if the lease has expired by the time of the grant", async () => {
   await serve({ open: () => ({ status: 201, body: { ...session, leaseMs: 1 } }) });
 
-  const ran = await runToEnd(words("--", "true"));
+  const result = await runToEnd(runArgs("--", "true"));
 
-  expect(ran.code).toBe(69);
-  expectNothingRun(ran);
+  expect(result.code).toBe(69);
+  expectNothingRun(result);
 });
 
-test("a session whose opening took longer than its lease is renewed before the command starts", async () => {
+test("a session that took longer to open than its lease is renewed before the command starts", async () => {
   const short = { ...session, leaseMs: 1_000 };
   let firstMs: number | undefined;
   await serve({
@@ -395,13 +398,13 @@ test("a session whose opening took longer than its lease is renewed before the c
     },
   });
 
-  const ran = await runToEnd(words("--timeout", "1m", "--", "true"));
+  const result = await runToEnd(runArgs("--timeout", "1m", "--", "true"));
 
-  expect(ran.code).toBe(0);
-  expect(eventsIn(ran.stderr).map(({ event }) => event)).not.toContain("session");
+  expect(result.code).toBe(0);
+  expect(eventsIn(result.stderr).map(({ event }) => event)).not.toContain("session");
 });
 
-test("a session that lapses while the run waits is replaced within --timeout", async () => {
+test("a session that expires while the run is waiting is replaced within --timeout", async () => {
   const waiting = { claimId: "3f9a_1", state: "waiting", position: 1, waitedMs: 5, blockedBy: [] };
   const ids = new Set<string>();
   const isFirst = () => ids.size === 1;
@@ -415,40 +418,43 @@ test("a session that lapses while the run waits is replaced within --timeout", a
     release: ({ method }) => (method === "GET" ? "silence" : { status: 200 }),
   });
 
-  const ran = await runToEnd(words("--timeout", "1m", "--", "true"));
+  const result = await runToEnd(runArgs("--timeout", "1m", "--", "true"));
 
-  expect([ran.code, ids.size]).toEqual([0, 2]);
+  expect([result.code, ids.size]).toEqual([0, 2]);
 });
 
-test("a release that says it was lost before is 90, with the cause", async () => {
+test("`run` exits with 90 and reports the cause if the release shows that the lock was lost", async () => {
   await serve({ release: () => ({ status: 409, body: { code: "claim-lost", detail: "It was forced." } }) });
 
-  const ran = await runToEnd(words("--", "true"));
+  const result = await runToEnd(runArgs("--", "true"));
 
-  expect(ran.code).toBe(90);
-  expect(eventsIn(ran.stderr).at(-1)).toMatchObject({
+  expect(result.code).toBe(90);
+  expect(eventsIn(result.stderr).at(-1)).toMatchObject({
     code: "claim-lost",
     text: expect.stringContaining("It was forced."),
   });
 });
 
-test.skipIf(!existsSync("/dev/full"))("a stderr that takes nothing ends no run", async () => {
-  const { asked } = await serve({});
+test.skipIf(!existsSync("/dev/full"))("`run` is unaffected by an unwritable stderr", async () => {
+  const { asked: requests } = await serve({});
   const line = commandLine(["run", "-v", "--endpoint", stub?.origin ?? "", "a", "-c", "sleep 0.3; exit 3"]);
 
-  const ran = await startFile("/bin/sh", ["-c", `${line} 2>/dev/full`]).ended;
+  const result = await startFile("/bin/sh", ["-c", `${line} 2>/dev/full`]).ended;
 
-  expect(ran.code).toBe(3);
-  expect(asked.some((one) => kindOf(one) === "release")).toBe(true);
+  expect(result.code).toBe(3);
+  expect(requests.some((one) => kindOf(one) === "release")).toBe(true);
 });
 
-describe("without -v a run that stands still says after a while", () => {
-  /** What would come after ten seconds comes at once, and so does what would come four minutes later: the first may find nothing to say. */
+describe("without -v, a stalled run", () => {
+  /**
+   * Shortens the 10-second reminder and the 4-minute repeat to 100 ms. Both are needed, because the first may
+   * have nothing to report yet.
+   */
   const hurry = `const wait = setTimeout; globalThis.setTimeout = (run, ms, ...rest) => wait(run, [10_000, 240_000].includes(ms) ? 100 : ms, ...rest);`;
   const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(hurry)}` };
   const quiet = () => ["run", "--endpoint", stub?.origin ?? "", "a"];
 
-  test("who has the lock", async () => {
+  test("eventually reports who holds the lock", async () => {
     const blockedBy = [{ sessionRef: "77aa", label: "deploy@ci", heldMs: 720_000 }];
     const waiting = { claimId: "3f9a_1", state: "waiting", position: 1, waitedMs: 5, blockedBy };
     let isFree = false;
@@ -467,24 +473,24 @@ describe("without -v a run that stands still says after a while", () => {
     expect((await running.ended).code).toBe(3);
   });
 
-  test("but with --once nothing, because cron would send it from every host", async () => {
+  test("stays silent with --once, because cron would mail the output from every host", async () => {
     const blockedBy = [{ sessionRef: "77aa", label: "deploy@ci", heldMs: 720_000 }];
     const waiting = { claimId: "3f9a_1", state: "waiting", position: 1, waitedMs: 5, blockedBy };
     const note = "monday";
-    const begunMs = performance.now();
-    const { asked } = await serve({
+    const startMs = performance.now();
+    const { asked: requests } = await serve({
       acquire: () => ({ status: 202, body: waiting }),
-      release: () => ({ status: 200, body: performance.now() < begunMs + 2_000 ? waiting : held }),
+      release: () => ({ status: 200, body: performance.now() < startMs + 2_000 ? waiting : held }),
       lock: () => ({ status: 200, body: { lock: "a", note } }),
     });
 
-    const ran = await start([...quiet(), "--once", note, "--", "true"], { environment }).ended;
+    const result = await start([...quiet(), "--once", note, "--", "true"], { environment }).ended;
 
-    expect(asked.length).toBeGreaterThan(5);
-    expect(ran).toMatchObject({ code: 0, stdout: "", stderr: "" });
+    expect(requests.length).toBeGreaterThan(5);
+    expect(result).toMatchObject({ code: 0, stdout: "", stderr: "" });
   });
 
-  test("which process keeps the lock", async () => {
+  test("eventually reports which leftover process keeps the lock held", async () => {
     await serve({});
     const script = "exec 3<&0; (read line <&3) & exit 3";
     const running = start([...quiet(), "-c", script], { environment });
@@ -499,17 +505,17 @@ describe("without -v a run that stands still says after a while", () => {
   });
 });
 
-test("a release is repeated until it is heard", async () => {
+test("a release is retried until it gets a response", async () => {
   let count = 0;
-  const { asked } = await serve({
+  const { asked: requests } = await serve({
     release: () => (++count < 3 ? "hang-up" : { status: 200, body: { state: "ended", reason: "released" } }),
   });
 
-  expect((await runToEnd(words("-c", "exit 3"))).code).toBe(3);
-  expect(asked.filter((one) => kindOf(one) === "release")).toHaveLength(3);
+  expect((await runToEnd(runArgs("-c", "exit 3"))).code).toBe(3);
+  expect(requests.filter((one) => kindOf(one) === "release")).toHaveLength(3);
 });
 
-test("a signal that comes while the lock is given back does not keep it closed", async () => {
+test("a signal during the release does not abort it and leave the lock in lock-delay", async () => {
   let count = 0;
   let interrupt = (): void => undefined;
   await serve({
@@ -519,63 +525,63 @@ test("a signal that comes while the lock is given back does not keep it closed",
       return "hang-up";
     },
   });
-  const running = start(words("-c", "read line; exit 3"));
+  const running = start(runArgs("-c", "read line; exit 3"));
   interrupt = () => running.child.kill("SIGTERM");
   running.child.stdin?.end("\n");
 
-  const ran = await running.ended;
-  expect([ran.code, eventsIn(ran.stderr).at(-1)]).toEqual([
+  const result = await running.ended;
+  expect([result.code, eventsIn(result.stderr).at(-1)]).toEqual([
     3,
     expect.objectContaining({ event: "released" }),
   ]);
 });
 
-test("keepalives that are refused for no reason that ends a session are repeated", async () => {
-  const { asked } = await serve({ keep: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }) });
-  const running = start(words("-c", "read line; exit 3"));
-  await until(() => asked.filter((one) => kindOf(one) === "keep").length > 2);
+test("a keepalive is retried after an error that does not end the session", async () => {
+  const { asked: requests } = await serve({ keep: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }) });
+  const running = start(runArgs("-c", "read line; exit 3"));
+  await until(() => requests.filter((one) => kindOf(one) === "keep").length > 2);
 
   running.child.stdin?.end("\n");
 
   expect((await running.ended).code).toBe(3);
 });
 
-test("what is asked for is what was said: mode, permits, capacity, max-hold, lock-delay, label, ttl, owner", async () => {
-  const { asked } = await serve({});
+test("`run` sends the given mode, permits, capacity, max-hold, lock-delay, label, TTL and owner", async () => {
+  const { asked: requests } = await serve({});
   const read = { ...held, maxHoldLeftMs: 60_000 };
-  const acquire = () => JSON.parse(asked.filter((one) => kindOf(one) === "acquire").at(-1)?.body ?? "{}");
+  const acquire = () => JSON.parse(requests.filter((one) => kindOf(one) === "acquire").at(-1)?.body ?? "{}");
 
-  await runToEnd(words("-s", "--lock-delay", "2s", "--label", "me", "--ttl", "30s", "--", "true"));
+  await runToEnd(runArgs("-s", "--lock-delay", "2s", "--label", "me", "--ttl", "30s", "--", "true"));
   expect(acquire()).toMatchObject({
     mode: "shared",
     lockDelayMs: 2000,
     owner: expect.stringMatching(/^run-/),
   });
-  expect(JSON.parse(asked.find((one) => kindOf(one) === "open")?.body ?? "{}")).toMatchObject({
+  expect(JSON.parse(requests.find((one) => kindOf(one) === "open")?.body ?? "{}")).toMatchObject({
     label: "me",
     ttlMs: 30_000,
   });
 
-  await runToEnd(words("--permits", "2", "--capacity", "5", "-w", "1s", "--", "true"));
-  expect(asked.filter((one) => kindOf(one) === "acquire").at(-1)?.url).toBe("/v1/semaphores/a:acquire");
+  await runToEnd(runArgs("--permits", "2", "--capacity", "5", "-w", "1s", "--", "true"));
+  expect(requests.filter((one) => kindOf(one) === "acquire").at(-1)?.url).toBe("/v1/semaphores/a:acquire");
   expect(acquire()).toMatchObject({ permits: 2, capacity: 5, lockDelayMs: 5000 });
 
   await stub?.close();
   await serve({
     release: ({ method }) => ({ status: 200, body: method === "GET" ? read : { state: "ended" } }),
   });
-  const ran = await run(words("--max-hold", "1m", "-c", "echo $HOLDFAST_SEQUENCER $HOLDFAST_MODE"));
-  expect(ran).toMatchObject({ code: 0, stdout: "hf1.abc exclusive\n" });
+  const result = await run(runArgs("--max-hold", "1m", "-c", "echo $HOLDFAST_SEQUENCER $HOLDFAST_MODE"));
+  expect(result).toMatchObject({ code: 0, stdout: "hf1.abc exclusive\n" });
   expect(JSON.parse(stub?.asked.find((one) => kindOf(one) === "acquire")?.body ?? "{}")).toMatchObject({
     maxHoldMs: 60_000,
   });
 });
 
 test.each([[], ["-n"]])(
-  "a claim that was given up because its connection broke is asked for anew %j",
+  "a claim canceled by a broken connection is requested again with a new ID, with flags %j",
   async (...flags) => {
     let count = 0;
-    const { asked } = await serve({
+    const { asked: requests } = await serve({
       acquire: () => {
         count++;
         if (count === 1) return "hang-up";
@@ -584,30 +590,30 @@ test.each([[], ["-n"]])(
       },
     });
 
-    expect((await runToEnd(words(...flags, "-c", "exit 3"))).code).toBe(3);
-    const ids = asked
+    expect((await runToEnd(runArgs(...flags, "-c", "exit 3"))).code).toBe(3);
+    const ids = requests
       .filter((one) => kindOf(one) === "acquire")
       .map(({ body }) => JSON.parse(body).claimId as string);
     expect(ids).toEqual(["3f9a_1", "3f9a_1", "3f9a_2"]);
   },
 );
 
-test("a claim in a session that was borrowed is given up when the node has a fault", async () => {
-  const { asked } = await serve({
+test("a claim in a borrowed session is released after an internal server error", async () => {
+  const { asked: requests } = await serve({
     keep: () => ({ status: 200, body: session }),
     acquire: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }),
   });
   const environment = { HOLDFAST_SESSION: "s".repeat(16), HOLDFAST_OWNER: "run-outer" };
 
-  expect((await runToEnd(words("--", "true"), environment)).code).toBe(70);
-  const [claimId] = asked
+  expect((await runToEnd(runArgs("--", "true"), environment)).code).toBe(70);
+  const [claimId] = requests
     .filter((one) => kindOf(one) === "acquire")
     .map(({ body }) => JSON.parse(body).claimId);
-  const released = asked.filter((one) => kindOf(one) === "release");
+  const released = requests.filter((one) => kindOf(one) === "release");
   expect(released.map(({ url }) => url)).toEqual([`/v1/claims/${claimId}`]);
 });
 
-test("an owner that waits for something else already is tried again", async () => {
+test("an acquire is retried while its owner is already waiting for another lock, except with -n", async () => {
   let count = 0;
   await serve({
     acquire: () => {
@@ -616,7 +622,7 @@ test("an owner that waits for something else already is tried again", async () =
     },
   });
 
-  expect((await runToEnd(words("--", "true"))).code).toBe(0);
+  expect((await runToEnd(runArgs("--", "true"))).code).toBe(0);
   count = 0;
-  expect((await runToEnd(words("-n", "--", "true"))).code).toBe(75);
+  expect((await runToEnd(runArgs("-n", "--", "true"))).code).toBe(75);
 });

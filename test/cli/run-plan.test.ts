@@ -21,15 +21,15 @@ import { isOfEndedRun } from "../../src/cli/run/session.ts";
 import { endSignals, forwardedSignals, parseSignal } from "../../src/cli/signals.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";
 
-function planned(options: object, ...words: readonly string[]) {
-  const dashes = words.indexOf("--");
-  const operands = dashes < 0 ? words : [...words.slice(0, dashes), ...words.slice(dashes + 1)];
-  return planRun({ timeout: 1, ...options }, operands, ["run", ...words]);
+function planOf(options: object, ...args: readonly string[]) {
+  const dashes = args.indexOf("--");
+  const operands = dashes < 0 ? args : [...args.slice(0, dashes), ...args.slice(dashes + 1)];
+  return planRun({ timeout: 1, ...options }, operands, ["run", ...args]);
 }
 
-describe("a plan", () => {
-  test("is an exclusive lock and a wait without limit, unless told otherwise", () => {
-    expect(planned({}, "a", "--", "cmd", "-x", "--", "y")).toEqual({
+describe("planRun", () => {
+  test("defaults to an exclusive lock and an unlimited wait", () => {
+    expect(planOf({}, "a", "--", "cmd", "-x", "--", "y")).toEqual({
       name: "a",
       wanted: { lock: "a", mode: "exclusive" },
       file: "cmd",
@@ -54,12 +54,12 @@ describe("a plan", () => {
     [{ ifHeld: "skip" }, { waitMs: 0, refusalCodes: { held: 0, other: 75 } }],
     [{ ifHeld: "fail" }, { waitMs: 0, refusalCodes: { held: 75, other: 75 } }],
     [{ grace: 0 }, { graceMs: 0 }],
-  ])("of %j has %j", (options, parts) => {
-    expect(planned(options, "a", "--", "cmd")).toMatchObject(parts);
+  ])("maps options %j to %j", (options, parts) => {
+    expect(planOf(options, "a", "--", "cmd")).toMatchObject(parts);
   });
 
-  test("with -c is a shell's", () => {
-    expect(planned({ command: "a | b" }, "a")).toMatchObject({ file: "/bin/sh", args: ["-c", "a | b"] });
+  test("runs the -c command line in a shell", () => {
+    expect(planOf({ command: "a | b" }, "a")).toMatchObject({ file: "/bin/sh", args: ["-c", "a | b"] });
   });
 
   test.each([
@@ -79,8 +79,8 @@ describe("a plan", () => {
     [{}, ["a", "b", "--", "ls"], /one name stands before --, not 2: 'a' and 'b'/],
     [{ command: "x" }, ["a", "--", "ls"], /-c is the whole command/],
     [{}, ["a//b", "--", "ls"], /must not/],
-  ])("%j %j is refused", (options, words, text) => {
-    expect(() => planned(options, ...words)).toThrow(text);
+  ])("rejects options %j with arguments %j", (options, args, text) => {
+    expect(() => planOf(options, ...args)).toThrow(text);
   });
 });
 
@@ -89,28 +89,28 @@ test.each([
   ["sigusr1", "USR1"],
   ["9", "KILL"],
   ["15", "TERM"],
-])("the signal %s is %s", (text, signal) => {
+])("parseSignal parses %s as %s", (text, signal) => {
   expect(parseSignal(text, endSignals)).toBe(signal);
 });
 
-test.each(["STOP", "CONT", "TREM", "", "0", "99"])("%j is no signal to end with", (text) => {
+test.each(["STOP", "CONT", "TREM", "", "0", "99"])("parseSignal rejects %j as a termination signal", (text) => {
   expect(() => parseSignal(text, endSignals)).toThrow(/Write one of TERM, HUP/);
 });
 
-test("HUP can be ignored, and KILL cannot", () => {
+test("--ignore accepts HUP but not KILL", () => {
   expect(parseSignal("sighup", forwardedSignals)).toBe("HUP");
   expect(() => parseSignal("KILL", forwardedSignals)).toThrow(
     "Write one of HUP, INT, QUIT, TERM, USR1, USR2.",
   );
 });
 
-describe("exit codes", () => {
+describe("exit codes of `holdfast run`", () => {
   test.each([
     [{ code: 0, signal: null }, 0],
     [{ code: 255, signal: null }, 255],
     [{ code: null, signal: "SIGKILL" as const }, 137],
     [{ code: null, signal: "SIGTERM" as const }, 143],
-  ])("%j is %i", (ended, code) => {
+  ])("a child that ends with %j gives %i", (ended, code) => {
     expect(childExitCode(ended)).toBe(code);
   });
 
@@ -120,7 +120,7 @@ describe("exit codes", () => {
     ["EACCES", 126],
     ["E2BIG", 126],
     [undefined, 126],
-  ])("a command that fails with %s is %i", (code, exitCode) => {
+  ])("a spawn error %s gives %i", (code, exitCode) => {
     expect(spawnExitCode(code)).toBe(exitCode);
   });
 
@@ -145,7 +145,7 @@ describe("exit codes", () => {
     [1, "internal", 70],
     [126, "command-not-executable", 126],
     [127, "command-not-found", 127],
-  ])("before the command: %i %s is %i", (exitCode, code, expected) => {
+  ])("a failure before the command starts (exit code %i, %s) gives %i", (exitCode, code, expected) => {
     expect(refusalExitCode({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
   });
 });
@@ -156,29 +156,29 @@ test.each([
   ["expired", "session-expired", { ended: { reason: "expired" } }, false],
   ["killed", "session-expired", { ended: { reason: "killed" } }, false],
 ] as const)(
-  "a session of the environment that is %s is that of an ended run, or not",
+  "isOfEndedRun decides whether an inherited %s session belongs to a finished run",
   (_, code, body, isEnded) => {
     expect(isOfEndedRun({ exitCode: 1, code, detail: "", body: JSON.stringify(body) })).toBe(isEnded);
   },
 );
 
-describe("the end of a group", () => {
+describe("the SIGKILL time for the command's process group", () => {
   type Over = ClaimStatus & { readonly kind: "over" };
   const lapsed: Over = { kind: "over", over: { kind: "lapsed" }, knownUntilMs: 1000 };
   const forced: Over = { kind: "over", over: { kind: "claim-ended", reason: "forced" }, knownUntilMs: 1000 };
 
-  test("by a lapse comes a grace after the deadline, whenever that was noticed", () => {
+  test("is the lease deadline plus the grace period, regardless of when the expiry was noticed", () => {
     expect(killAtMs(lapsed, { nowMs: 1000, graceMs: 300, lockDelayMs: 5000 })).toBe(1300);
     expect(killAtMs(lapsed, { nowMs: 90_000, graceMs: 300, lockDelayMs: 5000 })).toBe(1300);
     expect(killAtMs(lapsed, { nowMs: 1000, graceMs: 5000, lockDelayMs: 200 })).toBe(1200);
   });
 
-  test("by a notice comes a grace later, never past the deadline that was known before", () => {
+  test("is a grace period after a loss notice, but no later than the previously known deadline", () => {
     expect(killAtMs(forced, { nowMs: 400, graceMs: 300, lockDelayMs: 0 })).toBe(700);
     expect(killAtMs(forced, { nowMs: 900, graceMs: 300, lockDelayMs: 0 })).toBe(1000);
   });
 
-  test("never comes after the lock-delay or hand-back that keeps others out", () => {
+  test("is never later than the end of the lock-delay or hand-back that protects the lock", () => {
     const any = fc.integer({ min: 0, max: 100_000 });
     fc.assert(
       fc.property(any, any, any, any, (knownUntilMs, nowMs, graceMs, lockDelayMs) => {
@@ -191,7 +191,7 @@ describe("the end of a group", () => {
     );
   });
 
-  test("by max-hold leaves a grace, at most half of the hold, and comes before its end", () => {
+  test("is before max-hold ends, after a grace period of at most half the hold", () => {
     expect(maxHoldTimes({ untilMs: 60_000, maxHoldMs: 60_000, graceMs: 5000 })).toEqual({
       signalAtMs: 54_500,
       killAtMs: 59_500,
@@ -203,54 +203,57 @@ describe("the end of a group", () => {
   });
 });
 
-describe("the processes of a command in a group that it shares", () => {
+describe("a command's processes", () => {
   const row = (pid: number, ppid: number, pgid: number, isZombie = false) => ({ pid, ppid, pgid, isZombie });
-  /** A shell (1000) started us (10) and the next stage of a pipe (11) as one job; we started 20. */
+  /**
+   * A shell (1000) started `holdfast run` (10) and the next pipeline stage (11) as one job. The run started
+   * the command (20).
+   */
   const job = [row(1000, 1, 1000), row(10, 1000, 10), row(11, 1000, 10), row(20, 10, 10)];
   const of = { child: 20, pgid: 10, self: 10, before: new Set([10, 11]) };
 
-  test("are its descendants, in whatever group", () => {
+  test("include its descendants in any process group", () => {
     const rows = [...job, row(21, 20, 10), row(22, 21, 22), row(23, 22, 22)];
 
     expect(membersOf(rows, of)).toEqual([20, 21, 22, 23]);
   });
 
-  test("are its orphans too, and not what other stages of the pipe start", () => {
+  test("include its orphans, but not processes started by other pipeline stages", () => {
     const rows = [...job, row(30, 1, 10), row(31, 30, 31), row(40, 11, 10), row(50, 1, 50)];
 
     expect(membersOf(rows, of)).toEqual([20, 30, 31]);
   });
 
-  test("are the children of one that has ended, and not that one", () => {
+  test("exclude a zombie but include its children", () => {
     const rows = [...job.slice(0, 3), row(20, 10, 10, true), row(21, 20, 10)];
 
     expect(membersOf(rows, of)).toEqual([21]);
   });
 
-  test("are none when all have ended", () => {
+  test("are empty once all have exited", () => {
     expect(membersOf(job.slice(0, 3), of)).toEqual([]);
   });
 
-  test("in one of its own are those that live", () => {
+  test("are the live members of its process group if it has its own", () => {
     expect(livingIn([row(5, 1, 5, true), row(6, 5, 5), row(7, 5, 7)], 5)).toEqual([6]);
   });
 
   test.each([
-    ["the system knows no such group", "nobody", [row(6, 1, 5)], true],
-    ["one lives", "sent", [row(1, 0, 1), row(5, 1, 5, true), row(6, 1, 5)], false],
-    ["all are dead and nobody reaps them", "sent", [row(1, 0, 1), row(5, 1, 5, true)], true],
-    ["the same of another user", "refused", [row(1, 0, 1), row(5, 1, 5, true)], true],
-    ["/proc hides those of another user", "refused", [row(10, 9, 10)], false],
-    ["/proc hides one that may be signalled", "sent", [row(10, 9, 10)], false],
-    ["/proc hides the parent of a dead one", "sent", [row(6, 5, 5, true)], false],
-    ["there is no table", "sent", undefined, false],
-  ] as const)("in one of its own are gone or not: %s", (_, answer, rows, isGone) => {
-    expect(isGroupGone(answer, rows, 5)).toBe(isGone);
+    ["the kernel reports no such group", "nobody", [row(6, 1, 5)], true],
+    ["one member is alive", "sent", [row(1, 0, 1), row(5, 1, 5, true), row(6, 1, 5)], false],
+    ["all members are unreaped zombies", "sent", [row(1, 0, 1), row(5, 1, 5, true)], true],
+    ["all members are zombies of another user", "refused", [row(1, 0, 1), row(5, 1, 5, true)], true],
+    ["/proc hides another user's processes", "refused", [row(10, 9, 10)], false],
+    ["/proc hides a process that can be signaled", "sent", [row(10, 9, 10)], false],
+    ["/proc hides the parent of a zombie", "sent", [row(6, 5, 5, true)], false],
+    ["the process table is unavailable", "sent", undefined, false],
+  ] as const)("are correctly classified as exited or not when %s", (_, killResult, rows, isGone) => {
+    expect(isGroupGone(killResult, rows, 5)).toBe(isGone);
   });
 });
 
-describe("the table of processes", () => {
-  test("is read from /proc, whatever a process calls itself", () => {
+describe("the process table", () => {
+  test("is parsed from /proc even if a process name contains spaces and parentheses", () => {
     expect(parseStat("12 (a) b (c) Z) S 3 4 4 0 -1\n")).toEqual({
       pid: 12,
       ppid: 3,
@@ -261,7 +264,7 @@ describe("the table of processes", () => {
     expect(parseStat("")).toBeUndefined();
   });
 
-  test("knows that a process lives whose main thread has ended and others have not", () => {
+  test("treats a process as alive if its main thread has exited but other threads have not", () => {
     const stat = (threads: number) =>
       `12 (x) Z 3 4 4 0 -1 4227148 64 0 0 0 0 0 0 0 20 0 ${threads} 0 8671 0 0\n`;
 
@@ -270,14 +273,14 @@ describe("the table of processes", () => {
     expect(parsePs("12 1 12 Zl\n13 1 12 Z\n")).toMatchObject([{ isZombie: false }, { isZombie: true }]);
   });
 
-  test("is read from ps", () => {
+  test("is parsed from ps output", () => {
     expect(parsePs("    1     0     1 Ss\n  12     1    12 Z+\n\n")).toEqual([
       { pid: 1, ppid: 0, pgid: 1, isZombie: false },
       { pid: 12, ppid: 1, pgid: 12, isZombie: true },
     ]);
   });
 
-  test("has this very process in it", () => {
+  test("includes the current process", () => {
     expect(readProcesses()?.find(({ pid }) => pid === process.pid)).toMatchObject({ ppid: process.ppid });
   });
 });

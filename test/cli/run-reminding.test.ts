@@ -6,20 +6,20 @@ import { agedBy, remind } from "../../src/cli/run/report.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test("a run that seems to hang says why after ten seconds, then every four minutes, until it goes on", () => {
-  const said: number[] = [];
-  const callOff = remind((passedMs) => said.push(Math.round(passedMs / 1000)));
+test("a stalled run prints a reminder after 10 seconds, then every 4 minutes until canceled", () => {
+  const reminders: number[] = [];
+  const cancel = remind((passedMs) => reminders.push(Math.round(passedMs / 1000)));
 
   vi.advanceTimersByTime(9_000);
-  expect(said).toEqual([]);
+  expect(reminders).toEqual([]);
   vi.advanceTimersByTime(500_000);
-  expect(said).toEqual([10, 250, 490]);
-  callOff();
+  expect(reminders).toEqual([10, 250, 490]);
+  cancel();
   vi.advanceTimersByTime(500_000);
-  expect(said).toHaveLength(3);
+  expect(reminders).toHaveLength(3);
 });
 
-test("a waiting claim is told as it is by now", () => {
+test("agedBy advances the durations in a waiting claim by the elapsed time", () => {
   const waiting = { sessionRef: "2", label: "b" };
   const body = {
     position: 2,
@@ -45,7 +45,7 @@ test("a waiting claim is told as it is by now", () => {
   expect(agedBy({}, 2000)).toEqual({});
 });
 
-test("who waits before others is not told as the holder", () => {
+test("the waiting message distinguishes a waiter ahead in the queue from a holder", () => {
   const ahead = { claimId: "c", sessionRef: "2", label: "writer", metadata: {} };
 
   expect(waitingText("cfg", { position: 2, blockedBy: [ahead] })).toBe(
@@ -56,7 +56,7 @@ test("who waits before others is not told as the holder", () => {
   );
 });
 
-test("a process is known by its program, and one that has ended by nothing", () => {
+test("programOf returns a process's program name, or undefined if it has exited", () => {
   expect(programOf(process.pid)).toMatch(/\w/);
   expect(programOf(2 ** 30)).toBeUndefined();
 });

@@ -1,4 +1,7 @@
-/** The process beside a command, by which `holdfast run` knows which signals the command has got too. */
+/**
+ * The witness is a process that runs beside the command, so that `holdfast run` can tell which signals the
+ * command received directly.
+ */
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
@@ -6,7 +9,7 @@ import { startWitness } from "../../src/cli/run/child-group.ts";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
 import { temporaryDirectory, until } from "./process.ts";
 
-it("has got nothing where the start of a process throws", async () => {
+it("the signal witness reports no signal if spawning it throws", async () => {
   const temporary = temporaryDirectory();
   symlinkSync("cat", join(temporary.path, "cat"));
   vi.stubEnv("PATH", temporary.path);
@@ -19,13 +22,13 @@ it("has got nothing where the start of a process throws", async () => {
   temporary.remove();
 });
 
-it.runIf(process.platform === "linux")("has got a signal also where it had no time to end", async () => {
-  const beside = () =>
+it.runIf(process.platform === "linux")("the signal witness reports a signal that is pending but has not yet terminated it", async () => {
+  const witnessPid = () =>
     (readProcesses() ?? []).find(({ ppid, pid }) => ppid === process.pid && programOf(pid) === "cat")?.pid ??
     0;
   const witness = startWitness();
-  await until(() => beside() > 0);
-  const pid = beside();
+  await until(() => witnessPid() > 0);
+  const pid = witnessPid();
   process.kill(pid, "SIGSTOP");
   await until(() => readFileSync(`/proc/${pid}/stat`, "latin1").includes(") T "));
   process.kill(pid, "SIGTERM");

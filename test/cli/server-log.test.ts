@@ -1,4 +1,4 @@
-/** Lines of a node's log, in which clients choose some of the texts. */
+/** Formatting of a node's log lines, in which some strings are supplied by clients. */
 
 import { describe, expect, it } from "vitest";
 import type { LogLevel } from "../../src/base/logger.ts";
@@ -7,32 +7,32 @@ import { createServerLog } from "../../src/cli/server-log.ts";
 function lineOf(
   format: "text" | "ndjson",
   level: LogLevel,
-  facts: Readonly<Record<string, unknown>>,
+  fields: Readonly<Record<string, unknown>>,
 ): string {
   let line = "";
-  createServerLog(format, (text) => (line += text))(level, "event", facts);
+  createServerLog(format, (text) => (line += text))(level, "event", fields);
   return line;
 }
 
-describe.each(["text", "ndjson"] as const)("a line as %s", (format) => {
-  it("is short whatever its texts are, and says what is left out", () => {
+describe.each(["text", "ndjson"] as const)("a log line in %s format", (format) => {
+  it("truncates long strings and reports how much was omitted", () => {
     const long = `begin${"x".repeat(60_000)}end`;
 
-    for (const facts of [{ text: long }, { name: long }, { names: [long, long] }]) {
-      const line = lineOf(format, "warn", facts);
+    for (const fields of [{ text: long }, { name: long }, { names: [long, long] }]) {
+      const line = lineOf(format, "warn", fields);
 
       expect(line.length).toBeLessThan(2_000);
       expect(line).toMatch(/begin.* characters left out .*end/);
     }
   });
 
-  it("has a whole stack", () => {
+  it("keeps a stack trace intact", () => {
     const stack = `Error: x${"\n    at run (file:///srv/holdfast/dist/server.js:1:1)".repeat(50)}`;
 
     expect(lineOf(format, "error", { error: stack })).toContain(JSON.stringify(stack));
   });
 
-  it("is as it was when its texts are short", () => {
+  it("leaves short strings unchanged", () => {
     const line = lineOf(format, "info", { index: 3, names: ["a", "b"], none: undefined, text: "a word" });
 
     expect(line.slice(line.indexOf("event"))).toBe(

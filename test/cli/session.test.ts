@@ -17,8 +17,8 @@ afterEach(async () => {
 
 const granted = { sessionRef: "3f9a", leaseMs: 60_000, renewAfterMs: 1, ended: [] };
 
-async function open(answers: readonly StubAnswer[]): Promise<ClientSession> {
-  stub = await createStub((_, count) => answers[count - 1] ?? answers.at(-1) ?? "silence");
+async function open(responses: readonly StubAnswer[]): Promise<ClientSession> {
+  stub = await createStub((_, count) => responses[count - 1] ?? responses.at(-1) ?? "silence");
   const client = createHttpClient({ endpoints: [stub.origin], timeoutMs: 20_000 });
   session = await openSession(client, {
     ttlMs: undefined,
@@ -28,8 +28,8 @@ async function open(answers: readonly StubAnswer[]): Promise<ClientSession> {
   return session;
 }
 
-describe("the session of a command", () => {
-  test("is named by the command itself, so that a repeated request finds the same one", async () => {
+describe("a CLI command's session", () => {
+  test("has a client-generated ID, so that a retried open is idempotent", async () => {
     const own = await open([
       { status: 503, body: { code: "indeterminate", retryAfterMs: 1 } },
       { status: 201, body: { ...granted, renewAfterMs: 50_000 } },
@@ -43,7 +43,7 @@ describe("the session of a command", () => {
     expect(own.leftMs()).toBeGreaterThan(0);
   });
 
-  test("is renewed again and again, until it is closed", async () => {
+  test("is renewed repeatedly until it is closed", async () => {
     const own = await open([{ status: 201, body: granted }]);
     await until(() => (stub?.asked.length ?? 0) >= 4);
 
@@ -54,7 +54,7 @@ describe("the session of a command", () => {
     expect(urls.at(-1)).toBe(`/v1/sessions/${own.id}`);
   });
 
-  test("is over when the cluster says that it has ended", async () => {
+  test("ends when the cluster reports it as expired", async () => {
     const own = await open([
       { status: 201, body: granted },
       { status: 410, body: { code: "session-expired", detail: "Gone." } },
@@ -64,7 +64,7 @@ describe("the session of a command", () => {
     expect(own.lease()).toMatchObject({ phase: "lost", detail: "Gone." });
   });
 
-  test("tells of a claim that was ended by somebody else, and not of another one", async () => {
+  test("reports a revoked claim as ended without affecting other claims", async () => {
     const ended = (claimId: string): StubAnswer => ({
       status: 200,
       body: { ...granted, ended: [{ claimId, reason: "revoked", revision: 1 }] },
@@ -76,27 +76,27 @@ describe("the session of a command", () => {
     expect(own.standingOf("c_3")).toMatchObject({ kind: "held" });
   });
 
-  test("lapses when no renewal is answered in time; then nothing is renewed or closed any more", async () => {
+  test("expires if no renewal succeeds in time, and then sends no more keepalives or close", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 600 } }, "silence"]);
     await until(() => own.isOver);
-    const asked = stub?.asked.length;
+    const requestCount = stub?.asked.length;
 
     expect(own.lease().phase).toBe("unknown");
     expect(own.leftMs()).toBe(0);
     expect(await own.verify()).toBe(false);
     await own.close();
 
-    expect(stub?.asked.length).toBe(asked);
+    expect(stub?.asked.length).toBe(requestCount);
   });
 
-  test("counts from the sending: a lease that is over when its answer comes is none", async () => {
+  test("measures its lease from the request's send time, so it can be expired on arrival", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 0 } }]);
 
     expect(own.leftMs()).toBe(0);
     expect(own.isOver).toBe(true);
   });
 
-  test("when it is somebody else's is renewed, never closed, and no end of a claim is acknowledged", async () => {
+  test("is renewed but never closed if borrowed, and does not acknowledge ended claims", async () => {
     const ended = [{ claimId: "c_1", reason: "revoked", revision: 1 }];
     stub = await createStub(() => ({
       status: 200,

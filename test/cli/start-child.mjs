@@ -1,6 +1,8 @@
 /**
- * Starts as a server does, as far as the disk is concerned, on one directory after the other, and says on stdout what came of
- * each, a line each. A process of its own, because LevelDB may abort. Usage: start-child.mjs DATA...
+ * Runs the storage part of server startup on each directory in turn, and prints one JSON line per outcome.
+ * Runs in its own process, because LevelDB may abort.
+ *
+ * Usage: start-child.mjs DATA...
  */
 import { writeFileSync } from "node:fs";
 import { rosterMembers } from "../../dist/base/identity.js";
@@ -9,7 +11,7 @@ import { openDataDirectory } from "../../dist/server/storage/data-directory.js";
 import { DataDirectoryError } from "../../dist/server/storage/failure.js";
 import { openSnapshotFiles } from "../../dist/server/storage/snapshot-files.js";
 
-// Synchronous: what was said is not lost when the process aborts.
+// Write synchronously, so that earlier results survive an abort.
 for (const path of process.argv.slice(2))
   writeFileSync(process.stdout.fd, `${JSON.stringify(await outcome(path))}\n`);
 
@@ -23,7 +25,7 @@ async function outcome(path) {
     const load = await new Promise((resolve) => loadStart(files, storage.restored, scope, resolve));
     await storage.close();
     if (load.kind === "loaded") return { kind: "sound", exitCode: 0, warnings: load.start.damaged };
-    // The words of src/server/server.ts.
+    // Same message as in src/server/server.ts.
     const what = `${path} is damaged: ${load.kind === "damaged" ? load.why : load.error.message}`;
     throw new DataDirectoryError({ code: "damaged", path, what });
   } catch (error) {

@@ -1,19 +1,19 @@
-/** Commands whose stdout cannot take their output. */
+/** Commands that cannot write to stdout. */
 import { existsSync } from "node:fs";
 import { afterAll, expect, it } from "vitest";
 import { commandLine, startFile, temporaryDirectory } from "./process.ts";
 
-const place = temporaryDirectory();
-afterAll(() => place.remove());
+const directory = temporaryDirectory();
+afterAll(() => directory.remove());
 
 const help = commandLine(["run", "--help"]);
-const shell = (line: string) => startFile("/bin/sh", ["-c", line], { cwd: place.path }).ended;
+const shell = (line: string) => startFile("/bin/sh", ["-c", line], { cwd: directory.path }).ended;
 const failed = { code: 70, stderr: expect.stringMatching(/^holdfast: cannot write to stdout/) };
 
-it.skipIf(!existsSync("/dev/full"))("fails when the disk is full", async () => {
+it.skipIf(!existsSync("/dev/full"))("a command fails if stdout is on a full disk", async () => {
   expect(await shell(`${help} > /dev/full`)).toMatchObject(failed);
 });
 
-it("fails when only a part of the output fits", async () => {
+it("a command fails if it can write only part of its output", async () => {
   expect(await shell(`ulimit -f 1; ${help} > out`)).toMatchObject(failed);
 });

@@ -1,6 +1,4 @@
-/**
- * A server that says what a test tells it to, and remembers what it was asked.
- */
+/** An HTTP stub server that returns scripted responses and records its requests. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 
@@ -13,7 +11,7 @@ export interface Asked {
 
 export type StubAnswer =
   | { readonly status: number; readonly body?: unknown; readonly headers?: Readonly<Record<string, string>> }
-  /** Never answers. */
+  /** Never responds. */
   | "silence"
   /** Closes the connection. */
   | "hang-up";
@@ -24,33 +22,33 @@ export interface Stub {
   close(): Promise<void>;
 }
 
-export async function createStub(answer: (asked: Asked, count: number) => StubAnswer): Promise<Stub> {
-  const asked: Asked[] = [];
+export async function createStub(respond: (request: Asked, count: number) => StubAnswer): Promise<Stub> {
+  const requests: Asked[] = [];
   const server = createServer((request, response) => void serve(request, response));
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     let body = "";
     for await (const chunk of request.setEncoding("utf8")) body += chunk;
     const { method = "", url = "", headers } = request;
-    const one: Asked = { method, url, body, session: headers["holdfast-session"] as string | undefined };
-    asked.push(one);
-    const said = answer(one, asked.length);
-    if (said === "silence") return;
-    if (said === "hang-up") {
+    const recorded: Asked = { method, url, body, session: headers["holdfast-session"] as string | undefined };
+    requests.push(recorded);
+    const reply = respond(recorded, requests.length);
+    if (reply === "silence") return;
+    if (reply === "hang-up") {
       request.socket.destroy();
       return;
     }
-    response.writeHead(said.status, {
+    response.writeHead(reply.status, {
       "content-type": "application/json",
       "holdfast-node": "stub",
-      ...said.headers,
+      ...reply.headers,
     });
-    response.end(typeof said.body === "string" ? said.body : JSON.stringify(said.body ?? {}));
+    response.end(typeof reply.body === "string" ? reply.body : JSON.stringify(reply.body ?? {}));
   };
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  return { origin: originOf(server), asked, close: () => closed(server) };
+  return { origin: originOf(server), asked: requests, close: () => closeServer(server) };
 }
 
-/** An origin where nobody listens. */
+/** Returns an origin on which nothing is listening. */
 export async function nobodyAt(): Promise<string> {
   const stub = await createStub(() => "silence");
   await stub.close();
@@ -61,7 +59,7 @@ function originOf(server: Server): string {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-function closed(server: Server): Promise<void> {
+function closeServer(server: Server): Promise<void> {
   server.closeAllConnections();
   return new Promise((resolve) => server.close(() => resolve()));
 }

@@ -1,4 +1,7 @@
-/** The unit file of docs/systemd: what systemd says of it where there is one, and that its exit codes are those of the program. */
+/**
+ * Checks the unit file in docs/systemd: systemd accepts it (if installed), and its exit codes match the
+ * server's.
+ */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +13,7 @@ import { temporaryDirectory } from "./process.ts";
 const text = readFileSync(new URL("../../docs/systemd/holdfast@.service", import.meta.url), "utf8");
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
 
-/** `Key=value` lines by section. */
+/** Parses a unit file into `Key=value` pairs by section. */
 function sectionsOf(unit: string): Readonly<Record<string, Readonly<Record<string, string>>>> {
   const sections: Record<string, Record<string, string>> = {};
   let current = "";
@@ -19,37 +22,37 @@ function sectionsOf(unit: string): Readonly<Record<string, Readonly<Record<strin
     const [, key, value = ""] = /^(\w+)=(.*)$/.exec(line) ?? [];
     if (name !== undefined) current = name;
     else if (key !== undefined) {
-      expect(sections[current]?.[key], `${key} stands there twice`).toBeUndefined();
+      expect(sections[current]?.[key], `duplicate key ${key}`).toBeUndefined();
       sections[current] = { ...sections[current], [key]: value };
     } else expect(line).toMatch(/^(#.*)?$/);
   }
   return sections;
 }
 
-/** What `systemd-analyze verify` says of a copy whose program exists. */
+/** Runs `systemd-analyze verify` on a copy of the unit whose ExecStart points to an existing executable. */
 function verify(unit: string): { readonly status: number | null; readonly stderr: string } {
   const temporary = temporaryDirectory();
   const file = join(temporary.path, "holdfast@n1.service");
   writeFileSync(file, unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
   const { status, stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", file], { encoding: "utf8" });
   temporary.remove();
-  // Of other units of this machine we say nothing.
+  // Ignore warnings about other units on this machine.
   const ours = stderr.split("\n").filter((line) => line.includes("holdfast"));
   return { status, stderr: ours.join("\n") };
 }
 
-describe("the unit of docs/RUN.md", () => {
+describe("the systemd unit in docs/RUN.md", () => {
   const page = readFileSync(new URL("../../docs/RUN.md", import.meta.url), "utf8");
   const unit = /```ini\n(.*?)```/s.exec(page)?.[1] ?? "";
 
-  test("lets only the run have the signal that ends it", () => {
+  test("sends the stop signal only to `holdfast run`, not to its command", () => {
     const { Service: service = {} } = sectionsOf(unit);
 
     expect(service["ExecStart"]).toMatch(/^\/usr\/bin\/holdfast run /);
     expect(service["KillMode"]).toBe("mixed");
   });
 
-  test.skipIf(!hasSystemd)("is one that systemd understands", () => {
+  test.skipIf(!hasSystemd)("passes systemd-analyze verify", () => {
     expect(verify(unit)).toEqual({ status: 0, stderr: "" });
   });
 });
@@ -57,28 +60,28 @@ describe("the unit of docs/RUN.md", () => {
 describe("docs/systemd/holdfast@.service", () => {
   const { Unit: unit = {}, Service: service = {}, Install: install = {}, ...others } = sectionsOf(text);
 
-  test("has three sections and runs the server with options that it has", () => {
-    const words = (service["ExecStart"] ?? "").split(" ");
+  test("has three sections and starts the server with valid options", () => {
+    const args = (service["ExecStart"] ?? "").split(" ");
     const server = createProgram({ argv: [], ended: () => {} }, "0").commands.find(
-      (command) => command.name() === words[1],
+      (command) => command.name() === args[1],
     );
 
     expect(others).toEqual({});
     expect(unit["Description"]).toContain("%i");
     expect(install["WantedBy"]).toBe("multi-user.target");
-    expect(words.slice(0, 2)).toEqual(["/usr/bin/holdfast", "server"]);
-    const flags = words.filter((word) => word.startsWith("--"));
+    expect(args.slice(0, 2)).toEqual(["/usr/bin/holdfast", "server"]);
+    const flags = args.filter((word) => word.startsWith("--"));
     expect(flags).toEqual(["--config", "--id", "--data"]);
     for (const flag of flags) expect(server?.options.map(({ long }) => long)).toContain(flag);
-    expect(words.at(-1)).toBe(`/var/lib/${service["StateDirectory"]}`);
+    expect(args.at(-1)).toBe(`/var/lib/${service["StateDirectory"]}`);
   });
 
-  test("does not start again what a person must look at, and starts what may be well the next time", () => {
+  test("restarts on transient failures, but not on those that need an operator", () => {
     const { usage, fault, cannotListen, removed, cannotCreate, configuration } = exitCodes;
     const prevented = (service["RestartPreventExitStatus"] ?? "").split(" ");
 
     expect(service["Restart"]).toBe("on-failure");
-    // A disk that cannot read what is mapped into memory ends a process with a signal.
+    // A read error in a memory-mapped file kills the process with SIGBUS.
     expect(prevented).toEqual([
       ...[usage, fault, removed, cannotCreate, configuration].map(String),
       "SIGBUS",
@@ -86,24 +89,24 @@ describe("docs/systemd/holdfast@.service", () => {
     expect(prevented).not.toContain(String(cannotListen));
   });
 
-  test("leaves out what Node cannot live with", () => {
+  test("sets no limits that would break Node or cut a graceful shutdown short", () => {
     expect(service["MemoryDenyWriteExecute"]).toBeUndefined();
     expect(Number(service["LimitNOFILE"])).toBeGreaterThan(10_000);
-    // Longer than the server gives its own close.
+    // Longer than the server's own shutdown timeout.
     expect(Number(service["TimeoutStopSec"])).toBeGreaterThan(15);
   });
 
-  test("says of every group of settings why", () => {
+  test("has a comment for every group of settings", () => {
     const groups = text.split("[Service]\n")[1]?.split("\n\n").slice(1, -1) ?? [];
 
     expect(groups.length).toBeGreaterThan(5);
     for (const group of groups) expect(group.trimStart()).toMatch(/^# /);
   });
 
-  test.skipIf(!hasSystemd)("systemd has nothing to say against it, and would have", () => {
-    const fault = verify(text.replace("ProtectHome=yes", "ProtectHomes=yes"));
+  test.skipIf(!hasSystemd)("passes systemd-analyze verify, which does detect a misspelled setting", () => {
+    const misspelled = verify(text.replace("ProtectHome=yes", "ProtectHomes=yes"));
 
     expect(verify(text)).toEqual({ status: 0, stderr: "" });
-    expect(fault.stderr).toContain("ProtectHomes");
+    expect(misspelled.stderr).toContain("ProtectHomes");
   });
 });

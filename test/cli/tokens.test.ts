@@ -1,4 +1,7 @@
-/** `holdfast token` and `whoami`: where secrets go, who can read them there, and what is said of rights. */
+/**
+ * Tests `holdfast token` and `whoami`: where secrets are written, their file modes, and how permissions are
+ * reported.
+ */
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +13,9 @@ import { createStub, type Stub } from "./stub.ts";
 let folder: string;
 let node: Stub;
 let token: string | undefined;
-/** Whose secret the file holds. Undefined: nobody's any more. */
+/**
+ * Name of the token whose secret is in the file, or undefined if the cluster does not recognize the secret.
+ */
 let bearer: string | undefined;
 const secret = tokenOf(new Uint8Array(tokenBytes));
 
@@ -32,7 +37,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it("a new secret is for its owner alone, also in a file that others could read; without one the file stays", async () => {
+it("token set writes a new secret with mode 0600, and leaves the file alone if there is no new secret", async () => {
   const file = join(folder, "ci.token");
   writeFileSync(file, "old\n", { mode: 0o644 });
   const set = () => run(["token", "set", "ci", "read:*", "--to", file, "--endpoint", node.origin]);
@@ -51,15 +56,15 @@ const puts = () => node.asked.filter(({ method }) => method === "PUT");
 it.each([
   ["of another token", "admin", /admin\.token holds the token admin, and not ci.*\n.*another file with --to/],
   ["of another cluster", undefined, /does not know.*\n.*another file with --to, or remove this one/],
-])("a file with the secret %s stays, and the cluster is asked for no change", async (_, whose, said) => {
+])("token set does not overwrite a file with the secret %s, and changes nothing", async (_, owner, message) => {
   const file = join(folder, "admin.token");
   writeFileSync(file, `${secret}\n`, { mode: 0o640 });
-  [token, bearer] = ["hft_new", whose];
+  [token, bearer] = ["hft_new", owner];
 
-  const refused = await renew(file);
+  const rejected = await renew(file);
 
-  expect(refused).toMatchObject({ code: 73, stdout: "" });
-  expect(refused.stderr).toMatch(said);
+  expect(rejected).toMatchObject({ code: 73, stdout: "" });
+  expect(rejected.stderr).toMatch(message);
   expect([readFileSync(file, "utf8"), statSync(file).mode & 0o777, puts()]).toEqual([
     `${secret}\n`,
     0o640,
@@ -67,7 +72,7 @@ it.each([
   ]);
 });
 
-it("a file with its own secret is written over", async () => {
+it("token set overwrites a file that holds the same token's old secret", async () => {
   const file = join(folder, "ci.token");
   writeFileSync(file, `${secret}\n`);
   [token, bearer] = ["hft_new", "ci"];
@@ -76,15 +81,15 @@ it("a file with its own secret is written over", async () => {
   expect(readFileSync(file, "utf8")).toBe("hft_new\n");
 });
 
-it.each(["nowhere/ci.token", "."])("nothing is changed when %s cannot be written", async (path) => {
-  const refused = await renew(join(folder, path));
+it.each(["nowhere/ci.token", "."])("token set changes nothing if %s cannot be written", async (path) => {
+  const rejected = await renew(join(folder, path));
 
-  expect(refused.code).toBe(73);
-  expect(refused.stderr).toMatch(/cannot write .*\nNothing was changed: name another file/);
+  expect(rejected.code).toBe(73);
+  expect(rejected.stderr).toMatch(/cannot write .*\nNothing was changed: name another file/);
   expect(puts()).toEqual([]);
 });
 
-it("a role without names is for all of them, and that is said", async () => {
+it("token set warns that a role without a name pattern applies to all names", async () => {
   const set = (...grants: readonly string[]) =>
     run(["token", "set", "ci", ...grants, "--endpoint", node.origin]);
 
@@ -92,20 +97,20 @@ it("a role without names is for all of them, and that is said", async () => {
   expect((await set("acquire:ci/", "read:*")).stderr).not.toMatch(/all names/);
 });
 
-it("who wants to delete the first token is told how to replace it", async () => {
-  const refused = await run(["token", "delete", "admin", "--endpoint", node.origin]);
+it("token delete rejects the initial admin token and explains how to replace it", async () => {
+  const rejected = await run(["token", "delete", "admin", "--endpoint", node.origin]);
 
-  expect([refused.code, node.asked]).toEqual([1, []]);
-  expect(refused.stderr).toMatch(/first token.*\n.*holdfast cert --config FILE --new-admin/);
+  expect([rejected.code, node.asked]).toEqual([1, []]);
+  expect(rejected.stderr).toMatch(/first token.*\n.*holdfast cert --config FILE --new-admin/);
 });
 
-it("whoami shows when the token ends", async () => {
+it("whoami shows when the token expires", async () => {
   bearer = "ci";
 
   expect((await run(["whoami", "--endpoint", node.origin])).stdout).toMatch(/until +2030-01-02T00:00:00/);
 });
 
-it("all sessions of a token are killed, in as many requests as it takes, and their number is said", async () => {
+it("session kill --of-token repeats the request until no sessions are left, and reports the total", async () => {
   await node.close();
   node = await createStub((_, count) => ({
     status: 200,

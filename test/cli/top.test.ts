@@ -1,4 +1,4 @@
-/** `holdfast top`: what it makes of answers, what fits on a terminal, and that the terminal is given back. */
+/** Tests `holdfast top`: how it interprets responses, fits the terminal size, and restores the terminal. */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
@@ -79,12 +79,12 @@ const scraped = [
   'holdfast_storage_write_seconds_bucket{le="+Inf"} 100',
 ].join("\n");
 
-/** A cluster whose first node alone answers; `more` says otherwise by path. */
+/** Starts a stub cluster in which only the first node responds. `more` overrides the response for a path. */
 async function clusterStub(more: (path: string) => StubAnswer | undefined = () => undefined): Promise<Stub> {
   const stub = await createStub(({ url }) => {
     const [path = ""] = url.split("?");
-    const answer = more(path);
-    if (answer !== undefined) return answer;
+    const response = more(path);
+    if (response !== undefined) return response;
     if (path === "/v1/cluster") return { status: 200, body: clusterOf(stub.origin) };
     if (path === "/metrics") return { status: 200, body: scraped };
     if (path === "/v1/locks")
@@ -96,27 +96,27 @@ async function clusterStub(more: (path: string) => StubAnswer | undefined = () =
   return stub;
 }
 
-function top(stub: Stub, ...words: readonly string[]): ReturnType<typeof run> {
-  return run(["top", "--endpoint", stub.origin, ...words]);
+function top(stub: Stub, ...args: readonly string[]): ReturnType<typeof run> {
+  return run(["top", "--endpoint", stub.origin, ...args]);
 }
 
-describe("where there is no terminal", () => {
-  test("it looks once: nodes, what is waited for most, and no control character of others", async () => {
+describe("`holdfast top` without a terminal", () => {
+  test("prints one snapshot of the nodes and most contended locks, with control characters escaped", async () => {
     const stub = await clusterStub();
 
     const { code, stdout, stderr } = await top(stub);
 
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
-    const words = stdout.split("\n").map((line) => line.trim().split(/ {2,}/));
-    expect(words).toContainEqual(["n1", "leader", "up", "3", "9", "0", "≤ 10ms", "2 KiB", "0ms ago"]);
-    expect(words).toContainEqual(["n2", "follower", "silent", "-", "-", "2", "-", "-", "40ms ago"]);
-    expect(words).toContainEqual(["n3", "follower", "down", "-", "-", "-", "-", "-", "-"]);
-    expect(words.flatMap(([first = ""]) => (/^[ab]$/.test(first) ? [first] : []))).toEqual(["b", "a"]);
+    const rows = stdout.split("\n").map((line) => line.trim().split(/ {2,}/));
+    expect(rows).toContainEqual(["n1", "leader", "up", "3", "9", "0", "≤ 10ms", "2 KiB", "0ms ago"]);
+    expect(rows).toContainEqual(["n2", "follower", "silent", "-", "-", "2", "-", "-", "40ms ago"]);
+    expect(rows).toContainEqual(["n3", "follower", "down", "-", "-", "-", "-", "-", "-"]);
+    expect(rows.flatMap(([first = ""]) => (/^[ab]$/.test(first) ? [first] : []))).toEqual(["b", "a"]);
     expect(stdout).toContain("evil\ufffd[31m\ufffdlabel");
     expect(stdout).not.toContain("\u001b");
   });
 
-  test("lists are read from whoever answers, the prefix goes with them, and nobody is asked twice", async () => {
+  test("requests each list once, as a stale read with the given prefix", async () => {
     const stub = await clusterStub();
 
     await top(stub, "jobs/ä");
@@ -129,7 +129,7 @@ describe("where there is no terminal", () => {
     expect(stub.asked.every(({ method }) => method === "GET")).toBe(true);
   });
 
-  test("as JSON it is one object, with the settings left out", async () => {
+  test("prints a single JSON object that omits the settings", async () => {
     const { code, stdout } = await top(await clusterStub(), "-o", "json");
 
     expect(code).toBe(0);
@@ -162,7 +162,7 @@ describe("where there is no terminal", () => {
     });
   });
 
-  test("without a leader it shows what there is, and ends with 69", async () => {
+  test("prints the available data and exits with 69 if there is no leader", async () => {
     const stub: Stub = await clusterStub((path) => {
       const { leader: _, ...leaderless } = clusterOf(stub.origin);
       return path === "/v1/cluster" ? { status: 200, body: leaderless } : undefined;
@@ -176,7 +176,7 @@ describe("where there is no terminal", () => {
     expect(stderr).toContain("no leader at this moment");
   });
 
-  test("counts of a node that has not heard from a leader since it started are left open", async () => {
+  test("shows counts as unknown if the node has not heard from a leader since it started", async () => {
     const stub: Stub = await clusterStub((path) => {
       const { leader: _, ...leaderless } = clusterOf(stub.origin);
       if (path === "/v1/cluster") return { status: 200, body: leaderless };
@@ -194,7 +194,7 @@ describe("where there is no terminal", () => {
     expect(JSON.parse(json.stdout)).toMatchObject({ counts: { sessions: 2, claimsHeld: 2 } });
   });
 
-  test("a list that cannot be had does not hide the rest", async () => {
+  test("still shows the nodes if a list request fails", async () => {
     const stub = await clusterStub((path) => (path === "/v1/locks" ? { status: 500 } : undefined));
 
     const { code, stdout } = await top(stub);
@@ -204,7 +204,7 @@ describe("where there is no terminal", () => {
     expect(stdout).toMatch(/nothing to show \(looked at 0 of 3: .*answers 500/);
   });
 
-  test("where there are too many names, none is asked for", async () => {
+  test("skips listing locks if there are too many", async () => {
     const stub: Stub = await clusterStub((path) => {
       const cluster = clusterOf(stub.origin);
       const counts = { ...cluster.counts, locks: 100_001 };
@@ -217,7 +217,7 @@ describe("where there is no terminal", () => {
     expect(stub.asked.some(({ url }) => url.startsWith("/v1/locks"))).toBe(false);
   });
 
-  test("a page that ends with a cursor is followed by the next, five times at most", async () => {
+  test("follows list cursors for at most five pages", async () => {
     const stub = await clusterStub((path) =>
       path === "/v1/locks"
         ? { status: 200, body: { items: [lockView("a", 1, 1)], cursor: "more" } }
@@ -230,16 +230,16 @@ describe("where there is no terminal", () => {
     expect(stdout).toContain("looked at 5 of 3: the first by name; a prefix narrows it");
   });
 
-  test("no node ends with 69, a short interval with 64", async () => {
+  test("exits with 69 if no node is reachable, and with 64 if --interval is too short", async () => {
     const origin = await nobodyAt();
 
-    const [nobody, hurried] = await Promise.all([
+    const [unreachable, tooFrequent] = await Promise.all([
       run(["top", "--endpoint", origin, "--timeout", "1s"]),
       run(["top", "--interval", "10ms"]),
     ]);
 
-    expect(nobody).toMatchObject({ code: 69, stdout: "" });
-    expect(hurried).toMatchObject({
+    expect(unreachable).toMatchObject({ code: 69, stdout: "" });
+    expect(tooFrequent).toMatchObject({
       code: 64,
       stdout: "",
       stderr: expect.stringContaining("at least 250ms"),
@@ -247,22 +247,22 @@ describe("where there is no terminal", () => {
   });
 });
 
-describe("what a scrape says", () => {
+describe("metric scrapes in `holdfast top`", () => {
   const bucket = (le: string, count: number): string => `holdfast_x_seconds_bucket{le="${le}"} ${count}`;
   const before = new Samples([bucket("0.1", 90), bucket("1", 100), bucket("+Inf", 100)].join("\n"));
 
-  test("a quantile is of what came since, or of all when the process began anew", () => {
+  test("a quantile covers the samples since the previous scrape, or all samples after a restart", () => {
     const now = new Samples([bucket("0.1", 90), bucket("1", 110), bucket("+Inf", 110)].join("\n"));
-    const anew = new Samples([bucket("0.1", 5), bucket("1", 5), bucket("+Inf", 5)].join("\n"));
+    const restarted = new Samples([bucket("0.1", 5), bucket("1", 5), bucket("+Inf", 5)].join("\n"));
 
     expect(quantile(before, undefined, "holdfast_x_seconds", 0.9)).toBe(0.1);
     expect(quantile(now, before, "holdfast_x_seconds", 0.5)).toBe(1);
     expect(quantile(now, now, "holdfast_x_seconds", 0.5)).toBeUndefined();
-    expect(quantile(anew, before, "holdfast_x_seconds", 0.5)).toBe(0.1);
+    expect(quantile(restarted, before, "holdfast_x_seconds", 0.5)).toBe(0.1);
     expect(quantile(before, undefined, "holdfast_y_seconds", 0.5)).toBeUndefined();
   });
 
-  test("an increase adds the labels up, and begins anew with the process", () => {
+  test("a counter increase is summed over labels and handles a restart", () => {
     const earlier = new Samples('holdfast_n_total{a="1"} 3\nholdfast_n_total{a="2"} 4');
     const later = new Samples('holdfast_n_total{a="1"} 5\nholdfast_n_total{a="2"} 4');
 
@@ -272,14 +272,14 @@ describe("what a scrape says", () => {
     expect(new Samples("nonsense\nholdfast_n_total").sum("holdfast_n_total")).toBeUndefined();
   });
 
-  test("every metric that it reads is one that nodes publish", () => {
+  test("every metric that top reads is published by the nodes", () => {
     const folder = new URL("../../src/cli/top/", import.meta.url);
     const names = readdirSync(folder)
       .flatMap((name) => readFileSync(new URL(name, folder), "utf8").match(/"holdfast_\w+"/g) ?? [])
       .map((quoted) => quoted.slice(1, -1));
 
     expect(names.length).toBeGreaterThan(5);
-    // Of a histogram its base name is read, and its buckets are there.
+    // top refers to a histogram by its base name, but nodes publish its buckets.
     for (const name of names)
       expect(
         name.endsWith("_seconds") ? validateRequest(`${name}_bucket`) : validateRequest(name),
@@ -288,7 +288,7 @@ describe("what a scrape says", () => {
   });
 });
 
-describe("what fits", () => {
+describe("rendering in `holdfast top`", () => {
   const node: NodePicture = {
     id: "n1",
     http: undefined,
@@ -320,7 +320,7 @@ describe("what fits", () => {
     contended: { items: Array.from({ length: 50 }, () => item), looked: 50, known: 50, why: undefined },
   };
 
-  test("a queue that stands still because its lock is closed says until when", () => {
+  test("shows when a lock in lock-delay becomes available", () => {
     const closed = {
       ...item,
       name: "job",
@@ -343,7 +343,7 @@ describe("what fits", () => {
     [40, 12],
     [20, 6],
     [1, 1],
-  ])("on %i by %i: no line is longer, and there are no more of them", (width, height) => {
+  ])("fits a terminal of %i columns by %i rows", (width, height) => {
     const lines = linesOf(picture, { width, height, trouble: "no node answers\u0007", foot: "q quits" });
 
     expect(lines.length).toBeLessThanOrEqual(height);
@@ -351,7 +351,7 @@ describe("what fits", () => {
     expect(lines.join("")).not.toMatch(/\p{Cc}/u);
   });
 
-  test("the last line and trouble stay when the rest does not fit", () => {
+  test("keeps the error line and the footer when the rest does not fit", () => {
     const lines = linesOf(picture, { width: 80, height: 12, trouble: "no node answers", foot: "q quits" });
 
     expect(lines.slice(-2)).toEqual(["no node answers", "q quits"]);
@@ -359,26 +359,29 @@ describe("what fits", () => {
     expect(lines.some((line) => line.includes("> 10s") && line.includes("3 MiB"))).toBe(true);
   });
 
-  test("a character outside of the basic plane is not cut in two", () => {
+  test("does not split a surrogate pair when truncating", () => {
     expect(cut("🔒🔒🔒", 3)).toBe("🔒🔒🔒");
     expect(cut("🔒🔒🔒🔒", 3)).toBe("🔒🔒…");
     expect(cut("abc", 0)).toBe("…");
   });
 
-  test("for programs a bound without an end is left out", () => {
+  test("omits an infinite latency from the JSON output", () => {
     expect(JSON.parse(JSON.stringify(objectOf(picture)))["nodes"][0]).not.toHaveProperty("fsyncP99Ms");
   });
 });
 
-// util-linux's; that of the BSDs has other flags.
+// Requires util-linux's `script`; the BSD version has different flags.
 const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
-describe.skipIf(!hasScript)("on a terminal", () => {
+describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
   const entered = "\u001b[?1049h\u001b[?25l\u001b[?7l";
   const left = "\u001b[?7h\u001b[?25h\u001b[?1049l";
 
-  /** stdin of `script` is what is typed; its stdout what the terminal shows. The shell says top's pid and goes on as it. */
+  /**
+   * Runs top under `script`, whose stdin is the keyboard and whose stdout is the screen. The shell prints its
+   * PID, then execs top.
+   */
   function watch(stub: Stub): Running {
     const line = commandLine(["top", "--endpoint", stub.origin, "--interval", "250ms"]);
     return startFile("script", ["-qefc", `stty cols 60 rows 12; echo "pid $$"; exec ${line}`, "/dev/null"]);
@@ -387,7 +390,7 @@ describe.skipIf(!hasScript)("on a terminal", () => {
   test.each([
     ["q", "q"],
     ["Ctrl-C", "\u0003"],
-  ])("it draws again and again; %s ends it, and the terminal is as before", async (_, key) => {
+  ])("redraws periodically, exits on %s and restores the terminal", async (_, key) => {
     const running = watch(await clusterStub());
     await running.said("stdout", /a second: [\s\S]*a second: /);
     running.child.stdin?.write(key);
@@ -405,7 +408,7 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     }
   });
 
-  test("it does not look again while nothing happens", async () => {
+  test("does not refresh while nothing changes", async () => {
     let waits = 0;
     const stub = await clusterStub((path) => {
       if (path === "/v1/cluster") {
@@ -420,11 +423,11 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     running.child.stdin?.write("q");
     await running.ended;
 
-    // The second look is for the rates.
+    // The second poll is needed to compute rates.
     expect(stub.asked.filter(({ url }) => url === "/v1/cluster")).toHaveLength(2);
   });
 
-  test("a signal ends it with the code of the signal, and the terminal is as before", async () => {
+  test("exits with 143 on SIGTERM and restores the terminal", async () => {
     const running = watch(await clusterStub());
     await running.said("stdout", /a second: /);
     const pid = Number(/pid (\d+)/.exec(running.stdout())?.[1]);
@@ -436,7 +439,7 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     expect(isAlive(pid)).toBe(false);
   });
 
-  test("a cluster that does not answer is told in a line, the last picture stays, and it goes on", async () => {
+  test("shows an error line and keeps the last frame while the cluster is unreachable, then resumes", async () => {
     let isSilent = false;
     const stub = await clusterStub(() => (isSilent ? "hang-up" : undefined));
     const running = watch(stub);

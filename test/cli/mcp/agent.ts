@@ -1,6 +1,6 @@
 /**
- * A coding agent's program, as the official client of the protocol makes one: it starts `holdfast mcp` and speaks with it. Like an agent, it
- * gives the name that it was told in all later calls.
+ * A simulated coding agent built on the official MCP client. It starts `holdfast mcp` and, like a real agent,
+ * passes the name that the server assigned to it in all later calls.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,8 +11,8 @@ import { program } from "../../support/root.ts";
 
 export interface Answer {
   readonly text: string;
-  /** The part for programs. */
-  readonly facts: Readonly<Record<string, unknown>>;
+  /** The result's `structuredContent`. */
+  readonly fields: Readonly<Record<string, unknown>>;
   readonly isError: boolean;
 }
 
@@ -23,11 +23,11 @@ export interface CallOptions {
 export interface AgentProgram {
   readonly client: Client;
   readonly pid: number;
-  /** What the server said without being asked. */
+  /** Log notifications received from the server. */
   readonly told: readonly string[];
   call(tool: string, given?: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<Answer>;
   take(path: string): Promise<Answer>;
-  /** Ends as programs do: by the end of stdin. */
+  /** Closes the server's stdin, as real agents do. */
   close(): Promise<void>;
 }
 
@@ -48,39 +48,42 @@ export async function startAgent(options: AgentOptions): Promise<AgentProgram> {
     stderr: "ignore",
   });
   const client = new Client({ name, version: "1.0.0" });
-  const told: string[] = [];
+  const notifications: string[] = [];
   client.setNotificationHandler(LoggingMessageNotificationSchema, ({ params }) => {
-    told.push(String(params.data));
+    notifications.push(String(params.data));
   });
   await client.connect(transport as Parameters<Client["connect"]>[0]);
-  /** The name that the server gave this agent. Until there is one, calls that may bring it come one after the other. */
+  /**
+   * The name that the server assigned to this agent. Until it is known, calls are serialized, since any of
+   * them may return it.
+   */
   let given: unknown;
-  let introducing: Promise<unknown> = Promise.resolve();
+  let pendingCall: Promise<unknown> = Promise.resolve();
   const send: AgentProgram["call"] = async (tool, args = {}, more = {}) => {
     const named = given === undefined ? args : { ...args, agent: args["agent"] ?? given };
     const result = await client.callTool({ name: tool, arguments: named }, undefined, more);
     const [{ text }] = result.content as readonly [{ readonly text: string }];
-    const facts = (result.structuredContent ?? {}) as Answer["facts"];
-    given ??= facts["agent"];
-    return { text, facts, isError: result.isError === true };
+    const fields = (result.structuredContent ?? {}) as Answer["fields"];
+    given ??= fields["agent"];
+    return { text, fields, isError: result.isError === true };
   };
   const call: AgentProgram["call"] = (...request) => {
     if (given !== undefined) return send(...request);
-    const answer = introducing.then(() => send(...request));
-    introducing = answer.catch(() => undefined);
-    return answer;
+    const response = pendingCall.then(() => send(...request));
+    pendingCall = response.catch(() => undefined);
+    return response;
   };
   return {
     client,
     pid: transport.pid ?? 0,
-    told,
+    told: notifications,
     call,
     take: (path) => call("take_lock", { path, why: `${name} changes ${path}` }),
     close: () => client.close(),
   };
 }
 
-/** A folder that looks like a clone of `url`. */
+/** Creates a directory that looks like a git clone of `url`. */
 export function makeClone(folder: string, url: string): string {
   mkdirSync(join(folder, ".git"), { recursive: true });
   mkdirSync(join(folder, "src/api"), { recursive: true });

@@ -1,4 +1,4 @@
-/** docs/AGENTS.md says what an agent's program has to know. */
+/** Checks the agent configurations in docs/AGENTS.md against the implementation. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -11,7 +11,7 @@ import { run } from "../process.ts";
 const page = readFileSync(join(root, "docs/AGENTS.md"), "utf8");
 const tools = toolList().map(({ name }) => name);
 
-/** The first JSON block below a heading. */
+/** Returns the first JSON block below the heading. */
 function jsonBelow(heading: string): string {
   return new RegExp(`^#+ ${heading}\\n[^]*?\`\`\`json\\n([^]*?)\`\`\``, "m").exec(page)?.[1] ?? "";
 }
@@ -26,7 +26,9 @@ interface HookEntry {
 
 const patch = "*** Begin Patch\n*** Update File: a\n@@\n+x\n*** End Patch";
 
-/** Event names, editing tools with their arguments, and the prefix of MCP tools, as each agent documents them. */
+/**
+ * Event names, editing tools with their arguments, and the prefix of MCP tools, as each agent documents them.
+ */
 describe.each([
   {
     agent: "Claude Code",
@@ -65,12 +67,14 @@ describe.each([
     },
     prefix: "mcp_holdfast_",
   },
-])("the configuration for $agent", ({ agent, events, edits, prefix }) => {
+])("the documented hook configuration for $agent", ({ agent, events, edits, prefix }) => {
   const { hooks } = JSON.parse(jsonBelow(agent)) as {
     readonly hooks: Readonly<Record<string, readonly HookEntry[]>>;
   };
   const [before = "", ...ends] = events;
-  /** What the hook makes of an event. Undefined if the configuration does not run the hook for it. */
+  /**
+   * Returns the event as the hook parses it, or undefined if the configuration does not run the hook for it.
+   */
   const handled = (event: string, tool = "", input = {}) =>
     hooks[event]?.some(({ matcher = ".*" }) => new RegExp(`^(?:${matcher})$`).test(tool))
       ? eventIn(
@@ -99,12 +103,12 @@ describe.each([
       expect(handled(before, prefix + tool), tool).toMatchObject({ kind: "lock" });
   });
 
-  it("releases the files at the end", () => {
+  it("releases the files when the turn or session ends", () => {
     for (const event of ends) expect(handled(event), event).toMatchObject({ kind: "end" });
   });
 });
 
-it("the JSON starts the server", async () => {
+it("the documented JSON configuration starts the MCP server", async () => {
   const { mcpServers } = JSON.parse(servers) as {
     readonly mcpServers: {
       readonly holdfast: {
@@ -120,7 +124,7 @@ it("the JSON starts the server", async () => {
   expect(await run(args, { environment: env, isHere: false })).toMatchObject({ code: 0, stdout: "" });
 });
 
-it("the commands pass on the address, as the JSON does", () => {
+it("the documented `mcp add` commands pass HOLDFAST_ENDPOINTS to the server", () => {
   const commands = [...page.matchAll(/`(\w+ mcp add [^`]*)`/g)].map(([, command]) => command);
 
   expect(commands).toHaveLength(2);
@@ -128,7 +132,7 @@ it("the commands pass on the address, as the JSON does", () => {
     expect(command).toMatch(/ --env HOLDFAST_ENDPOINTS=http:\S+ -- holdfast mcp$/);
 });
 
-it("the table has all tools, and what agents are told names no others", () => {
+it("the documented tool table lists every MCP tool, and the agent instructions mention no others", () => {
   const [, table = ""] = /## Tools\n([^]*?)\n## /.exec(page) ?? [];
   const [, advice = ""] = /```md\n([^]*?)```/.exec(page) ?? [];
 
@@ -136,11 +140,11 @@ it("the table has all tools, and what agents are told names no others", () => {
   expect([...advice.matchAll(/`(\w+_\w+)`/g)].filter(([, name]) => !tools.includes(name))).toEqual([]);
 });
 
-it("the versions are those that are spoken", () => {
+it("the documented MCP versions match the supported ones", () => {
   expect(page).toContain(`Versions of the protocol: ${agreedVersions.at(-1)} to ${namedVersions[0]}.`);
 });
 
-it("the options are there", async () => {
+it("the documented options exist in `holdfast mcp --help`", async () => {
   const { stdout } = await run(["mcp", "--help"], { isHere: false });
   const named = [...page.matchAll(/--(?:prefix|ttl|max-hold)\b/g)].map(([option]) => option);
 

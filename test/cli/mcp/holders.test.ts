@@ -1,4 +1,4 @@
-/** The locks of others, by answers of a cluster that are made up. */
+/** Tests the lookup of other agents' locks against stubbed cluster responses. */
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
 import { Others, type Read } from "../../../src/cli/mcp/holders.ts";
@@ -6,16 +6,16 @@ import { thingsFrom } from "../../../src/cli/mcp/lock-names.ts";
 import { temporaryDirectory } from "../process.ts";
 import { makeClone } from "./agent.ts";
 
-const place = temporaryDirectory();
-const things = thingsFrom({ folder: makeClone(join(place.path, "shop"), "git@example.com:team/shop.git") });
+const directory = temporaryDirectory();
+const resources = thingsFrom({ folder: makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git") });
 const holdings = { agent: "", awaited: [], isOwnSession: () => false, isOwn: () => false };
 
-afterAll(() => place.remove());
+afterAll(() => directory.remove());
 
 const free = { state: "free", holders: [], queueLength: 0 };
 const heldBy = (label: string) => [{ claimId: "c", sessionRef: "s", label, heldMs: 0, metadata: {} }];
 
-it("are in the way of a file when they are on it or on a folder around it, on whatever page of the list", async () => {
+it("finds other agents' locks on a file or its parent folders, across all pages of the list", async () => {
   const held = ["src", "src/a", "src/a/b.ts", "src/ab", "docs/x y"].map((path) => ({
     lock: `example.com/team/shop/${path}`,
     mode: "exclusive",
@@ -26,7 +26,7 @@ it("are in the way of a file when they are on it or on a folder around it, on wh
     const at = Number(new URLSearchParams(path.replace(/^.*\?/, "")).get("cursor"));
     return { items: held.slice(at, at + 1), ...(at + 1 < held.length ? { cursor: String(at + 1) } : {}) };
   };
-  const others = new Others({ read: read as Read, things, holdings });
+  const others = new Others({ read: read as Read, things: resources, holdings });
 
   const of = async (...paths: readonly string[]) => (await others.ofFiles(paths)).map(({ what }) => what);
   expect(await of("src/a/b.ts", "other")).toEqual(["src", "src/a", "src/a/b.ts"]);
@@ -34,13 +34,13 @@ it("are in the way of a file when they are on it or on a folder around it, on wh
   expect(await of("README.md")).toEqual([]);
 });
 
-it("are not thought to be none when the token may not see them", async () => {
+it("fails instead of reporting no holders if the token may not read the locks", async () => {
   const read = async (path: string): Promise<unknown> => {
     if (path.includes("?")) return { items: [] };
     throw new Error("forbidden");
   };
 
-  await expect(new Others({ read: read as Read, things, holdings }).ofFiles(["a"])).rejects.toThrow(
+  await expect(new Others({ read: read as Read, things: resources, holdings }).ofFiles(["a"])).rejects.toThrow(
     "forbidden",
   );
 });

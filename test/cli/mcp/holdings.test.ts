@@ -1,4 +1,7 @@
-/** Agents that take, wait for, lose and give back files and folders at random, on the virtual time of a test cluster. */
+/**
+ * Agents randomly acquire, wait for, lose and release file and folder locks, on the virtual time of a test
+ * cluster.
+ */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Holdings, type Loss } from "../../../src/cli/mcp/holdings.ts";
@@ -7,7 +10,7 @@ import type { Holdfast } from "../../../src/clients/typescript/holdfast.ts";
 import { createTestCluster, type TestCluster } from "../../../src/testing/cluster.ts";
 import { scaled } from "../../support/scale.ts";
 
-const things = new Things({ root: "/shop", prefix: "shop", folder: "/shop" });
+const resources = new Things({ root: "/shop", prefix: "shop", folder: "/shop" });
 const paths = [".", "a", "a/b", "a/b/c", "a/d"];
 const agentCount = 2;
 
@@ -35,18 +38,18 @@ interface Agent {
   readonly holdings: Holdings;
 }
 
-function create(cluster: TestCluster): Agent {
+function createAgent(cluster: TestCluster): Agent {
   const holdfast = cluster.connect();
   return { holdfast, holdings: new Holdings(holdfast, { agent: "", lost: () => {} }) };
 }
 
 async function run(cluster: TestCluster, { holdfast, holdings }: Agent, one: Step): Promise<void> {
-  const thing = things.atPath(`/shop/${one.path}`);
-  if (one.does === "release") return void (await holdings.release(thing).catch(() => {}));
+  const resource = resources.atPath(`/shop/${one.path}`);
+  if (one.does === "release") return void (await holdings.release(resource).catch(() => {}));
   if (one.does === "expire") return cluster.expire(holdfast).catch(() => {});
   const cancel = new AbortController();
   const waits = one.does !== "take";
-  const request = { thing, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
+  const request = { thing: resource, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
   const taking = holdings.take(request).catch(() => {});
   if (one.does === "cancel") {
     for (let turn = 0; turn < one.afterTurns; turn++) await new Promise(setImmediate);
@@ -71,23 +74,23 @@ function conflicts(agents: readonly Agent[]): readonly string[] {
   );
 }
 
-it("a loss is told once, also when the agent finds it out itself", async () => {
+it("a lost lock is reported once, even if the agent's own check detects the loss", async () => {
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
-  const told: string[] = [];
-  const lost = (losses: readonly Loss[]) => told.push(...losses.map(({ thing }) => thing.shown));
+  const reported: string[] = [];
+  const lost = (losses: readonly Loss[]) => reported.push(...losses.map(({ thing }) => thing.shown));
   const holdings = new Holdings(holdfast, { agent: "", lost });
   for (const path of ["a", "b"]) {
-    const request = { thing: things.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
+    const request = { thing: resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
     await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
   }
 
-  // As after a suspend: the time is over, and no timer has run yet.
+  // As after a suspend: the lease has expired, but no timer has fired yet.
   cluster.pause(holdfast);
   await cluster.advance(60_000);
   holdings.look();
 
-  expect(told).toEqual(["a", "b"]);
+  expect(reported).toEqual(["a", "b"]);
   expect(holdings.takeLosses()).toHaveLength(2);
 });
 
@@ -95,30 +98,30 @@ it.each([
   ["max-hold", "you had it for longer than is allowed here"],
   ["partition", "the cluster could not be reached for too long"],
   ["expire", "the cluster did not hear from your program for too long"],
-] as const)("the reason of a loss by %s is told: %s", async (cause, text) => {
+] as const)("a lock lost through %s is reported with the reason \"%s\"", async (cause, text) => {
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
-  const told: string[] = [];
-  const lost = (losses: readonly Loss[]) => told.push(...losses.map(({ reason }) => reason));
+  const reported: string[] = [];
+  const lost = (losses: readonly Loss[]) => reported.push(...losses.map(({ reason }) => reason));
   const limit = cause === "max-hold" ? { maxHoldMs: 20_000 } : {};
   const holdings = new Holdings(holdfast, { agent: "", lost, ...limit });
-  const request = { thing: things.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
+  const request = { thing: resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
   await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
 
   if (cause === "partition") cluster.partition(holdfast);
   if (cause === "expire") await cluster.until(cluster.expire(holdfast));
   await cluster.advance(30_000);
 
-  expect(told).toEqual([text]);
+  expect(reported).toEqual([text]);
 });
 
-it("no two agents have what overlaps, and nothing stays locked when all is given back", async () => {
+it("no two agents hold overlapping paths, and nothing stays locked after all are released", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.array(step, { minLength: 1, maxLength: 4 }), { maxLength: 20 }),
       async (rounds) => {
         const cluster = await createTestCluster({ members: 1 });
-        const agents = Array.from({ length: agentCount }, () => create(cluster));
+        const agents = Array.from({ length: agentCount }, () => createAgent(cluster));
         for (const round of rounds) {
           await cluster.until(Promise.all(round.map((one) => run(cluster, agents[one.agent] as Agent, one))));
           expect(conflicts(agents)).toEqual([]);
@@ -127,10 +130,10 @@ it("no two agents have what overlaps, and nothing stays locked when all is given
           const all = [...holdings.held.map(({ thing }) => thing), ...holdings.awaited];
           await cluster.until(Promise.all(all.map((thing) => holdings.release(thing).catch(() => {}))));
         }
-        // Longer than the lease and the lock-delay of what was lost.
+        // Longer than the lease plus the lock-delay of any lost lock.
         await cluster.advance(60_000);
-        const request = { thing: things.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
-        const { holdings } = create(cluster);
+        const request = { thing: resources.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
+        const { holdings } = createAgent(cluster);
         const outcome = await cluster.until(
           holdings.take({ ...request, signal: new AbortController().signal }),
         );

@@ -1,4 +1,4 @@
-/** The events of the programs of agents, as each of them documents its own. */
+/** Parsing of hook events, in the format that each coding agent documents. */
 import { describe, expect, it } from "vitest";
 import { eventIn } from "../../../src/cli/mcp/hook-event.ts";
 import { agentNameMax } from "../../../src/cli/mcp/messages.ts";
@@ -6,8 +6,8 @@ import { agentNameMax } from "../../../src/cli/mcp/messages.ts";
 const session = "8f3c";
 const edit = (...paths: readonly string[]) => ({ kind: "edit", name: session, folder: "/shop", paths });
 
-/** Claude Code, and with other names of tools Codex and Gemini CLI. */
-function called(name: string, input: object, event = "PreToolUse"): string {
+/** Builds an event in the format of Claude Code. Codex and Gemini CLI differ only in their tool names. */
+function toolEvent(name: string, input: object, event = "PreToolUse"): string {
   return JSON.stringify({
     session_id: session,
     transcript_path: "/t.jsonl",
@@ -18,7 +18,7 @@ function called(name: string, input: object, event = "PreToolUse"): string {
   });
 }
 
-describe("an edit", () => {
+describe("an edit hook event", () => {
   const patch = `*** Begin Patch
 *** Update File: src/a b.ts
 *** Move to: src/c.ts
@@ -31,19 +31,19 @@ describe("an edit", () => {
 *** End Patch`;
 
   it.each([
-    ["Claude Code", called("Edit", { file_path: "/shop/a", old_string: "x", new_string: "y" }), ["/shop/a"]],
+    ["Claude Code", toolEvent("Edit", { file_path: "/shop/a", old_string: "x", new_string: "y" }), ["/shop/a"]],
     [
       "Claude Code",
-      called("NotebookEdit", { notebook_path: "/shop/a.ipynb", new_source: "" }),
+      toolEvent("NotebookEdit", { notebook_path: "/shop/a.ipynb", new_source: "" }),
       ["/shop/a.ipynb"],
     ],
-    ["Codex", called("apply_patch", { command: patch }), ["src/a b.ts", "src/c.ts", "d.ts", "e.ts"]],
+    ["Codex", toolEvent("apply_patch", { command: patch }), ["src/a b.ts", "src/c.ts", "d.ts", "e.ts"]],
     [
-      "Codex, with line ends of Windows",
-      called("apply_patch", { command: patch.replaceAll("\n", "\r\n") }),
+      "Codex with CRLF line endings",
+      toolEvent("apply_patch", { command: patch.replaceAll("\n", "\r\n") }),
       ["src/a b.ts", "src/c.ts", "d.ts", "e.ts"],
     ],
-    ["Gemini CLI", called("write_file", { file_path: "a", content: "" }, "BeforeTool"), ["a"]],
+    ["Gemini CLI", toolEvent("write_file", { file_path: "a", content: "" }, "BeforeTool"), ["a"]],
     [
       "Cursor",
       JSON.stringify({
@@ -71,22 +71,22 @@ describe("an edit", () => {
       }),
       ["a", "b"],
     ],
-    ["VS Code", called("editFiles", { files: ["a", "b"] }), ["a", "b"]],
-  ])("of %s: %s", (_, text, paths) => {
+    ["VS Code", toolEvent("editFiles", { files: ["a", "b"] }), ["a", "b"]],
+  ])("from %s yields the edited paths: %s", (_, text, paths) => {
     expect(eventIn(text)).toEqual(edit(...paths));
   });
 
-  it("may have line ends of Windows and a byte order mark", () => {
-    const text = JSON.stringify(JSON.parse(called("Write", { file_path: "a" })), undefined, 2);
+  it("may have CRLF line endings and a byte order mark", () => {
+    const text = JSON.stringify(JSON.parse(toolEvent("Write", { file_path: "a" })), undefined, 2);
 
     expect(eventIn(`\uFEFF${text.replaceAll("\n", "\r\n")}\r\n`)).toEqual(edit("a"));
   });
 });
 
 it.each(["mcp__holdfast__take_lock", "mcp_holdfast_wait_for_lock", "MCP:release_lock"])(
-  "a call that needs the name of the agent: %s",
+  "a call to %s is parsed as a lock event with the agent name",
   (name) => {
-    expect(eventIn(called(name, { path: "src", agent: "x" }))).toEqual({
+    expect(eventIn(toolEvent(name, { path: "src", agent: "x" }))).toEqual({
       kind: "lock",
       name: session,
       agent: "x",
@@ -94,7 +94,7 @@ it.each(["mcp__holdfast__take_lock", "mcp_holdfast_wait_for_lock", "MCP:release_
   },
 );
 
-describe("with subagents", () => {
+describe("hook events with subagents", () => {
   const event = (name: string, more: object) =>
     eventIn(JSON.stringify({ session_id: session, hook_event_name: name, ...more }));
   const running = (type: string) => ({ background_tasks: [{ id: "t", type, status: "running" }] });
@@ -106,11 +106,11 @@ describe("with subagents", () => {
     ["Stop", running("shell"), "end"],
     ["Stop", { background_tasks: [] }, "end"],
     ["SessionEnd", running("subagent"), "end"],
-  ])("%s with %j is of the kind %s", (name, more, kind) => {
+  ])("%s with %j is parsed as kind %s", (name, more, kind) => {
     expect(event(name, more)?.kind).toBe(kind);
   });
 
-  it("each has a distinct name that the tools accept in full, even with long ids", () => {
+  it("give each subagent a distinct name within the tools' length limit, even with long IDs", () => {
     const names = ["1", "2"].map((last) => {
       const found = event("PreToolUse", {
         session_id: "s".repeat(100),
@@ -125,21 +125,21 @@ describe("with subagents", () => {
   });
 });
 
-describe("no edit", () => {
+describe("non-edit hook input", () => {
   it.each([
-    called("Read", { file_path: "a" }),
-    called("read_file", { filePath: "a" }),
-    called("TodoWrite", { todos: [{ content: "x" }] }),
-    called("Edit", {}),
-    called("Edit", { file_path: "" }),
-    called("Bash", { command: "rm a" }),
-    called("Edit", { file_path: "a" }, "PostToolUse"),
-    called("Edit", { file_path: "a" }, "SubagentStop"),
-  ])("is %s", (text) => {
+    toolEvent("Read", { file_path: "a" }),
+    toolEvent("read_file", { filePath: "a" }),
+    toolEvent("TodoWrite", { todos: [{ content: "x" }] }),
+    toolEvent("Edit", {}),
+    toolEvent("Edit", { file_path: "" }),
+    toolEvent("Bash", { command: "rm a" }),
+    toolEvent("Edit", { file_path: "a" }, "PostToolUse"),
+    toolEvent("Edit", { file_path: "a" }, "SubagentStop"),
+  ])("is parsed as kind other: %s", (text) => {
     expect(eventIn(text)).toEqual({ kind: "other" });
   });
 
-  it.each(["Stop", "SessionEnd", "stop", "sessionEnd", "AfterAgent"])("is the end: %s", (name) => {
+  it.each(["Stop", "SessionEnd", "stop", "sessionEnd", "AfterAgent"])("is parsed as kind end: %s", (name) => {
     expect(eventIn(JSON.stringify({ session_id: session, hook_event_name: name }))).toEqual({
       kind: "end",
       name: session,
@@ -147,7 +147,7 @@ describe("no edit", () => {
   });
 
   it.each(["", "{", "null", "[]", "{}", '{"hook_event_name":"PreToolUse"}', '{"session_id":"a"}'])(
-    "is %s",
+    "is rejected as malformed: %s",
     (text) => {
       expect(eventIn(text)).toBeUndefined();
     },

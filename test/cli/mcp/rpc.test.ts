@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { type Method, Rpc, RpcError } from "../../../src/cli/mcp/rpc.ts";
 
-function create() {
+function createRpc() {
   const lines: unknown[] = [];
   const aborted: string[] = [];
   const rpc = new Rpc({
@@ -32,16 +32,16 @@ function create() {
     ]),
     write: (line) => lines.push(JSON.parse(line)),
   });
-  const ask = async (text: string): Promise<unknown> => {
+  const send = async (text: string): Promise<unknown> => {
     rpc.receive(text);
     await rpc.settled();
     return lines.pop();
   };
-  return { rpc, lines, aborted, ask };
+  return { rpc, lines, aborted, ask: send };
 }
 
-it("a message is answered when its line has ended, in whatever pieces it comes", async () => {
-  const { rpc, lines } = create();
+it("a JSON-RPC message is handled once its line is complete, however it is chunked", async () => {
+  const { rpc, lines } = createRpc();
   const text =
     '{"jsonrpc":"2.0","id":1,"method":"echo","params":{"a":"\\n"}}\r\n\n{"jsonrpc":"2.0","id":"b","method":"echo"}';
 
@@ -65,15 +65,15 @@ it.each([
   ['{"jsonrpc":"2.0","id":1,"method":"toString"}', 1, -32601],
   ['{"jsonrpc":"2.0","id":1,"method":"fail"}', 1, -32603],
   ['{"jsonrpc":"2.0","id":1,"method":"refuse"}', 1, -32602],
-])("%s is answered with an error, and the next message as usual", async (line, id, code) => {
-  const { ask } = create();
+])("%s gets an error response, and the next message is handled normally", async (line, id, code) => {
+  const { ask: send } = createRpc();
 
-  expect(await ask(`${line}\n`)).toEqual({
+  expect(await send(`${line}\n`)).toEqual({
     jsonrpc: "2.0",
     id,
     error: { code, message: expect.stringMatching(/\w/) },
   });
-  expect(await ask('{"jsonrpc":"2.0","id":2,"method":"echo"}\n')).toMatchObject({ id: 2, result: {} });
+  expect(await send('{"jsonrpc":"2.0","id":2,"method":"echo"}\n')).toMatchObject({ id: 2, result: {} });
 });
 
 it.each([
@@ -81,29 +81,29 @@ it.each([
   '{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":7}}',
   '{"jsonrpc":"2.0","id":1,"result":{}}',
   '[{"jsonrpc":"2.0","method":"echo"}]',
-])("%s gets no answer", async (line) => {
-  const { ask } = create();
+])("%s gets no response", async (line) => {
+  const { ask: send } = createRpc();
 
-  expect(await ask(`${line}\n`)).toBeUndefined();
+  expect(await send(`${line}\n`)).toBeUndefined();
 });
 
-it("a batch is answered as one", async () => {
-  const { ask } = create();
+it("a batch request gets a single batch response", async () => {
+  const { ask: send } = createRpc();
 
   expect(
-    await ask('[{"jsonrpc":"2.0","id":1,"method":"echo"},{"jsonrpc":"2.0","method":"echo"},2]\n'),
+    await send('[{"jsonrpc":"2.0","id":1,"method":"echo"},{"jsonrpc":"2.0","method":"echo"},2]\n'),
   ).toEqual([
     { jsonrpc: "2.0", id: 1, result: {} },
     { jsonrpc: "2.0", id: null, error: { code: -32600, message: expect.any(String) } },
   ]);
 });
 
-it("a cancelled request is aborted and gets no answer", async () => {
-  const { ask, aborted } = create();
+it("a canceled request is aborted and gets no response", async () => {
+  const { ask: send, aborted } = createRpc();
 
   const hang = '{"jsonrpc":"2.0","id":5,"method":"hang"}\n';
   const cancel = '{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":5}}\n';
 
-  expect(await ask(hang + cancel)).toBeUndefined();
+  expect(await send(hang + cancel)).toBeUndefined();
   expect(aborted).toEqual(["hang"]);
 });

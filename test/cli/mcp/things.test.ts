@@ -1,4 +1,7 @@
-/** Names of files and folders: the same for all agents of a repository, wherever their clones are. */
+/**
+ * Lock names for files and folders must be the same for all agents of a repository, wherever their clones
+ * are.
+ */
 import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -9,13 +12,13 @@ import { addressOf, remoteName, topOf } from "../../../src/cli/mcp/repository.ts
 import { temporaryDirectory } from "../process.ts";
 import { makeClone } from "./agent.ts";
 
-const place = temporaryDirectory();
-const root = makeClone(join(place.path, "shop"), "git@example.com:team/shop.git");
-const local = `${hostname().toLowerCase()}${place.path}`;
+const directory = temporaryDirectory();
+const root = makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git");
+const local = `${hostname().toLowerCase()}${directory.path}`;
 
-afterAll(() => place.remove());
+afterAll(() => directory.remove());
 
-describe("the name of a repository", () => {
+describe("a repository's name", () => {
   it.each([
     "git@example.com:team/shop.git",
     "example.com:team/shop",
@@ -23,22 +26,22 @@ describe("the name of a repository", () => {
     "https://user:secret@Example.com:8443/Team/shop.git/",
     "ssh://git@example.com:2222/team/shop.git",
     "git://example.com/team/shop",
-  ])("is that of its remote, however that is written: %s", (url) => {
+  ])("is derived from its remote URL in any notation: %s", (url) => {
     expect(remoteName(url)).toBe("example.com/team/shop");
   });
 
-  it.each(["/srv/git/shop", "../shop", "file:///srv/git/shop", "C:\\git\\shop"])("%s is a folder", (url) => {
+  it.each(["/srv/git/shop", "../shop", "file:///srv/git/shop", "C:\\git\\shop"])("is not derived from the local path %s", (url) => {
     expect(remoteName(url)).toBeUndefined();
   });
 
-  it("is that of the cloned folder for a clone of a folder", () => {
-    const clone = makeClone(join(place.path, "clone"), "../shop");
+  it("is inherited from the source repository for a local clone", () => {
+    const clone = makeClone(join(directory.path, "clone"), "../shop");
 
     expect(addressOf(clone)).toBe("example.com/team/shop");
   });
 
   it("is the same in a worktree", () => {
-    const tree = join(place.path, "tree");
+    const tree = join(directory.path, "tree");
     const own = join(root, ".git/worktrees/tree");
     mkdirSync(tree);
     mkdirSync(own, { recursive: true });
@@ -49,8 +52,8 @@ describe("the name of a repository", () => {
     expect(addressOf(tree)).toBe("example.com/team/shop");
   });
 
-  it("has the host that SSH uses, not the name that one user gave it", () => {
-    const home = join(place.path, "home");
+  it("uses the real SSH host name, not a user's alias", () => {
+    const home = join(directory.path, "home");
     mkdirSync(join(home, ".ssh/more"), { recursive: true });
     writeFileSync(
       join(home, ".ssh/config"),
@@ -71,45 +74,45 @@ Host acme git.acme.com
     for (const host of ["github.com-work", "GitHub.com-home", "work.example.com"])
       expect(hostBehind(host, home)).toBe("github.com");
     expect(hostBehind("acme", home)).toBe("git.internal");
-    // Others reach these without a configuration.
+    // Other users reach these hosts without any SSH configuration.
     expect(hostBehind("git.acme.com", home)).toBe("git.acme.com");
     expect(hostBehind("ssh.github.com", home)).toBe("github.com");
-    expect(hostBehind("github.com-work", place.path)).toBe("github.com-work");
+    expect(hostBehind("github.com-work", directory.path)).toBe("github.com-work");
   });
 
-  it("is the long one where git is configured with a short one", () => {
-    const short = makeClone(join(place.path, "short"), "ex:team/shop.git");
+  it("expands git's insteadOf abbreviations", () => {
+    const short = makeClone(join(directory.path, "short"), "ex:team/shop.git");
     appendFileSync(join(short, ".git/config"), '[url "git@example.com:"]\n\tinsteadOf = ex:\n');
 
     expect(addressOf(short)).toBe("example.com/team/shop");
   });
 
-  it("is the machine and the folder where there is no remote", () => {
-    const alone = join(place.path, "alone");
+  it("is the host name and directory if there is no remote", () => {
+    const alone = join(directory.path, "alone");
     mkdirSync(join(alone, ".git"), { recursive: true });
     writeFileSync(join(alone, ".git/config"), "[core]\n\tbare = false\n");
-    const plain = join(place.path, "plain");
+    const plain = join(directory.path, "plain");
     mkdirSync(plain);
 
     expect(addressOf(alone)).toBe(`${local}/alone`);
-    expect(addressOf(makeClone(join(place.path, "of-alone"), alone))).toBe(`${local}/alone`);
+    expect(addressOf(makeClone(join(directory.path, "of-alone"), alone))).toBe(`${local}/alone`);
     expect(addressOf(plain)).toBe(`${local}/plain`);
   });
 
-  it("ends where two clones name each other", () => {
-    const one = makeClone(join(place.path, "a"), "../b");
-    makeClone(join(place.path, "b"), "../a");
+  it("is resolved without looping if two clones are each other's remote", () => {
+    const one = makeClone(join(directory.path, "a"), "../b");
+    makeClone(join(directory.path, "b"), "../a");
 
     expect(addressOf(one)).toMatch(/\/[ab]$/);
   });
 });
 
-describe("a file has one lock", () => {
+describe("a file's lock name", () => {
   const from = (folder: string, given?: string) =>
     thingsFrom({ folder, ...(given === undefined ? {} : { root: given }) });
 
-  it("wherever in the repository the agent was started", () => {
-    const link = join(place.path, "link-to-root");
+  it("is the same wherever in the repository the agent was started", () => {
+    const link = join(directory.path, "link-to-root");
     symlinkSync(root, link);
     const api = join(root, "src/api");
     const started = [
@@ -123,15 +126,15 @@ describe("a file has one lock", () => {
     const paths = ["src/api/new.ts", "new.ts", "new.ts", "new.ts", "src/api/new.ts", "new.ts"];
 
     const name = "example.com/team/shop";
-    for (const [i, things] of started.entries())
-      expect(things.atPath(paths[i] ?? "")).toMatchObject({
+    for (const [i, resources] of started.entries())
+      expect(resources.atPath(paths[i] ?? "")).toMatchObject({
         lock: `${name}/src/api/new.ts`,
         above: [name, `${name}/src`, `${name}/src/api`],
       });
   });
 
-  it("without git too, and then lies in all folders of the machine above it", () => {
-    const outer = join(place.path, "no-git");
+  it("is stable without git too, and is nested under all parent directories on the host", () => {
+    const outer = join(directory.path, "no-git");
     const inner = join(outer, "src");
     mkdirSync(inner, { recursive: true });
 
@@ -142,15 +145,15 @@ describe("a file has one lock", () => {
     expect(file.above).toContain(hostname().toLowerCase());
   });
 
-  it("in all worktrees and clones, also for a program that was started in another one", () => {
-    const main = makeClone(join(place.path, "main"), "git@example.com:team/main.git");
+  it("is the same in all worktrees and clones, whichever one the server was started in", () => {
+    const main = makeClone(join(directory.path, "main"), "git@example.com:team/main.git");
     const tree = join(main, ".worktrees/one");
     const own = join(main, ".git/worktrees/one");
     mkdirSync(join(tree, "src"), { recursive: true });
     mkdirSync(own, { recursive: true });
     writeFileSync(join(tree, ".git"), `gitdir: ${own}\n`);
     writeFileSync(join(own, "commondir"), "../..\n");
-    const clone = makeClone(join(place.path, "main-2"), "https://example.com/team/main");
+    const clone = makeClone(join(directory.path, "main-2"), "https://example.com/team/main");
 
     const file = from(main).atPath("src/new.ts");
 
@@ -160,22 +163,22 @@ describe("a file has one lock", () => {
     expect(from(main).atPath(".worktrees/one").lock).toBe("example.com/team/main");
   });
 
-  it("and none in a program that has the locks of another folder", () => {
+  it("cannot be resolved by a server that was started for a different repository", () => {
     const nested = makeClone(join(root, "vendor/lib"), "git@example.com:team/lib.git");
 
-    expect(() => from(place.path).atPath(join(root, "src/new.ts"))).toThrow(`is in the repository ${root}`);
+    expect(() => from(directory.path).atPath(join(root, "src/new.ts"))).toThrow(`is in the repository ${root}`);
     expect(() => from(nested).atPath("../../src/new.ts")).toThrow(`is in the repository ${root}`);
     expect(() => from(root).atPath("vendor/lib/new.ts")).toThrow(`is in the repository ${nested}`);
   });
 });
 
-describe("a path", () => {
-  const things = new Things({ root, prefix: "shop", folder: root });
+describe("the `path` argument", () => {
+  const resources = new Things({ root, prefix: "shop", folder: root });
 
   it.each(["src/api", "./src/api/", "src//x/../api", join(root, "src/api")])(
-    "%s is the same folder, and lies in those above it",
+    "%s is normalized and nested under its parent folders",
     (path) => {
-      expect(things.atPath(path)).toEqual({
+      expect(resources.atPath(path)).toEqual({
         shown: "src/api",
         lock: "shop/src/api",
         above: ["shop", "shop/src"],
@@ -183,7 +186,7 @@ describe("a path", () => {
     },
   );
 
-  it("counts from where the agent was started, if that is in the repository", () => {
+  it("is relative to the agent's working directory if that is inside the repository", () => {
     const below = new Things({ root, prefix: "shop", folder: join(root, "src") });
     const elsewhere = new Things({ root, prefix: "shop", folder: "/" });
 
@@ -192,11 +195,11 @@ describe("a path", () => {
     expect(elsewhere.atPath("README.md").lock).toBe("shop/README.md");
   });
 
-  it("may lead through a link to the repository", () => {
-    const link = join(place.path, "link");
+  it("may reach the repository through a symlink", () => {
+    const link = join(directory.path, "link");
     symlinkSync(root, link);
 
-    expect(things.atPath(join(link, "src/new.ts")).lock).toBe("shop/src/new.ts");
+    expect(resources.atPath(join(link, "src/new.ts")).lock).toBe("shop/src/new.ts");
   });
 
   it.each([
@@ -205,8 +208,8 @@ describe("a path", () => {
     '"src/api/routes.ts"',
     `file://${root}/src/api/routes.ts`,
     `file://${root}/src/api/routes.ts#L10`,
-  ])("%j is understood", (path) => {
-    expect(things.atPath(path)).toEqual({
+  ])("is extracted from %j", (path) => {
+    expect(resources.atPath(path)).toEqual({
       shown: "src/api/routes.ts",
       lock: "shop/src/api/routes.ts",
       above: ["shop", "shop/src", "shop/src/api"],
@@ -224,30 +227,30 @@ describe("a path", () => {
     ["C:/shop/src/a.ts", /from the top of the repository/],
     ["https://example.com/a.ts", /from the top of the repository/],
     ["file://host/a.ts", /no file of this machine/],
-  ])("%j is refused, with the right spelling", (path, text) => {
-    expect(() => things.atPath(path)).toThrow(text);
+  ])("%j is rejected with a hint on how to write it", (path, text) => {
+    expect(() => resources.atPath(path)).toThrow(text);
   });
 
   it.each(["docs/My notes.md", "app/[id]/page 2.tsx", "./@types/new.d.ts", "a:b.txt"])(
-    "%j may be a new file, and its lock comes with a word about that",
+    "%j is accepted as a new file, with a warning that it does not exist",
     (path) => {
-      expect(things.atPath(path)).toMatchObject({
+      expect(resources.atPath(path)).toMatchObject({
         lock: join("shop", path),
         doubt: expect.stringContaining("no such file"),
       });
     },
   );
 
-  it("means what is there, however odd its name is", () => {
+  it("is taken literally if it exists, however unusual its name", () => {
     for (const name of ["@scope", "notes:1", "a.b c.d"]) {
       mkdirSync(join(root, name));
-      expect(things.atPath(name).lock).toBe(`shop/${name}`);
+      expect(resources.atPath(name).lock).toBe(`shop/${name}`);
     }
-    expect(things.atPath("@scope/new.ts").lock).toBe("shop/@scope/new.ts");
+    expect(resources.atPath("@scope/new.ts").lock).toBe("shop/@scope/new.ts");
   });
 
-  it("has the case of the file where git ignores case", () => {
-    const either = makeClone(join(place.path, "either"), "git@example.com:team/shop.git");
+  it("takes the case of the existing file if git's core.ignorecase is set", () => {
+    const either = makeClone(join(directory.path, "either"), "git@example.com:team/shop.git");
     const given = "SRC/Api/ROUTES.ts";
     expect(thingsFrom({ folder: either }).atPath(given).shown).toBe(given);
 
@@ -257,7 +260,7 @@ describe("a path", () => {
   });
 
   it("may be the whole repository", () => {
-    expect(things.atPath(".")).toEqual({ shown: "the whole repository", lock: "shop", above: [] });
+    expect(resources.atPath(".")).toEqual({ shown: "the whole repository", lock: "shop", above: [] });
   });
 
   it.each([
@@ -267,38 +270,38 @@ describe("a path", () => {
     ["/etc/hosts", /is outside of/],
     ["a\nb", /control characters/],
     ["x".repeat(600), /512 bytes/],
-  ])("%j is refused", (path, text) => {
-    expect(() => things.atPath(path)).toThrow(text);
+  ])("%j is rejected with an explanation", (path, text) => {
+    expect(() => resources.atPath(path)).toThrow(text);
   });
 });
 
-describe("a name", () => {
-  const things = new Things({ root, prefix: "shop", folder: root });
+describe("the `name` argument", () => {
+  const resources = new Things({ root, prefix: "shop", folder: root });
 
-  it("is the lock's own", () => {
-    expect(things.named("db/migrations")).toEqual({
+  it("is used as the lock name unchanged", () => {
+    expect(resources.named("db/migrations")).toEqual({
       shown: "db/migrations",
       lock: "db/migrations",
       above: [],
     });
   });
 
-  it("is the same in quotes", () => {
-    expect(things.named(" `deploy` ").lock).toBe("deploy");
+  it("has surrounding quotes and whitespace removed", () => {
+    expect(resources.named(" `deploy` ").lock).toBe("deploy");
   });
 
-  it("of a folder is taken, with a word about it", () => {
-    expect(things.named("src/api").doubt).toMatch(/does not cover it/);
+  it("is accepted with a warning if it matches a folder", () => {
+    expect(resources.named("src/api").doubt).toMatch(/does not cover it/);
   });
 
   it("may look like a version", () => {
-    expect(things.named("v1.2").lock).toBe("v1.2");
+    expect(resources.named("v1.2").lock).toBe("v1.2");
   });
 
   it.each(["src/api/routes.ts", "src/api/new.ts", "./src", "/src", "src/"])(
-    "%s is meant as a path",
+    "%s is rejected because it looks like a path",
     (name) => {
-      expect(() => things.named(name)).toThrow(/`path`/);
+      expect(() => resources.named(name)).toThrow(/`path`/);
     },
   );
 });
