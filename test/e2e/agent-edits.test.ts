@@ -1,6 +1,6 @@
 /**
- * Coding agents with `holdfast mcp --hook`, and commits in real git: two clones of one repository, each with an agent. The events are those
- * that the programs of agents document.
+ * Tests `holdfast mcp --hook` with real git commits: two clones of one repository, each with its own coding
+ * agent. The hook events follow each agent's documented format.
  */
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -12,19 +12,19 @@ import { commandLine, type Ran, start, startFile, temporaryDirectory } from "../
 import { createStub, type StubAnswer } from "../cli/stub.ts";
 import { Cluster, eventually, holdfast, pause } from "./cluster.ts";
 
-const place = temporaryDirectory();
-const shop = join(place.path, "shop");
-const clone = join(place.path, "clone");
-/** These tests may run in the shell of an agent. */
+const directory = temporaryDirectory();
+const shop = join(directory.path, "shop");
+const clone = join(directory.path, "clone");
+/** Clear these variables, because the tests themselves may run in an agent's shell. */
 const noAgent = { CLAUDE_CODE_SESSION_ID: "", CODEX_SESSION_ID: "", CODEX_THREAD_ID: "" };
 let cluster: Cluster;
 
 beforeAll(async () => {
   cluster = await Cluster.start({ size: 1, isHere: true });
-  const origin = join(place.path, "origin.git");
-  git(place.path, "init", "--quiet", "--bare", origin);
+  const origin = join(directory.path, "origin.git");
+  git(directory.path, "init", "--quiet", "--bare", origin);
   for (const folder of [shop, clone]) {
-    git(place.path, "clone", "--quiet", origin, folder);
+    git(directory.path, "clone", "--quiet", origin, folder);
     const hook = join(folder, ".git/hooks/pre-commit");
     writeFileSync(hook, `#!/bin/sh\nexec ${commandLine(["mcp", "--hook", "pre-commit"])}\n`);
     chmodSync(hook, 0o755);
@@ -38,47 +38,47 @@ afterEach(async () => {
 
 afterAll(async () => {
   await cluster.destroy();
-  place.remove();
+  directory.remove();
 });
 
 const author = ["-c", "user.name=x", "-c", "user.email=x@example.com", "-c", "init.defaultBranch=main"];
 
-function git(folder: string, ...words: readonly string[]): string {
-  return execFileSync("git", [...author, ...words], { cwd: folder, encoding: "utf8", stdio: "pipe" });
+function git(folder: string, ...args: readonly string[]): string {
+  return execFileSync("git", [...author, ...args], { cwd: folder, encoding: "utf8", stdio: "pipe" });
 }
 
-interface TellOptions {
+interface HookOptions {
   readonly words?: readonly string[];
   readonly endpoints?: readonly string[];
 }
 
-/** Runs the hook as an agent's program does. */
-async function tell(
+/** Runs the hook with the event on stdin, as an agent does. */
+async function runHook(
   folder: string,
   event: object | string,
-  { words = [], endpoints = cluster.urls }: TellOptions = {},
+  { words: args = [], endpoints = cluster.urls }: HookOptions = {},
 ): Promise<Ran> {
   const environment = { ...noAgent, HOLDFAST_ENDPOINTS: endpoints.join() };
-  const running = start(["mcp", "--hook", ...words], { cwd: folder, environment });
+  const running = start(["mcp", "--hook", ...args], { cwd: folder, environment });
   running.child.stdin?.end(typeof event === "string" ? event : JSON.stringify(event));
   return running.ended;
 }
 
-/** An edit by Claude Code. */
+/** Returns a Claude Code edit event. */
 function editOf(session: string, folder: string, path: string): object {
   const call = { tool_name: "Edit", tool_input: { file_path: path, old_string: "a", new_string: "b" } };
   return { session_id: session, cwd: folder, hook_event_name: "PreToolUse", ...call };
 }
 
-function edit(session: string, folder: string, path: string, options?: TellOptions): Promise<Ran> {
-  return tell(folder, editOf(session, folder, path), options);
+function edit(session: string, folder: string, path: string, options?: HookOptions): Promise<Ran> {
+  return runHook(folder, editOf(session, folder, path), options);
 }
 
 function finish(session: string): Promise<Ran> {
-  return tell(shop, { session_id: session, cwd: shop, hook_event_name: "Stop", stop_hook_active: false });
+  return runHook(shop, { session_id: session, cwd: shop, hook_event_name: "Stop", stop_hook_active: false });
 }
 
-/** The name of the lock that ends so. */
+/** Returns the name of the lock that ends with `path`. */
 async function lockOf(path: string): Promise<string> {
   const { stdout } = await holdfast(["ls", "-o", "ndjson"], cluster.urls);
   const locks = stdout
@@ -88,31 +88,31 @@ async function lockOf(path: string): Promise<string> {
   return locks.find((lock) => lock.endsWith(path)) ?? "";
 }
 
-/** `session`: of the agent in whose shell git runs. */
+/** Commits all changes. `session` identifies the agent in whose shell git runs. */
 function commit(folder: string, { session = "", endpoints = cluster.urls } = {}): Promise<Ran> {
   const environment = { ...noAgent, CLAUDE_CODE_SESSION_ID: session, HOLDFAST_ENDPOINTS: endpoints.join() };
-  const words = [...author, "commit", "--quiet", "--all", "--message", "change"];
-  return startFile("git", words, { cwd: folder, environment }).ended;
+  const args = [...author, "commit", "--quiet", "--all", "--message", "change"];
+  return startFile("git", args, { cwd: folder, environment }).ended;
 }
 
-const goesOn = { code: 0, stdout: "", stderr: "" };
+const allowed = { code: 0, stdout: "", stderr: "" };
 
 describe("two agents with clones of one repository", () => {
-  it("do not edit one file: the second is told who has it, and goes on when the first has finished", async () => {
-    expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(goesOn);
-    expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(goesOn);
-    const refused = await edit("ben", clone, join(clone, "src/a.ts"));
-    expect(refused).toMatchObject({ code: 2, stdout: "" });
-    expect(refused.stderr).toMatch(/^src\/a\.ts is NOT yours, so this edit was refused\.$/m);
-    expect(refused.stderr).toMatch(/^- "agent ann of .+ in \/.+" has "src\/a\.ts", for \d+s: "edits it"$/m);
-    expect(await edit("ben", clone, join(clone, "src/b.ts"))).toMatchObject(goesOn);
+  it("cannot edit the same file: the second is told the holder and can proceed once the first finishes", async () => {
+    expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
+    expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
+    const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
+    expect(rejected).toMatchObject({ code: 2, stdout: "" });
+    expect(rejected.stderr).toMatch(/^src\/a\.ts is NOT yours, so this edit was refused\.$/m);
+    expect(rejected.stderr).toMatch(/^- "agent ann of .+ in \/.+" has "src\/a\.ts", for \d+s: "edits it"$/m);
+    expect(await edit("ben", clone, join(clone, "src/b.ts"))).toMatchObject(allowed);
 
-    expect(await finish("ann")).toMatchObject(goesOn);
+    expect(await finish("ann")).toMatchObject(allowed);
 
-    expect(await edit("ben", clone, join(clone, "src/a.ts"))).toMatchObject(goesOn);
+    expect(await edit("ben", clone, join(clone, "src/a.ts"))).toMatchObject(allowed);
   });
 
-  it("do not begin at the same time, and one does when both try", async () => {
+  it("race to edit one file, and exactly one wins", async () => {
     const both = await Promise.all([
       edit("ann", shop, join(shop, "src/a.ts")),
       edit("ben", clone, join(clone, "src/a.ts")),
@@ -121,36 +121,36 @@ describe("two agents with clones of one repository", () => {
     expect(both.map(({ code }) => code).toSorted()).toEqual([0, 2]);
   });
 
-  it("have as many files as they edit at once", async () => {
+  it("hold a lock on each file of several concurrent edits", async () => {
     const paths = ["src/a.ts", "src/b.ts", "src/api/c.ts", "d.ts", "src/api/e.ts"];
 
     const edits = await Promise.all(paths.map((path) => edit("ann", shop, join(shop, path))));
 
-    for (const one of edits) expect(one).toMatchObject(goesOn);
+    for (const one of edits) expect(one).toMatchObject(allowed);
     for (const path of paths) expect(await edit("ben", clone, join(clone, path))).toMatchObject({ code: 2 });
   });
 });
 
-describe("a file is the same", () => {
+describe("the edit hook", () => {
   const second = async (path: string, folder = clone) => (await edit("ben", folder, path)).code;
 
-  it("by a relative path, from a subfolder, through a link, and in a worktree", async () => {
+  it("identifies a file by relative path, from a subfolder, through a symlink and in a worktree", async () => {
     mkdirSync(join(clone, "src"), { recursive: true });
-    symlinkSync(clone, join(place.path, "link"));
+    symlinkSync(clone, join(directory.path, "link"));
     git(clone, "commit", "--quiet", "--allow-empty", "--message", "begin");
-    git(clone, "worktree", "add", "--quiet", join(place.path, "tree"));
+    git(clone, "worktree", "add", "--quiet", join(directory.path, "tree"));
     await edit("ann", shop, "src/a.ts");
 
     expect(await second("src/a.ts")).toBe(2);
     expect(await second("a.ts", join(clone, "src"))).toBe(2);
     expect(await second("./src/new/../a.ts")).toBe(2);
-    expect(await second(join(place.path, "link/src/a.ts"))).toBe(2);
-    expect(await second("src/a.ts", join(place.path, "link"))).toBe(2);
-    expect(await second(join(place.path, "tree/src/a.ts"))).toBe(2);
-    expect(await second(join(clone, "src/a.ts"), place.path)).toBe(2);
+    expect(await second(join(directory.path, "link/src/a.ts"))).toBe(2);
+    expect(await second("src/a.ts", join(directory.path, "link"))).toBe(2);
+    expect(await second(join(directory.path, "tree/src/a.ts"))).toBe(2);
+    expect(await second(join(clone, "src/a.ts"), directory.path)).toBe(2);
   });
 
-  it("whatever its name is, also before it exists", async () => {
+  it("locks files with unusual names, even before they exist", async () => {
     const names = [
       "new/folder/a.ts",
       "a b 'c' \"d\".ts",
@@ -161,65 +161,65 @@ describe("a file is the same", () => {
       "@x/y.ts",
       "$(id).ts",
     ];
-    // So does VS Code.
+    // The event format of VS Code.
     const call = { tool_name: "editFiles", tool_input: { files: names } };
     const event = { session_id: "ann", cwd: shop, hook_event_name: "PreToolUse", ...call };
-    expect(await tell(shop, event)).toMatchObject(goesOn);
+    expect(await runHook(shop, event)).toMatchObject(allowed);
 
     const codes = await Promise.all(names.map((name) => second(join(clone, name))));
 
     expect(codes).toEqual(names.map(() => 2));
   });
 
-  it("among many that a patch of Codex changes at once", async () => {
+  it("locks every file in a large Codex patch, or none", async () => {
     const files = Array.from({ length: 40 }, (_, i) => `many/p${i}/src/f.ts`);
     const command = files.map((file) => `*** Update File: ${file}\n@@\n-a\n+b\n`).join("");
     const patch = (session: string, folder: string) => {
       const call = { tool_name: "apply_patch", tool_input: { command } };
-      return tell(folder, { session_id: session, cwd: folder, hook_event_name: "PreToolUse", ...call });
+      return runHook(folder, { session_id: session, cwd: folder, hook_event_name: "PreToolUse", ...call });
     };
 
     await edit("ben", clone, "many/p7/src/f.ts");
     expect(await patch("ann", shop)).toMatchObject({ code: 2 });
-    // The refused edit keeps others from nothing.
-    expect(await edit("cy", clone, "many/p6/src/f.ts")).toMatchObject(goesOn);
+    // The rejected edit leaves no locks behind.
+    expect(await edit("cy", clone, "many/p6/src/f.ts")).toMatchObject(allowed);
     await Promise.all([finish("ben"), finish("cy")]);
 
-    expect(await patch("ann", shop)).toMatchObject(goesOn);
+    expect(await patch("ann", shop)).toMatchObject(allowed);
     expect(await second("many/p39/src/f.ts")).toBe(2);
   });
 
-  it("only within a clone if git ignores it", async () => {
+  it("locks a git-ignored file only within its own clone", async () => {
     for (const folder of [shop, clone]) writeFileSync(join(folder, ".git/info/exclude"), ".env\n");
     await edit("ann", shop, ".env");
 
     expect(await Promise.all([edit("ben", clone, ".env"), edit("cy", shop, ".env")])).toMatchObject([
-      goesOn,
+      allowed,
       { code: 2 },
     ]);
   });
 
-  it("with --prefix, where the clones do not tell", async () => {
-    const words = ["--prefix", "shop"];
-    const other = join(place.path, "other");
-    git(place.path, "init", "--quiet", other);
-    await edit("ann", shop, join(shop, "a.ts"), { words });
+  it("shares locks between unrelated repositories that use the same --prefix", async () => {
+    const args = ["--prefix", "shop"];
+    const other = join(directory.path, "other");
+    git(directory.path, "init", "--quiet", other);
+    await edit("ann", shop, join(shop, "a.ts"), { words: args });
 
-    expect(await edit("ben", other, join(other, "a.ts"), { words })).toMatchObject({ code: 2 });
-    expect(await edit("ben", clone, join(clone, "a.ts"))).toMatchObject(goesOn);
+    expect(await edit("ben", other, join(other, "a.ts"), { words: args })).toMatchObject({ code: 2 });
+    expect(await edit("ben", clone, join(clone, "a.ts"))).toMatchObject(allowed);
   });
 
-  it("and one outside of any repository is nobody's", async () => {
-    const path = join(place.path, "notes.txt");
+  it("does not lock a file outside any repository", async () => {
+    const path = join(directory.path, "notes.txt");
 
-    expect(await edit("ann", shop, path)).toMatchObject(goesOn);
-    expect(await edit("ben", clone, path)).toMatchObject(goesOn);
+    expect(await edit("ann", shop, path)).toMatchObject(allowed);
+    expect(await edit("ben", clone, path)).toMatchObject(allowed);
   });
 });
 
-describe("an agent with the tools of `holdfast mcp`", () => {
+describe("an agent that uses both the hook and the MCP tools", () => {
   const call = (session: string, agent?: string) =>
-    tell(shop, {
+    runHook(shop, {
       session_id: session,
       cwd: shop,
       hook_event_name: "PreToolUse",
@@ -227,24 +227,24 @@ describe("an agent with the tools of `holdfast mcp`", () => {
       tool_input: { path: "src", why: "tidy up", ...(agent === undefined ? {} : { agent }) },
     });
 
-  it("is told to use one name for both", async () => {
-    const refused = await call("ann");
+  it("is told to use the same name for both", async () => {
+    const rejected = await call("ann");
 
-    expect(refused).toMatchObject({ code: 2, stdout: "" });
-    expect(refused.stderr).toMatch(/^Call this tool again with `agent`: "ann"\./);
+    expect(rejected).toMatchObject({ code: 2, stdout: "" });
+    expect(rejected.stderr).toMatch(/^Call this tool again with `agent`: "ann"\./);
     expect(await call("ann", "somebody")).toMatchObject({ code: 2 });
-    expect(await call("ann", "ann")).toMatchObject(goesOn);
+    expect(await call("ann", "ann")).toMatchObject(allowed);
   });
 
-  it("edits what it has locked, and nobody else does", async () => {
+  it("can edit and commit files that it has locked, while other agents cannot", async () => {
     const tools = await startAgent({ name: "claude", folder: shop, endpoints: cluster.urls });
     const given = { path: "src", why: "tidy up", agent: "ann" };
-    expect((await tools.call("take_lock", given)).facts).toMatchObject({ state: "yours" });
+    expect((await tools.call("take_lock", given)).fields).toMatchObject({ state: "yours" });
 
-    expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(goesOn);
-    const refused = await edit("ben", clone, join(clone, "src/a.ts"));
-    expect(refused).toMatchObject({ code: 2 });
-    expect(refused.stderr).toMatch(/^- "ann" of "claude .+" has "src", for \d+s: "tidy up"$/m);
+    expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
+    const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
+    expect(rejected).toMatchObject({ code: 2 });
+    expect(rejected.stderr).toMatch(/^- "ann" of "claude .+" has "src", for \d+s: "tidy up"$/m);
     for (const folder of [shop, clone]) {
       mkdirSync(join(folder, "src"), { recursive: true });
       writeFileSync(join(folder, "src/a.ts"), "");
@@ -252,24 +252,24 @@ describe("an agent with the tools of `holdfast mcp`", () => {
     }
     expect(await commit(clone)).toMatchObject({ code: 1 });
     expect(await commit(shop, { session: "ben" })).toMatchObject({ code: 1 });
-    expect(await commit(shop)).toMatchObject(goesOn);
+    expect(await commit(shop)).toMatchObject(allowed);
     writeFileSync(join(shop, "src/a.ts"), "1");
-    expect(await commit(shop, { session: "ann" })).toMatchObject(goesOn);
+    expect(await commit(shop, { session: "ann" })).toMatchObject(allowed);
     await tools.call("release_lock", given);
-    expect(await edit("ben", clone, join(clone, "src/a.ts"))).toMatchObject(goesOn);
+    expect(await edit("ben", clone, join(clone, "src/a.ts"))).toMatchObject(allowed);
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject({ code: 2 });
     await tools.close();
   });
 
-  it("keeps its subagents apart, and shares its files with them", async () => {
+  it("isolates its subagents from each other, but shares its own files with them", async () => {
     const tools = await startAgent({ name: "claude", folder: shop, endpoints: cluster.urls });
     const nameOf = async (id: string) => {
       const event = { ...editOf("ann", shop, ""), agent_id: id, tool_name: "mcp__holdfast__take_lock" };
-      return /`agent`: "(.*?)"/.exec((await tell(shop, event)).stderr)?.[1];
+      return /`agent`: "(.*?)"/.exec((await runHook(shop, event)).stderr)?.[1];
     };
-    const editAs = (id: string, path: string) => tell(shop, { ...editOf("ann", shop, path), agent_id: id });
+    const editAs = (id: string, path: string) => runHook(shop, { ...editOf("ann", shop, path), agent_id: id });
     const take = async (agent: unknown, path: string) =>
-      (await tools.call("take_lock", { path, why: "x", agent })).facts["state"];
+      (await tools.call("take_lock", { path, why: "x", agent })).fields["state"];
     const [one, two] = await Promise.all([nameOf("1"), nameOf("2"), edit("ann", shop, "a.ts")]);
 
     expect([await take(one, "src"), await take(two, "src"), await take(two, "a.ts")]).toEqual([
@@ -282,29 +282,29 @@ describe("an agent with the tools of `holdfast mcp`", () => {
     await tools.close();
   });
 
-  it("need not lock what it has edited", async () => {
+  it("does not need to lock a file that it has already edited", async () => {
     const tools = await startAgent({ name: "claude", folder: shop, endpoints: cluster.urls });
-    const ask = (tool: string, path: string, agent: string) => tools.call(tool, { path, why: "x", agent });
+    const callTool = (tool: string, path: string, agent: string) => tools.call(tool, { path, why: "x", agent });
     await edit("ann", shop, join(shop, "src/a.ts"));
     await edit("ben", clone, join(clone, "src/b.ts"));
 
     for (const tool of ["take_lock", "wait_for_lock"]) {
-      expect((await ask(tool, "src/a.ts", "ann")).text).toMatch(
+      expect((await callTool(tool, "src/a.ts", "ann")).text).toMatch(
         /^src\/a\.ts is yours already, because you have edited/,
       );
-      expect((await ask(tool, "src", "ann")).text).toMatch(/^src is NOT yours as a whole, .*: src\/a\.ts\. /);
+      expect((await callTool(tool, "src", "ann")).text).toMatch(/^src is NOT yours as a whole, .*: src\/a\.ts\. /);
     }
-    expect((await ask("take_lock", "src/a.ts", "ben")).text).toMatch(
+    expect((await callTool("take_lock", "src/a.ts", "ben")).text).toMatch(
       /^- "agent ann of .+" has "src\/a\.ts"/m,
     );
     await tools.close();
   });
 });
 
-describe("a commit", () => {
+describe("the pre-commit hook", () => {
   const names = ["a b.txt", 'it\'s "q".txt', "ümläut/ä.txt", "old name.txt", "gone.txt"] as const;
 
-  /** Both clones have these files, without changes. */
+  /** Commit these files in both clones, so that each test starts with a clean work tree. */
   beforeEach(() => {
     for (const folder of [shop, clone]) {
       mkdirSync(join(folder, "ümläut"), { recursive: true });
@@ -314,34 +314,34 @@ describe("a commit", () => {
     }
   });
 
-  it("is refused with files that others have, also renamed and deleted ones, and goes through when they have finished", async () => {
+  it("blocks changes, renames and deletions of files locked by another agent until it finishes", async () => {
     for (const name of names) await edit("ann", shop, join(shop, name));
     const [first, second, third, renamed, deleted] = names;
     for (const name of [first, second, third]) writeFileSync(join(clone, name), "2\n");
     git(clone, "mv", renamed, "new name.txt");
     git(clone, "rm", "--quiet", deleted);
 
-    const refused = await commit(clone);
-    expect(refused.code).toBe(1);
-    expect(refused.stderr).toMatch(/^holdfast: others have files of this commit:$/m);
-    for (const name of names) expect(refused.stderr).toContain(`" has ${JSON.stringify(name)}, for `);
+    const rejected = await commit(clone);
+    expect(rejected.code).toBe(1);
+    expect(rejected.stderr).toMatch(/^holdfast: others have files of this commit:$/m);
+    for (const name of names) expect(rejected.stderr).toContain(`" has ${JSON.stringify(name)}, for `);
     expect(await commit(clone, { session: "ben" })).toMatchObject({ code: 1 });
 
     await finish("ann");
-    expect(await commit(clone)).toMatchObject(goesOn);
+    expect(await commit(clone)).toMatchObject(allowed);
   });
 
-  it("is for the agent that has the files, and for the person in whose clone it works", async () => {
+  it("allows a commit by the agent that holds the files, or by the user of its clone", async () => {
     await edit("ann", shop, join(shop, "a b.txt"));
     writeFileSync(join(shop, "a b.txt"), "2\n");
 
     expect(await commit(shop, { session: "ben" })).toMatchObject({ code: 1 });
-    expect(await commit(shop, { session: "ann" })).toMatchObject(goesOn);
+    expect(await commit(shop, { session: "ann" })).toMatchObject(allowed);
     writeFileSync(join(shop, "a b.txt"), "3\n");
-    expect(await commit(shop)).toMatchObject(goesOn);
+    expect(await commit(shop)).toMatchObject(allowed);
   });
 
-  it("is for whoever works below `holdfast run`", async () => {
+  it("allows a commit from a command that holds the lock through `holdfast run`", async () => {
     await edit("ann", shop, join(shop, "a b.txt"));
     const repository = (await lockOf("/a b.txt")).replace(/\/a b\.txt$/, "");
     await finish("ann");
@@ -357,20 +357,20 @@ describe("a commit", () => {
     );
 
     expect(await edit("ann", shop, join(shop, "a b.txt"))).toMatchObject({ code: 2 });
-    expect(await running.ended).toMatchObject(goesOn);
+    expect(await running.ended).toMatchObject(allowed);
   });
 
-  it("goes through with what nobody has", async () => {
+  it("allows a commit of unlocked files", async () => {
     await edit("ann", shop, join(shop, "a b.txt"));
     writeFileSync(join(clone, "gone.txt"), "2\n");
 
-    expect(await commit(clone)).toMatchObject(goesOn);
+    expect(await commit(clone)).toMatchObject(allowed);
   });
 
-  it("that ends a merge goes through with what others have committed and still change", async () => {
-    const third = join(place.path, "third");
+  it("allows a merge commit that brings in files still locked by their author", async () => {
+    const third = join(directory.path, "third");
     git(shop, "push", "--quiet", "--force", "origin", "HEAD:main");
-    git(place.path, "clone", "--quiet", "--branch", "main", join(place.path, "origin.git"), third);
+    git(directory.path, "clone", "--quiet", "--branch", "main", join(directory.path, "origin.git"), third);
     writeFileSync(join(third, ".git/hooks/pre-commit"), readFileSync(join(shop, ".git/hooks/pre-commit")), {
       mode: 0o755,
     });
@@ -384,10 +384,10 @@ describe("a commit", () => {
     expect(git(third, "diff", "--name-only", "--diff-filter=U")).toBe("a b.txt\n");
     writeFileSync(join(third, "a b.txt"), "of both\n");
 
-    expect(await commit(third)).toMatchObject(goesOn);
+    expect(await commit(third)).toMatchObject(allowed);
   });
 
-  it("is blocked when the cluster rejects the check", async () => {
+  it("blocks the commit if the cluster rejects the check", async () => {
     const stub = await createStub(() => ({
       status: 403,
       body: { code: "forbidden", detail: "No permission." },
@@ -401,7 +401,7 @@ describe("a commit", () => {
     expect(stderr).toMatch(/could not be checked: No permission\.[^]*--no-verify/);
   });
 
-  it("goes through without a cluster, and says so", async () => {
+  it("allows the commit with a warning if the cluster is unreachable", async () => {
     writeFileSync(join(clone, "gone.txt"), "2\n");
 
     const { code, stderr } = await commit(clone, { endpoints: ["http://127.0.0.1:1"] });
@@ -413,19 +413,19 @@ describe("a commit", () => {
   });
 });
 
-describe("an edit is refused", () => {
-  it("in a folder whose revoked holder may still work", async () => {
-    const words = ["--prefix", "revoked"];
+describe("the edit hook rejects an edit", () => {
+  it("in a folder whose revoked holder may still be working", async () => {
+    const args = ["--prefix", "revoked"];
     await holdfast(["acquire", "revoked/src", "--ttl", "10m"], cluster.urls);
     await holdfast(["revoke", "revoked/src", "--reason", "hangs"], cluster.urls);
 
-    const { code, stderr } = await edit("ann", shop, "src/a.ts", { words });
+    const { code, stderr } = await edit("ann", shop, "src/a.ts", { words: args });
 
     expect(code).toBe(2);
     expect(stderr).toMatch(/^src\/a\.ts could not be locked.*\n.*The folder is available in \d/);
   });
 
-  it("of a folder in which another agent holds a file, but not of one with only its own", async () => {
+  it("of a folder in which another agent holds a file, but not if it holds only the agent's own", async () => {
     await Promise.all([
       edit("ann", shop, "own/a.ts"),
       edit("ann", shop, "both/a.ts"),
@@ -433,7 +433,7 @@ describe("an edit is refused", () => {
     ]);
 
     expect(await Promise.all([edit("ann", shop, "own"), edit("ann", shop, "both")])).toMatchObject([
-      goesOn,
+      allowed,
       { code: 2 },
     ]);
   });
@@ -446,7 +446,7 @@ describe("an edit is refused", () => {
   });
 
   /** A node that opens sessions, responds to claims with `claim`, and drops every other request. */
-  async function nodeThatResponds(claim: StubAnswer): Promise<TellOptions> {
+  async function nodeThatResponds(claim: StubAnswer): Promise<HookOptions> {
     const stub = await createStub(({ url }) =>
       url === "/v1/sessions" ? { status: 200 } : url === "/v1/claims" ? claim : "hang-up",
     );
@@ -465,8 +465,8 @@ describe("an edit is refused", () => {
   });
 });
 
-describe("without a cluster", () => {
-  it("an edit goes on, and a person is told", async () => {
+describe("with the cluster unreachable", () => {
+  it("the hook allows an edit and warns the user", async () => {
     const { code, stdout, stderr } = await edit("ann", shop, join(shop, "a.ts"), {
       endpoints: ["http://127.0.0.1:1"],
     });
@@ -478,46 +478,46 @@ describe("without a cluster", () => {
   });
 });
 
-it("the hook does not wait for the end of stdin", async () => {
+it("the hook does not wait for stdin to close", async () => {
   const running = start(["mcp", "--hook"], {
     cwd: shop,
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },
   });
   running.child.stdin?.write(`${JSON.stringify(editOf("ann", shop, "a.ts"))}\n`);
 
-  expect(await running.ended).toMatchObject(goesOn);
+  expect(await running.ended).toMatchObject(allowed);
 });
 
-describe("the locks of an agent", () => {
+describe("an agent's edit locks", () => {
   const first = join(shop, "src/a.ts");
   const second = join(clone, "src/a.ts");
 
-  it("end by themselves when it dies, and it can go on after a long pause", async () => {
-    // A name keeps the longest ttl that it ever had, so no other test uses this one.
+  it("expire after the TTL, and the agent can continue after a long pause", async () => {
+    // A named holder keeps the longest TTL that it ever had, so no other test uses this name.
     await edit("dan", shop, first, { words: ["--ttl", "6s"] });
     expect(await edit("ben", clone, second)).toMatchObject({ code: 2 });
 
-    const look = async () => (await edit("ben", clone, second)).code === 0;
-    await eventually(look, () => "the lock did not end");
+    const isUnlocked = async () => (await edit("ben", clone, second)).code === 0;
+    await eventually(isUnlocked, () => "the lock did not expire");
 
     expect(await edit("dan", shop, first)).toMatchObject({ code: 2 });
-    expect(await edit("dan", shop, join(shop, "src/b.ts"))).toMatchObject(goesOn);
+    expect(await edit("dan", shop, join(shop, "src/b.ts"))).toMatchObject(allowed);
   });
 
-  it("are taken back by an operator, and the agent is told once", async () => {
+  it("can be revoked by an operator, and the agent is notified once", async () => {
     await edit("ann", shop, first);
     await holdfast(["revoke", await lockOf("/src/a.ts"), "--reason", "hotfix first"], cluster.urls);
 
-    const told = await edit("ann", shop, first);
-    expect(told).toMatchObject({ code: 2, stdout: "" });
-    expect(told.stderr).toMatch(/^An operator has ended your locks: "hotfix first"\. /);
-    // Nobody waits for the lease of an agent that knows of it.
-    expect(await edit("ben", clone, second)).toMatchObject(goesOn);
+    const notified = await edit("ann", shop, first);
+    expect(notified).toMatchObject({ code: 2, stdout: "" });
+    expect(notified.stderr).toMatch(/^An operator has ended your locks: "hotfix first"\. /);
+    // Once the agent knows about the revocation, others need not wait for its lease to expire.
+    expect(await edit("ben", clone, second)).toMatchObject(allowed);
     await finish("ben");
-    expect(await edit("ann", shop, first)).toMatchObject(goesOn);
+    expect(await edit("ann", shop, first)).toMatchObject(allowed);
   });
 
-  it("end with its session, and the agent is told once", async () => {
+  it("end when its session is killed, and the agent is notified once", async () => {
     await edit("ann", shop, first);
     const { stdout } = await holdfast(["show", await lockOf("/src/a.ts"), "-o", "json"], cluster.urls);
     const { holders } = JSON.parse(stdout) as LockView;
@@ -526,10 +526,10 @@ describe("the locks of an agent", () => {
     expect((await edit("ann", shop, first)).stderr).toMatch(
       /^An operator has ended your locks: "it hangs"\. /,
     );
-    expect(await edit("ann", shop, first)).toMatchObject(goesOn);
+    expect(await edit("ann", shop, first)).toMatchObject(allowed);
   });
 
-  it("are whole when the hook is killed at any moment", async () => {
+  it("stay consistent if the hook is killed at any point", async () => {
     for (const ms of [100, 150, 175, 200, 225, 250]) {
       const environment = { ...noAgent, HOLDFAST_ENDPOINTS: cluster.urls.join() };
       const running = start(["mcp", "--hook"], { cwd: shop, environment });
@@ -539,15 +539,15 @@ describe("the locks of an agent", () => {
       await running.ended;
     }
 
-    expect(await edit("ann", shop, first)).toMatchObject(goesOn);
+    expect(await edit("ann", shop, first)).toMatchObject(allowed);
     expect(await edit("ben", clone, second)).toMatchObject({ code: 2 });
     await finish("ann");
-    expect(await edit("ben", clone, second)).toMatchObject(goesOn);
+    expect(await edit("ben", clone, second)).toMatchObject(allowed);
   });
 });
 
-describe("a cluster of three", () => {
-  it("keeps the locks when its leader is killed, and without a majority an edit goes on", async () => {
+describe("the edit hook with a three-node cluster", () => {
+  it("keeps its locks when the leader is killed, and allows edits once quorum is lost", async () => {
     const three = await Cluster.start({ isHere: true });
     const options = { endpoints: three.urls };
     const leader = await three.leaderToKill();
@@ -556,11 +556,11 @@ describe("a cluster of three", () => {
     await leader.kill();
 
     const next = await edit("ben", clone, join(clone, "src/a.ts"), options);
-    // An election may take longer than an agent has to wait.
+    // An election may take longer than the hook's timeout.
     if (next.code === 0) expect(next.stdout).toContain("nobody keeps others from");
     await three.leader();
     expect(await edit("ben", clone, join(clone, "src/a.ts"), options)).toMatchObject({ code: 2 });
-    expect(await edit("ann", shop, join(shop, "src/a.ts"), options)).toMatchObject(goesOn);
+    expect(await edit("ann", shop, join(shop, "src/a.ts"), options)).toMatchObject(allowed);
 
     await three.node("n2").stop();
     const { code, stdout } = await edit("ben", clone, join(clone, "src/a.ts"), options);

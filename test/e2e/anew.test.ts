@@ -1,4 +1,7 @@
-/** Containers whose disks are all gone: they found another cluster, while clients still believe in locks of the one before. */
+/**
+ * Containers that have lost all their disks bootstrap a new cluster, while clients still hold valid leases
+ * from the previous one.
+ */
 import { rmSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createHoldfast } from "../../src/index.ts";
@@ -25,11 +28,11 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-it("nobody gets a lock before its holder of the old cluster must have stopped", async () => {
+it("a re-bootstrapped cluster grants no lock until the previous cluster's leases have expired", async () => {
   const post = async (path: string, body: object): Promise<Record<string, unknown>> => {
     const headers = { "content-type": "application/json" };
-    const answer = await fetch(node.url + path, { method: "POST", headers, body: JSON.stringify(body) });
-    return (await answer.json()) as Record<string, unknown>;
+    const response = await fetch(node.url + path, { method: "POST", headers, body: JSON.stringify(body) });
+    return (await response.json()) as Record<string, unknown>;
   };
   const { sessionId, ttlMs: granted } = await post("/v1/sessions", {});
   const heldFromMs = performance.now();

@@ -1,6 +1,6 @@
 /**
- * A backup is taken while clients use the cluster, and a new cluster begins with it: what was there is there, nobody of the old one
- * holds anything in it, and its fences are above all that the old one ever gave.
+ * Takes a backup under load and restores a new cluster from it. The state is preserved, no session of the old
+ * cluster holds anything, and all new fencing tokens exceed those that the old cluster issued.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { Programs } from "./programs.ts";
 
 let old: Cluster;
 let file: string;
-/** Of `orders` in the old one. */
+/** Fencing token of the `orders` lock in the old cluster. */
 let fence: number;
 
 beforeAll(async () => {
@@ -24,40 +24,40 @@ afterAll(async () => {
   await old.destroy();
 });
 
-interface Answer {
+interface JsonResponse {
   readonly status: number;
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-async function ask(node: ClusterNode, method: string, path: string, body?: object): Promise<Answer> {
+async function request(node: ClusterNode, method: string, path: string, body?: object): Promise<JsonResponse> {
   const response = await fetch(node.url + path, {
     method,
     headers: { "content-type": "application/json" },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
-  return { status: response.status, body: (await response.json()) as Answer["body"] };
+  return { status: response.status, body: (await response.json()) as JsonResponse["body"] };
 }
 
-/** Of one that nobody holds, by a session of its own. */
+/** Opens a session, acquires a free lock, and returns its fencing token. */
 async function lock(node: ClusterNode, sessionId: string, name: string): Promise<number> {
-  const opened = await ask(node, "POST", "/v1/sessions", { sessionId, ttlMs: 6_000 });
+  const opened = await request(node, "POST", "/v1/sessions", { sessionId, ttlMs: 6_000 });
   expect([200, 201]).toContain(opened.status);
   const claim = { sessionId, claimId: `${sessionId}-${name}`, waitMs: 60_000, pollMs: 25_000 };
-  const held = await ask(node, "POST", `/v1/locks/${name}:acquire`, claim);
+  const held = await request(node, "POST", `/v1/locks/${name}:acquire`, claim);
   expect(held.status, JSON.stringify(held.body)).toBe(200);
   return Number(held.body["fence"]);
 }
 
-it("a cluster that is restored from a backup goes on where it was, as another one", async () => {
-  const programs = new Programs({ urls: old.urls, seed: 1, count: 2, locks: ["busy"] });
+it("a restored cluster keeps the backup's state, with a new cluster ID and higher fencing tokens", async () => {
+  const clients = new Programs({ urls: old.urls, seed: 1, count: 2, locks: ["busy"] });
   const leader = await old.leader();
-  await ask(leader, "PUT", "/v1/semaphores/gpu", { capacity: 3 });
-  await ask(leader, "PUT", "/v1/cluster/settings", { lockDelayMs: 700 });
+  await request(leader, "PUT", "/v1/semaphores/gpu", { capacity: 3 });
+  await request(leader, "PUT", "/v1/cluster/settings", { lockDelayMs: 700 });
   const made = await holdfast(["cluster", "snapshot", "-o", "json"], [leader.url]);
   const taken = await holdfast(["cluster", "backup", file, "-o", "json"], old.urls);
   const again = await holdfast(["cluster", "backup", file], old.urls);
   const later = await lock(leader, "a-later-one-of-the-old", "later");
-  await programs.end();
+  await clients.end();
   const oldView = await bodyOf(`${leader.url}/v1/cluster`);
 
   expect(JSON.parse(made.stdout)).toMatchObject({ node: leader.id });
@@ -65,7 +65,7 @@ it("a cluster that is restored from a backup goes on where it was, as another on
   const { revision, sha256, bytes } = JSON.parse(taken.stdout) as Record<string, unknown>;
   expect(await readBackup(file)).toMatchObject({ sha256, bytes, loaded: { last: { index: revision } } });
   expect([again.code, again.stderr.includes("--force")]).toEqual([73, true]);
-  // The old one is gone for good.
+  // The old cluster is lost permanently.
   for (const node of old.nodes) await node.kill();
 
   const fresh = await Cluster.create({ isHere: true, init: () => {} });
@@ -82,16 +82,16 @@ it("a cluster that is restored from a backup goes on where it was, as another on
         "--data",
         node.dataPath,
       ];
-      const ran = await holdfast(args, []);
-      expect(ran.code, ran.stderr).toBe(0);
-      expect(ran.stdout).toContain("fences go on far above the old ones");
+      const result = await holdfast(args, []);
+      expect(result.code, result.stderr).toBe(0);
+      expect(result.stdout).toContain("fences go on far above the old ones");
     }
     for (const node of fresh.nodes) node.start();
     const first = await fresh.leader();
     const view = await bodyOf(`${first.url}/v1/cluster`);
-    const semaphore = await ask(first, "GET", "/v1/semaphores/gpu");
-    const sequencer = await ask(first, "GET", "/v1/locks/orders");
-    const renewed = await ask(first, "POST", "/v1/sessions/the-holder-of-the-old-one:keepalive", {});
+    const semaphore = await request(first, "GET", "/v1/semaphores/gpu");
+    const sequencer = await request(first, "GET", "/v1/locks/orders");
+    const renewed = await request(first, "POST", "/v1/sessions/the-holder-of-the-old-one:keepalive", {});
     const after = await lock(first, "the-holder-of-the-new-one", "orders");
 
     expect(view).toMatchObject({ name: oldView?.["name"], settings: { lockDelayMs: 700 } });
@@ -104,7 +104,7 @@ it("a cluster that is restored from a backup goes on where it was, as another on
     expect(after).toBeGreaterThan(later);
     expect(view?.["members"]).toMatchObject([{ id: "n1" }, { id: "n2" }, { id: "n3" }]);
 
-    // Every one of them is a whole copy: any two go on, after a restart too.
+    // Every node has a full copy, so any two can continue, even after a restart.
     await first.kill();
     const next = await fresh.leader();
     expect(await lock(next, "and-the-next-one-of-the-new", "other")).toBeGreaterThan(after);
@@ -118,13 +118,13 @@ it("a cluster that is restored from a backup goes on where it was, as another on
   }
 });
 
-it("founders that do not begin with the same backup do not found", async () => {
+it("bootstrap fails if the initial members were not restored from the same backup", async () => {
   const fresh = await Cluster.create({ init: () => {} });
   try {
     const [restored, made] = fresh.nodes as [ClusterNode, ClusterNode];
     const { id, dataPath } = restored;
-    const words = ["cluster", "restore", file, "--config", fresh.configPath, "--id", id, "--data", dataPath];
-    await holdfast(words, []);
+    const args = ["cluster", "restore", file, "--config", fresh.configPath, "--id", id, "--data", dataPath];
+    await holdfast(args, []);
     await made.init();
     for (const node of [restored, made]) node.start();
     const exit = await Promise.race([restored.exit, made.exit]);
@@ -136,7 +136,7 @@ it("founders that do not begin with the same backup do not found", async () => {
   }
 });
 
-it("a file that is no whole backup is refused, and nothing is made of it", async () => {
+it("`cluster restore` rejects a damaged, truncated, missing or unrelated file", async () => {
   const bytes = readFileSync(file);
   const middle = bytes.length >> 1;
   bytes[middle] = (bytes[middle] as number) ^ 1;
@@ -147,14 +147,14 @@ it("a file that is no whole backup is refused, and nothing is made of it", async
   for (const bad of [damaged, short, join(old.place, "nowhere"), old.configPath]) {
     const data = join(old.place, "of-nothing");
     const args = ["cluster", "restore", bad, "--config", old.configPath, "--id", "n1", "--data", data];
-    const ran = await holdfast(args, []);
+    const result = await holdfast(args, []);
 
-    expect(ran.code).toBe(73);
-    expect(ran.stderr).toContain("holdfast cluster backup");
+    expect(result.code).toBe(73);
+    expect(result.stderr).toContain("holdfast cluster backup");
   }
 });
 
-it("of a cluster that lost two of three for good, what is left makes a backup that says what may be missing", async () => {
+it("`recover` builds a backup from the surviving directories and reports which members are missing", async () => {
   const fresh = await Cluster.create({
     isHere: true,
     edit: (yaml) => yaml.replaceAll(/^ +- \{ id: n[23],.*\n/gm, ""),
@@ -191,9 +191,9 @@ it("of a cluster that lost two of three for good, what is left makes a backup th
     expect([nothing.code, nothing.stderr.includes("cluster restore")]).toEqual([70, true]);
 
     const { id, dataPath } = first;
-    const words = ["cluster", "restore", saved, "--config", fresh.configPath, "--id", id, "--data", dataPath];
-    const ran = await holdfast(words, []);
-    expect(ran.code, ran.stderr).toBe(0);
+    const args = ["cluster", "restore", saved, "--config", fresh.configPath, "--id", id, "--data", dataPath];
+    const result = await holdfast(args, []);
+    expect(result.code, result.stderr).toBe(0);
     first.start();
     expect(await lock(await fresh.leader(), "a-holder-of-the-new-one", "orders")).toBeGreaterThan(fence);
   } finally {

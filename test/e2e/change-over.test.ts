@@ -1,4 +1,7 @@
-/** A running cluster is closed: node by node to TLS, then to another authority, then a token for everybody. A program that holds a lock goes on all the while. */
+/**
+ * Secures a running cluster: enables TLS node by node, rotates the CA, then requires tokens. Clients keep
+ * their locks throughout.
+ */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -7,7 +10,7 @@ import { run } from "../cli/process.ts";
 import { hasPython, Program } from "../clients/python/python-program.ts";
 import { Cluster, eventually, pause } from "./cluster.ts";
 
-/** Holds a lock until its standard input ends, and takes another one then. */
+/** Holds a lock until stdin closes, then acquires another one. */
 const holder = `
 import sys
 from holdfast import Holdfast
@@ -26,12 +29,12 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-function write(security: string): void {
+function writeSecurity(security: string): void {
   const text = readFileSync(cluster.configPath, "utf8");
   writeFileSync(cluster.configPath, text.replace(/^(# )?security: .*$/m, `security: ${security}`));
 }
 
-it("no lock is lost and no client started again", async () => {
+it("securing a running cluster loses no lock and requires no client restart", async () => {
   const { code, stderr } = await run(["cert", "--config", cluster.configPath]);
   expect([code, stderr]).toEqual([0, ""]);
   const tls = join(cluster.place, "tls");
@@ -47,15 +50,15 @@ it("no lock is lost and no client started again", async () => {
   let longestMs = 0;
   const busy = (async () => {
     while (!isDone) {
-      const begunMs = performance.now();
+      const startMs = performance.now();
       await holdfast.withLock("hot", () => undefined);
-      longestMs = Math.max(longestMs, performance.now() - begunMs);
+      longestMs = Math.max(longestMs, performance.now() - startMs);
       rounds++;
       await pause(20);
     }
   })();
 
-  write("{ tls: tls, plain: true, anonymous: admin }");
+  writeSecurity("{ tls: tls, plain: true, anonymous: admin }");
   for (const node of cluster.nodes) {
     await node.stop();
     node.start();
@@ -65,8 +68,8 @@ it("no lock is lost and no client started again", async () => {
   const access = ["--endpoint", secureUrls.join(), "--ca", join(tls, "ca.crt")];
   const asAdmin = [...access, "--token-file", join(tls, "admin.token")];
   const pythonToken = join(cluster.place, "python.token");
-  const token = (...words: readonly string[]) =>
-    run(["token", "set", "python", ...words, "--to", pythonToken, ...asAdmin]);
+  const token = (...args: readonly string[]) =>
+    run(["token", "set", "python", ...args, "--to", pythonToken, ...asAdmin]);
   expect((await token("acquire:python/")).code).toBe(0);
   const python = hasPython
     ? new Program(["-c", holder], {
@@ -80,24 +83,24 @@ it("no lock is lost and no client started again", async () => {
     const rotated = await run(["cert", "--config", cluster.configPath, "--rotate", "-o", "json"]);
     expect([rotated.code, JSON.parse(rotated.stdout).rotation]).toEqual([0, expect.any(String)]);
     for (const node of cluster.nodes) {
-      const isTaken = async (): Promise<boolean> => node.stderr.split(" tls-renewed ").length > step;
+      const isReloaded = async (): Promise<boolean> => node.stderr.split(" tls-renewed ").length > step;
       node.signal("SIGHUP");
-      await eventually(isTaken, () => `${node.id} has not taken up step ${step}`);
+      await eventually(isReloaded, () => `${node.id} has not reloaded its certificates for rotation step ${step}`);
     }
   }
   expect((await token("--new-secret")).code).toBe(0);
-  write("{ tls: tls }");
+  writeSecurity("{ tls: tls }");
   for (const node of cluster.nodes) node.signal("SIGHUP");
-  const isClosed = async (url: string): Promise<boolean> => (await fetch(`${url}/livez`)).status === 426;
+  const requiresTls = async (url: string): Promise<boolean> => (await fetch(`${url}/livez`)).status === 426;
   for (const url of cluster.urls)
     await eventually(
-      () => isClosed(url),
-      () => `${url} takes plain requests`,
+      () => requiresTls(url),
+      () => `${url} still accepts plain HTTP`,
     );
-  const closed = rounds;
+  const roundsAtLockdown = rounds;
   await eventually(
-    async () => rounds > closed + 20,
-    () => "the client does not go on",
+    async () => rounds > roundsAtLockdown + 20,
+    () => "the client is not making progress",
   );
   isDone = true;
   await busy;
@@ -110,5 +113,5 @@ it("no lock is lost and no client started again", async () => {
   expect(changing).toBeGreaterThan(0);
   await kept.release();
   await holdfast.close();
-  console.log(`closed under load: ${rounds} locks taken, the longest took ${Math.round(longestMs)} ms`);
+  console.log(`secured under load: ${rounds} locks acquired, the slowest in ${Math.round(longestMs)} ms`);
 });

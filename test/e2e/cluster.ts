@@ -1,6 +1,7 @@
 /**
- * A cluster of real processes, or of nodes in the test's own: the built CLI, `init` and `server` for each node, from cluster.example.yaml with other
- * ports. It ends only processes that it started, by their pids, and removes what it wrote.
+ * A test cluster whose nodes run as real processes or inside the test process. Runs the built CLI's `init`
+ * and `server` for each node, using cluster.example.yaml with free ports. Kills only the processes that it
+ * started, by PID, and removes the files that it wrote.
  */
 import { spawn } from "node:child_process";
 import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -18,24 +19,27 @@ export interface Exit {
 
 export interface NodeOptions {
   readonly id: string;
-  /** Of its API, as it listens. */
+  /** URL of the node's HTTP API. */
   readonly url: string;
-  /** Where its log goes. */
+  /** Directory for the node's log file. */
   readonly place: string;
-  /** The cluster file that it is made and started with. */
+  /** Path of the cluster file used for `init` and `server`. */
   readonly config: string;
-  /** Default: its id, in `place`. */
+  /** Data directory. Defaults to the node's ID inside `directory`. */
   readonly data?: string;
-  /** What it writes to standard error, as it comes. */
+  /** Receives the node's stderr output as it arrives. */
   readonly onText?: (text: string) => void;
-  /** It runs in the test's own process, which is quick. Not for one that is killed, stopped, or ends by itself. Default: false. */
+  /**
+   * Runs the node inside the test process, which is faster. Not for a node that is killed, paused, or exits
+   * by itself. Defaults to false.
+   */
   readonly isHere?: boolean;
 }
 
 export interface StartOptions extends Pick<NodeOptions, "isHere"> {
   readonly config?: string;
   readonly data?: string;
-  /** What Node.js runs, after options of its own. Default: the built command. */
+  /** Node.js options and script to run. Defaults to the built CLI. */
   readonly program?: readonly string[];
 }
 
@@ -50,10 +54,10 @@ function startNodeProcess(
   onText: (text: string) => void,
   command: readonly string[] = [program],
 ): RunningServer {
-  const words = [...command, "server", "--config", config, "--id", id, "--data", data];
-  // A node takes its configuration from there too.
+  const args = [...command, "server", "--config", config, "--id", id, "--data", data];
+  // Nodes also read configuration from the environment, so drop `HOLDFAST_*`.
   const environment = Object.entries(process.env).filter(([name]) => !name.startsWith("HOLDFAST_"));
-  const child = spawn(process.execPath, words, {
+  const child = spawn(process.execPath, args, {
     env: Object.fromEntries(environment),
     stdio: ["ignore", "ignore", "pipe"],
   });
@@ -77,17 +81,17 @@ export class ClusterNode {
   stderr = "";
 
   constructor(options: NodeOptions) {
-    const { id, url, place, config, data = join(place, id), onText = () => {}, isHere = false } = options;
+    const { id, url, place: directory, config, data = join(directory, id), onText = () => {}, isHere = false } = options;
     this.id = id;
     this.url = url;
     this.#config = config;
     this.#onText = onText;
     this.#isHere = isHere;
     this.dataPath = data;
-    this.logPath = join(place, `${id}.log`);
+    this.logPath = join(directory, `${id}.log`);
   }
 
-  /** `host:port` of its API. */
+  /** `host:port` of the node's HTTP API. */
   get endpoint(): string {
     return new URL(this.url).host;
   }
@@ -100,17 +104,20 @@ export class ClusterNode {
     return this.#running !== undefined;
   }
 
-  /** Resolves when the process that was started last has ended. */
+  /** Resolves when the most recently started process has exited. */
   get exit(): Promise<Exit> {
     return this.#exit;
   }
 
-  /** `joins`: a node that waits to be named, instead of one that founds. `ifNeeded`: as containers do it at each start. */
+  /**
+   * Runs `holdfast init`. With `joins`, the node waits to be added instead of bootstrapping. `ifNeeded`
+   * passes `--if-needed`, as containers do on every start.
+   */
   async init({ joins = false, ifNeeded = false } = {}): Promise<void> {
     const more = [...(joins ? ["--join"] : []), ...(ifNeeded ? ["--if-needed"] : [])];
-    const words = ["init", ...more, "--config", this.#config, "--id", this.id, "--data", this.dataPath];
-    const { code, stderr } = await run(words);
-    if (code !== 0) throw new Error(`init ${this.id} ended with ${code}: ${stderr}`);
+    const args = ["init", ...more, "--config", this.#config, "--id", this.id, "--data", this.dataPath];
+    const { code, stderr } = await run(args);
+    if (code !== 0) throw new Error(`init ${this.id} exited with ${code}: ${stderr}`);
   }
 
   start(options: StartOptions = {}): void {
@@ -136,7 +143,7 @@ export class ClusterNode {
     this.#running?.signal(name);
   }
 
-  /** In the test's own process it can only be asked to end. */
+  /** Sends SIGKILL. An in-process node can only be shut down gracefully. */
   async kill(): Promise<void> {
     this.signal("SIGKILL");
     await this.#exit;
@@ -150,13 +157,13 @@ export class ClusterNode {
 }
 
 export interface ClusterOptions extends Pick<NodeOptions, "isHere"> {
-  /** Of its members. One does where none takes over from another. Default: 3. */
+  /** Number of members. One is enough if the test needs no failover. Defaults to 3. */
   readonly size?: 1 | 3;
-  /** Where the folder with all its files is made. Default: the system's directory for temporary files. */
+  /** Parent of the cluster's directory. Defaults to the system's temporary directory. */
   readonly parent?: string;
-  /** Of the cluster file. */
+  /** Transforms the cluster file before it is written. */
   readonly edit?: (yaml: string) => string;
-  /** Makes a data directory. Default: `holdfast init`. */
+  /** Creates a node's data directory. Defaults to `holdfast init`. */
   readonly init?: (node: ClusterNode) => Promise<void> | void;
 }
 
@@ -165,13 +172,13 @@ export class Cluster {
   readonly configPath: string;
   readonly nodes: readonly ClusterNode[];
 
-  private constructor(place: string, configPath: string, nodes: readonly ClusterNode[]) {
-    this.place = place;
+  private constructor(directory: string, configPath: string, nodes: readonly ClusterNode[]) {
+    this.place = directory;
     this.configPath = configPath;
     this.nodes = nodes;
   }
 
-  /** Writes the file and makes the data directories, by `init` or otherwise; nothing runs yet. */
+  /** Writes the cluster file and creates the data directories, without starting any node. */
   static async create(options: ClusterOptions = {}): Promise<Cluster> {
     const {
       size = 3,
@@ -180,7 +187,7 @@ export class Cluster {
       init = (node) => node.init(),
       isHere,
     } = options;
-    const place = mkdtempSync(join(parent, "holdfast-e2e-"));
+    const directory = mkdtempSync(join(parent, "holdfast-e2e-"));
     const ports = await freePorts(6);
     let yaml = readFileSync(join(root, "cluster.example.yaml"), "utf8");
     const replaced = ["7400", "7401", "7402", "7410", "7411", "7412"];
@@ -188,20 +195,20 @@ export class Cluster {
       yaml = yaml.replaceAll(`127.0.0.1:${port}`, `127.0.0.1:<${i}>`);
     for (const i of replaced.keys()) yaml = yaml.replaceAll(`<${i}>`, String(ports[i]));
     if (size === 1) yaml = yaml.replace(/^ {2}- \{ id: n[23], .*\n/gm, "");
-    const configPath = join(place, "cluster.yaml");
+    const configPath = join(directory, "cluster.yaml");
     writeFileSync(configPath, edit(yaml));
     const nodes = [1, 2, 3].slice(0, size).map(
       (n) =>
         new ClusterNode({
           id: `n${n}`,
           url: `http://127.0.0.1:${ports[n - 1]}`,
-          place,
+          place: directory,
           config: configPath,
           ...(isHere === undefined ? {} : { isHere }),
         }),
     );
     for (const node of nodes) await init(node);
-    return new Cluster(place, configPath, nodes);
+    return new Cluster(directory, configPath, nodes);
   }
 
   static async start(options?: ClusterOptions): Promise<Cluster> {
@@ -221,12 +228,12 @@ export class Cluster {
     return found;
   }
 
-  /** `host:port` pairs that nothing uses. */
+  /** Returns unused `host:port` addresses. */
   async spareAddresses(count: number): Promise<readonly string[]> {
     return (await freePorts(count)).map((port) => `127.0.0.1:${port}`);
   }
 
-  /** Another process for a member's name; ended with the cluster. */
+  /** Creates a second node with an existing member's ID. It is killed when the cluster is destroyed. */
   another(id: string): ClusterNode {
     const { url } = this.node(id);
     const node = new ClusterNode({ id, url, place: this.place, config: this.configPath });
@@ -236,10 +243,10 @@ export class Cluster {
 
   readonly #others: ClusterNode[] = [];
 
-  /** Waits until a running node says that it leads and serves. */
+  /** Waits until a running node is ready and reports itself as the leader. */
   leader(): Promise<ClusterNode> {
-    const look = async (): Promise<ClusterNode | undefined> => {
-      if (!this.nodes.some(({ isRunning }) => isRunning)) throw new Error("no node runs");
+    const check = async (): Promise<ClusterNode | undefined> => {
+      if (!this.nodes.some(({ isRunning }) => isRunning)) throw new Error("no node is running");
       for (const node of this.nodes) {
         if (!node.isRunning) continue;
         const ready = await statusOf(`${node.url}/readyz`);
@@ -248,10 +255,10 @@ export class Cluster {
       }
       return undefined;
     };
-    return eventually(look, () => `nobody leads\n${this.nodes.map((node) => node.stderr).join("\n")}`);
+    return eventually(check, () => `there is no leader\n${this.nodes.map((node) => node.stderr).join("\n")}`);
   }
 
-  /** n1 leads, in a process of its own: those in that of the test can only be asked to end. */
+  /** Restarts n1 in its own process and makes it the leader, because in-process nodes cannot be killed. */
   async leaderToKill(): Promise<ClusterNode> {
     const node = this.node("n1");
     await node.stop();
@@ -263,14 +270,14 @@ export class Cluster {
   }
 
   async ready(node: ClusterNode): Promise<void> {
-    const look = async (): Promise<boolean> => {
-      if (!node.isRunning) throw new Error(`${node.id} does not run\n${node.stderr}`);
+    const check = async (): Promise<boolean> => {
+      if (!node.isRunning) throw new Error(`${node.id} is not running\n${node.stderr}`);
       return (await statusOf(`${node.url}/readyz`)) === 200;
     };
-    await eventually(look, () => `${node.id} is not ready\n${node.stderr}`);
+    await eventually(check, () => `${node.id} is not ready\n${node.stderr}`);
   }
 
-  /** Ends every process and removes the files. */
+  /** Kills every node and removes the cluster's files. */
   async destroy(): Promise<void> {
     const all = [...this.nodes, ...this.#others];
     for (const node of all) node.signal("SIGCONT");
@@ -279,12 +286,15 @@ export class Cluster {
   }
 }
 
-/** The built command, while everything else goes on. */
+/** Runs a CLI command against the endpoints, without blocking the event loop. */
 export function holdfast(args: readonly string[], endpoints: readonly string[]): Promise<Ran> {
   return run(args, { environment: { HOLDFAST_ENDPOINTS: endpoints.join() } });
 }
 
-/** As AbortSignal.timeout, which Node 20 may collect as garbage before it fires; the timer holds on to this one. */
+/**
+ * Like `AbortSignal.timeout`, whose signal Node 20 may garbage-collect before it fires. Here the timer keeps
+ * the signal alive.
+ */
 export function timeLimit(ms: number): AbortSignal {
   const controller = new AbortController();
   setTimeout(() => controller.abort(), ms).unref();
@@ -297,24 +307,27 @@ export function pause(ms: number): Promise<void> {
   });
 }
 
-/** Finds what hangs, and measures nothing: a shared machine may stand still for many seconds. */
-const hangsAfterMs = 120_000;
+/** Only for detecting hangs, not for measuring: a shared machine may stall for many seconds. */
+const hangTimeoutMs = 120_000;
 
-/** Looks again and again until there is something to see, and returns that. `otherwise` says what was not to be seen. */
+/**
+ * Polls `check` until it returns something other than undefined or false, and returns that. On timeout,
+ * throws with the message from `describeFailure`.
+ */
 export async function eventually<T>(
-  look: () => Promise<T | undefined | false>,
-  otherwise: () => string,
+  check: () => Promise<T | undefined | false>,
+  describeFailure: () => string,
 ): Promise<T> {
-  const until = performance.now() + hangsAfterMs;
-  while (performance.now() < until) {
-    const seen = await look();
-    if (seen !== undefined && seen !== false) return seen;
+  const deadline = performance.now() + hangTimeoutMs;
+  while (performance.now() < deadline) {
+    const result = await check();
+    if (result !== undefined && result !== false) return result;
     await pause(50);
   }
-  throw new Error(`after ${hangsAfterMs / 1000} s ${otherwise()}`);
+  throw new Error(`timed out after ${hangTimeoutMs / 1000} s: ${describeFailure()}`);
 }
 
-/** Undefined: nobody answered. */
+/** Returns the HTTP status, or undefined if there was no response. */
 export async function statusOf(url: string): Promise<number | undefined> {
   try {
     const response = await fetch(url, { signal: timeLimit(1_000) });

@@ -1,6 +1,6 @@
 /**
- * The commands about semaphores, sequencers, settings and other people's sessions, against a real cluster: what people
- * read, what programs read, and how each ends.
+ * Tests the commands for semaphores, sequencers, settings and other clients' sessions against a real cluster:
+ * text output, JSON output and exit codes.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type Ran, run } from "../cli/process.ts";
@@ -17,27 +17,27 @@ beforeAll(async () => {
 afterAll(() => cluster.destroy());
 afterEach(() => tools.clean());
 
-/** A command against this cluster. */
-function holdfast(...words: readonly string[]): Promise<Ran> {
-  return run([...words], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") } });
+/** Runs a CLI command against the test cluster. */
+function holdfast(...args: readonly string[]): Promise<Ran> {
+  return run([...args], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") } });
 }
 
-/** An `acquire` that gets nothing leaves nothing behind, and needs no process. */
-function refused(...words: readonly string[]): Promise<Ran> {
-  return run(["acquire", ...words], {
+/** Runs an `acquire` that is expected to fail. It leaves nothing behind, so it needs no child process. */
+function acquireInProcess(...args: readonly string[]): Promise<Ran> {
+  return run(["acquire", ...args], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") },
     isHere: true,
   });
 }
 
-async function json(...words: readonly string[]): Promise<Record<string, unknown>> {
-  const ran = await holdfast(...words, "-o", "json");
-  expect(ran.code, ran.stderr).toBe(0);
-  return JSON.parse(ran.stdout) as Record<string, unknown>;
+async function json(...args: readonly string[]): Promise<Record<string, unknown>> {
+  const result = await holdfast(...args, "-o", "json");
+  expect(result.code, result.stderr).toBe(0);
+  return JSON.parse(result.stdout) as Record<string, unknown>;
 }
 
 describe("semaphore", () => {
-  test("set makes it, resizes it, and says what there is", async () => {
+  test("set creates or resizes a semaphore and prints its state", async () => {
     const name = tools.name();
 
     expect((await holdfast("semaphore", "set", name, "--capacity", "4")).stdout).toBe(
@@ -51,7 +51,7 @@ describe("semaphore", () => {
     });
   });
 
-  test("show and ls say who has permits and who waits", async () => {
+  test("show and ls report the holders and waiters", async () => {
     const name = tools.name();
     await holdfast("semaphore", "set", name, "--capacity", "3");
     const sessionId = await tools.session(60_000);
@@ -72,23 +72,23 @@ describe("semaphore", () => {
     });
   });
 
-  test("delete refuses one that is in use, and then does it", async () => {
+  test("delete fails while the semaphore is in use, and succeeds afterwards", async () => {
     const name = tools.name();
     await holdfast("semaphore", "set", name, "--capacity", "1");
     const sessionId = await tools.session(60_000);
     await tools.ask("POST", `/v1/semaphores/${name}:acquire`, { sessionId });
 
-    const refused = await holdfast("semaphore", "delete", name);
+    const rejected = await holdfast("semaphore", "delete", name);
     await tools.ask("DELETE", `/v1/sessions/${sessionId}`);
     const done = await holdfast("semaphore", "delete", name);
 
-    expect(refused).toMatchObject({ code: 1, stdout: "" });
-    expect(refused.stderr).toContain("1 holders");
+    expect(rejected).toMatchObject({ code: 1, stdout: "" });
+    expect(rejected.stderr).toContain("1 holders");
     expect(done).toMatchObject({ code: 0, stdout: `${name} is deleted\n` });
     expect(await holdfast("semaphore", "show", name)).toMatchObject({ code: 1, stdout: "" });
   });
 
-  test("wants a capacity, and a name", async () => {
+  test("commands reject a missing or invalid capacity and an invalid name", async () => {
     expect((await holdfast("semaphore", "set", "x")).code).toBe(64);
     expect((await holdfast("semaphore", "set", "x", "--capacity", "many")).stderr).toContain("whole number");
     expect((await holdfast("semaphore", "show", "_x")).code).toBe(64);
@@ -96,38 +96,38 @@ describe("semaphore", () => {
 });
 
 describe("acquire", () => {
-  test("of a shared lock, of permits, for a limited time", async () => {
+  test("supports shared locks, semaphore permits and --max-hold", async () => {
     const name = tools.name();
     const shared = await json("acquire", name, "-n", "-s", "--ttl", "1m", "--max-hold", "30s");
     expect(shared).toMatchObject({ state: "held", resources: [{ lock: name, mode: "shared" }] });
     expect(shared["maxHoldLeftMs"]).toBeGreaterThan(0);
 
     expect((await holdfast("acquire", name, "-n", "-s")).stdout).toMatch(/mode +shared\n/);
-    expect(await refused(name, "-n")).toMatchObject({ code: 75, stdout: "" });
+    expect(await acquireInProcess(name, "-n")).toMatchObject({ code: 75, stdout: "" });
     const pool = tools.name();
     expect(await json("acquire", pool, "-n", "--permits", "2", "--capacity", "3")).toMatchObject({
       resources: [{ semaphore: pool, permits: 2 }],
     });
-    const taken = await refused(pool, "-n", "--permits", "2");
+    const taken = await acquireInProcess(pool, "-n", "--permits", "2");
     expect(taken.code).toBe(75);
     expect(taken.stderr).toContain("capacity");
-    expect((await refused(pool, "-n", "--permits", "4")).code).toBe(64);
-    expect((await refused(pool, "-n")).stderr).toContain("semaphore");
+    expect((await acquireInProcess(pool, "-n", "--permits", "4")).code).toBe(64);
+    expect((await acquireInProcess(pool, "-n")).stderr).toContain("semaphore");
   });
 
-  test("refuses flags that exclude each other", async () => {
-    for (const words of [
+  test("rejects incompatible flags", async () => {
+    for (const args of [
       ["-x", "-s"],
       ["-s", "--permits", "1"],
       ["--capacity", "1"],
     ]) {
-      expect((await refused("x", "-n", ...words)).code, words.join(" ")).toBe(64);
+      expect((await acquireInProcess("x", "-n", ...args)).code, args.join(" ")).toBe(64);
     }
   });
 });
 
 describe("check", () => {
-  test("is 0 while the claim is held, 1 as soon as it is not", async () => {
+  test("exits with 0 while the sequencer's claim is held, and with 1 once it is released", async () => {
     const sessionId = await tools.session(60_000);
     const name = tools.name();
     const { body } = await tools.ask("POST", `/v1/locks/${name}:acquire`, { sessionId });
@@ -141,13 +141,13 @@ describe("check", () => {
       code: 1,
       stdout: `released  ${name}, fence ${String(body["fence"])}\nmalformed\n`,
     });
-    const answer = JSON.parse((await holdfast("check", sequencer, "-o", "json")).stdout) as object;
-    expect(answer).toMatchObject({ results: [{ status: "released", name }] });
+    const response = JSON.parse((await holdfast("check", sequencer, "-o", "json")).stdout) as object;
+    expect(response).toMatchObject({ results: [{ status: "released", name }] });
   });
 });
 
 describe("cluster settings", () => {
-  test("shows them with what they are, and changes one on every node", async () => {
+  test("lists the settings with their descriptions, and changes one cluster-wide", async () => {
     expect((await holdfast("cluster", "settings")).stdout).toMatch(/^lockDelayMs\t1000\t[A-Z]/m);
 
     expect((await holdfast("cluster", "settings", "set", "disconnectGraceMs", "9s")).stdout).toBe(
@@ -159,7 +159,7 @@ describe("cluster settings", () => {
     expect(await json("cluster", "settings")).toMatchObject({ settings: { disconnectGraceMs: 10_000 } });
   });
 
-  test("refuses what is no setting and what cannot be, with what would be right", async () => {
+  test("rejects an unknown setting or an invalid value, with a hint", async () => {
     const unknown = await holdfast("cluster", "settings", "set", "lockDelay", "1s");
     const tooMuch = await holdfast("cluster", "settings", "set", "lockDelayMs", "2m");
     const noNumber = await holdfast("cluster", "settings", "set", "sessions", "1h");
@@ -173,7 +173,7 @@ describe("cluster settings", () => {
 });
 
 describe("session kill", () => {
-  test("ends somebody's session by its ref, with a reason that its owner finds", async () => {
+  test("ends another client's session by its ref, and the client receives the reason", async () => {
     const name = tools.name();
     const { sessionId } = await tools.hold(name);
     const { body } = await tools.ask("GET", `/v1/sessions/${sessionId}`);
@@ -182,7 +182,7 @@ describe("session kill", () => {
     const killed = await holdfast("session", "kill", ref, "--reason", "gone for good");
 
     expect(killed.code).toBe(0);
-    // An operator who sees the lock closed would think that it did not work.
+    // Without this hint, an operator who sees the lock still unavailable would think that the kill failed.
     expect(killed.stdout).toMatch(new RegExp(`^session ${ref} is killed\nWhat it held opens in \\d+s: `));
     const found = await tools.ask("POST", `/v1/sessions/${sessionId}:keepalive`);
     expect(found).toMatchObject({
@@ -193,7 +193,7 @@ describe("session kill", () => {
     expect((await tools.lock(name))["availableInMs"]).toBeGreaterThan(5_000);
     const gone = await holdfast("session", "kill", ref, "--reason", "burnt down", "--holder-is-gone");
     expect(gone.stdout).toBe(`session ${ref} is killed\nWhat it held opens after its lock-delay.\n`);
-    // By default its lock-delay.
+    // At most the default lock-delay.
     expect((await tools.lock(name))["availableInMs"] ?? 0).toBeLessThanOrEqual(5_000);
     expect((await holdfast("session", "kill", ref)).code).toBe(64);
     expect((await holdfast("session", "kill", "0123456789abcdef", "--reason", "x")).code).toBe(1);

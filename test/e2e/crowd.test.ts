@@ -1,4 +1,4 @@
-/** Clients that are connected to all nodes of a cluster, whose leader dies. */
+/** Clients are spread across all nodes of a cluster when its leader is killed. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type FrameClient, openFrames } from "../server/frontend/http/frame-client.ts";
 import { Cluster } from "./cluster.ts";
@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-it("the death of the leader cuts off its own clients alone, and nobody loses a lock", async () => {
+it("killing the leader disconnects only its own clients, and no client loses a lock", async () => {
   const leader = await cluster.leader();
   const held = await Promise.all(
     Array.from({ length: 30 }, (_, i) => hold(cluster.urls[i % 3] as string, i)),
@@ -54,7 +54,7 @@ async function hold(url: string, i: number): Promise<Held> {
 
 let count = 0;
 
-/** In the form in which our clients write it. */
+/** Sends a keepalive in the exact format that the official clients use. */
 function renew({ client, sessionId }: Held): ReturnType<FrameClient["answer"]> {
   const n = ++count;
   client.send(`{"n":${n},"method":"POST","path":"/v1/sessions/${sessionId}:keepalive","body":{}}`);

@@ -14,7 +14,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, ask, lock, name } = tools;
+const { run, ask: request, lock, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ size: 1, isHere: true });
@@ -25,12 +25,12 @@ afterAll(() => cluster.destroy());
 
 const forever = "while :; do sleep 0.1; done";
 
-describe("an election", () => {
-  test("runs the command again after the lead was lost, and ends when it is told to", async () => {
+describe("`holdfast elect` failover", () => {
+  test("restarts the command after losing leadership, and exits on SIGTERM", async () => {
     const lockName = name();
-    const words = ["elect", lockName, "--value", "here:80", "--json", "--ttl", "9s", "--lock-delay", "0"];
+    const args = ["elect", lockName, "--value", "here:80", "--json", "--ttl", "9s", "--lock-delay", "0"];
     const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
-    const running = start([...words, "-c", `echo "pids $$"; ${forever}`], { environment });
+    const running = start([...args, "-c", `echo "pids $$"; ${forever}`], { environment });
     const [first = 0] = await pidsAfter(running, "pids");
     const [holder] = (await lock(lockName))["holders"] as readonly {
       readonly sessionRef: string;
@@ -38,30 +38,30 @@ describe("an election", () => {
     }[];
     expect(holder?.metadata).toMatchObject({ value: "here:80" });
 
-    await ask("POST", `/v1/sessions/${holder?.sessionRef}:kill`, { reason: "a test" });
+    await request("POST", `/v1/sessions/${holder?.sessionRef}:kill`, { reason: "a test" });
     await until(() => running.stdout().split("pids").length > 2);
     expect(isRunning(first)).toBe(false);
     signal(running.pid, "SIGTERM");
 
-    const ran = await running.ended;
-    expect(eventNames(ran).filter((event) => event === "acquired" || event === "again")).toEqual([
+    const result = await running.ended;
+    expect(eventNames(result).filter((event) => event === "acquired" || event === "again")).toEqual([
       "acquired",
       "again",
       "acquired",
     ]);
-    expect(ran.code).toBe(143);
+    expect(result.code).toBe(143);
   });
 });
 
-describe("an election", () => {
-  test("ends with its command, whatever code that has", async () => {
-    const words = ["elect", name(), "-c", "echo ran; exit 90"];
-    const ran = await start(words, { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() } }).ended;
+describe("`holdfast elect`", () => {
+  test("exits with the command's exit code, even if that is 90", async () => {
+    const args = ["elect", name(), "-c", "echo ran; exit 90"];
+    const result = await start(args, { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() } }).ended;
 
-    expect([ran.code, ran.stdout]).toEqual([90, "ran\n"]);
+    expect([result.code, result.stdout]).toEqual([90, "ran\n"]);
   });
 
-  test("keeps those who wait, through an outage that is longer than their leases", async () => {
+  test("keeps candidates waiting through an outage longer than their leases", async () => {
     const lockName = name();
     const { release } = await tools.hold(lockName);
     const campaign = (...more: readonly string[]) =>
@@ -74,7 +74,7 @@ describe("an election", () => {
     const [node] = cluster.nodes;
     await node?.stop();
     await waiting.said("stderr", /"event":"again"/);
-    // People are told without asking for more words.
+    // The message is printed even without -v.
     await plain.said("stderr", /campaigns again: ./);
     node?.start();
     await cluster.leader();
@@ -86,7 +86,7 @@ describe("an election", () => {
 });
 
 describe("--at-least", () => {
-  test("keeps nothing closed for a command that there is not", async () => {
+  test("does not delay the lock if the command does not exist", async () => {
     const lockName = name();
     const missing = await run([lockName, "--at-least", "1m", "--", "./is-not-there"]).ended;
     const next = await run([lockName, "--at-least", "1m", "--if-held", "fail", "--", "true"]).ended;
@@ -94,7 +94,7 @@ describe("--at-least", () => {
     expect([missing.code, next.code]).toEqual([127, 0]);
   });
 
-  test("keeps the lock closed after the command: a second machine, a little later, skips it", async () => {
+  test("keeps the lock unavailable after the command exits, so that a slightly later run skips", async () => {
     const lockName = name();
     const first = await run([lockName, "--at-least", "5s", "--", "true"]).ended;
     const second = await run([lockName, "--at-least", "5s", "--if-held", "skip", "--", "false"]).ended;

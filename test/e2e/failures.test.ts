@@ -1,4 +1,4 @@
-/** The transcripts of docs/FAILURES.md: its commands, run as they stand, print what the page says. */
+/** Runs the commands in docs/FAILURES.md and checks that they print what the page shows. */
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,12 +10,12 @@ import { startShortCluster } from "./run-harness.ts";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const page = readFileSync(join(root, "docs/FAILURES.md"), "utf8");
 let cluster: Cluster;
-let place: ReturnType<typeof temporaryDirectory>;
+let directory: ReturnType<typeof temporaryDirectory>;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
-  place = temporaryDirectory();
-  const program = join(place.path, "holdfast");
+  directory = temporaryDirectory();
+  const program = join(directory.path, "holdfast");
   writeFileSync(program, `#!/bin/sh\nexec '${process.execPath}' '${join(root, "bin/holdfast.js")}' "$@"\n`);
   chmodSync(program, 0o755);
 });
@@ -23,18 +23,18 @@ beforeAll(async () => {
 afterAll(async () => {
   endAll();
   await cluster.destroy();
-  place.remove();
+  directory.remove();
 });
 
-/** The lines for a shell under a heading, and what they print. */
+/** Returns the shell commands under a heading and their documented output. */
 function transcript(heading: string): { readonly commands: readonly string[]; readonly prints: string } {
   const text = page.slice(page.indexOf(`\n## ${heading}\n`));
   const [, commands = "", prints = ""] = /```sh\n([^`]*)\n```[^`]*```text\n([^`]*)```/.exec(text) ?? [];
-  return { commands: commands.split("\n"), prints: alike(prints) };
+  return { commands: commands.split("\n"), prints: normalize(prints) };
 }
 
-/** Without what differs from run to run. */
-function alike(text: string): string {
+/** Masks the parts of the output that vary between runs. */
+function normalize(text: string): string {
   return text
     .replace(/\b[0-9a-f]{16}\b/g, "REF")
     .replace(/\b(\d+(\.\d+)?(ms|h|m|s))+\b/g, "TIME")
@@ -44,9 +44,9 @@ function alike(text: string): string {
 
 function sh(line: string): Running {
   const running = startFile("/bin/sh", ["-c", line], {
-    cwd: place.path,
+    cwd: directory.path,
     environment: {
-      PATH: [place.path, process.env["PATH"]].join(delimiter),
+      PATH: [directory.path, process.env["PATH"]].join(delimiter),
       HOLDFAST_ENDPOINTS: cluster.urls.join(","),
     },
   });
@@ -56,54 +56,54 @@ function sh(line: string): Running {
 
 async function post(path: string, body: object): Promise<Readonly<Record<string, unknown>>> {
   const headers = { "content-type": "application/json" };
-  const answer = await fetch(`${cluster.urls[0]}${path}`, {
+  const response = await fetch(`${cluster.urls[0]}${path}`, {
     method: "POST",
     headers,
     body: JSON.stringify(body),
   });
-  expect(answer.status).toBeLessThan(300);
-  return (await answer.json()) as Readonly<Record<string, unknown>>;
+  expect(response.status).toBeLessThan(300);
+  return (await response.json()) as Readonly<Record<string, unknown>>;
 }
 
-it("a lock is stuck: `show` explains a wait four deep", async () => {
+it("`show` explains a wait-for chain four locks deep, as documented", async () => {
   const { commands, prints } = transcript("A lock is stuck");
   for (let i = 4; i > 0; i--) {
     const { sessionId } = await post("/v1/sessions", { label: `job${i}@host`, ttlMs: 60_000 });
-    const asked = { sessionId, owner: "o", waitMs: 60_000, pollMs: 0 };
-    await post("/v1/claims", { ...asked, lock: `db/${i}` });
-    if (i < 4) await post("/v1/claims", { ...asked, lock: `db/${i + 1}` });
+    const claim = { sessionId, owner: "o", waitMs: 60_000, pollMs: 0 };
+    await post("/v1/claims", { ...claim, lock: `db/${i}` });
+    if (i < 4) await post("/v1/claims", { ...claim, lock: `db/${i + 1}` });
   }
 
   const { stdout } = await sh(commands.join("\n")).ended;
 
   expect(prints).toContain("WHO");
-  expect(alike(stdout).split("\n").slice(0, 4).join("\n")).toBe(prints);
+  expect(normalize(stdout).split("\n").slice(0, 4).join("\n")).toBe(prints);
 });
 
-it("two programs wait for each other: one is told so, and the other goes on", async () => {
+it("one of two deadlocked clients gets an error and the other proceeds, as documented", async () => {
   const { commands, prints } = transcript("Two programs wait for each other");
   expect(commands).toHaveLength(2);
-  const look = async (name: string): Promise<{ readonly state: string; readonly queueLength: number }> =>
+  const getLock = async (name: string): Promise<{ readonly state: string; readonly queueLength: number }> =>
     (await fetch(`${cluster.urls[0]}/v1/locks/${encodeURIComponent(name)}`)).json() as never;
-  // Each pause lasts until the other program is so far, however slow the machine is.
+  // Replace each sleep with a wait for the other client, so that the test works on a slow machine.
   const [first = "", second = ""] = commands.map((line, i) =>
     line.replaceAll("db/", "two/").replace(/sleep \d+/, `until test -e go${i}; do sleep 0.1; done`),
   );
-  const go = (program: number): void => writeFileSync(join(place.path, `go${program}`), "");
+  const resume = (program: number): void => writeFileSync(join(directory.path, `go${program}`), "");
   const ended = [sh(first), sh(second)].map((running) => running.ended);
   for (const name of ["two/1", "two/2"])
     await eventually(
-      async () => (await look(name)).state === "held",
-      () => `nobody has ${name}`,
+      async () => (await getLock(name)).state === "held",
+      () => `${name} is not held`,
     );
-  go(0);
+  resume(0);
   await eventually(
-    async () => (await look("two/2")).queueLength === 1,
-    () => "the first does not wait",
+    async () => (await getLock("two/2")).queueLength === 1,
+    () => "the first client is not waiting",
   );
-  go(1);
-  const [went, refused] = await Promise.all(ended);
+  resume(1);
+  const [succeeded, rejected] = await Promise.all(ended);
 
-  expect([went?.code, went?.stdout, refused?.code, refused?.stdout]).toEqual([0, "copied\n", 75, ""]);
-  expect(alike((refused?.stderr ?? "").replaceAll("two/", "db/"))).toBe(prints);
+  expect([succeeded?.code, succeeded?.stdout, rejected?.code, rejected?.stdout]).toEqual([0, "copied\n", 75, ""]);
+  expect(normalize((rejected?.stderr ?? "").replaceAll("two/", "db/"))).toBe(prints);
 });

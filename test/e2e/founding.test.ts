@@ -1,6 +1,7 @@
 /**
- * Identity, founding and damage with real processes (RAFT "Identity, founding, damage"): what was wiped, swapped, copied
- * or damaged never votes a cluster into forgetting, says what happened, and the others serve on.
+ * Node identity, bootstrap and damage with real processes (RAFT "Identity, founding, damage"). A node whose
+ * directory was wiped, swapped, copied or damaged never votes in a way that loses data. It reports what
+ * happened, and the other nodes keep serving.
  */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,15 +18,18 @@ afterAll(async () => {
   await cluster.destroy();
 });
 
-/** All three serve: each test leaves them what they need for that. */
-async function atHand(): Promise<[ClusterNode, ClusterNode, ClusterNode]> {
+/**
+ * Starts any stopped node and waits until all three are ready. Each test must leave their data directories
+ * usable.
+ */
+async function readyNodes(): Promise<[ClusterNode, ClusterNode, ClusterNode]> {
   for (const node of cluster.nodes) if (!node.isRunning) node.start();
   for (const node of cluster.nodes) await cluster.ready(node);
   return cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
 }
 
-/** What it does is done to a copy, and what was there is there again. */
-async function puttingBack(node: ClusterNode, act: () => Promise<void>): Promise<void> {
+/** Runs `act`, then restores the node's data directory to its previous contents. */
+async function withDataRestored(node: ClusterNode, act: () => Promise<void>): Promise<void> {
   const kept = `${node.dataPath}-kept`;
   cpSync(node.dataPath, kept, { recursive: true });
   await act();
@@ -38,18 +42,18 @@ async function wipe(node: ClusterNode): Promise<void> {
   await node.init();
 }
 
-/** As a client would: a node that knows no leader yet is asked again. */
-function decided(url: string, init?: RequestInit): Promise<number> {
-  const look = async (): Promise<number | undefined> => {
+/** Returns the response status, retrying on 503 as a client would. */
+function statusAfterRetries(url: string, init?: RequestInit): Promise<number> {
+  const check = async (): Promise<number | undefined> => {
     const response = await fetch(url, init);
     await response.arrayBuffer();
     return response.status === 503 ? undefined : response.status;
   };
-  return eventually(look, () => `${url} is not answered`);
+  return eventually(check, () => `${url} still responds with 503`);
 }
 
-function open(url: string, sessionId: string): Promise<number> {
-  return decided(`${url}/v1/sessions`, {
+function openSession(url: string, sessionId: string): Promise<number> {
+  return statusAfterRetries(`${url}/v1/sessions`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ sessionId, ttlMs: 60_000 }),
@@ -57,7 +61,7 @@ function open(url: string, sessionId: string): Promise<number> {
 }
 
 function sessionStatus(url: string, sessionId: string): Promise<number> {
-  return decided(`${url}/v1/sessions/${sessionId}`);
+  return statusAfterRetries(`${url}/v1/sessions/${sessionId}`);
 }
 
 async function clusterId(url: string): Promise<string> {
@@ -65,21 +69,21 @@ async function clusterId(url: string): Promise<string> {
   return String(((await response.json()) as { clusterId: string }).clusterId);
 }
 
-it("a founder is needed at the first start, and whoever waits says for whom", async () => {
+it("bootstrap needs every initial member, and waiting nodes report which one is missing", async () => {
   const [a, b, c] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   a.start();
   b.start();
   await eventually(
     async () => a.stderr.includes("n3"),
-    () => `n1 does not name n3\n${a.stderr}`,
+    () => `n1 has not logged that it is waiting for n3\n${a.stderr}`,
   );
 
   let reasons = "";
-  const look = async (): Promise<boolean> => {
+  const check = async (): Promise<boolean> => {
     reasons = await fetch(`${a.url}/readyz`).then((response) => response.text(), String);
     return reasons.includes("n3");
   };
-  await eventually(look, () => `/readyz says: ${reasons}`);
+  await eventually(check, () => `/readyz returned: ${reasons}`);
   expect(reasons).toContain("unready");
 
   c.start();
@@ -87,13 +91,13 @@ it("a founder is needed at the first start, and whoever waits says for whom", as
   expect(new Set(await Promise.all(cluster.urls.map(clusterId))).size).toBe(1);
 });
 
-it("a wiped founder that comes back while another is down is refused, and no second cluster forms", async () => {
-  const [a, b, c] = await atHand();
-  await open(a.url, "kept-through-the-wipe");
+it("a wiped initial member is rejected while another member is down, and no second cluster forms", async () => {
+  const [a, b, c] = await readyNodes();
+  await openSession(a.url, "kept-through-the-wipe");
   const id = await clusterId(a.url);
   await c.stop();
   await b.stop();
-  await puttingBack(b, async () => {
+  await withDataRestored(b, async () => {
     await wipe(b);
     b.start({ isHere: false });
     expect(await b.exit).toMatchObject({ code: 78 });
@@ -108,10 +112,10 @@ it("a wiped founder that comes back while another is down is refused, and no sec
   expect(await sessionStatus(a.url, "kept-through-the-wipe")).toBe(200);
 });
 
-it("when all were wiped they found another cluster, with another id and higher fences, and refuse a node of the first", async () => {
-  const [a, , c] = await atHand();
+it("wiping all nodes bootstraps a cluster with a new ID, which rejects a node of the old cluster", async () => {
+  const [a, , c] = await readyNodes();
   const before = await clusterId(a.url);
-  await open(a.url, "of-the-first-life-00");
+  await openSession(a.url, "of-the-first-life-00");
   for (const node of cluster.nodes) await node.stop();
   const first = `${c.dataPath}-first`;
   cpSync(c.dataPath, first, { recursive: true });
@@ -123,18 +127,18 @@ it("when all were wiped they found another cluster, with another id and higher f
   expect(await clusterId(leader.url)).not.toBe(before);
   expect(await sessionStatus(leader.url, "of-the-first-life-00")).toBe(404);
 
-  // The same names and addresses, another cluster.
+  // Same node names and addresses, but a different cluster.
   await cluster.ready(c);
   await c.stop();
   c.start({ data: first });
   expect(await c.exit).toMatchObject({ code: 78 });
   expect(c.stderr).toMatch(/cluster/);
   await cluster.leader();
-  expect(await open(a.url, "after-the-stranger-00")).toBe(201);
+  expect(await openSession(a.url, "after-the-stranger-00")).toBe(201);
 });
 
-it("a data directory of another node, or of another cluster name, is not opened", async () => {
-  const [a, b] = await atHand();
+it("a node rejects a data directory that belongs to another node or cluster name", async () => {
+  const [a, b] = await readyNodes();
   await a.stop();
   await b.stop();
 
@@ -150,16 +154,16 @@ it("a data directory of another node, or of another cluster name, is not opened"
   expect(await a.exit).toMatchObject({ code: 78 });
 });
 
-it("an older copy of a directory is refused by who saw it newer", async () => {
-  const [, , c] = await atHand();
+it("a node started from a stale copy of its directory is rejected by peers that saw newer state", async () => {
+  const [, , c] = await readyNodes();
   await c.stop();
   const copy = `${c.dataPath}-copy`;
   cpSync(c.dataPath, copy, { recursive: true });
   c.start();
   await cluster.ready(c);
-  for (let i = 0; i < 5; i++) await open(cluster.urls[0] as string, `newer-than-the-copy-${i}`);
+  for (let i = 0; i < 5; i++) await openSession(cluster.urls[0] as string, `newer-than-the-copy-${i}`);
   await c.stop();
-  // Its peers hear the step that it has reached in the handshake of this start.
+  // The handshake on this start tells the peers which step the node has reached.
   c.start();
   await cluster.ready(c);
   await c.stop();
@@ -171,8 +175,8 @@ it("an older copy of a directory is refused by who saw it newer", async () => {
   await cluster.leader();
 });
 
-it("a copy of a directory that runs at the same time is refused", async () => {
-  await atHand();
+it("a second node running on a copy of a live node's directory is rejected", async () => {
+  await readyNodes();
   const leader = await cluster.leader();
   const victim = cluster.nodes.find((node) => node !== leader) as ClusterNode;
   await victim.stop();
@@ -181,7 +185,7 @@ it("a copy of a directory that runs at the same time is refused", async () => {
   victim.start();
   await cluster.ready(victim);
 
-  // The twin listens elsewhere, or it could not start at all; its peers are the real ones.
+  // The duplicate needs its own listen ports to start at all, but it connects to the real peers.
   const config = join(cluster.place, "twin.yaml");
   const yaml = readFileSync(cluster.configPath, "utf8");
   const ports = await cluster.spareAddresses(2);
@@ -195,11 +199,11 @@ it("a copy of a directory that runs at the same time is refused", async () => {
   await cluster.ready(victim);
 });
 
-it("a damaged store stops its node with the reason; two serve on, and nothing acknowledged is lost", async () => {
-  const [a, , c] = await atHand();
-  for (let i = 0; i < 20; i++) await open(a.url, `before-the-damage-00${i}`);
+it("a node with a damaged store exits with the reason, and the other two lose no acknowledged write", async () => {
+  const [a, , c] = await readyNodes();
+  for (let i = 0; i < 20; i++) await openSession(a.url, `before-the-damage-00${i}`);
   await c.stop();
-  await puttingBack(c, async () => {
+  await withDataRestored(c, async () => {
     const store = join(c.dataPath, "store");
     const file = join(store, readdirSync(store).find((name) => name.endsWith(".log")) as string);
     const bytes = readFileSync(file);
@@ -213,24 +217,24 @@ it("a damaged store stops its node with the reason; two serve on, and nothing ac
   expect(c.stderr).toMatch(/damaged|lost/i);
   await cluster.leader();
   for (let i = 0; i < 20; i++) expect(await sessionStatus(a.url, `before-the-damage-00${i}`)).toBe(200);
-  expect(await open(a.url, "after-the-damage-000")).toBe(201);
+  expect(await openSession(a.url, "after-the-damage-000")).toBe(201);
 });
 
-it("two nodes down: the third refuses honestly, and recovers by itself when one comes back", async () => {
-  const [a, b, c] = await atHand();
-  await open(a.url, "kept-through-it-all-0");
+it("with two of three nodes down, the third returns no-leader and recovers when one comes back", async () => {
+  const [a, b, c] = await readyNodes();
+  await openSession(a.url, "kept-through-it-all-0");
   await b.kill();
   await c.kill();
-  const refusal = async (): Promise<string | undefined> => {
+  const rejectionCode = async (): Promise<string | undefined> => {
     const response = await fetch(`${a.url}/v1/sessions/kept-through-it-all-0`, { redirect: "manual" });
     const { code } = (await response.json()) as { readonly code?: string };
     return response.status === 503 ? code : undefined;
   };
-  expect(await eventually(refusal, () => "n1 still serves")).toBe("no-leader");
+  expect(await eventually(rejectionCode, () => "n1 is still serving requests")).toBe("no-leader");
   expect((await fetch(`${a.url}/livez`)).status).toBe(200);
 
   b.start();
   await cluster.leader();
   expect(await sessionStatus(a.url, "kept-through-it-all-0")).toBe(200);
-  expect(await open(a.url, "after-it-all-00000000")).toBe(201);
+  expect(await openSession(a.url, "after-it-all-00000000")).toBe(201);
 });

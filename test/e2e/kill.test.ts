@@ -1,6 +1,7 @@
 /**
- * Clients through kill -9 and SIGSTOP of random nodes, real processes, sockets and disks. Judged from what
- * the clients were told, alone: nothing acknowledged is lost, no two believe in one lock, fences rise.
+ * Runs clients while random nodes get SIGKILL and SIGSTOP, with real processes, sockets and disks. Checks
+ * only what the clients observed: no acknowledged write is lost, no two clients hold a lock at once, and
+ * fencing tokens increase.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +13,7 @@ import { Programs } from "./programs.ts";
 
 const seed = Number(process.env["E2E_SEED"] ?? 1);
 const faultCount = scaled(20, 3);
-/** Often enough that kills meet snapshots half written. */
+/** Snapshot often enough that some kills interrupt a snapshot being written. */
 const snapshotEveryBytes = 163_840 / scaled(20, 10);
 
 let cluster: Cluster;
@@ -30,9 +31,9 @@ afterAll(async () => {
   await cluster.destroy();
 });
 
-it(`nothing acknowledged is lost through ${faultCount} kills and pauses (seed ${seed})`, async () => {
+it(`no acknowledged write is lost across ${faultCount} node kills and pauses (seed ${seed})`, async () => {
   const random = createPrng(seed, "kill test");
-  const programs = new Programs({ urls: cluster.urls, seed, count: scaled(8, 4) });
+  const clients = new Programs({ urls: cluster.urls, seed, count: scaled(8, 4) });
   const counts = { kills: 0, pauses: 0 };
 
   for (let fault = 0; fault < faultCount; fault++) {
@@ -53,49 +54,49 @@ it(`nothing acknowledged is lost through ${faultCount} kills and pauses (seed ${
     await cluster.ready(victim);
   }
   await eventually(
-    async () => programs.answered >= 100 * faultCount,
-    () => "the clients do not go on",
+    async () => clients.answered >= 100 * faultCount,
+    () => "the clients are not making progress",
   );
-  await programs.end();
+  await clients.end();
 
   expect(counts.kills + counts.pauses).toBe(faultCount);
 });
 
-it("all of them at once: what was held is held, from snapshots and the logs behind them", async () => {
+it("held locks are recovered from snapshots and logs after all nodes are killed at the same time", async () => {
   const sessionId = "holds-while-all-are-killed";
-  const ask = (path: string, body?: object): Promise<unknown> => {
+  const request = (path: string, body?: object): Promise<unknown> => {
     const headers = { "content-type": "application/json" };
     const init = body === undefined ? {} : { method: "POST", headers, body: JSON.stringify(body) };
-    const look = async (): Promise<unknown> => {
+    const attempt = async (): Promise<unknown> => {
       const { url } = await cluster.leader();
       const response = await fetch(url + path, init);
       return response.status === 503 ? undefined : await response.json();
     };
-    return eventually(look, () => `${path} is not answered`);
+    return eventually(attempt, () => `${path} still responds with 503`);
   };
-  const take = async (name: string, count: number): Promise<void> => {
+  const acquireMany = async (name: string, count: number): Promise<void> => {
     const operations = Array.from({ length: count }, (_, i) => {
       const lock = `${name}-${i}`;
       return { op: "acquire", sessionId, claimId: lock, lock };
     });
-    const { results } = (await ask("/v1/batch", { operations })) as { readonly results: readonly object[] };
+    const { results } = (await request("/v1/batch", { operations })) as { readonly results: readonly object[] };
     expect(results).toMatchObject(operations.map(() => ({ status: 200 })));
   };
-  await ask("/v1/sessions", { sessionId, ttlMs: 600_000 });
-  await take("lock", 200);
+  await request("/v1/sessions", { sessionId, ttlMs: 600_000 });
+  await acquireMany("lock", 200);
   const hasSnapshot = ({ dataPath }: ClusterNode): boolean =>
     readdirSync(join(dataPath, "snapshots")).some((name) => name.endsWith(".snap"));
   await eventually(
     async () => cluster.nodes.every(hasSnapshot),
-    () => "not every node makes a snapshot",
+    () => "not every node has written a snapshot",
   );
-  await take("behind", 10);
+  await acquireMany("behind", 10);
 
   await Promise.all(cluster.nodes.map((node) => node.kill()));
   for (const node of cluster.nodes) node.start({ isHere: true });
 
   for (const lock of ["lock-0", "lock-199", "behind-9"])
-    expect(await ask(`/v1/locks/${lock}`)).toMatchObject({
+    expect(await request(`/v1/locks/${lock}`)).toMatchObject({
       state: "held",
       holders: [{ claimId: lock }],
     });

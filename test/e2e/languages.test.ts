@@ -1,4 +1,7 @@
-/** The programs of docs/LANGUAGES.md, and those to which it links, at a follower. Each is skipped where its language is not installed. */
+/**
+ * Runs the example programs in, or linked from, docs/LANGUAGES.md against a follower. Each is skipped if its
+ * language is not installed.
+ */
 import { execFile, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
@@ -25,12 +28,12 @@ afterAll(async () => {
 
 async function send(method: string, url: string, body?: object): Promise<{ readonly waitedMs?: number }> {
   const headers = { "content-type": "application/json" };
-  const answer = await fetch(url, { method, ...(body && { headers, body: JSON.stringify(body) }) });
-  expect(answer.ok).toBe(true);
-  return (await answer.json()) as { readonly waitedMs?: number };
+  const response = await fetch(url, { method, ...(body && { headers, body: JSON.stringify(body) }) });
+  expect(response.ok).toBe(true);
+  return (await response.json()) as { readonly waitedMs?: number };
 }
 
-/** The text in the page, or in the file to which the page links. */
+/** Returns the example's source, from the page or from the file that the page links to. */
 function programIn(language: string, file: string): string {
   const [, text] = new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``).exec(page) ?? [];
   if (text !== undefined) return text;
@@ -45,15 +48,15 @@ type Language = typeof java;
 function skipUnlessInstalled({ command: [name = ""], version }: Language, skip: TestContext["skip"]): void {
   const { status, stdout: installed } = spawnSync(name, [version], { encoding: "utf8" });
   if (name === "go") skip(whyNoGo !== undefined, whyNoGo);
-  skip(status !== 0, `there is no \`${name}\` on the PATH`);
+  skip(status !== 0, `\`${name}\` is not on the PATH`);
   skip(name === "dotnet" && Number.parseInt(installed, 10) < 10, "dotnet is older than 10");
 }
 
 /** Runs the program `text` against the node at `url`. Rejects unless it exits with 0. */
-function run({ language, file, command: [name = "", ...words] }: Language, text: string, url: string) {
+function run({ language, file, command: [name = "", ...args] }: Language, text: string, url: string) {
   const folder = mkdtempSync(join(cluster.place, language));
   makeGoProject(folder);
-  // Without native code, for which .NET would download a compiler.
+  // Disable native AOT, for which .NET would download a compiler.
   const first = language === "csharp" ? "#:property PublishAot=false\n" : "";
   writeFileSync(join(folder, file), first + text.replace(/http:\/\/127\.0\.0\.1:740\d/g, url));
   const dotnetEnvironment = {
@@ -65,7 +68,7 @@ function run({ language, file, command: [name = "", ...words] }: Language, text:
   };
   const own = { HOLDFAST_ENDPOINTS: url, PYTHONPATH: join(root, "src/clients/python") };
   const env = { ...process.env, ...goEnvironment, ...dotnetEnvironment, ...own };
-  return promisify(execFile)(name, [...words, file], { cwd: folder, env });
+  return promisify(execFile)(name, [...args, file], { cwd: folder, env });
 }
 
 it.for([
@@ -73,7 +76,7 @@ it.for([
   { language: "go", file: "nightly.go", command: ["go", "run"], version: "version" },
   java,
   csharp,
-])("the program in $language waits for the lock, takes it and gives it back", async (program, { skip }) => {
+])("the $language example waits for the lock, acquires it and releases it", async (program, { skip }) => {
   const text = programIn(program.language, program.file);
   expect(text).toContain("nightly");
   skipUnlessInstalled(program, skip);
@@ -81,14 +84,14 @@ it.for([
   const leader = await cluster.leader();
   const [url = ""] = cluster.urls.filter((each) => each !== leader.url);
   const sessionId = `the-one-before-${program.language}`;
-  // Nobody renews this session, and a program may take long to start.
+  // This session is never renewed, and an example may be slow to start.
   await send("POST", `${url}/v1/sessions`, { sessionId, ttlMs: 300_000 });
   await send("POST", `${url}/v1/locks/nightly:acquire`, { sessionId });
   const ended = run(program, text, url);
-  let isOver = false;
-  ended.finally(() => (isOver = true)).catch(() => undefined);
-  // Longer than one of its requests waits.
-  await until(async () => isOver || ((await send("GET", `${url}/v1/locks/nightly`)).waitedMs ?? 0) > 2_500);
+  let hasExited = false;
+  ended.finally(() => (hasExited = true)).catch(() => undefined);
+  // Wait for longer than one of the example's long polls.
+  await until(async () => hasExited || ((await send("GET", `${url}/v1/locks/nightly`)).waitedMs ?? 0) > 2_500);
   await send("DELETE", `${url}/v1/sessions/${sessionId}`);
   const { stdout } = await ended;
   expect(stdout).toMatch(/^held.*fence\D+\d+/);
@@ -96,7 +99,7 @@ it.for([
   expect(await send("GET", `${url}/v1/locks/nightly`)).toMatchObject({ state: "free" });
 });
 
-describe.for([java, csharp])("the program in $language", (program) => {
+describe.for([java, csharp])("the $language example", (program) => {
   it.for([
     { field: "ended", entry: { reason: "max-hold", revision: 2 }, message: "the cluster ended the hold" },
     {
@@ -108,7 +111,8 @@ describe.for([java, csharp])("the program in $language", (program) => {
     "stops working when a keepalive lists its claim in $field",
     async ({ field, entry, message }, { skip }) => {
       skipUnlessInstalled(program, skip);
-      // A real cluster reports a revoke in one field and then in the other, which would hide a program that reads only one.
+      // A real cluster reports a revoke in one field and then in the other, which would hide a program that
+      // reads only one.
       const stub = createServer((request, response) => {
         const loss = request.url?.endsWith(":keepalive") ? { [field]: [{ claimId: "c", ...entry }] } : {};
         response.end(JSON.stringify({ ended: [], revokes: [], ...loss }));

@@ -1,6 +1,6 @@
 /**
- * The TypeScript client against real nodes, while things go wrong around whoever holds a lock. One rule is held to in every round,
- * on one clock: it stops believing in its lock before the next one is granted it.
+ * Tests the TypeScript client against real nodes while faults hit the lock holder. Every round checks one
+ * invariant on a single clock: the holder's lease validity ends before the next client is granted the lock.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -12,11 +12,11 @@ import { bodyOf, type Cluster, pause } from "./cluster.ts";
 import { createTools, eventOf, startShortCluster } from "./run-harness.ts";
 
 const rounds = scaled(1);
-/** The smallest that this cluster grants. */
+/** The minimum TTL that this cluster grants. */
 const shortTtlMs = 2_000;
 
 let cluster: Cluster;
-/** For whoever outlives its leader. */
+/** A three-node cluster for the failover test. */
 let three: Cluster | undefined;
 let next: Holdfast;
 const { run, clean } = createTools(() => three ?? cluster);
@@ -32,14 +32,14 @@ afterAll(async () => {
   await Promise.all([cluster.destroy(), three?.destroy()]);
 });
 
-/** The same clock in all processes of this machine. */
+/** A monotonic clock that is shared by all processes on this machine. */
 const nowMs = (): number => Number(process.hrtime.bigint() / 1_000n) / 1_000;
 
-/** What a holder in a process of its own says, line by line. */
-interface Said {
+/** One line of output from a holder process. */
+interface HolderEvent {
   readonly event: "held" | "over";
   readonly fence: number;
-  /** Until when it believes in its lock, if nothing renews it; of `over`: when it believed no more. */
+  /** For `held`, when the lease validity ends unless it is renewed. For `over`, when it ended. */
   readonly untilMs: number;
   readonly certain?: boolean;
 }
@@ -48,30 +48,30 @@ const program = `
 import { createHoldfast } from ${JSON.stringify(new URL("../../lib/index.js", import.meta.url).href)};
 const now = () => Number(process.hrtime.bigint() / 1000n) / 1000;
 const [name, ttlMs, blockMs, maxStallMs, jumpMs] = process.argv.slice(-5);
-// Its wall clock, which somebody sets while it holds the lock.
+// A wall clock that jumps while the lock is held.
 const trueWallMs = Date.now;
 let aheadMs = 0;
 Date.now = () => trueWallMs() + aheadMs;
 const holdfast = createHoldfast({ ttlMs: Number(ttlMs), lockDelayMs: 0, label: "holder", maxStallMs: Number(maxStallMs) });
 const lock = await holdfast.lock(name);
-const say = (facts) => process.stdout.write(JSON.stringify({ fence: lock.fence, ...facts }) + "\\n");
+const report = (fields) => process.stdout.write(JSON.stringify({ fence: lock.fence, ...fields }) + "\\n");
 const heldMs = now();
-let believed = heldMs + lock.remainingMs();
-say({ event: "held", untilMs: believed });
+let validUntilMs = heldMs + lock.remainingMs();
+report({ event: "held", untilMs: validUntilMs });
 if (jumpMs > 0) setTimeout(() => (aheadMs = Number(jumpMs)), 200);
-// The thread that renews has to be there first.
+// Give the renewal thread time to start.
 if (blockMs > 0 && maxStallMs > 0) await new Promise((resolve) => setTimeout(resolve, 1000));
 if (blockMs > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(blockMs));
-// As a program that works under the lock: it looks before each step, and stops when it is told to.
+// Like a well-behaved application, check the lock before each step and stop once it is lost.
 for (;;) {
-  // Before it looks: its process may be stopped between the two.
-  const lookedMs = now();
+  // Read the clock first, because the process may be paused between the two calls.
+  const checkedMs = now();
   const leftMs = lock.remainingMs();
   if (leftMs === 0) break;
-  believed = lookedMs + leftMs;
+  validUntilMs = checkedMs + leftMs;
   await new Promise((resolve) => setTimeout(resolve, 5));
 }
-say({ event: "over", untilMs: believed, certain: lock.signal.reason.certain });
+report({ event: "over", untilMs: validUntilMs, certain: lock.signal.reason.certain });
 process.exit(0);
 `;
 
@@ -86,56 +86,59 @@ afterAll(() => {
 
 function startHolder(
   name: string,
-  { ttlMs = shortTtlMs, blockMs = 0, maxStallMs = 60_000, jumpMs = 0 }: Trouble,
-): { readonly child: ChildProcess; said(): Promise<Said> } {
-  const words = ["--input-type=module", "-e", program, name, ttlMs, blockMs, maxStallMs, jumpMs].map(String);
-  const child = spawn(process.execPath, words, {
+  { ttlMs = shortTtlMs, blockMs = 0, maxStallMs = 60_000, jumpMs = 0 }: HolderFault,
+): { readonly child: ChildProcess; nextEvent(): Promise<HolderEvent> } {
+  const args = ["--input-type=module", "-e", program, name, ttlMs, blockMs, maxStallMs, jumpMs].map(String);
+  const child = spawn(process.execPath, args, {
     cwd: fileURLToPath(new URL("../..", import.meta.url)),
     env: { ...process.env, HOLDFAST_ENDPOINTS: cluster.urls.join(",") },
     stdio: ["ignore", "pipe", "inherit"],
   });
   holders.push(child);
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  return { child, said: async () => JSON.parse((await lines.next()).value as string) as Said };
+  return { child, nextEvent: async () => JSON.parse((await lines.next()).value as string) as HolderEvent };
 }
 
-interface Trouble {
+interface HolderFault {
   readonly ttlMs?: number;
   readonly blockMs?: number;
   readonly maxStallMs?: number;
-  /** Its wall clock is set forwards by so much. */
+  /** Moves the holder's wall clock forward by this much. */
   readonly jumpMs?: number;
   readonly happens?: (holder: ChildProcess) => Promise<unknown>;
 }
 
-/** Something happens to the holder or to the cluster; the next one waits. Resolves with by how much they missed each other. */
-async function lostBeforeGranted(name: string, trouble: Trouble): Promise<number> {
-  const holder = startHolder(name, trouble);
-  const held = await holder.said();
+/**
+ * Injects a fault while another client waits for the lock. Returns the margin in ms between the end of the
+ * holder's lease validity and the next grant.
+ */
+async function lostBeforeGranted(name: string, fault: HolderFault): Promise<number> {
+  const holder = startHolder(name, fault);
+  const held = await holder.nextEvent();
   const granted = next.lock(name).then((lock) => ({ lock, atMs: nowMs() }));
-  await trouble.happens?.(holder.child);
-  const [over, { lock, atMs }] = await Promise.all([holder.said(), granted]);
+  await fault.happens?.(holder.child);
+  const [over, { lock, atMs }] = await Promise.all([holder.nextEvent(), granted]);
   expect(over.event).toBe("over");
   expect(lock.fence).toBeGreaterThan(held.fence);
-  expect(atMs, "granted while the one before still believed in it").toBeGreaterThan(over.untilMs);
+  expect(atMs, "granted while the previous holder still considered its lease valid").toBeGreaterThan(over.untilMs);
   await lock.release();
   return atMs - over.untilMs;
 }
 
-const each = Array.from({ length: rounds }, (_, i) => i + 1);
+const roundNumbers = Array.from({ length: rounds }, (_, i) => i + 1);
 
-describe("the holder of a lock stops believing in it before the next one has it", () => {
-  it.each<[string, Trouble]>([
+describe("a holder considers its lock lost before the next client is granted it", () => {
+  it.each<[string, HolderFault]>([
     [
-      "its event loop is blocked for twice the ttl, and no thread renews",
+      "its event loop is blocked for twice the TTL without a renewal thread",
       { blockMs: 2 * shortTtlMs, maxStallMs: 0 },
     ],
     [
-      "its event loop is blocked for longer than a thread renews it",
+      "its event loop is blocked for longer than maxStallMs",
       { blockMs: 3 * shortTtlMs, maxStallMs: 500 },
     ],
     [
-      "its process is stopped for twice the ttl",
+      "its process is paused for twice the TTL",
       {
         happens: async (holder: ChildProcess) => {
           holder.kill("SIGSTOP");
@@ -144,10 +147,10 @@ describe("the holder of a lock stops believing in it before the next one has it"
         },
       },
     ],
-    ["its wall clock is set forwards by a minute", { jumpMs: 60_000, maxStallMs: 0 }],
-    ["its wall clock is set forwards, and a thread renews", { jumpMs: 60_000 }],
+    ["its wall clock jumps forward by a minute", { jumpMs: 60_000, maxStallMs: 0 }],
+    ["its wall clock jumps forward while a renewal thread is running", { jumpMs: 60_000 }],
     [
-      "no node answers for twice the ttl",
+      "no node responds for twice the TTL",
       {
         happens: async () => {
           for (const node of cluster.nodes) node.signal("SIGSTOP");
@@ -156,37 +159,37 @@ describe("the holder of a lock stops believing in it before the next one has it"
         },
       },
     ],
-  ])("when %s", async (what, trouble) => {
-    const missed: number[] = [];
-    for (const round of each) missed.push(await lostBeforeGranted(`${what} ${round}`, trouble));
+  ])("when %s", async (what, fault) => {
+    const marginsMs: number[] = [];
+    for (const round of roundNumbers) marginsMs.push(await lostBeforeGranted(`${what} ${round}`, fault));
 
-    const least = Math.round(Math.min(...missed));
-    process.stdout.write(`library, ${what}: ${rounds} rounds, no overlap, ${least} ms apart at the least\n`);
+    const least = Math.round(Math.min(...marginsMs));
+    process.stdout.write(`library, ${what}: ${rounds} rounds, no overlap, minimum margin ${least} ms\n`);
   });
 });
 
-it("keeps its lock while its event loop is blocked for longer than its ttl: a thread renews it", async () => {
+it("the renewal thread keeps a lock while the event loop is blocked for longer than the TTL", async () => {
   const holder = startHolder("blocked", { ttlMs: 7_000, blockMs: 20_000 });
-  const held = await holder.said();
-  const looks: unknown[] = [];
+  const held = await holder.nextEvent();
+  const attempts: unknown[] = [];
   for (let i = 0; i < 4; i++) {
     await pause(2_000);
-    looks.push(await next.tryLock("blocked"));
+    attempts.push(await next.tryLock("blocked"));
   }
   holder.child.kill("SIGKILL");
 
-  expect(looks).toEqual([undefined, undefined, undefined, undefined]);
+  expect(attempts).toEqual([undefined, undefined, undefined, undefined]);
   const after = await next.lock("blocked");
   expect(after.fence).toBeGreaterThan(held.fence);
   await after.release();
 });
 
-it("keeps its lock when the leader is killed, and so do a run and who waits its place", async () => {
+it("a client and a `holdfast run` keep their locks, and a waiter its position, when the leader is killed", async () => {
   three = await startShortCluster({ isHere: true });
   const { urls } = three;
   const one = createHoldfast({ endpoints: urls, ttlMs: 10_000 });
   const next = createHoldfast({ endpoints: urls, ttlMs: 60_000 });
-  for (const round of each) {
+  for (const round of roundNumbers) {
     const killed = await three.leaderToKill();
     const lock = await one.lock("kept");
     const waiting = next.lock("kept");
@@ -214,17 +217,17 @@ it("keeps its lock when the leader is killed, and so do a run and who waits its 
   process.stdout.write(`library, leader killed: ${rounds} rounds, every lock kept\n`);
 });
 
-it("keeps its lock when all nodes are killed and start again, and so does who waits its place", async () => {
+it("a holder keeps its lock, and a waiter its position, when all nodes are killed and restarted", async () => {
   const one = createHoldfast({ endpoints: cluster.urls, ttlMs: 20_000 });
-  // Whose session lives goes on waiting, however long the silence is beside the time for one request.
-  const patient = createHoldfast({ endpoints: cluster.urls, ttlMs: 60_000, timeoutMs: 1_000 });
-  for (const round of each) {
+  // A client keeps waiting as long as its session is alive, even if the outage exceeds its request timeout.
+  const waiter = createHoldfast({ endpoints: cluster.urls, ttlMs: 60_000, timeoutMs: 1_000 });
+  for (const round of roundNumbers) {
     const lock = await one.lock("restarted");
-    const waiting = patient.lock("restarted");
+    const waiting = waiter.lock("restarted");
     const { url } = await cluster.leader();
     while ((await bodyOf(`${url}/v1/locks/restarted`))?.["queueLength"] !== 1) await pause(20);
-    // Answers of one connection come in their order, and the word that the claim waits came before this one.
-    await patient.withLock("restarted elsewhere", () => undefined);
+    // Responses on one connection are ordered, so after this call the client knows that its claim is waiting.
+    await waiter.withLock("restarted elsewhere", () => undefined);
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await pause(1_500);
     for (const node of cluster.nodes) node.start();
@@ -238,12 +241,12 @@ it("keeps its lock when all nodes are killed and start again, and so does who wa
     expect(after.fence, `round ${round}`).toBeGreaterThan(lock.fence);
     await after.release();
   }
-  await Promise.all([one.close(), patient.close()]);
+  await Promise.all([one.close(), waiter.close()]);
   process.stdout.write(`library, all nodes killed: ${rounds} rounds, every lock kept\n`);
 });
 
-/** What a program prints that uses the built library, and how long it lives after it closed its client. */
-async function ran(program: string, flags: readonly string[] = []): Promise<readonly string[]> {
+/** Runs a script that uses the built library, and returns its output lines. */
+async function runScript(program: string, flags: readonly string[] = []): Promise<readonly string[]> {
   const library = JSON.stringify(new URL("../../lib/index.js", import.meta.url).href);
   const text = `import { createHoldfast } from ${library}; ${program}`;
   const child = spawn(process.execPath, [...flags, "--no-warnings", "--input-type=module", "-e", text], {
@@ -256,17 +259,17 @@ async function ran(program: string, flags: readonly string[] = []): Promise<read
   return lines;
 }
 
-it("works where a program may start no thread", async () => {
+it("the client works in a process that is not permitted to start threads", async () => {
   const permission = process.allowedNodeEnvironmentFlags.has("--permission") ? "" : "experimental-";
   const program = `
     const holdfast = createHoldfast();
     console.log(await holdfast.withLock("threadless", () => "held"));
     await holdfast.close();`;
 
-  expect(await ran(program, [`--${permission}permission`, "--allow-fs-read=*"])).toEqual(["held"]);
+  expect(await runScript(program, [`--${permission}permission`, "--allow-fs-read=*"])).toEqual(["held"]);
 });
 
-it("lets its process end when it is closed, whatever is under way", async () => {
+it("closing the client lets the process exit even with requests in flight", async () => {
   const program = `
     const holdfast = createHoldfast({ timeoutMs: 60_000 });
     const lock = await holdfast.lock("last");
@@ -276,5 +279,5 @@ it("lets its process end when it is closed, whatever is under way", async () => 
     const closedAt = performance.now();
     process.on("exit", () => console.log(performance.now() - closedAt < 30_000));`;
 
-  expect(await ran(program)).toEqual(["ClosedError", "true"]);
+  expect(await runScript(program)).toEqual(["ClosedError", "true"]);
 });

@@ -1,4 +1,7 @@
-/** `/metrics` of three real nodes: what they publish fits together and to what was done. */
+/**
+ * Checks that the `/metrics` of three real nodes are consistent with each other and with the requests that
+ * were sent.
+ */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { catalogue, metricPrefix } from "../../src/server/metrics/catalogue.ts";
 import { Cluster, timeLimit } from "./cluster.ts";
@@ -21,11 +24,11 @@ async function scrape(url: string): Promise<{ readonly type: string; readonly te
 
 function valueOf(text: string, sample: string): number {
   const line = text.split("\n").find((each) => each.startsWith(`${sample} `));
-  if (line === undefined) throw new Error(`${sample} is not there`);
+  if (line === undefined) throw new Error(`sample ${sample} is missing`);
   return Number(line.slice(sample.length + 1));
 }
 
-it("every node publishes the catalogue, one leads, and what was done is counted", async () => {
+it("every node publishes the metric catalog, exactly one is serving, and requests are counted", async () => {
   const leader = await cluster.leader();
   const sessionId = "metrics-are-no-secret";
   const post = (path: string, body: object): Promise<Response> =>
@@ -39,49 +42,49 @@ it("every node publishes the catalogue, one leads, and what was done is counted"
   for (let i = 0; i < 5; i++) await post(`/v1/locks/lock-${i}:acquire`, { sessionId, claimId: `claim-${i}` });
   await post("/v1/locks/lock-0:acquire", { sessionId, claimId: "claim-x" });
 
-  const tripsIn = (text: string) => [
+  const roundTripsIn = (text: string) => [
     ...text.matchAll(/^holdfast_raft_peer_round_trip_seconds\{member="n\d"\} (.+)$/gm),
   ];
-  let { text: led } = await scrape(leader.url);
-  // A new leader knows them once its first heartbeats are answered.
-  while (tripsIn(led).length < 2) led = (await scrape(leader.url)).text;
+  let { text: leaderMetrics } = await scrape(leader.url);
+  // A new leader has round-trip times only after its first heartbeats are acknowledged.
+  while (roundTripsIn(leaderMetrics).length < 2) leaderMetrics = (await scrape(leader.url)).text;
   const all = await Promise.all(cluster.urls.map((url) => scrape(url)));
 
   for (const { type, text } of all) {
     expect(type).toContain("text/plain");
     for (const name of Object.keys(catalogue)) expect(text).toContain(`# TYPE ${metricPrefix}${name} `);
-    // Whatever clients chose is nobody's label.
+    // Client-supplied names must never appear in labels.
     expect(text).not.toMatch(/metrics-are-no-secret|claim-0|lock-0/);
     expect(valueOf(text, "holdfast_storage_write_seconds_count")).toBeGreaterThan(0);
     expect(valueOf(text, "holdfast_raft_has_leader")).toBe(1);
   }
   expect(all.reduce((sum, { text }) => sum + valueOf(text, "holdfast_raft_is_serving"), 0)).toBe(1);
-  expect(valueOf(led, 'holdfast_http_requests_total{route="acquire-lock",status="200"}')).toBe(5);
-  expect(valueOf(led, 'holdfast_http_requests_total{route="acquire-lock",status="423"}')).toBe(1);
-  expect(valueOf(led, 'holdfast_claims{state="held"}')).toBe(5);
-  expect(led.match(/^holdfast_raft_peer_match_index\{/gm)).toHaveLength(2);
-  for (const [, seconds] of tripsIn(led)) expect(Number(seconds)).toBeGreaterThan(0);
+  expect(valueOf(leaderMetrics, 'holdfast_http_requests_total{route="acquire-lock",status="200"}')).toBe(5);
+  expect(valueOf(leaderMetrics, 'holdfast_http_requests_total{route="acquire-lock",status="423"}')).toBe(1);
+  expect(valueOf(leaderMetrics, 'holdfast_claims{state="held"}')).toBe(5);
+  expect(leaderMetrics.match(/^holdfast_raft_peer_match_index\{/gm)).toHaveLength(2);
+  for (const [, seconds] of roundTripsIn(leaderMetrics)) expect(Number(seconds)).toBeGreaterThan(0);
 });
 
-it("all nodes count the same of what they apply, and none counts its log again after a restart", async () => {
+it("all nodes count applied entries alike, and log replay after a restart is not counted again", async () => {
   const leader = await cluster.leader();
   const granted = 'holdfast_claims_granted_total{mode="exclusive"}';
-  const { text: led } = await scrape(leader.url);
-  const revision = valueOf(led, "holdfast_raft_applied_index");
-  const counted = valueOf(led, granted);
+  const { text: leaderMetrics } = await scrape(leader.url);
+  const revision = valueOf(leaderMetrics, "holdfast_raft_applied_index");
+  const counted = valueOf(leaderMetrics, granted);
   expect(counted).toBe(5);
-  expect(valueOf(led, 'holdfast_waits_ended_total{reason="refused"}')).toBe(1);
-  expect(valueOf(led, "holdfast_claim_wait_seconds_count")).toBe(5);
-  expect(valueOf(led, "holdfast_sessions_opened_total")).toBe(1);
-  expect(valueOf(led, 'holdfast_http_problems_total{code="locked"}')).toBe(1);
-  expect(valueOf(led, 'holdfast_raft_proposal_seconds_count{result="applied"}')).toBeGreaterThanOrEqual(7);
+  expect(valueOf(leaderMetrics, 'holdfast_waits_ended_total{reason="refused"}')).toBe(1);
+  expect(valueOf(leaderMetrics, "holdfast_claim_wait_seconds_count")).toBe(5);
+  expect(valueOf(leaderMetrics, "holdfast_sessions_opened_total")).toBe(1);
+  expect(valueOf(leaderMetrics, 'holdfast_http_problems_total{code="locked"}')).toBe(1);
+  expect(valueOf(leaderMetrics, 'holdfast_raft_proposal_seconds_count{result="applied"}')).toBeGreaterThanOrEqual(7);
 
   const follower = cluster.nodes.find(({ id }) => id !== leader.id);
   if (follower === undefined) throw new Error("no follower");
-  const followed = await textAt(follower.url, revision);
+  const followed = await scrapeAtRevision(follower.url, revision);
   await follower.stop();
   follower.start();
-  const restarted = await textAt(follower.url, revision);
+  const restarted = await scrapeAtRevision(follower.url, revision);
 
   expect(valueOf(followed, granted)).toBe(counted);
   expect(valueOf(restarted, granted)).toBe(0);
@@ -89,8 +92,8 @@ it("all nodes count the same of what they apply, and none counts its log again a
   expect(valueOf(restarted, 'holdfast_claims{state="held"}')).toBe(5);
 });
 
-/** What the node publishes once it has applied so much. */
-async function textAt(url: string, revision: number): Promise<string> {
+/** Returns the node's metrics once it has applied `revision`. */
+async function scrapeAtRevision(url: string, revision: number): Promise<string> {
   for (let tries = 0; tries < 400; tries++) {
     const text = await scrape(url).then(
       (scraped) => scraped.text,
@@ -103,7 +106,7 @@ async function textAt(url: string, revision: number): Promise<string> {
   throw new Error(`${url} has not applied ${revision}`);
 }
 
-it("a node that waits for the others has metrics of its process, and takes no other method", async () => {
+it("a node waiting for bootstrap serves process metrics, and rejects POST /metrics", async () => {
   const alone = await Cluster.create();
   try {
     const node = alone.nodes[0];

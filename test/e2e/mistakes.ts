@@ -1,35 +1,38 @@
 /**
- * What an operator does wrong at three in the morning, row by row: the command line, its exit code, and the words that
- * have to be said: what is wrong, where, and what to do. `operator-mistakes.test.ts` runs them.
- * `$name` stands for a file, an address or an id that the test makes. Nothing here runs anything.
+ * A table of operator mistakes. Each row has a command line, its exit code, and three fragments that the
+ * message must contain: what is wrong, where, and what to do. `$name` is a placeholder for a file, address or
+ * ID that the test creates. This file is only data; `operator-mistakes.test.ts` runs it.
  */
 
-/** What must be there when a row runs. */
+/** The state of the cluster when a row runs. */
 export type Stage =
-  /** Nothing but files. */
+  /** No cluster, only files. */
   | "alone"
-  /** Three nodes serve. */
+  /** All three nodes are running. */
   | "serving"
-  /** n3 is stopped; two serve on. */
+  /** n3 is stopped; the other two keep serving. */
   | "without-n3"
-  /** Only n1 is left. */
+  /** Only n1 is running. */
   | "without-quorum";
 
 export interface Mistake {
   readonly mistake: string;
-  /** After `holdfast`. */
-  readonly words: readonly string[];
+  /** The arguments after `holdfast`. */
+  readonly args: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly code: number;
-  /** Words of the message: what is wrong. */
+  /** Message fragment that says what is wrong. */
   readonly wrong: string;
-  /** Which word, flag, file with line and column, directory or address. */
+  /** Message fragment that names the argument, flag, file position, directory or address. */
   readonly where: string;
-  /** What to do. */
+  /** Message fragment that says what to do. */
   readonly remedy: string;
-  /** `config check` and `doctor` say it as data. Default: stderr. */
+  /** Set for `config check` and `doctor`, which report problems on stdout. Defaults to stderr. */
   readonly stream?: "stdout";
-  /** It is refused after it began what the end of its process ends, or it asks what another process has open. */
+  /**
+   * Set if the command needs its own process: it relies on process exit for cleanup, or checks what another
+   * process has open.
+   */
   readonly needsProcess?: true;
 }
 
@@ -40,30 +43,33 @@ export interface Answered {
   readonly stderr: string;
 }
 
-/** What is wrong with an answer to a mistake; nothing when it is as it should be. `words` are as expected, filled in. */
+/**
+ * Returns the ways in which a command's result differs from `row`, whose placeholders must already be
+ * expanded.
+ */
 export function faultsOf(
-  ran: Answered,
+  result: Answered,
   row: Pick<Mistake, "code" | "wrong" | "where" | "remedy" | "stream">,
 ): readonly string[] {
-  const faults: string[] = [];
-  const said = row.stream === "stdout" ? ran.stdout : ran.stderr;
-  if (ran.code !== row.code || ran.signal !== null) {
-    faults.push(`exit code ${String(ran.code)}, signal ${String(ran.signal)} instead of ${row.code}`);
+  const mismatches: string[] = [];
+  const output = row.stream === "stdout" ? result.stdout : result.stderr;
+  if (result.code !== row.code || result.signal !== null) {
+    mismatches.push(`exit code ${String(result.code)}, signal ${String(result.signal)} instead of ${row.code}`);
   }
   for (const part of ["wrong", "where", "remedy"] as const) {
-    if (row[part] === "" || !said.includes(row[part])) faults.push(`${part} is not said: ${row[part]}`);
+    if (row[part] === "" || !output.includes(row[part])) mismatches.push(`missing "${part}" fragment: ${row[part]}`);
   }
-  return [...faults, ...crudeness(`${ran.stdout}\n${ran.stderr}`)];
+  return [...mismatches, ...crudeness(`${result.stdout}\n${result.stderr}`)];
 }
 
-/** What no user should ever read, in whatever format. */
+/** Returns internals that must never reach a user in any format, such as a stack trace or `undefined`. */
 export function crudeness(text: string): readonly string[] {
-  const crude = /^\s+at .*[:(]|node:internal|an internal error|\bundefined\b|\[object |\bNaN\b/m.exec(text);
-  return crude === null ? [] : [`says ${JSON.stringify(crude[0])}`];
+  const leak = /^\s+at .*[:(]|node:internal|an internal error|\bundefined\b|\[object |\bNaN\b/m.exec(text);
+  return leak === null ? [] : [`contains ${JSON.stringify(leak[0])}`];
 }
 
-function inFile(file: string, row: Omit<Mistake, "words" | "code" | "stream">): Mistake {
-  return { ...row, words: ["config", "check", `$${file}`], code: 78, stream: "stdout" };
+function inFile(file: string, row: Omit<Mistake, "args" | "code" | "stream">): Mistake {
+  return { ...row, args: ["config", "check", `$${file}`], code: 78, stream: "stdout" };
 }
 
 const serverWith = (data: string, more: { readonly config?: string; readonly id?: string } = {}) => [
@@ -80,112 +86,112 @@ const initWith = (data: string) => ["init", "--config", "$cluster.yaml", "--id",
 
 const alone: readonly Mistake[] = [
   {
-    mistake: "a command is mistyped",
-    words: ["acquier", "x"],
+    mistake: "a mistyped command",
+    args: ["acquier", "x"],
     code: 64,
     wrong: "unknown command",
     where: "'acquier'",
     remedy: "Did you mean acquire?",
   },
   {
-    mistake: "only the beginning of a command",
-    words: ["cluster", "transfer-leader", "--to", "n2"],
+    mistake: "an abbreviated command",
+    args: ["cluster", "transfer-leader", "--to", "n2"],
     code: 64,
     wrong: "unknown command",
     where: "'transfer-leader'",
     remedy: "Did you mean transfer-leadership?",
   },
   {
-    mistake: "a command without its group",
-    words: ["status"],
+    mistake: "a subcommand without its parent command",
+    args: ["status"],
     code: 64,
     wrong: "unknown command",
     where: "'status'",
     remedy: "Did you mean cluster status?",
   },
   {
-    mistake: "another program's word",
-    words: ["start", "--config", "cluster.yaml"],
+    mistake: "another tool's command for starting a server",
+    args: ["start", "--config", "cluster.yaml"],
     code: 64,
     wrong: "unknown command",
     where: "'start'",
     remedy: "Did you mean server?",
   },
   {
-    mistake: "a command of a later version",
-    words: ["why", "claim-1"],
+    mistake: "a command planned for a later version",
+    args: ["why", "claim-1"],
     code: 64,
     wrong: "comes with a later version",
     where: "'why'",
     remedy: "`holdfast show NAME` says who holds it and who waits.",
   },
   {
-    mistake: "another program's word for taking a lock back",
-    words: ["force-release", "x", "--fence", "3"],
+    mistake: "another tool's command for force-unlocking",
+    args: ["force-release", "x", "--fence", "3"],
     code: 64,
     wrong: "unknown command",
     where: "'force-release'",
     remedy: "Did you mean revoke?",
   },
   {
-    mistake: "a word below a command is mistyped",
-    words: ["cluster", "settings", "sett", "lockDelayMs", "2s"],
+    mistake: "a mistyped subcommand",
+    args: ["cluster", "settings", "sett", "lockDelayMs", "2s"],
     code: 64,
     wrong: "too many arguments",
     where: "'settings'",
     remedy: "See: holdfast cluster settings --help",
   },
   {
-    mistake: "a flag is mistyped",
-    words: ["acquire", "x", "--wiat", "5s"],
+    mistake: "a mistyped flag",
+    args: ["acquire", "x", "--wiat", "5s"],
     code: 64,
     wrong: "unknown option",
     where: "'--wiat'",
     remedy: "Did you mean --wait?",
   },
   {
-    mistake: "an operand is missing",
-    words: ["acquire"],
+    mistake: "a missing argument",
+    args: ["acquire"],
     code: 64,
     wrong: "missing required argument",
     where: "'name'",
     remedy: "See: holdfast acquire --help",
   },
   {
-    mistake: "one operand too many",
-    words: ["acquire", "a", "b"],
+    mistake: "an extra argument",
+    args: ["acquire", "a", "b"],
     code: 64,
     wrong: "too many arguments",
     where: "'acquire'",
     remedy: "Expected 1 argument but got 2",
   },
   {
-    mistake: "a required flag is missing",
-    words: ["server", "--id", "n1", "--data", "d"],
+    mistake: "a missing required flag",
+    args: ["server", "--id", "n1", "--data", "d"],
     code: 64,
     wrong: "not specified",
     where: "'--config <file>'",
     remedy: "See: holdfast server --help",
   },
   {
-    mistake: "a reason is missing",
-    words: ["session", "kill", "0123456789abcdef"],
+    mistake: "a missing --reason",
+    args: ["session", "kill", "0123456789abcdef"],
     code: 64,
     wrong: "not specified",
     where: "'--reason <text>'",
     remedy: "See: holdfast session kill --help",
   },
   {
-    mistake: "no duration",
-    words: ["acquire", "x", "--wait", "soon"],
+    mistake: "an invalid duration",
+    args: ["acquire", "x", "--wait", "soon"],
     code: 64,
     wrong: "'soon' is invalid",
     where: "--wait <duration>",
     remedy: "Write a duration, as 250ms, 10s, 5m, 1h30m",
   },
   {
-    mistake: "no permits at all",
-    words: ["acquire", "x", "--permits", "0"],
+    mistake: "a request for zero permits",
+    args: ["acquire", "x", "--permits", "0"],
     code: 64,
     wrong: "'0' is invalid",
     where: "--permits <count>",
@@ -193,79 +199,79 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "a negative capacity",
-    words: ["semaphore", "set", "x", "--capacity", "-1"],
+    args: ["semaphore", "set", "x", "--capacity", "-1"],
     code: 64,
     wrong: "'-1' is invalid",
     where: "--capacity <permits>",
     remedy: "Write a whole number from 0 to 1000000000.",
   },
   {
-    mistake: "exclusive and shared at once",
-    words: ["acquire", "x", "-x", "-s"],
+    mistake: "combining -x and -s",
+    args: ["acquire", "x", "-x", "-s"],
     code: 64,
     wrong: "exclude each other",
     where: "-x and -s",
     remedy: "leave out one",
   },
   {
-    mistake: "a capacity of a lock",
-    words: ["acquire", "x", "--capacity", "3"],
+    mistake: "--capacity on a lock",
+    args: ["acquire", "x", "--capacity", "3"],
     code: 64,
     wrong: "belongs to a semaphore",
     where: "--capacity",
     remedy: "add --permits 1",
   },
   {
-    mistake: "a name from a variable that is not set",
-    words: ["acquire", ""],
+    mistake: "an empty lock name from an unset variable",
+    args: ["acquire", ""],
     code: 64,
     wrong: "is empty",
     where: "the name",
     remedy: "write one, as billing/close (is a variable not set?)",
   },
   {
-    mistake: "a name that cannot be one",
-    words: ["acquire", "a//b"],
+    mistake: "an invalid lock name",
+    args: ["acquire", "a//b"],
     code: 64,
     wrong: "must not",
     where: 'the name "a//b"',
     remedy: 'begin or end with "/" or contain "//"',
   },
   {
-    mistake: "a page of nothing",
-    words: ["ls", "--limit", "0"],
+    mistake: "a --limit of 0",
+    args: ["ls", "--limit", "0"],
     code: 64,
     wrong: "'0' is invalid",
     where: "--limit <count>",
     remedy: "Write a whole number from 1 to 1000.",
   },
   {
-    mistake: "a format that there is not",
-    words: ["ls", "-o", "yaml"],
+    mistake: "an unknown output format",
+    args: ["ls", "-o", "yaml"],
     code: 64,
     wrong: "'yaml' is invalid",
     where: "--output <format>",
     remedy: "Allowed choices are text, json, ndjson.",
   },
   {
-    mistake: "0, meant as without limit",
-    words: ["ls", "--timeout", "0"],
+    mistake: "a --timeout of 0, meant as unlimited",
+    args: ["ls", "--timeout", "0"],
     code: 64,
     wrong: "'0' is invalid",
     where: "--timeout <duration>",
     remedy: "Write more than 0, as 10s",
   },
   {
-    mistake: "an endpoint that is no URL of HTTP",
-    words: ["ls", "--endpoint", "ftp://n1:7400"],
+    mistake: "a non-HTTP endpoint URL",
+    args: ["ls", "--endpoint", "ftp://n1:7400"],
     code: 64,
     wrong: "'ftp://n1:7400' is invalid",
     where: "--endpoint <url>",
     remedy: "Write a URL, as http://127.0.0.1:7400.",
   },
   {
-    mistake: "the port alone as an endpoint",
-    words: ["ls", "--endpoint", "7400"],
+    mistake: "a bare port number as the endpoint",
+    args: ["ls", "--endpoint", "7400"],
     code: 64,
     wrong: "'7400' is invalid",
     where: "--endpoint <url>",
@@ -273,31 +279,31 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "an endpoint with a path",
-    words: ["ls", "--endpoint", "http://n1:7400/v1"],
+    args: ["ls", "--endpoint", "http://n1:7400/v1"],
     code: 64,
     wrong: "'http://n1:7400/v1' is invalid",
     where: "--endpoint <url>",
     remedy: "Write a URL, as http://127.0.0.1:7400.",
   },
   {
-    mistake: "a setting is mistyped",
-    words: ["cluster", "settings", "set", "lockDelyMs", "2s"],
+    mistake: "a mistyped setting name",
+    args: ["cluster", "settings", "set", "lockDelyMs", "2s"],
     code: 64,
     wrong: "is no setting",
     where: '"lockDelyMs"',
     remedy: "did you mean lockDelayMs?",
   },
   {
-    mistake: "a setting gets no number",
-    words: ["cluster", "settings", "set", "lockDelayMs", "soon"],
+    mistake: "a non-numeric setting value",
+    args: ["cluster", "settings", "set", "lockDelayMs", "soon"],
     code: 64,
     wrong: "not soon",
     where: "lockDelayMs",
     remedy: "takes a whole number of milliseconds, or a duration as 10s",
   },
   {
-    mistake: "a shell without completion",
-    words: ["completion", "tcsh"],
+    mistake: "an unsupported shell for completion",
+    args: ["completion", "tcsh"],
     code: 64,
     wrong: "there is no completion",
     where: "tcsh",
@@ -305,39 +311,39 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "a release without a session",
-    words: ["release", "c1"],
+    args: ["release", "c1"],
     code: 64,
     wrong: "is missing",
     where: "the session",
     remedy: "name it with --session, or set HOLDFAST_SESSION",
   },
   {
-    mistake: "a session that cannot be one",
-    words: ["release", "c1", "--session", "short"],
+    mistake: "an invalid session ID",
+    args: ["release", "c1", "--session", "short"],
     code: 64,
     wrong: "is no session id",
     where: "what was given as the session",
     remedy: "16 to 64 letters, digits and .-_~, as `holdfast session create` prints it",
   },
   {
-    mistake: "a session killed by its id, not by its ref",
-    words: ["session", "kill", "aaaaaaaaaaaaaaaaaaaaaaaa", "--reason", "gone"],
+    mistake: "`session kill` with a session ID instead of a ref",
+    args: ["session", "kill", "aaaaaaaaaaaaaaaaaaaaaaaa", "--reason", "gone"],
     code: 64,
     wrong: "by its ref",
     where: "the session",
     remedy: "16 hex digits, as `holdfast session ls` prints it",
   },
   {
-    mistake: "a claim file that is gone",
-    words: ["release", "--claim-file", "$nowhere"],
+    mistake: "a missing claim file",
+    args: ["release", "--claim-file", "$nowhere"],
     code: 73,
     wrong: "there is no such file",
     where: "the claim file $nowhere",
     remedy: "was the claim released already?",
   },
   {
-    mistake: "a claim file that is something else",
-    words: ["release", "--claim-file", "$cluster.yaml"],
+    mistake: "a file that is not a claim file",
+    args: ["release", "--claim-file", "$cluster.yaml"],
     code: 64,
     wrong: "is no claim file",
     where: "$cluster.yaml",
@@ -345,7 +351,7 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "`run` without a command",
-    words: ["run", "x"],
+    args: ["run", "x"],
     code: 64,
     wrong: "the command is missing",
     where: "holdfast run x --",
@@ -353,47 +359,47 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "`run` without `--`",
-    words: ["run", "x", "echo", "hi"],
+    args: ["run", "x", "echo", "hi"],
     code: 64,
     wrong: "put --",
     where: "before the command",
     remedy: "holdfast run x -- echo hi",
   },
   {
-    mistake: "`run` without a name",
-    words: ["run", "--", "echo", "hi"],
+    mistake: "`run` without a lock name",
+    args: ["run", "--", "echo", "hi"],
     code: 64,
     wrong: "is missing",
     where: "the name of the lock",
     remedy: "holdfast run NAME -- echo hi",
   },
   {
-    mistake: "`run` that waits and does not",
-    words: ["run", "x", "-n", "-w", "5s", "--", "true"],
+    mistake: "`run` with both -n and -w",
+    args: ["run", "x", "-n", "-w", "5s", "--", "true"],
     code: 64,
     wrong: "does not wait",
     where: "-n",
     remedy: "leave out --wait",
   },
   {
-    mistake: "an exit code that there is not",
-    words: ["run", "x", "-E", "300", "--", "true"],
+    mistake: "an out-of-range exit code for -E",
+    args: ["run", "x", "-E", "300", "--", "true"],
     code: 64,
     wrong: "'300' is invalid",
     where: "--conflict-exit-code <code>",
     remedy: "Write a whole number from 0 to 255.",
   },
   {
-    mistake: "a signal that there is not",
-    words: ["run", "x", "--on-lost", "STOP", "--", "true"],
+    mistake: "an unsupported signal for --on-lost",
+    args: ["run", "x", "--on-lost", "STOP", "--", "true"],
     code: 64,
     wrong: "'STOP' is invalid",
     where: "--on-lost <signal>",
     remedy: "Write one of TERM, HUP, INT",
   },
   {
-    mistake: "no node listens there",
-    words: ["ls", "--endpoint", "http://$nobody"],
+    mistake: "an endpoint on which nothing is listening",
+    args: ["ls", "--endpoint", "http://$nobody"],
     code: 69,
     wrong: "no node answers (connection refused)",
     where: "asked: http://$nobody",
@@ -401,79 +407,79 @@ const alone: readonly Mistake[] = [
       "Start a cluster here with `holdfast dev`, or name its nodes with --endpoint or HOLDFAST_ENDPOINTS.",
   },
   {
-    mistake: "a host that there is not",
-    words: ["ls", "--endpoint", "http://nowhere.invalid:7400"],
+    mistake: "an unresolvable host name",
+    args: ["ls", "--endpoint", "http://nowhere.invalid:7400"],
     code: 69,
     wrong: "nowhere.invalid is not known",
     where: "asked: http://nowhere.invalid:7400",
     remedy: "name its nodes with --endpoint or HOLDFAST_ENDPOINTS",
   },
   {
-    mistake: "a web site's port",
-    words: ["ls", "--endpoint", "http://$website"],
+    mistake: "an endpoint that is a website",
+    args: ["ls", "--endpoint", "http://$website"],
     code: 69,
     wrong: "answers 200, but not as a node of Holdfast does",
     where: "http://$website",
     remedy: "Name the `http` address of a node with --endpoint or HOLDFAST_ENDPOINTS.",
   },
   {
-    mistake: "another JSON API's port",
-    words: ["ls", "--endpoint", "http://$other-api"],
+    mistake: "an endpoint that is another JSON API",
+    args: ["ls", "--endpoint", "http://$other-api"],
     code: 69,
     wrong: "answers 200, but not as a node of Holdfast does",
     where: "http://$other-api",
     remedy: "Name the `http` address of a node with --endpoint or HOLDFAST_ENDPOINTS.",
   },
   {
-    mistake: "another JSON API's port, and it refuses",
-    words: ["acquire", "x", "-n", "--endpoint", "http://$other-api"],
+    mistake: "an endpoint that is another JSON API and returns 404",
+    args: ["acquire", "x", "-n", "--endpoint", "http://$other-api"],
     code: 69,
     wrong: "answers 404, but not as a node of Holdfast does",
     where: "http://$other-api",
     remedy: "Name the `http` address of a node with --endpoint or HOLDFAST_ENDPOINTS.",
   },
   {
-    mistake: "a port that accepts and says nothing",
-    words: ["ls", "--endpoint", "http://$silent", "--timeout", "1s"],
+    mistake: "an endpoint that accepts connections but never responds",
+    args: ["ls", "--endpoint", "http://$silent", "--timeout", "1s"],
     code: 69,
     wrong: "did not answer in time",
     where: "asked: http://$silent",
     remedy: "or wait longer with --timeout",
   },
   {
-    mistake: "a port that speaks another protocol",
-    words: ["ls", "--endpoint", "http://$ssh", "--timeout", "1s"],
+    mistake: "an endpoint that speaks another protocol",
+    args: ["ls", "--endpoint", "http://$ssh", "--timeout", "1s"],
     code: 69,
     wrong: "does not speak HTTP",
     where: "http://$ssh",
     remedy: "Name the `http` address of a node with --endpoint",
   },
   inFile("nowhere.yaml", {
-    mistake: "a cluster file that is not there",
+    mistake: "a missing cluster file",
     wrong: "there is no such file",
     where: "$nowhere.yaml: ",
     remedy: "name a cluster file; cluster.example.yaml is one to start from",
   }),
   inFile("folder", {
-    mistake: "a folder as the cluster file",
+    mistake: "a directory as the cluster file",
     wrong: "cannot be read, it is a directory",
     where: "$folder: ",
     remedy: "name a cluster file",
   }),
   inFile("binary.yaml", {
-    mistake: "something else than text as the cluster file",
+    mistake: "a binary file as the cluster file",
     wrong: "cannot be read, it is not text in UTF-8",
     where: "$binary.yaml: ",
     remedy: "name a cluster file",
   }),
   inFile("unclosed.yaml", {
-    mistake: "no YAML",
+    mistake: "invalid YAML in the cluster file",
     wrong: "must be sufficiently indented and end with a ]",
     where: "$unclosed.yaml:3:1",
     remedy: "correct the YAML here",
   }),
   inFile("sentence.yaml", {
-    mistake: "YAML of another shape",
+    mistake: "a cluster file that is not a YAML map",
     wrong: "must be a map, is a single value",
     where: "$sentence.yaml:1:1",
     remedy: "write keys below it (clusterName, members, timing…)",
@@ -485,43 +491,43 @@ const alone: readonly Mistake[] = [
     remedy: "list the founding members, each with id, peer and http",
   }),
   inFile("wrong-type.yaml", {
-    mistake: "a value of the wrong type",
+    mistake: "a cluster file value of the wrong type",
     wrong: 'must be a whole number of milliseconds, is the text "1s"',
     where: "$wrong-type.yaml:5:24: timing.heartbeatMs",
     remedy: "write 1000",
   }),
   inFile("out-of-range.yaml", {
-    mistake: "a value out of bounds",
+    mistake: "an out-of-range cluster file value",
     wrong: "must be between",
     where: "$out-of-range.yaml:5:29: settings.lockDelayMsMax",
     remedy: "write a number from",
   }),
   inFile("unknown-key.yaml", {
-    mistake: "a key is mistyped",
+    mistake: "a mistyped key in the cluster file",
     wrong: "is not known",
     where: "$unknown-key.yaml:5:11: timing.tikMs",
     remedy: "did you mean tickMs?",
   }),
   inFile("duplicate-key.yaml", {
-    mistake: "a key is there twice",
+    mistake: "a duplicate key in the cluster file",
     wrong: "map keys must be unique",
     where: "$duplicate-key.yaml:5:1",
     remedy: "give each key once",
   }),
   inFile("duplicate-id.yaml", {
-    mistake: "two members of one name",
+    mistake: "two members with the same ID",
     wrong: "is n1, which members[0] has already",
     where: "$duplicate-id.yaml:4:11: members[1].id",
     remedy: "give each member an id of its own",
   }),
   inFile("duplicate-port.yaml", {
-    mistake: "two members on one port",
+    mistake: "two members with the same port",
     wrong: "which members[0].peer has already",
     where: "$duplicate-port.yaml:4:21: members[1].peer",
     remedy: "give it a port of its own",
   }),
   inFile("bad-port.yaml", {
-    mistake: "a port that there is not",
+    mistake: "an out-of-range member port",
     wrong: "must be an address",
     where: "$bad-port.yaml:4:43: members[1].http",
     remedy: "the port must be between 1 and 65535",
@@ -533,14 +539,14 @@ const alone: readonly Mistake[] = [
     remedy: "write 127.0.0.1:7401 without http://",
   }),
   inFile("open.yaml", {
-    mistake: "an address that other machines reach",
+    mistake: "a public address on an unsecured cluster",
     wrong: "which other machines may reach, and nothing protects it",
     where: "$open.yaml:4:43: members[1].http",
     remedy: "run `holdfast cert` and write `security: { tls: tls }`",
   }),
   {
-    mistake: "a key of --set is mistyped",
-    words: ["config", "check", "$sound.yaml", "--set", "timing.tikMs=3"],
+    mistake: "a mistyped key in --set",
+    args: ["config", "check", "$sound.yaml", "--set", "timing.tikMs=3"],
     code: 78,
     wrong: "is no key of the cluster file",
     where: "flag --set timing.tikMs",
@@ -549,15 +555,15 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "--set without a value",
-    words: ["config", "check", "$sound.yaml", "--set", "timing.tickMs"],
+    args: ["config", "check", "$sound.yaml", "--set", "timing.tickMs"],
     code: 64,
     wrong: "'timing.tickMs' is invalid",
     where: "--set <key=value>",
     remedy: "Write KEY=VALUE, as timing.tickMs=20.",
   },
   {
-    mistake: "a variable with a wrong value",
-    words: ["config", "check", "$sound.yaml"],
+    mistake: "an invalid value in an environment variable",
+    args: ["config", "check", "$sound.yaml"],
     environment: { HOLDFAST_TIMING_TICK_MS: "fast" },
     code: 78,
     wrong: 'must be a whole number of milliseconds, is the text "fast"',
@@ -566,8 +572,8 @@ const alone: readonly Mistake[] = [
     stream: "stdout",
   },
   {
-    mistake: "a node that the file does not know",
-    words: ["server", "--config", "$sound.yaml", "--id", "n9", "--data", "$nowhere"],
+    mistake: "a node ID that is not in the cluster file",
+    args: ["server", "--config", "$sound.yaml", "--id", "n9", "--data", "$nowhere"],
     code: 78,
     wrong: "n9 is not among its members",
     where: "$sound.yaml",
@@ -575,15 +581,15 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "`server` before `init`",
-    words: serverWith("nowhere"),
+    args: serverWith("nowhere"),
     code: 73,
     wrong: "there is no data directory",
     where: "$nowhere",
     remedy: "Create it once with `holdfast init`, or name the right one with --data.",
   },
   {
-    mistake: "a folder that `init` did not make (an unmounted disk)",
-    words: serverWith("folder"),
+    mistake: "an uninitialized data directory, such as an unmounted disk",
+    args: serverWith("folder"),
     code: 73,
     wrong: "is not a data directory: it has no identity.json",
     where: "$folder",
@@ -591,63 +597,63 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "a file as the data directory",
-    words: serverWith("sound.yaml"),
+    args: serverWith("sound.yaml"),
     code: 73,
     wrong: "is not a directory",
     where: "$sound.yaml",
     remedy: "Correct the path, its owner and permissions",
   },
   {
-    mistake: "a data directory below a file",
-    words: initWith("$sound.yaml/n3"),
+    mistake: "a data directory whose parent is a file",
+    args: initWith("$sound.yaml/n3"),
     code: 73,
     wrong: "not a directory",
     where: "cannot create the data directory $sound.yaml/n3",
     remedy: "Correct the path, its owner and permissions",
   },
   {
-    mistake: "a data directory from a variable that is not set",
-    words: initWith(""),
+    mistake: "an empty --data from an unset variable",
+    args: initWith(""),
     code: 64,
     wrong: "It is empty",
     where: "--data <dir>",
     remedy: "write a value (is a variable not set?)",
   },
   {
-    mistake: "`doctor` of nothing",
-    words: ["doctor", "$nowhere"],
+    mistake: "`doctor` on a missing directory",
+    args: ["doctor", "$nowhere"],
     code: 73,
     wrong: "there is no data directory",
     where: "$nowhere",
     remedy: "name the right one with --data",
   },
   {
-    mistake: "`doctor` of a variable that is not set",
-    words: ["doctor", ""],
+    mistake: "`doctor` with an empty path from an unset variable",
+    args: ["doctor", ""],
     code: 64,
     wrong: "is empty",
     where: "the name of the data directory",
     remedy: "write its path (is a variable not set?)",
   },
   {
-    mistake: "`log dump` of a folder that is no data directory",
-    words: ["log", "dump", "$folder"],
+    mistake: "`log dump` on a directory that is not a data directory",
+    args: ["log", "dump", "$folder"],
     code: 73,
     wrong: "is not a data directory",
     where: "$folder",
     remedy: "name the right one with --data",
   },
   {
-    mistake: "`log dump` the wrong way round",
-    words: ["log", "dump", "$folder", "--from", "5", "--to", "3"],
+    mistake: "`log dump` with --from greater than --to",
+    args: ["log", "dump", "$folder", "--from", "5", "--to", "3"],
     code: 64,
     wrong: "is behind",
     where: "--from 5",
     remedy: "write the lower index with --from",
   },
   {
-    mistake: "`dev` in a folder of somebody else's",
-    words: ["dev", "--data", "$full"],
+    mistake: "`dev` on a non-empty directory that it did not create",
+    args: ["dev", "--data", "$full"],
     code: 73,
     wrong: "is not empty and was not made by `holdfast dev`",
     where: "$full",
@@ -658,31 +664,31 @@ const alone: readonly Mistake[] = [
 const serving: readonly Mistake[] = [
   {
     mistake: "`dev` on a port that is in use",
-    words: ["dev", "--data", "$nowhere-dev", "--port", "$n1-port"],
+    args: ["dev", "--data", "$nowhere-dev", "--port", "$n1-port"],
     code: 71,
     wrong: "is in use",
     where: "port $n1-port",
     remedy: "Choose others with --port",
   },
   {
-    mistake: "a ttl out of bounds",
-    words: ["acquire", "x", "--ttl", "1000h"],
+    mistake: "an out-of-range TTL",
+    args: ["acquire", "x", "--ttl", "1000h"],
     code: 64,
     wrong: "must be",
     where: "--ttl",
     remedy: "at most 1814400000 ms",
   },
   {
-    mistake: "a lock-delay out of bounds",
-    words: ["acquire", "x", "--lock-delay", "10h"],
+    mistake: "an out-of-range lock-delay",
+    args: ["acquire", "x", "--lock-delay", "10h"],
     code: 64,
     wrong: "must be",
     where: "--lock-delay",
     remedy: "at most 60000 ms",
   },
   {
-    mistake: "a setting out of bounds, on a named cluster",
-    words: ["cluster", "settings", "set", "lockDelayMs", "99999999999", "--endpoint", "http://$node"],
+    mistake: "an out-of-range setting, with an explicit --endpoint",
+    args: ["cluster", "settings", "set", "lockDelayMs", "99999999999", "--endpoint", "http://$node"],
     environment: { HOLDFAST_ENDPOINTS: "" },
     code: 64,
     wrong: "must be",
@@ -690,96 +696,96 @@ const serving: readonly Mistake[] = [
     remedy: "from 0 to 60000 ms",
   },
   {
-    mistake: "a semaphore that there is not",
-    words: ["acquire", "nothing", "--permits", "1"],
+    mistake: "`acquire` on a semaphore that does not exist",
+    args: ["acquire", "nothing", "--permits", "1"],
     code: 1,
     wrong: "No semaphore is named",
     where: "nothing",
     remedy: "Make it with `holdfast semaphore set NAME --capacity N`",
   },
   {
-    mistake: "`run` with a semaphore that there is not",
-    words: ["run", "nothing", "--permits", "1", "--", "true"],
+    mistake: "`run` on a semaphore that does not exist",
+    args: ["run", "nothing", "--permits", "1", "--", "true"],
     code: 64,
     wrong: "No semaphore is named",
     where: "nothing",
     remedy: "Make it with `holdfast semaphore set NAME --capacity N`",
   },
   {
-    mistake: "more permits than there are",
-    words: ["acquire", "three", "--permits", "5", "-n"],
+    mistake: "a request for more permits than the capacity",
+    args: ["acquire", "three", "--permits", "5", "-n"],
     code: 64,
     wrong: "The semaphore has 3 permits in all",
     where: "5 can never be granted",
     remedy: "Write fewer with --permits, or give it more with `holdfast semaphore set NAME --capacity N`.",
   },
   {
-    mistake: "another capacity than the semaphore has",
-    words: ["acquire", "three", "--permits", "1", "--capacity", "4", "-n"],
+    mistake: "a --capacity that differs from the semaphore's",
+    args: ["acquire", "three", "--permits", "1", "--capacity", "4", "-n"],
     code: 1,
     wrong: "has the capacity 3",
     where: "three",
     remedy: "Leave out --capacity, or change it with `holdfast semaphore set NAME --capacity N`.",
   },
   {
-    mistake: "permits of a lock",
-    words: ["acquire", "held", "--permits", "1", "-n"],
+    mistake: "--permits on a name that is in use as a lock",
+    args: ["acquire", "held", "--permits", "1", "-n"],
     code: 1,
     wrong: "is a lock as long as it is used",
     where: "held",
     remedy: "choose another name",
   },
   {
-    mistake: "a semaphore deleted while it is held",
-    words: ["semaphore", "delete", "three"],
+    mistake: "deleting a semaphore that has holders",
+    args: ["semaphore", "delete", "three"],
     code: 1,
     wrong: "has 1 holders",
     where: "three",
     remedy: "`holdfast semaphore show NAME` says by whom",
   },
   {
-    mistake: "a session that is over",
-    words: ["acquire", "x", "-n", "--session", "0123456789abcdef00"],
+    mistake: "a session that no longer exists",
+    args: ["acquire", "x", "-n", "--session", "0123456789abcdef00"],
     code: 1,
     wrong: "No session has this id",
     where: "session",
     remedy: "`holdfast session create` opens one",
   },
   {
-    mistake: "a session killed by a ref that nobody has",
-    words: ["session", "kill", "0123456789abcdef", "--reason", "gone"],
+    mistake: "`session kill` with an unknown ref",
+    args: ["session", "kill", "0123456789abcdef", "--reason", "gone"],
     code: 1,
     wrong: "No session has this id",
     where: "session",
     remedy: "`holdfast session ls` lists those that live",
   },
   {
-    mistake: "a release by another session",
-    words: ["release", "$claim", "--session", "$other-session"],
+    mistake: "releasing another session's claim",
+    args: ["release", "$claim", "--session", "$other-session"],
     code: 77,
     wrong: "Another session made this claim",
     where: "this claim",
     remedy: "Name the session that made it, with --session or HOLDFAST_SESSION",
   },
   {
-    mistake: "a release of a claim that is mistyped",
-    words: ["release", "no-such-claim", "--session", "$other-session"],
+    mistake: "releasing a mistyped claim ID",
+    args: ["release", "no-such-claim", "--session", "$other-session"],
     code: 0,
     wrong: "it was not held, so nothing was released",
     where: "no-such-claim",
     remedy: "`holdfast show NAME` says which claim is",
   },
   {
-    mistake: "a claim file over another one",
-    words: ["acquire", "x", "-n", "--claim-file", "$sound.yaml"],
+    mistake: "a claim file that already exists",
+    args: ["acquire", "x", "-n", "--claim-file", "$sound.yaml"],
     code: 73,
     wrong: "is there already",
     where: "the claim file $sound.yaml",
     remedy: "or remove the file",
   },
   {
-    mistake: "a claim file in a folder that is not there",
-    words: ["acquire", "x", "-n", "--claim-file", "$nowhere/claim"],
+    mistake: "a claim file in a missing directory",
+    args: ["acquire", "x", "-n", "--claim-file", "$nowhere/claim"],
     code: 73,
     wrong: "no such file or directory",
     where: "cannot write the claim file $nowhere/claim",
@@ -787,31 +793,31 @@ const serving: readonly Mistake[] = [
   },
   {
     mistake: "a token on the command line",
-    words: ["ls", "--token", "hft_seen-by-everybody"],
+    args: ["ls", "--token", "hft_seen-by-everybody"],
     code: 64,
     wrong: "everybody on this machine could read it",
     where: "--token",
     remedy: "name that with --token-file",
   },
   {
-    mistake: "the file of a token is not there",
-    words: ["ls", "--token-file", "$nowhere/token"],
+    mistake: "a missing token file",
+    args: ["ls", "--token-file", "$nowhere/token"],
     code: 64,
     wrong: "cannot be read",
     where: "$nowhere/token",
     remedy: "HOLDFAST_TOKEN_FILE names",
   },
   {
-    mistake: "half of a sequencer",
-    words: ["check", "hf1.half"],
+    mistake: "a truncated sequencer",
+    args: ["check", "hf1.half"],
     code: 1,
     wrong: "give each sequencer whole",
     where: "sequencer",
     remedy: "as `acquire` prints it or $HOLDFAST_SEQUENCER has it",
   },
   {
-    mistake: "`run` of a command that there is not",
-    words: ["run", "x", "--", "no-such-command"],
+    mistake: "`run` with a command that does not exist",
+    args: ["run", "x", "--", "no-such-command"],
     code: 127,
     wrong: "there is no such command",
     where: 'cannot run "no-such-command"',
@@ -819,8 +825,8 @@ const serving: readonly Mistake[] = [
     needsProcess: true,
   },
   {
-    mistake: "`run` of a file that may not be executed",
-    words: ["run", "x", "--", "$sound.yaml"],
+    mistake: "`run` with a file that is not executable",
+    args: ["run", "x", "--", "$sound.yaml"],
     code: 126,
     wrong: "it may not be executed",
     where: 'cannot run "$sound.yaml"',
@@ -828,64 +834,64 @@ const serving: readonly Mistake[] = [
     needsProcess: true,
   },
   {
-    mistake: "leadership to a member that there is not",
-    words: ["cluster", "transfer-leadership", "--to", "n9"],
+    mistake: "a leadership transfer to an unknown member",
+    args: ["cluster", "transfer-leadership", "--to", "n9"],
     code: 64,
     wrong: "must be one of",
     where: "--to",
     remedy: "n1, n2, n3",
   },
   {
-    mistake: "a member that has moved to where nobody is",
-    words: ["cluster", "add", "n3", "--peer", "$n3-peer", "--http", "$nobody"],
+    mistake: "moving a member to an unreachable HTTP address",
+    args: ["cluster", "add", "n3", "--peer", "$n3-peer", "--http", "$nobody"],
     code: 69,
     wrong: "no node answers",
     where: "--http $nobody",
     remedy: "Start n3 where it shall be, then ask again",
   },
   {
-    mistake: "a member that has moved to another one's address",
-    words: ["cluster", "add", "n3", "--peer", "$n3-peer", "--http", "$node"],
+    mistake: "moving a member to another member's address",
+    args: ["cluster", "add", "n3", "--peer", "$n3-peer", "--http", "$node"],
     code: 64,
     wrong: "n1 answers",
     where: "--http $node",
     remedy: "Name the address of n3",
   },
   {
-    mistake: "a peer address where nobody listens",
-    words: ["cluster", "add", "n3", "--peer", "$nobody", "--http", "$n3-http"],
+    mistake: "moving a member to an unreachable peer address",
+    args: ["cluster", "add", "n3", "--peer", "$nobody", "--http", "$n3-http"],
     code: 69,
     wrong: "nobody takes connections",
     where: "--peer $nobody",
     remedy: "Start n3 where it shall be, then ask again",
   },
   {
-    mistake: "https to a node",
-    words: ["ls", "--endpoint", "https://$node", "--timeout", "3s"],
+    mistake: "an https endpoint for a node without TLS",
+    args: ["ls", "--endpoint", "https://$node", "--timeout", "3s"],
     code: 69,
     wrong: "speaks no TLS",
     where: "asked: https://$node",
     remedy: "write http:// instead of https://",
   },
   {
-    mistake: "a member's peer port instead of its http one",
-    words: ["ls", "--endpoint", "http://$peer", "--timeout", "1s"],
+    mistake: "a member's peer port as the endpoint",
+    args: ["ls", "--endpoint", "http://$peer", "--timeout", "1s"],
     code: 69,
     wrong: "no node answers",
     where: "asked: http://$peer",
     remedy: "Name the `http` address of a node, not its `peer` one",
   },
   {
-    mistake: "`init` over a directory that is there",
-    words: initWith("$n3"),
+    mistake: "`init` on an existing data directory",
+    args: initWith("$n3"),
     code: 73,
     wrong: "is not empty: it holds",
     where: "$n3",
     remedy: "name another one, or start this one with `holdfast server`",
   },
   {
-    mistake: "a second process on one data directory",
-    words: serverWith("n3"),
+    mistake: "a second server on the same data directory",
+    args: serverWith("n3"),
     code: 73,
     wrong: "is open in another process",
     where: "$n3",
@@ -893,8 +899,8 @@ const serving: readonly Mistake[] = [
     needsProcess: true,
   },
   {
-    mistake: "`doctor` of a running node",
-    words: ["doctor", "$n3"],
+    mistake: "`doctor` on a running node",
+    args: ["doctor", "$n3"],
     code: 73,
     wrong: "is open in another process",
     where: "$n3",
@@ -902,8 +908,8 @@ const serving: readonly Mistake[] = [
     needsProcess: true,
   },
   {
-    mistake: "`log dump` of a running node",
-    words: ["log", "dump", "$n3"],
+    mistake: "`log dump` on a running node",
+    args: ["log", "dump", "$n3"],
     code: 73,
     wrong: "is open in another process",
     where: "$n3",
@@ -911,16 +917,16 @@ const serving: readonly Mistake[] = [
     needsProcess: true,
   },
   {
-    mistake: "a port that is in use",
-    words: serverWith("fresh"),
+    mistake: "a server port that is in use",
+    args: serverWith("fresh"),
     code: 71,
     wrong: "the port is in use by another process",
     where: "cannot listen for members on $n3-peer",
     remedy: "Stop that process, or give this node another address in the cluster file.",
   },
   {
-    mistake: "a copy of a directory beside the node that runs on it",
-    words: serverWith("copy", { config: "twin.yaml" }),
+    mistake: "starting a copy of a running node's directory",
+    args: serverWith("copy", { config: "twin.yaml" }),
     code: 78,
     wrong: "is running already, as another process",
     where: "n3@",
@@ -932,7 +938,7 @@ const serving: readonly Mistake[] = [
 const withoutN3: readonly Mistake[] = [
   {
     mistake: "another node's data directory",
-    words: serverWith("n2"),
+    args: serverWith("n2"),
     code: 78,
     wrong: "belongs to the node n2, not to n3",
     where: "$n2",
@@ -940,7 +946,7 @@ const withoutN3: readonly Mistake[] = [
   },
   {
     mistake: "another cluster's data directory",
-    words: serverWith("elsewhere"),
+    args: serverWith("elsewhere"),
     code: 78,
     wrong: "belongs to the cluster other, not to example",
     where: "$elsewhere",
@@ -948,7 +954,7 @@ const withoutN3: readonly Mistake[] = [
   },
   {
     mistake: "a wiped node under its old name",
-    words: serverWith("fresh"),
+    args: serverWith("fresh"),
     code: 78,
     wrong: "n3 has a new data directory, but this cluster knows",
     where: "n3@",
@@ -956,24 +962,24 @@ const withoutN3: readonly Mistake[] = [
     needsProcess: true,
   },
   {
-    mistake: "a data directory whose store is gone",
-    words: serverWith("lost"),
+    mistake: "a data directory whose store is missing",
+    args: serverWith("lost"),
     code: 70,
     wrong: "has lost data: the store has gone",
     where: "$lost",
     remedy: "put the complete newest copy back; otherwise keep it as it is",
   },
   {
-    mistake: "a data directory that is damaged",
-    words: serverWith("damaged"),
+    mistake: "a damaged data directory",
+    args: serverWith("damaged"),
     code: 70,
     wrong: "is damaged",
     where: "$damaged",
     remedy: "Never just delete it: an empty node is another member.",
   },
   {
-    mistake: "`doctor` of damaged data",
-    words: ["doctor", "$damaged"],
+    mistake: "`doctor` on damaged data",
+    args: ["doctor", "$damaged"],
     code: 70,
     wrong: "damaged: ",
     where: "$damaged",
@@ -981,8 +987,8 @@ const withoutN3: readonly Mistake[] = [
     stream: "stdout",
   },
   {
-    mistake: "`log dump` of damaged data",
-    words: ["log", "dump", "$damaged"],
+    mistake: "`log dump` on damaged data",
+    args: ["log", "dump", "$damaged"],
     code: 70,
     wrong: "is damaged",
     where: "$damaged",
@@ -992,16 +998,16 @@ const withoutN3: readonly Mistake[] = [
 
 const withoutQuorum: readonly Mistake[] = [
   {
-    mistake: "a lock while a majority is down",
-    words: ["acquire", "x", "-n", "--timeout", "4s"],
+    mistake: "`acquire` without quorum",
+    args: ["acquire", "x", "-n", "--timeout", "4s"],
     code: 69,
     wrong: "the cluster does not serve this now",
     where: "Asked: http://$node",
     remedy: "a majority of its nodes is down; `holdfast cluster status` says more",
   },
   {
-    mistake: "`run` while a majority is down",
-    words: ["run", "x", "-n", "--timeout", "4s", "--", "true"],
+    mistake: "`run` without quorum",
+    args: ["run", "x", "-n", "--timeout", "4s", "--", "true"],
     code: 69,
     wrong: "the cluster does not serve this now",
     where: "Asked: http://$node",
@@ -1009,8 +1015,8 @@ const withoutQuorum: readonly Mistake[] = [
     needsProcess: true,
   },
   {
-    mistake: "the status while a majority is down",
-    words: ["cluster", "status"],
+    mistake: "`cluster status` without quorum",
+    args: ["cluster", "status"],
     code: 69,
     wrong: "the cluster has no leader at this moment",
     where: "as n1 sees it",

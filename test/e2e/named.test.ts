@@ -1,4 +1,7 @@
-/** Holds that belong to a name: `--as` of `acquire`, `run` and `release` (SEMANTICS §9). Real processes against a real cluster. */
+/**
+ * Named holders: the `--as` option of `acquire`, `run` and `release` (SEMANTICS §9). Runs real processes
+ * against a real cluster.
+ */
 import { once } from "node:events";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -10,7 +13,7 @@ import { createTools, eventNames, eventOf, startShortCluster } from "./run-harne
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, lock, ask, name } = tools;
+const { run, lock, ask: request, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -20,8 +23,8 @@ afterEach(() => tools.clean());
 
 afterAll(() => cluster.destroy());
 
-function command(...words: readonly string[]): Promise<Ran> {
-  return start([...words, "--endpoint", cluster.urls.join(",")]).ended;
+function command(...args: readonly string[]): Promise<Ran> {
+  return start([...args, "--endpoint", cluster.urls.join(",")]).ended;
 }
 
 async function holderOf(lockName: string): Promise<Readonly<Record<string, unknown>> | undefined> {
@@ -29,7 +32,7 @@ async function holderOf(lockName: string): Promise<Readonly<Record<string, unkno
   return (holders as readonly Readonly<Record<string, unknown>>[])[0];
 }
 
-test("three jobs on three machines share one lock, and nobody else gets it between them", async () => {
+test("three jobs share one lock as a named holder, and no other client gets it in between", async () => {
   const [lockName, release] = [name(), `release ${name()}`];
 
   const first = await command("acquire", lockName, "--as", release, "--ttl", "1m", "--wait", "1m");
@@ -47,14 +50,14 @@ test("three jobs on three machines share one lock, and nobody else gets it betwe
   expect(await lock(lockName)).toMatchObject({ state: "free" });
 });
 
-test("a phone of the name is that of every job, and without one each job has its own", async () => {
+test("jobs share a slot that their named holder has acquired, and otherwise each get their own", async () => {
   const [phones, holder] = [name(), name()];
   const job = (line: string) =>
     run([phones, "--slots", "1", "--capacity", "2", "--as", holder, "-c", line]).ended;
   const inner = `'${process.execPath}' '${join(root, "bin/holdfast.js")}' run ${phones} --slots 1 --as ${holder} -c 'echo $HOLDFAST_SLOT'`;
 
   const each = await job(`echo $HOLDFAST_SLOT; ${inner}`);
-  const after = await ask("GET", `/v1/semaphores/${phones}`);
+  const after = await request("GET", `/v1/semaphores/${phones}`);
   await command("acquire", phones, "--slots", "1", "--capacity", "2", "--as", holder, "--ttl", "1m");
   const shared = await job(`echo $HOLDFAST_SLOT; ${inner}`);
 
@@ -62,7 +65,7 @@ test("a phone of the name is that of every job, and without one each job has its
   await command("release", "--as", holder);
 });
 
-test("jobs of one name that overlap are one holder, which keeps the lock when the first of them ends", async () => {
+test("overlapping jobs of a named holder keep the lock when the first of them ends", async () => {
   const [lockName, holder] = [name(), name()];
   const job = (seconds: string) =>
     run([lockName, "--as", holder, "--ttl", "1m", "--", "sleep", seconds]).ended;
@@ -75,30 +78,30 @@ test("jobs of one name that overlap are one holder, which keeps the lock when th
   await command("release", "--as", holder);
 
   expect([short, between, ended, after].map(({ code }) => code)).toEqual([0, 75, 0, 75]);
-  expect([short, ended].filter((ran) => eventNames(ran).includes("kept"))).toHaveLength(1);
+  expect([short, ended].filter((result) => eventNames(result).includes("kept"))).toHaveLength(1);
   expect(await lock(lockName)).toMatchObject({ state: "free" });
 });
 
-test("the next job learns that the lock was taken from the name, until somebody says that he knows it", async () => {
+test("a named holder's jobs exit with 90 after a lost lock, until `release --as` acknowledges the loss", async () => {
   const [lockName, holder] = [name(), name()];
   await command("acquire", lockName, "--as", holder, "--ttl", "1m", "--lock-delay", "0");
   const held = await holderOf(lockName);
-  await ask("POST", `/v1/sessions/${String(held?.["sessionRef"])}:kill`, {
+  await request("POST", `/v1/sessions/${String(held?.["sessionRef"])}:kill`, {
     reason: "stuck",
     holderIsGone: true,
   });
 
-  const refused = await run([lockName, "--as", holder, "--", "echo", "ran"]).ended;
-  const known = await command("release", "--as", holder);
-  const ran = await run([lockName, "--as", holder, "--", "echo", "ran"]).ended;
+  const rejected = await run([lockName, "--as", holder, "--", "echo", "ran"]).ended;
+  const acknowledged = await command("release", "--as", holder);
+  const result = await run([lockName, "--as", holder, "--", "echo", "ran"]).ended;
 
-  expect([refused.code, refused.stdout, known.code, ran.code, ran.stdout]).toEqual([90, "", 90, 0, "ran\n"]);
-  expect(eventOf(refused, "failed")?.["text"]).toMatch(
+  expect([rejected.code, rejected.stdout, acknowledged.code, result.code, result.stdout]).toEqual([90, "", 90, 0, "ran\n"]);
+  expect(eventOf(rejected, "failed")?.["text"]).toMatch(
     /has lost what it held \(session killed\), and others may have worked meanwhile\n.*release --as/,
   );
 });
 
-test("a hold that ended by its max-hold is told to the next job that wants it, once", async () => {
+test("a named holder's max-hold expiry is reported once, to the next job that requests that lock", async () => {
   const [lockName, holder] = [name(), name()];
   await command(
     "acquire",
@@ -124,9 +127,9 @@ test("a hold that ended by its max-hold is told to the next job that wants it, o
   expect(eventOf(jobs[1] as Ran, "failed")?.["text"]).toContain(`${lockName} was lost (max-hold)`);
 });
 
-describe("programs", () => {
+describe("library clients with the same named holder", () => {
   const clients: Holdfast[] = [];
-  function program(as: string, options: HoldfastOptions = {}): Holdfast {
+  function namedClient(as: string, options: HoldfastOptions = {}): Holdfast {
     const client = createHoldfast({ endpoints: cluster.urls, as, ttlMs: 60_000, lockDelayMs: 0, ...options });
     clients.push(client);
     return client;
@@ -134,60 +137,60 @@ describe("programs", () => {
 
   afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
 
-  test("of one name work under one lock, which stays until one of them gives it back", async () => {
+  test("share one lock, which stays held until one of them calls releaseAll", async () => {
     const [lockName, as] = [name(), name()];
-    const [first, second] = [program(as), program(as)];
+    const [first, second] = [namedClient(as), namedClient(as)];
     const fences = [await first.withLock(lockName, (held) => held.fence)];
     const between = await lock(lockName);
     await first.close();
     fences.push(await second.withLock([lockName], (held) => second.withLock(lockName, () => held.fence)));
-    const refused = await command("acquire", lockName, "-n");
+    const rejected = await command("acquire", lockName, "-n");
     await second.releaseAll();
     await second.releaseAll();
 
     expect(between).toMatchObject({ state: "held", holders: [{ owner: as, label: as }] });
     expect(fences).toEqual([fences[0], fences[0]]);
-    expect([refused.code, (await lock(lockName))["state"]]).toEqual([75, "free"]);
+    expect([rejected.code, (await lock(lockName))["state"]]).toEqual([75, "free"]);
     await expect(second.withLock(lockName, () => "again")).resolves.toBe("again");
   });
 
-  test("wait for each other's turn, as long as they may", async () => {
+  test("wait for a lock with individual timeouts, and then share one claim", async () => {
     const [lockName, as] = [name(), name()];
     const other = createHoldfast({ endpoints: cluster.urls });
     clients.push(other);
     const theirs = await other.lock(lockName);
-    const ours = [program(as), program(as)].map((client) => client.lock(lockName));
-    const hasty = program(as).lock(lockName, { waitMs: 100 });
+    const ours = [namedClient(as), namedClient(as)].map((client) => client.lock(lockName));
+    const impatient = namedClient(as).lock(lockName, { waitMs: 100 });
 
-    await expect(hasty).rejects.toBeInstanceOf(NotAcquiredError);
+    await expect(impatient).rejects.toBeInstanceOf(NotAcquiredError);
     await theirs.release();
     const [one, two] = await Promise.all(ours);
 
     expect(one?.claimId).toBe(two?.claimId);
   });
 
-  test("of one name wait each for itself, until somebody gives back all that the name has", async () => {
+  test("can acquire other locks while one of them waits, and releaseAll cancels the wait", async () => {
     const [busy, free, as] = [name(), name(), name()];
     const other = createHoldfast({ endpoints: cluster.urls });
     clients.push(other);
     const theirs = await other.lock(busy);
-    const waiting = program(as)
+    const waiting = namedClient(as)
       .lock(busy)
       .catch((error: unknown) => error);
     await expect.poll(async () => (await lock(busy))["queueLength"]).toBe(1);
 
-    expect(await program(as).withLock(free, { waitMs: 0 }, () => "worked")).toBe("worked");
-    await program(as).releaseAll();
+    expect(await namedClient(as).withLock(free, { waitMs: 0 }, () => "worked")).toBe("worked");
+    await namedClient(as).releaseAll();
 
     expect(await waiting).toMatchObject({ name: "NotAcquiredError", reason: "session-closed" });
     await theirs.release();
     expect(await lock(busy)).toMatchObject({ state: "free" });
   });
 
-  test("of one name have a phone each for their work, and share the one that the name has", async () => {
+  test("each get their own slot in withPermits, unless the named holder has acquired one", async () => {
     const [phones, as] = [name(), name()];
     const slots = { capacity: 3, slots: true, waitMs: 0 } as const;
-    const [one, two] = [program(as), program(as)].map((client) => client.semaphore(phones, slots));
+    const [one, two] = [namedClient(as), namedClient(as)].map((client) => client.semaphore(phones, slots));
     const slotsOf = (semaphore = one, inner = two) =>
       semaphore?.withPermits(async (mine) => [
         mine.slots,
@@ -195,14 +198,14 @@ describe("programs", () => {
       ]);
 
     expect(await slotsOf()).toEqual([[0], [1]]);
-    expect((await ask("GET", `/v1/semaphores/${phones}`)).status).toBe(404);
+    expect((await request("GET", `/v1/semaphores/${phones}`)).status).toBe(404);
     await two?.acquire();
     expect(await slotsOf()).toEqual([[0], [0]]);
   });
 
-  test("learn once that their name lost a lock, wherever that was", async () => {
+  test("are notified once of a lost lock, whichever client lost it", async () => {
     const [lockName, as] = [name(), name()];
-    const first = program(as);
+    const first = namedClient(as);
     const work = first.withLock(lockName, { maxHoldMs: 100 }, async ({ signal }) => once(signal, "abort"));
     await expect(work).rejects.toMatchObject({ code: "lock-lost", reason: "max-hold" });
     await expect(first.withLock(lockName, () => 1)).resolves.toBe(1);
@@ -211,22 +214,22 @@ describe("programs", () => {
     await first.lock(lockName, { maxHoldMs: 100 });
     await first.close();
     await expect.poll(async () => (await lock(lockName))["state"]).not.toBe("held");
-    const second = program(as);
+    const second = namedClient(as);
 
     await expect(second.lock(name())).resolves.toBeDefined();
     await expect(second.lock(lockName)).rejects.toMatchObject({ lock: lockName, reason: "max-hold" });
     await expect(second.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("cannot go on after the session of their name has ended with a lock, until they say that they know", async () => {
+  test("cannot acquire after the session is killed with a lock held, until releaseAll acknowledges it", async () => {
     const [lockName, as] = [name(), name()];
-    await program(as).lock(lockName);
+    await namedClient(as).lock(lockName);
     const held = await holderOf(lockName);
-    await ask("POST", `/v1/sessions/${String(held?.["sessionRef"])}:kill`, {
+    await request("POST", `/v1/sessions/${String(held?.["sessionRef"])}:kill`, {
       reason: "stuck",
       holderIsGone: true,
     });
-    const next = program(as);
+    const next = namedClient(as);
 
     await expect(next.lock(name())).rejects.toMatchObject({
       lock: `what ${as} had`,
@@ -236,11 +239,11 @@ describe("programs", () => {
     await expect(next.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("of one name elect no leader", async () => {
+  test("cannot call elect, and only they can call releaseAll", async () => {
     const without = createHoldfast({ endpoints: cluster.urls });
     clients.push(without);
 
-    await expect(program("x").elect("x", () => 1)).rejects.toThrow(/client without `as`/);
+    await expect(namedClient("x").elect("x", () => 1)).rejects.toThrow(/client without `as`/);
     await expect(without.releaseAll()).rejects.toThrow(/the option `as`/);
   });
 });
@@ -250,8 +253,8 @@ test.each([
   [["acquire", "x", "--as", "a\nb"], "without line breaks"],
   [["acquire", "x", "--as", "a", "--claim-file", "f"], "--as needs no file"],
   [["release", "x", "--as", "a"], "leave out the claim"],
-])("%j is no request", async (words, said) => {
-  const ran = await command(...words);
+])("invalid use of --as in %j exits with 64", async (args, message) => {
+  const result = await command(...args);
 
-  expect([ran.code, ran.stderr]).toEqual([64, expect.stringContaining(said)]);
+  expect([result.code, result.stderr]).toEqual([64, expect.stringContaining(message)]);
 });

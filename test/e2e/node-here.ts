@@ -1,6 +1,6 @@
 /**
- * A node of the built program in the test's own process: as `holdfast server` runs one, without the start of a process and what
- * goes with its end.
+ * Runs a node from the built code inside the test process. Equivalent to `holdfast server`, but without
+ * process startup or the cleanup that process exit provides.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -23,11 +23,11 @@ export function startNodeHere(node: Node, onText: (text: string) => void): Runni
   const stopped = new Promise<undefined>((resolve) => {
     stop = () => resolve(undefined);
   });
-  return { pid: undefined, exit: live(node, stopped, onText), signal: () => stop() };
+  return { pid: undefined, exit: runNode(node, stopped, onText), signal: () => stop() };
 }
 
-/** Resolves when it has ended, be it that it is stopped or that it cannot go on. */
-async function live(node: Node, stopped: Promise<undefined>, onText: (text: string) => void): Promise<Exit> {
+/** Resolves when the node has stopped, either on request or because it failed. */
+async function runNode(node: Node, stopped: Promise<undefined>, onText: (text: string) => void): Promise<Exit> {
   const { startServer } = await load<typeof import("../../src/server/server.ts")>("server/server.js");
   const { createServerLog } = await load<typeof import("../../src/cli/server-log.ts")>("cli/server-log.js");
   const { loadClusterFile } = await load<typeof import("../../src/server/config/cluster-file.ts")>(

@@ -1,6 +1,7 @@
 /**
- * What stands long before the newest snapshot is not read at a start. Damage there stops nobody: not the node, nor who looks for
- * what can be saved; and when that snapshot is of no use, the rest is read, and given back by who is told to close meanwhile.
+ * Startup does not read log entries far before the newest snapshot, so damage there blocks neither the node
+ * nor recovery. If that snapshot is unusable, the whole log is read, and closing the server during that read
+ * must release everything.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,19 +26,19 @@ let file: string;
 let url: string;
 let newest: string;
 
-type Log = (event: string, facts: Readonly<Record<string, unknown>>) => void;
+type Log = (event: string, fields: Readonly<Record<string, unknown>>) => void;
 
 async function start(path: string, log: Log = () => undefined) {
   const text = readFileSync(file, "utf8");
   const { config } = parseClusterFile({ file, text, environment: {}, flags: new Map() });
-  if (config === undefined) throw new Error("the cluster file is wrong");
+  if (config === undefined) throw new Error("the cluster file is invalid");
   const fail = (): void => log("failed", {});
   return startServer({
     config,
     id: "n1",
     dataPath: path,
     version: "1",
-    log: (_level, event, facts) => log(event, facts),
+    log: (_level, event, fields) => log(event, fields),
     fail,
   });
 }
@@ -49,10 +50,10 @@ async function post(path: string, body: object): Promise<void> {
     body: JSON.stringify(body),
   };
   for (;;) {
-    const answer = await fetch(url + path, init);
-    await answer.arrayBuffer();
-    if (answer.ok) return;
-    if (answer.status !== 503) throw new Error(`${path} is answered ${answer.status}`);
+    const response = await fetch(url + path, init);
+    await response.arrayBuffer();
+    if (response.ok) return;
+    if (response.status !== 503) throw new Error(`${path} returned ${response.status}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }
@@ -70,7 +71,7 @@ beforeAll(async () => {
   await post("/v1/sessions", { sessionId: "old-damage-session-1", ttlMs: 600_000 });
   await hold("old");
   await post("/v1/cluster:snapshot", {});
-  // More than the 10 000 entries before the newest snapshot that a start reads.
+  // Write more than the 10,000 entries before the newest snapshot that startup reads.
   for (let round = 0; round < 21; round++) {
     const some = Array.from({ length: 250 }, (_, i) => ({
       sessionId: "old-damage-session-1",
@@ -94,7 +95,7 @@ beforeEach(() => {
   cpSync(base, data, { recursive: true });
 });
 
-it("stops neither a start, nor `doctor`, nor `recover`", async () => {
+it("damage far before the newest snapshot blocks neither startup, `doctor` nor `recover`", async () => {
   const db = await openDatabase(join(data, "store"), false);
   await db.del(entryKey(100));
   await db.close();
@@ -118,8 +119,8 @@ it("stops neither a start, nor `doctor`, nor `recover`", async () => {
   });
 });
 
-/** `data` goes on for so many held locks; then the entry of the one in the middle is gone. */
-async function damagedBehindSnapshot(locks: number): Promise<number> {
+/** Acquires `locks` more locks on `data`, then deletes the log entry of the middle one. Returns its index. */
+async function damageAfterSnapshot(locks: number): Promise<number> {
   const server = await start(data);
   for (let i = 0; i < locks; i++) await hold(`held-${i}`);
   const status = (await (await fetch(`${url}/v1/cluster`)).json()) as { readonly revision: number };
@@ -131,29 +132,29 @@ async function damagedBehindSnapshot(locks: number): Promise<number> {
   return index;
 }
 
-it("behind the newest snapshot leaves `recover` all that comes before it, also beside an older directory that is sound", async () => {
+it("`recover` salvages the log up to damage after the newest snapshot, even over a sound older copy", async () => {
   const backup = join(folder.path, "backup-of-damaged");
-  const lost = await damagedBehindSnapshot(40);
+  const lost = await damageAfterSnapshot(40);
 
   const doctor = await run(["doctor", data, "-o", "json"]);
   const recover = await run(["recover", "--to", backup, base, data, "-o", "json"]);
-  const told = await run(["recover", "--force", "--to", backup, data]);
+  const text = await run(["recover", "--force", "--to", backup, data]);
   const { loaded } = await readBackup(backup);
 
   expect(doctor.code).toBe(70);
-  const facts = JSON.parse(doctor.stdout) as DoctorReport;
-  expect(facts.snapshots.map(({ whole, why }) => [whole, why])).toEqual(
-    facts.snapshots.map(() => [true, undefined]),
+  const report = JSON.parse(doctor.stdout) as DoctorReport;
+  expect(report.snapshots.map(({ whole, why }) => [whole, why])).toEqual(
+    report.snapshots.map(() => [true, undefined]),
   );
   expect(JSON.parse(recover.stdout)).toMatchObject({ from: data, revision: lost - 1, isWhole: true });
-  expect(told.stdout).toContain(`all up to entry ${lost - 1}`);
-  expect(told.stdout).toContain("is damaged: what it held behind that entry is lost");
-  expect(told.stdout).toContain("No majority of the voters is here");
+  expect(text.stdout).toContain(`all up to entry ${lost - 1}`);
+  expect(text.stdout).toContain("is damaged: what it held behind that entry is lost");
+  expect(text.stdout).toContain("No majority of the voters is here");
   expect(loaded.last.index).toBe(lost - 1);
   expect(loaded.state.heldCount).toBeGreaterThanOrEqual(15);
 });
 
-it("with no log left, leaves `recover` the newest snapshot that is whole", async () => {
+it("`recover` uses the newest intact snapshot if the log is gone", async () => {
   const backup = join(folder.path, "backup-of-snapshot");
   rmSync(join(data, "store"), { recursive: true });
   const recover = await run(["recover", "--to", backup, data, "-o", "json"]);
@@ -161,7 +162,7 @@ it("with no log left, leaves `recover` the newest snapshot that is whole", async
   expect(JSON.parse(recover.stdout)).toMatchObject({ revision: Number.parseInt(newest), isWhole: false });
 });
 
-/** Turns one bit in the middle of it. */
+/** Flips one bit in the middle of the newest snapshot. */
 function damageNewest(): void {
   const path = join(data, "snapshots", newest);
   const bytes = readFileSync(path);
@@ -169,7 +170,7 @@ function damageNewest(): void {
   writeFileSync(path, bytes);
 }
 
-it("a start reads little of a long log, and all of it when the newest snapshot is damaged", async () => {
+it("startup reads only the tail of a long log, unless the newest snapshot is damaged", async () => {
   const reasons: unknown[] = [];
   const log: Log = (event, { why }) => event === "reads-whole-log" && reasons.push(why);
   const server = await start(data, log);
@@ -191,7 +192,7 @@ it("a start reads little of a long log, and all of it when the newest snapshot i
   expect(states).toMatchObject(states.map(() => ({ state: "held" })));
 });
 
-it("leaves nothing open when it is told to close while the whole log is read", async () => {
+it("closing the server while it reads the whole log leaves the data directory unlocked", async () => {
   damageNewest();
   let rereads: () => void = () => undefined;
   const begun = new Promise<void>((resolve) => (rereads = resolve));

@@ -1,4 +1,7 @@
-/** The package as its users get it: packed, installed into an empty project, type-checked and run there against a real node. */
+/**
+ * Tests the package as users receive it: packed, installed into an empty project, then type-checked and run
+ * against a real node.
+ */
 import { execFileSync, execSync, spawnSync } from "node:child_process";
 import {
   copyFileSync,
@@ -31,8 +34,8 @@ const lockfile = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"
 };
 
 let cluster: Cluster;
-let place: string;
-/** A project that has installed it. */
+let directory: string;
+/** A project in which the package is installed. */
 let project: string;
 let installed: string;
 
@@ -45,12 +48,12 @@ function npm(folder: string, ...args: readonly string[]): string {
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
-  place = mkdtempSync(join(tmpdir(), "holdfast-package-"));
-  const clone = join(place, "clone");
+  directory = mkdtempSync(join(tmpdir(), "holdfast-package-"));
+  const clone = join(directory, "clone");
   copyClone(clone);
   execFileSync(process.execPath, ["release.mjs", "--no-archive"], { cwd: clone, stdio: "pipe" });
   const file = join(clone, `release/holdfast-${manifest.version}.tgz`);
-  project = join(place, "project");
+  project = join(directory, "project");
   installed = join(project, "node_modules/holdfast");
   mkdirSync(project);
   writeFileSync(join(project, "package.json"), '{"name":"user","version":"1.0.0","type":"module"}\n');
@@ -58,11 +61,11 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  rmSync(place, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
   await cluster.destroy();
 });
 
-it("is one package without install scripts, and weighs less than 20 MB", () => {
+it("the package installs without other packages or install scripts, and is smaller than 20 MB", () => {
   const files = readdirSync(installed, { recursive: true, encoding: "utf8" });
   const bytes = files.reduce((sum, name) => sum + statSync(join(installed, name)).size, 0);
   const published: unknown = JSON.parse(readFileSync(join(installed, "package.json"), "utf8"));
@@ -74,7 +77,10 @@ it("is one package without install scripts, and weighs less than 20 MB", () => {
   expect(bytes).toBeLessThan(20_000_000);
 });
 
-/** The lockfile keys (`node_modules/a/node_modules/b`) of the packages in the bundle, according to its source maps. */
+/**
+ * The lockfile keys (`node_modules/a/node_modules/b`) of the packages in the bundle, according to its source
+ * maps.
+ */
 function bundledPaths(): readonly string[] {
   const maps = readdirSync(join(installed, "lib")).filter((name) => name.endsWith(".map"));
   const sources = maps.flatMap((name) => {
@@ -92,7 +98,7 @@ function packageName(path: string): string {
   return path.replace(/.*node_modules\//, "");
 }
 
-it("bundles every dependency, and no package that the lockfile marks as dev-only", () => {
+it("the package bundles every dependency, and nothing that the lockfile marks as dev-only", () => {
   const paths = bundledPaths();
 
   expect(
@@ -101,7 +107,7 @@ it("bundles every dependency, and no package that the lockfile marks as dev-only
   expect(paths.filter((path) => lockfile.packages[path]?.dev)).toEqual([]);
 });
 
-it("has an SBOM of exactly the bundled packages", () => {
+it("the package has an SBOM of exactly the bundled packages", () => {
   const { components } = JSON.parse(readFileSync(join(installed, "lib/sbom.cdx.json"), "utf8")) as {
     readonly components: readonly { readonly name: string; readonly version: string }[];
   };
@@ -112,17 +118,17 @@ it("has an SBOM of exactly the bundled packages", () => {
   );
 });
 
-it("has the licences of all packages of which it has a part", () => {
-  const licences = readFileSync(join(installed, "lib/LICENCES.txt"), "utf8");
+it("the package includes the licenses of all bundled packages", () => {
+  const licenses = readFileSync(join(installed, "lib/LICENCES.txt"), "utf8");
   const packages = bundledPaths().map(packageName);
 
   expect(packages).toContain("fastify");
-  expect(packages.filter((name) => !licences.includes(`\n${name} `))).toEqual([]);
-  expect(licences).toContain("The LevelDB Authors");
+  expect(packages.filter((name) => !licenses.includes(`\n${name} `))).toEqual([]);
+  expect(licenses).toContain("The LevelDB Authors");
 });
 
-/** What the compiler says of a program, and of the declarations that it comes to. */
-function check(program: string, moreOptions: Readonly<Record<string, unknown>>): string {
+/** Type-checks a program and the declarations that it imports. Returns the compiler's output. */
+function typeCheck(program: string, moreOptions: Readonly<Record<string, unknown>>): string {
   writeFileSync(join(project, "example.ts"), program);
   const options = {
     strict: true,
@@ -142,7 +148,7 @@ function check(program: string, moreOptions: Readonly<Record<string, unknown>>):
   return stdout;
 }
 
-it("contains what its README links to, the Python and Go clients, and the systemd unit", () => {
+it("the package contains its README's link targets, the Python and Go clients, and the systemd unit", () => {
   const readme = readFileSync(join(installed, "README.md"), "utf8");
   const linked = [...readme.matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, path]) => path ?? "");
 
@@ -152,23 +158,23 @@ it("contains what its README links to, the Python and Go clients, and the system
   expect(needed.filter((path) => !existsSync(join(installed, path)))).toEqual([]);
 });
 
-it("type-checks with the strictest settings, its own declarations too", () => {
+it("the package's declarations type-check under the strictest compiler settings", () => {
   const example = readFileSync(join(root, "docs/examples/guarded-server.ts"), "utf8");
 
-  expect(check(example, { types: ["node"], typeRoots: [join(root, "node_modules/@types")] })).toBe("");
+  expect(typeCheck(example, { types: ["node"], typeRoots: [join(root, "node_modules/@types")] })).toBe("");
 });
 
-it("type-checks where the types of Node are not installed", () => {
+it("the package type-checks without @types/node", () => {
   const program = `
     import { createHoldfast } from "holdfast";
     import { createTestCluster } from "holdfast/testing";
     export const made = [createHoldfast(), createTestCluster()];
   `;
 
-  expect(check(program, { types: [] })).toBe("");
+  expect(typeCheck(program, { types: [] })).toBe("");
 });
 
-it("says to old compilers, which do not read `exports`, where the types of each entry are", () => {
+it("typesVersions maps every entry point for compilers that do not support `exports`", () => {
   const { exports, typesVersions } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
     readonly exports: Readonly<Record<string, { readonly types?: string }>>;
     readonly typesVersions: { readonly "*": Readonly<Record<string, readonly string[]>> };
@@ -180,15 +186,15 @@ it("says to old compilers, which do not read `exports`, where the types of each 
   );
 });
 
-it("runs as a module, with `require` and as a command", () => runsIn(project, process.execPath, cluster));
+it("the installed package works as an ES module, with `require` and as a CLI", () => runsIn(project, process.execPath, cluster));
 
-/** For a dependency on the repository itself npm runs `prepare` in a fresh clone, and nothing else. */
+/** For a git dependency, npm runs only `prepare` in a fresh clone. */
 it.each([
-  ["is built where somebody depends on it", { hasCompiler: true, command: "install", isBuilt: true }],
-  ["is left for `npm start` to build after `npm ci`", { hasCompiler: true, command: "ci", isBuilt: false }],
-  ["is no error without a compiler", { hasCompiler: false, command: "install", isBuilt: false }],
-])("a clone %s", (_what, { hasCompiler, command, isBuilt }) => {
-  const clone = mkdtempSync(join(place, "clone-"));
+  ["builds it when it is installed as a git dependency", { hasCompiler: true, command: "install", isBuilt: true }],
+  ["skips the build after `npm ci`, leaving it to `npm start`", { hasCompiler: true, command: "ci", isBuilt: false }],
+  ["succeeds without building if no compiler is installed", { hasCompiler: false, command: "install", isBuilt: false }],
+])("a clone's prepare script %s", (_what, { hasCompiler, command, isBuilt }) => {
+  const clone = mkdtempSync(join(directory, "clone-"));
   for (const name of ["package.json", "prepare.mjs", "build.mjs", "tsconfig.json", "tsconfig.build.json"])
     copyFileSync(join(root, name), join(clone, name));
   if (hasCompiler) symlinkSync(join(root, "node_modules"), join(clone, "node_modules"));

@@ -1,4 +1,6 @@
-/** What users do with the package: make its file from a clone, and run programs where it is installed. */
+/**
+ * Helpers for testing the package as users do: build it from a clone, and run programs where it is installed.
+ */
 import { cpSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect } from "vitest";
@@ -6,25 +8,25 @@ import { startFile } from "../cli/process.ts";
 import { root } from "../support/root.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** A release replaces `release/` and rebuilds `lib/`, so tests make it in a copy. */
+/** Copies the repository. A release replaces `release/` and rebuilds `lib/`, so tests build it in a copy. */
 export function copyClone(to: string): void {
-  const left = new Set(["node_modules", ".git", ".artifacts", ".holdfast-dev", "release"]);
-  cpSync(root, to, { recursive: true, filter: (path) => !left.has(basename(path)) });
+  const excluded = new Set(["node_modules", ".git", ".artifacts", ".holdfast-dev", "release"]);
+  cpSync(root, to, { recursive: true, filter: (path) => !excluded.has(basename(path)) });
   symlinkSync(join(root, "node_modules"), join(to, "node_modules"));
 }
 
-const everything = `
+const esModule = `
   import { createHoldfast } from "holdfast";
   import { createFenceGuard } from "holdfast/fencing";
   import { createTestCluster } from "holdfast/testing";
   const holdfast = createHoldfast();
   const guard = createFenceGuard();
-  const said = await holdfast.withLock("package", (lock) => guard.use("package", lock.sequencer, () => "under the lock"));
+  const result = await holdfast.withLock("package", (lock) => guard.use("package", lock.sequencer, () => "under the lock"));
   await holdfast.close();
   const cluster = await createTestCluster();
   const lock = await cluster.connect().lock("in a test");
   await cluster.advance(60_000);
-  console.log(said, "and", lock.state);
+  console.log(result, "and", lock.state);
 `;
 const commonJs = `
   const { createHoldfast } = require("holdfast");
@@ -32,26 +34,29 @@ const commonJs = `
   holdfast.withLock("package", ({ state }) => console.log(state)).then(() => holdfast.close());
 `;
 
-/** Runs a module, a program with `require` and the command, in a folder that has installed the package. `node` may be another program. */
+/**
+ * Runs an ES module, a CommonJS program and the CLI in a directory where the package is installed. `node` may
+ * be another runtime.
+ */
 export async function runsIn(
   folder: string,
   node: string,
   cluster: Cluster,
-  words: readonly string[] = [],
+  args: readonly string[] = [],
 ): Promise<void> {
   const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join(",") };
   const programs = [
-    ["program.mjs", everything, "under the lock and healthy\n"],
+    ["program.mjs", esModule, "under the lock and healthy\n"],
     ["program.cjs", commonJs, "healthy\n"],
   ] as const;
   for (const [name, text, stdout] of programs) {
     writeFileSync(join(folder, name), text);
-    const ran = await startFile(node, [...words, name], { cwd: folder, environment }).ended;
-    expect(ran).toMatchObject({ code: 0, stdout, stderr: "" });
+    const result = await startFile(node, [...args, name], { cwd: folder, environment }).ended;
+    expect(result).toMatchObject({ code: 0, stdout, stderr: "" });
   }
   const command = join(folder, "node_modules/holdfast/bin/holdfast.js");
-  const ran = await startFile(node, [...words, command, "run", "package", "--", "echo", "mine"], {
+  const result = await startFile(node, [...args, command, "run", "package", "--", "echo", "mine"], {
     environment,
   }).ended;
-  expect(ran).toMatchObject({ code: 0, stdout: "mine\n", stderr: "" });
+  expect(result).toMatchObject({ code: 0, stdout: "mine\n", stderr: "" });
 }

@@ -1,4 +1,4 @@
-/** The status page in a real browser, at a cluster of real processes. */
+/** Tests the status page in a real browser against a cluster of real processes. */
 import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
@@ -10,10 +10,10 @@ const program = process.env["CHROMIUM"] || findChromium();
 function findChromium(): string | undefined {
   const folders = (process.env["PATH"] ?? "").split(delimiter);
   const names = ["chromium", "chromium-browser", "google-chrome", "chrome"];
-  return folders.flatMap((folder) => names.map((name) => join(folder, name))).find(isProgram);
+  return folders.flatMap((folder) => names.map((name) => join(folder, name))).find(isExecutable);
 }
 
-function isProgram(path: string): boolean {
+function isExecutable(path: string): boolean {
   try {
     accessSync(path, constants.X_OK);
     return true;
@@ -24,28 +24,28 @@ function isProgram(path: string): boolean {
 
 if (program === undefined)
   console.warn(
-    "The status page is not tested in a browser: that needs `apt-get install chromium`, or CHROMIUM.",
+    "Skipping the status page browser tests: run `apt-get install chromium`, or set CHROMIUM.",
   );
 
 let browser: Browser;
 
-/** It looks for nothing on the network but what a page asks for. */
-const quiet = ["gpu", "quic", "background-networking", "component-update", "sync"].map(
+/** Disables the browser's own network traffic, so that it sends only the page's requests. */
+const offlineFlags = ["gpu", "quic", "background-networking", "component-update", "sync"].map(
   (what) => `--disable-${what}`,
 );
 
-/** What a browser complains of, but for a node that was killed. */
-interface Watched {
+/** A page and the errors that the browser logged for it, except those caused by a killed node. */
+interface WatchedPage {
   readonly page: Page;
   readonly complaints: string[];
 }
 
-async function open(url: string, width = 1280): Promise<Watched> {
+async function open(url: string, width = 1280): Promise<WatchedPage> {
   const page = await browser.newPage({ viewport: { width, height: 800 } });
   page.setDefaultTimeout(120_000);
   const complaints: string[] = [];
   page.on("console", (message) => {
-    // A node without a leader answers 503 to whoever waits for changes.
+    // A node without a leader responds to the long poll for changes with 503.
     if (!/net::ERR_|status of 503/.test(message.text())) complaints.push(message.text());
   });
   page.on("pageerror", (error) => complaints.push(error.message));
@@ -59,33 +59,33 @@ async function open(url: string, width = 1280): Promise<Watched> {
 
 async function post(url: string, path: string, body: object): Promise<Record<string, unknown>> {
   const headers = { "content-type": "application/json" };
-  const answer = await fetch(url + path, { method: "POST", headers, body: JSON.stringify(body) });
-  expect(answer.status).toBeLessThan(300);
-  return (await answer.json()) as Record<string, unknown>;
+  const response = await fetch(url + path, { method: "POST", headers, body: JSON.stringify(body) });
+  expect(response.status).toBeLessThan(300);
+  return (await response.json()) as Record<string, unknown>;
 }
 
-/** A session of this label, which takes the lock or waits for it. Returns the session's id. */
+/** Opens a session with this label, which acquires or queues for each lock. Returns the session ID. */
 async function claim(url: string, label: string, ...locks: readonly string[]): Promise<string> {
   const session = String((await post(url, "/v1/sessions", { label, ttlMs: 300_000 }))["sessionId"]);
-  for (const lock of locks) await want(url, session, lock);
+  for (const lock of locks) await enqueue(url, session, lock);
   return session;
 }
 
-async function want(url: string, sessionId: string, lock: string): Promise<void> {
-  const asked = { sessionId, lock, owner: "its one task", waitMs: 300_000, pollMs: 0, onDisconnect: "keep" };
-  await post(url, "/v1/claims", asked);
+async function enqueue(url: string, sessionId: string, lock: string): Promise<void> {
+  const body = { sessionId, lock, owner: "its one task", waitMs: 300_000, pollMs: 0, onDisconnect: "keep" };
+  await post(url, "/v1/claims", body);
 }
 
-const isWhole = "document.documentElement.scrollWidth <= document.documentElement.clientWidth";
+const fitsViewport = "document.documentElement.scrollWidth <= document.documentElement.clientWidth";
 
 describe.skipIf(program === undefined)("the status page in a browser", () => {
   beforeAll(async () => {
-    browser = await chromium.launch({ executablePath: program as string, args: quiet });
+    browser = await chromium.launch({ executablePath: program as string, args: offlineFlags });
   });
 
   afterAll(() => browser.close());
 
-  describe("of a cluster that loses its leader", () => {
+  describe("on an open three-node cluster", () => {
     let cluster: Cluster;
     let leader: ClusterNode;
     let follower: ClusterNode;
@@ -98,7 +98,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
     afterAll(() => cluster.destroy());
 
-    it("shows hostile names and labels as text, and none of them makes it wider than a telephone", async () => {
+    it("renders hostile names and labels as text, without overflowing a phone-sized viewport", async () => {
       const names = [
         `<img src=x onerror="alert('name')">`,
         `"'><script>alert("name")</script>`,
@@ -117,19 +117,19 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
         .getByText(/^session [0-9a-f]{16}$/)
         .first()
         .waitFor();
-      expect(await page.evaluate(isWhole)).toBe(true);
+      expect(await page.evaluate(fitsViewport)).toBe(true);
       await page
         .getByRole("link", { name: names[3] as string })
         .first()
         .click();
       await page.getByRole("heading", { name: names[3] as string }).waitFor();
-      expect(await page.evaluate(isWhole)).toBe(true);
+      expect(await page.evaluate(fitsViewport)).toBe(true);
       expect(await page.locator("img, svg, main script").count()).toBe(0);
       expect(complaints).toEqual([]);
       await page.close();
     });
 
-    it("follows who waits for whom, to the one who works", async () => {
+    it("shows the wait-for chain down to the holder that is not waiting", async () => {
       const worker = await claim(leader.url, "worker", "a/3");
       await claim(leader.url, "second", "a/2", "a/3");
       await claim(leader.url, "first", "a/1", "a/2");
@@ -152,7 +152,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.close();
     });
 
-    it("takes a lock back for an operator at every node, and everybody sees it", async () => {
+    it("lets an operator revoke a lock on any node, and the holder is notified", async () => {
       for (const { url, id: name } of cluster.nodes) {
         const holder = await claim(leader.url, "stuck", `taken/${name}`);
         const { page, complaints } = await open(`${url}/#lock=taken%2F${name}`);
@@ -170,16 +170,16 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       }
     });
 
-    it("asks once for what somebody types, and seldom again", async () => {
+    it("debounces search input and throttles refreshes", async () => {
       const { page } = await open(`${follower.url}/`);
       await page.clock.install({ time: 0 });
       await page.clock.pauseAt(1_000);
-      const looked = page.waitForResponse(/v1\/sessions/);
+      const loaded = page.waitForResponse(/v1\/sessions/);
       await page.reload();
-      await looked;
-      let asked = 0;
+      await loaded;
+      let requests = 0;
       page.on("request", (request) => {
-        if (request.url().endsWith("v1/whoami")) asked++;
+        if (request.url().endsWith("v1/whoami")) requests++;
       });
 
       await page.getByRole("searchbox").pressSequentially("none/");
@@ -187,82 +187,83 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.clock.runFor(250);
       await page.getByRole("heading", { name: "Found" }).waitFor();
       await waits;
-      const told = page.waitForResponse(/v1\/changes/);
+      const changed = page.waitForResponse(/v1\/changes/);
       await claim(leader.url, "news", "another/name");
-      await told;
+      await changed;
       await page.clock.runFor(4_000);
       const again = page.waitForResponse(/v1\/locks/);
       await page.clock.runFor(1_000);
       await again;
 
-      expect(asked).toBe(2);
+      expect(requests).toBe(2);
       await page.close();
     });
 
-    it("asks nothing while nothing happens, and its times go on", async () => {
+    it("sends only the long poll while nothing changes, and keeps updating elapsed times", async () => {
       await claim(leader.url, "keeper", "kept/long");
       const { page, complaints } = await open(`${follower.url}/#lock=kept%2Flong`);
       await page.clock.install({ time: 0 });
       await page.clock.pauseAt(1_000);
-      // The node has nothing to tell, and says so when it has held the request for long enough.
-      const held: { answer: () => Promise<void> }[] = [];
+      // Simulates an idle node, which holds each long poll and then reports no changes.
+      const held: { respond: () => Promise<void> }[] = [];
       let isUnchanged = true;
       const body = () => ({ revision: 1, changes: [], ...(isUnchanged && { unchanged: true }) });
       await page.route(/v1\/changes\?since/, (route) => {
-        held.push({ answer: () => route.fulfill({ json: body() }) });
+        held.push({ respond: () => route.fulfill({ json: body() }) });
       });
       await page.reload();
-      const holds = (count: number) =>
+      const untilHeldCount = (count: number) =>
         eventually(
           async () => held.length === count,
-          () => `${held.length} requests wait, not ${count}`,
+          () => `expected ${count} pending requests, got ${held.length}`,
         );
-      await holds(1);
-      const asked: string[] = [];
-      page.on("request", (request) => asked.push(new URL(request.url()).pathname));
+      await untilHeldCount(1);
+      const requests: string[] = [];
+      page.on("request", (request) => requests.push(new URL(request.url()).pathname));
       const time = page.getByRole("table", { name: "Held by" }).getByRole("cell").last();
       const before = await time.textContent();
 
       await page.clock.runFor(9_000);
-      await held[0]?.answer();
-      await holds(2);
+      await held[0]?.respond();
+      await untilHeldCount(2);
       await page.clock.runFor(9_000);
 
-      expect(asked).toEqual(["/v1/changes"]);
+      expect(requests).toEqual(["/v1/changes"]);
       isUnchanged = false;
-      await held[1]?.answer();
+      await held[1]?.respond();
       await eventually(
         async () => {
-          // The page may set its timer only after an earlier step of the clock.
+          // The page may set its timer only after an earlier clock advance, so advance the clock on every
+          // poll.
           await page.clock.runFor(1_000);
-          return asked.includes("/v1/cluster");
+          return requests.includes("/v1/cluster");
         },
-        () => `it asked only ${asked.join()}`,
+        () => `the page requested only ${requests.join()}`,
       );
       expect(await time.textContent()).not.toBe(before);
       expect(complaints).toEqual([]);
       await page.close();
     });
 
-    it("asks nothing while nobody can see it", async () => {
+    it("sends no requests while the tab is hidden", async () => {
       const { page } = await open(`${follower.url}/`);
       await page.getByText("All 3 members are there").waitFor();
       await page.clock.install();
-      // An answer that is under way when the page is hidden is no trouble.
+      // A request that is in flight when the page is hidden must not be shown as an error.
       await page.route(/v1\/oldest/, () => undefined);
-      const unanswered = page.waitForRequest(/v1\/oldest/);
+      const inFlight = page.waitForRequest(/v1\/oldest/);
       await page.reload();
-      await unanswered;
+      await inFlight;
       const show = (state: string): Promise<unknown> =>
         page.evaluate(`Object.defineProperty(document, "visibilityState", { value: "${state}", configurable: true });
           document.dispatchEvent(new Event("visibilitychange"));`);
       await show("hidden");
       await page.unroute(/v1\/oldest/);
-      let asked = 0;
-      page.on("request", () => asked++);
+      let requests = 0;
+      page.on("request", () => requests++);
 
       await page.clock.runFor(10_000);
-      const whileHidden = asked;
+      const whileHidden = requests;
       expect(await page.title()).not.toContain("⚠");
       const next = page.waitForRequest(/v1\/cluster/);
       await show("visible");
@@ -272,7 +273,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.close();
     });
 
-    it("goes on at a follower when the leader is killed, and says where no majority is left", async () => {
+    it("keeps working on a follower when the leader is killed, and reports quorum loss", async () => {
       const atFollower = await open(`${follower.url}/`);
       const atLeader = await open(`${leader.url}/`);
       await atFollower.page.getByText(`All 3 members are there, and ${leader.id} leads.`).waitFor();
@@ -312,7 +313,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
     });
   });
 
-  describe("of a closed cluster", () => {
+  describe("on a secured cluster", () => {
     let cluster: Cluster;
     let token: string;
 
@@ -320,7 +321,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       cluster = await Cluster.start({ size: 1 });
       const [node] = cluster.nodes as [ClusterNode];
       await claim(node.url, "holder", "secret/name");
-      // A cluster that has just started finds out first that all of its members know tokens.
+      // Retry, because a newly started cluster must first confirm that all its members support tokens.
       const make = async (): Promise<string | undefined> => {
         const made = await fetch(`${node.url}/v1/tokens/reader`, {
           method: "PUT",
@@ -329,20 +330,20 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
         });
         return ((await made.json()) as { readonly token?: string }).token;
       };
-      token = await eventually(make, () => "no token is made");
+      token = await eventually(make, () => "no token was created");
       const text = readFileSync(cluster.configPath, "utf8");
       writeFileSync(
         cluster.configPath,
         `${text.replace(/^(# )?security: .*$/m, "")}\nsecurity: { anonymous: none }\n`,
       );
       node.signal("SIGHUP");
-      const isClosed = async (): Promise<boolean> => (await fetch(`${node.url}/v1/cluster`)).status === 401;
-      await eventually(isClosed, () => `it stays open\n${node.stderr}`);
+      const requiresToken = async (): Promise<boolean> => (await fetch(`${node.url}/v1/cluster`)).status === 401;
+      await eventually(requiresToken, () => `the cluster still allows anonymous access\n${node.stderr}`);
     });
 
     afterAll(() => cluster.destroy());
 
-    it("asks for a token, shows what that may see, and keeps it nowhere", async () => {
+    it("prompts for a token, shows what the token may read, and never persists it", async () => {
       const { page, complaints } = await open(`${cluster.urls[0]}/`);
       const field = page.getByLabel("To see the locks, present a token that may read them.");
       await field.waitFor();
@@ -361,13 +362,13 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       expect(await page.evaluate("sessionStorage.length")).toBe(0);
       expect(complaints).toEqual([]);
 
-      // A node that starts does not know the token yet.
-      const trouble = page.locator(".banner.bad");
+      // A restarting node does not recognize the token at first. The page must not discard it.
+      const errorBanner = page.locator(".banner.bad");
       const [node] = cluster.nodes as [ClusterNode];
       await node.stop();
-      await trouble.waitFor();
+      await errorBanner.waitFor();
       node.start();
-      await trouble.waitFor({ state: "detached" });
+      await errorBanner.waitFor({ state: "detached" });
       expect(await field.count()).toBe(0);
 
       await page.reload();
@@ -376,7 +377,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.close();
     });
 
-    it("says what is wrong with a token", async () => {
+    it("explains why a malformed token is rejected", async () => {
       const { page } = await open(`${cluster.urls[0]}/`);
 
       await page.locator("#secret").fill("hft_wrong");

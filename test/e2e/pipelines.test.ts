@@ -1,6 +1,7 @@
 /**
- * "One lock for a whole pipeline" of docs/RECIPES.md, run as GitHub Actions, GitLab CI and Jenkins run it: their files are parsed, and the
- * commands are started in the order, with the variables and with the signals of that system. The cluster and the program are real.
+ * Runs "One lock for a whole pipeline" from docs/RECIPES.md as GitHub Actions, GitLab CI and Jenkins would.
+ * Parses their configuration files and starts the commands with each system's order, variables and signals.
+ * The cluster and the CLI are real.
  */
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +15,7 @@ import { createTools, startShortCluster } from "./run-harness.ts";
 
 const page = readFileSync(join(root, "docs/RECIPES.md"), "utf8");
 let cluster: Cluster;
-let place: ReturnType<typeof temporaryDirectory>;
+let directory: ReturnType<typeof temporaryDirectory>;
 const { lock, hold, clean } = createTools(() => cluster);
 
 beforeAll(async () => {
@@ -22,7 +23,10 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.destroy());
 
-/** What a pipeline calls. It says what it does in `log`, works while `hold-PIPELINE` is there, and needs a moment to stop. */
+/**
+ * Stand-in for a pipeline's commands. Logs its progress to `log`, runs while the file `hold-PIPELINE` exists,
+ * and takes a second to stop.
+ */
 const work = `#!/bin/sh
 say() { echo "$1 $WHO \${0#./} $HOLDFAST_LOCK" >> log; }
 trap 'sleep 1; say stopped; exit 1' INT TERM
@@ -33,33 +37,33 @@ say end
 `;
 
 beforeEach(() => {
-  place = temporaryDirectory();
-  mkdirSync(join(place.path, "bin"));
+  directory = temporaryDirectory();
+  mkdirSync(join(directory.path, "bin"));
   const files = { migrate: work, deploy: work, "bin/holdfast": `#!/bin/sh\nexec ${commandLine([])} "$@"\n` };
   for (const [file, text] of Object.entries(files)) {
-    writeFileSync(join(place.path, file), text);
-    chmodSync(join(place.path, file), 0o755);
+    writeFileSync(join(directory.path, file), text);
+    chmodSync(join(directory.path, file), 0o755);
   }
 });
 afterEach(async () => {
-  for (const file of readdirSync(place.path)) if (file.startsWith("hold-")) unmark(file);
+  for (const file of readdirSync(directory.path)) if (file.startsWith("hold-")) unmark(file);
   await endAll();
   await clean();
-  place.remove();
+  directory.remove();
 });
 
 const log = (): readonly string[] => {
-  const file = join(place.path, "log");
+  const file = join(directory.path, "log");
   return existsSync(file) ? readFileSync(file, "utf8").trim().split("\n") : [];
 };
-const said = (line: string): Promise<void> => until(() => log().includes(line));
-const mark = (file: string): void => writeFileSync(join(place.path, file), "");
-const unmark = (file: string): void => rmSync(join(place.path, file));
+const untilLogged = (line: string): Promise<void> => until(() => log().includes(line));
+const mark = (file: string): void => writeFileSync(join(directory.path, file), "");
+const unmark = (file: string): void => rmSync(join(directory.path, file));
 
 type Variables = Readonly<Record<string, string>>;
 type Result = "success" | "failed" | "canceled" | "skipped";
 
-/** A file to which the page links, or one on the page. */
+/** Returns the contents of a file that the page links to or embeds. */
 function blockOf(file: string): string {
   const example = `examples/${file.replace(/^\.(?=\w+-)/, "")}`;
   if (page.includes(`(${example})`)) return readFileSync(join(root, "docs", example), "utf8");
@@ -69,7 +73,9 @@ function blockOf(file: string): string {
 
 let scripts = 0;
 
-/** One run of a pipeline. `who` is for the log. A later attempt has the results of the earlier one. */
+/**
+ * One run of a pipeline. `who` identifies it in the log. A retry keeps the results of the earlier attempt.
+ */
 abstract class Pipeline {
   readonly results = new Map<string, Result>();
   readonly who: string;
@@ -80,11 +86,11 @@ abstract class Pipeline {
     this.who = who;
   }
 
-  /** Runs what has no result yet. */
+  /** Runs the jobs that have no result yet. */
   abstract run(): Promise<void>;
-  /** What the system sends to a shell that runs when somebody cancels the pipeline. */
+  /** Sends the signal that the CI system sends to a running step on cancellation. */
   protected abstract stop(shell: Running): void;
-  /** When a step is over: with its shell, or when nobody can write to its output any more. */
+  /** When a step counts as finished: when its shell exits, or when all writers have closed its output. */
   protected readonly stepEnd: "exit" | "close" = "exit";
 
   cancel(): void {
@@ -92,14 +98,14 @@ abstract class Pipeline {
     for (const shell of this.#shells) this.stop(shell);
   }
 
-  /** A step. True when it succeeded. */
+  /** Runs one step. Returns true if it succeeded. */
   async shell(command: string, variables: Variables = {}): Promise<boolean> {
-    const file = join(place.path, `step-${++scripts}`);
+    const file = join(directory.path, `step-${++scripts}`);
     writeFileSync(file, `${command}\n`);
     const shell = startFile("setsid", ["bash", "-e", file], {
-      cwd: place.path,
+      cwd: directory.path,
       environment: {
-        PATH: [join(place.path, "bin"), process.env["PATH"]].join(delimiter),
+        PATH: [join(directory.path, "bin"), process.env["PATH"]].join(delimiter),
         HOLDFAST_ENDPOINTS: cluster.urls.join(","),
         WHO: this.who,
         ...variables,
@@ -150,7 +156,7 @@ class GitHub extends Pipeline {
         ),
       ]),
     );
-    // The jobs of the page stand in the order of their needs.
+    // The example lists its jobs in dependency order.
     for (const [name, { needs = [], if: condition, steps }] of Object.entries(this.#file.jobs)) {
       if (this.results.has(name)) continue;
       const isReady = [needs].flat().every((job) => this.results.get(job) === "success") && !this.isCancelled;
@@ -164,7 +170,7 @@ class GitHub extends Pipeline {
     }
   }
 
-  /** "Re-run failed jobs": also those that depend on them. */
+  /** "Re-run failed jobs", which also reruns their dependents. */
   async again(): Promise<void> {
     this.isCancelled = false;
     for (const [name, { needs = [] }] of Object.entries(this.#file.jobs))
@@ -173,7 +179,7 @@ class GitHub extends Pipeline {
     await this.run();
   }
 
-  /** Only the shell gets it. */
+  /** GitHub signals only the shell. */
   protected stop({ pid }: Running): void {
     process.kill(pid, "SIGINT");
   }
@@ -212,14 +218,14 @@ class GitLab extends Pipeline {
       }
   }
 
-  /** "Retry" of the pipeline: jobs that have succeeded do not run again, whatever came before them. */
+  /** Pipeline "Retry": jobs that succeeded are not rerun, even if an earlier job is. */
   async again(): Promise<void> {
     this.isCancelled = false;
     for (const [name, result] of this.results) if (result !== "success") this.results.delete(name);
     await this.run();
   }
 
-  /** The whole process group gets it. */
+  /** GitLab signals the whole process group. */
   protected stop({ pid }: Running): void {
     process.kill(-pid, "SIGTERM");
   }
@@ -259,7 +265,7 @@ class Jenkins extends Pipeline {
     this.results.set(`post ${region}`, (await this.shell(always, variables)) ? "success" : "failed");
   }
 
-  /** "Restart from Stage": a new build. */
+  /** "Restart from Stage", which starts a new build. */
   async again(): Promise<void> {
     this.isCancelled = false;
     this.results.clear();
@@ -268,17 +274,17 @@ class Jenkins extends Pipeline {
   }
 
   get #cookie(): string {
-    return `${place.path}-${this.#build}`;
+    return `${directory.path}-${this.#build}`;
   }
 
-  /** All processes that have the cookie get it. */
+  /** Jenkins signals every process that has the build's cookie in its environment. */
   protected stop(): void {
     for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name)))
       try {
         const isOurs = readFileSync(`/proc/${pid}/environ`, "utf8").includes(`COOKIE=${this.#cookie}\0`);
         if (isOurs) process.kill(Number(pid), "SIGTERM");
       } catch {
-        // It has ended, or belongs to somebody else.
+        // The process has exited or belongs to another user.
       }
   }
 }
@@ -293,42 +299,42 @@ const waitersOf = async (name: string): Promise<unknown> => (await lock(name))["
 const isFree = async (name: string): Promise<boolean> => (await lock(name))["state"] === "free";
 
 describe.each(systems)("$System.name", ({ System, locks }) => {
-  /** What the log says of one lock. */
-  const about = (name: string): readonly string[] =>
+  /** Returns the log lines for one lock. */
+  const logOf = (name: string): readonly string[] =>
     log().flatMap((line) => (line.endsWith(` ${name}`) ? [line.slice(0, -name.length - 1)] : []));
-  const free = async (): Promise<void> => {
+  const untilFree = async (): Promise<void> => {
     for (const name of locks) await until(() => isFree(name));
   };
-  const queued = async (count: number): Promise<void> => {
+  const untilQueued = async (count: number): Promise<void> => {
     for (const name of locks) await until(async () => (await waitersOf(name)) === count);
   };
-  const began = (who: string, step: string): Promise<unknown> =>
-    Promise.all(locks.map((name) => said(`begin ${who} ${step} ${name}`)));
+  const untilBegun = (who: string, step: string): Promise<unknown> =>
+    Promise.all(locks.map((name) => untilLogged(`begin ${who} ${step} ${name}`)));
 
-  test("one pipeline is cancelled, then fails, then succeeds; another one keeps its locks from step to step", async () => {
+  test("a pipeline keeps its locks between steps while another is canceled, fails and then succeeds", async () => {
     const [first, second] = [new System("1"), new System("2")];
     mark("hold-1");
     mark("hold-2");
     const cancelled = first.run();
-    await began("1", "migrate");
+    await untilBegun("1", "migrate");
     const other = second.run();
-    await queued(1);
+    await untilQueued(1);
     first.cancel();
     await cancelled;
-    await began("2", "migrate");
+    await untilBegun("2", "migrate");
     unmark("hold-1");
     mark("fail-1");
     const failed = first.again();
-    await queued(1);
+    await untilQueued(1);
     unmark("hold-2");
     await Promise.all([other, failed]);
-    await free();
+    await untilFree();
     unmark("fail-1");
     await first.again();
-    await free();
+    await untilFree();
 
     for (const name of locks)
-      expect(about(name).join(", ")).toBe(
+      expect(logOf(name).join(", ")).toBe(
         [
           "begin 1 migrate, stopped 1 migrate",
           "begin 2 migrate, end 2 migrate, begin 2 deploy, end 2 deploy",
@@ -340,10 +346,10 @@ describe.each(systems)("$System.name", ({ System, locks }) => {
   });
 });
 
-test("a region goes on while another one is frozen", async () => {
+test("a Jenkins pipeline deploys one region while another region is frozen", async () => {
   const frozen = await hold("deploy%2Feu");
   const run = new Jenkins("1").run();
-  await said("end 1 deploy deploy/us");
+  await untilLogged("end 1 deploy deploy/us");
   expect(log()).not.toContain("begin 1 migrate deploy/eu");
   await frozen.release();
   await run;
@@ -351,12 +357,12 @@ test("a region goes on while another one is frozen", async () => {
   expect(log()).toContain("end 1 deploy deploy/eu");
 });
 
-test("GitLab, cancelled between two jobs: the line that a person types frees the lock", async () => {
+test("the documented manual command releases the lock of a GitLab pipeline canceled between jobs", async () => {
   const pipeline = new GitLab("1");
   mark("hold-1");
   const run = pipeline.run();
-  await said("begin 1 migrate deploy/prod");
-  // The job that runs ends as if nothing had happened.
+  await untilLogged("begin 1 migrate deploy/prod");
+  // The running job finishes normally.
   pipeline.isCancelled = true;
   unmark("hold-1");
   await run;
@@ -367,18 +373,18 @@ test("GitLab, cancelled between two jobs: the line that a person types frees the
   expect([before, await isFree("deploy/prod")]).toEqual([false, true]);
 });
 
-test("a command that still works when its pipeline is over is ended, however long the ttl is", async () => {
+test("`release --as` terminates a pipeline's command that is still running, regardless of the TTL", async () => {
   const pipeline = new GitLab("1");
   mark("hold-1");
   const run = pipeline.shell("exec holdfast run deploy/prod --as late --ttl 30m -- ./migrate");
-  await said("begin 1 migrate deploy/prod");
+  await untilLogged("begin 1 migrate deploy/prod");
   await pipeline.shell("holdfast release --as late");
 
   expect(await run).toBe(false);
   expect(log()).toContain("stopped 1 migrate deploy/prod");
 });
 
-test("all steps of a pipeline have the same phone, and others have another one", async () => {
+test("all steps of a pipeline share one semaphore slot, and other jobs get a different one", async () => {
   const pipeline = new GitLab("1");
   const [, acquire = "", option = ""] =
     /same phone if the first one says\s+`([^`]+)`, and the others add `([^`]+)`/.exec(page) ?? [];

@@ -1,6 +1,6 @@
 /**
- * Programs that use the public library in this very process, while a test does something to their cluster. All checkers judge what they
- * were told.
+ * Client applications that use the public library in this process while a test disrupts their cluster. All
+ * history checkers verify the responses that they received.
  */
 import { expect } from "vitest";
 import { nowMs } from "../tools/chaos/clock.ts";
@@ -11,19 +11,19 @@ import type { History } from "../tools/check/history.ts";
 import { Resource } from "../tools/check/resource.ts";
 import { HistoryWriter } from "../tools/check/writer.ts";
 
-const usual = {
+const defaults = {
   locks: ["orders", "billing/close", "deploy"],
   semaphores: [["pool", 3]],
-  // As long as a user's: on a busy machine a node may stand still for two seconds.
+  // A realistic TTL, because a node may stall for two seconds on a busy machine.
   ttlMs: 15_000,
   lockDelayMs: 200,
-  // The nodes share the machine with those who ask.
+  // The clients share the machine with the nodes, so they pause between operations.
   thinkMs: 20,
 } as const;
 
-interface ProgramsOptions extends Pick<ProgramSpec, "urls" | "seed"> {
+interface ClientLoadOptions extends Pick<ProgramSpec, "urls" | "seed"> {
   readonly count: number;
-  /** Nobody else may use them. */
+  /** Lock names, which no other client may use. */
   readonly locks?: readonly string[];
 }
 
@@ -33,10 +33,10 @@ export class Programs {
   readonly #programs: readonly Program[];
   readonly #running: Promise<unknown>;
 
-  constructor({ count, ...given }: ProgramsOptions) {
+  constructor({ count, ...given }: ClientLoadOptions) {
     const used = this.#history.used.bind(this.#history);
     const resource = new Resource({ isFenced: () => true, now: nowMs, used });
-    const spec = { ...usual, ...given };
+    const spec = { ...defaults, ...given };
     this.#programs = Array.from({ length: count }, (_, i) => {
       return new Program({
         name: `p${i}`,
@@ -50,18 +50,18 @@ export class Programs {
     this.#running = Promise.all(this.#programs.map((program) => program.run()));
   }
 
-  /** Operations that were answered so far. */
+  /** Number of operations that have received a response so far. */
   get answered(): number {
     return this.#history.answered;
   }
 
-  /** Lets them finish, and expects that no promise was broken to them. */
+  /** Stops the clients, waits for them, and asserts that their history violates no guarantee. */
   async end(): Promise<History> {
     for (const program of this.#programs) program.stop();
     await this.#running;
-    const { semaphores, lockDelayMs } = usual;
-    const facts = { capacities: new Map(semaphores), drift: 0.01, lockDelayMs, keys: new Map() };
-    const history = this.#history.finish(facts);
+    const { semaphores, lockDelayMs } = defaults;
+    const parameters = { capacities: new Map(semaphores), drift: 0.01, lockDelayMs, keys: new Map() };
+    const history = this.#history.finish(parameters);
     const { operations, beliefs } = history;
     const unknown = operations.filter(({ answeredAt }) => answeredAt === undefined).length;
     process.stdout.write(`${operations.length} operations, ${unknown} unknown, ${beliefs.length} grants\n`);
@@ -72,7 +72,7 @@ export class Programs {
   }
 }
 
-/** Sessions that ended although their programs lived. */
+/** Returns the sessions that ended while their clients were still alive. */
 export function sessionsLost({ operations }: History): readonly string[] {
   return operations.flatMap(({ client, answer }) =>
     answer?.kind === "gone" && answer.reason !== "closed" ? `${client}: ${answer.reason}` : [],

@@ -1,4 +1,4 @@
-/** The README's own lines, run as they stand; and what it says of a killed leader. */
+/** Runs the README's commands verbatim, and checks its claims about a killed leader. */
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
@@ -16,7 +16,7 @@ afterAll(async () => {
   await cluster.destroy();
 });
 
-/** The commands of the README's blocks for curl. */
+/** Returns the commands in the README's curl examples. */
 function readmeLines(): readonly string[] {
   const text = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
   const [section = ""] = /### Over HTTP[\s\S]*?(?=\n## )/.exec(text) ?? [];
@@ -24,19 +24,21 @@ function readmeLines(): readonly string[] {
   return blocks.join("").trim().split("\n");
 }
 
-interface Answer {
+interface JsonResponse {
   readonly status: number;
   readonly body: Record<string, unknown>;
 }
 
-/** As a careful client: the same request, with the same ids, until somebody can answer it. */
-async function ask(
+/**
+ * Like a careful client, retries the same request with the same IDs until a node gives a definite response.
+ */
+async function request(
   method: string,
   path: string,
   body?: unknown,
   headers: Record<string, string> = {},
-): Promise<Answer> {
-  const look = async (): Promise<Answer | undefined> => {
+): Promise<JsonResponse> {
+  const attempt = async (): Promise<JsonResponse | undefined> => {
     for (const url of cluster.urls) {
       try {
         const response = await fetch(url + path, {
@@ -48,35 +50,35 @@ async function ask(
         const parsed = (await response.json()) as Record<string, unknown>;
         if (response.status !== 503) return { status: response.status, body: parsed };
       } catch {
-        // That node is gone or its connection was lost: the next one.
+        // The node is down or the connection was lost. Try the next one.
       }
     }
     return undefined;
   };
-  return eventually(look, () => `${method} ${path} is not answered`);
+  return eventually(attempt, () => `no definite response to ${method} ${path}`);
 }
 
-/** What the answers of one shell say, one after the other. */
-async function answersOf(script: string): Promise<readonly Record<string, unknown>[]> {
+/** Runs a shell script and returns the JSON responses that it prints, in order. */
+async function responsesOf(script: string): Promise<readonly Record<string, unknown>[]> {
   const { stdout } = await promisify(execFile)("sh", ["-ec", script]);
   const lines = stdout.split("\n").filter((line) => line.startsWith("{"));
   return lines.map((line) => JSON.parse(line) as Record<string, unknown>);
 }
 
-it("its curl lines take, show, renew and release a lock on every node", async () => {
+it("the README's curl commands acquire, show, renew and release a lock on every node", async () => {
   const lines = readmeLines();
   expect(lines.length).toBe(9);
-  // Pasted twice, by several people at once.
+  // Simulates several users pasting the commands twice, concurrently.
   const script = [...lines, ...lines].join("\necho\n");
 
-  const people = await Promise.all(
-    cluster.urls.map((url) => answersOf(script.replaceAll("http://127.0.0.1:7400", url))),
+  const users = await Promise.all(
+    cluster.urls.map((url) => responsesOf(script.replaceAll("http://127.0.0.1:7400", url))),
   );
 
-  expect(people).toHaveLength(3);
-  for (const answers of people) {
-    expect(answers).toHaveLength(10);
-    for (const round of [answers.slice(0, 5), answers.slice(5)]) {
+  expect(users).toHaveLength(3);
+  for (const responses of users) {
+    expect(responses).toHaveLength(10);
+    for (const round of [responses.slice(0, 5), responses.slice(5)]) {
       const claimId = round[1]?.["claimId"];
       expect(round).toMatchObject([
         { state: "live", ttlMs: 60_000 },
@@ -89,18 +91,18 @@ it("its curl lines take, show, renew and release a lock on every node", async ()
   }
 });
 
-it("the curl lines of docs/API.md succeed, one after the other", async () => {
+it("the curl commands in docs/API.md succeed when run in order", async () => {
   const text = readFileSync(new URL("../../docs/API.md", import.meta.url), "utf8");
   const blocks = [...text.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
-  // These need certificates.
+  // Skip the commands that need certificates.
   const lines = blocks.join("").replace(/^curl -K .*$/gm, "");
   const [node = ""] = cluster.urls;
   const script = `cd ${cluster.place}\ncurl() { command curl -f --retry 5 "$@" && echo; }\n${lines}`;
 
-  const answers = await answersOf(script.replace("http://127.0.0.1:7400", node));
+  const responses = await responsesOf(script.replace("http://127.0.0.1:7400", node));
 
-  expect(answers.length).toBeGreaterThan(15);
-  expect(answers.filter(({ code }) => code !== undefined)).toEqual([]);
+  expect(responses.length).toBeGreaterThan(15);
+  expect(responses.filter(({ code }) => code !== undefined)).toEqual([]);
 });
 
 it.each([
@@ -115,7 +117,7 @@ it.each([
     prints: ["backup", "read", "migrate", "moved", "built", "held", "mine"].flatMap((word) => [word, word]),
   },
 ])(
-  "every line of $page for a shell works, pasted twice, also where the shell takes no comments",
+  "every holdfast command in $page works when pasted twice, even in a shell without comments",
   async ({ page, commands, prints }) => {
     const text = readFileSync(new URL(`../../${page}`, import.meta.url), "utf8");
     const blocks = [...text.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = ""]) => block.split("\n"));
@@ -124,7 +126,7 @@ it.each([
       .filter((line) => line.startsWith("holdfast "));
     const script = [
       `holdfast() { "${process.execPath}" "${program}" "$@"; }`,
-      // As a shell without comments: zsh has none on a terminal.
+      // Quote `#` to simulate interactive zsh, which does not recognize comments.
       ...[...lines, ...lines].map((line) => line.replaceAll("#", "'#'").replace("sleep 30", "echo held")),
     ].join("\n");
 
@@ -140,12 +142,12 @@ it.each([
   },
 );
 
-it("kill -9 of the leader: the holder keeps its lock, the waiter its place, and gets it after the release", async () => {
+it("after kill -9 of the leader, the holder keeps its lock and the waiter gets it on release", async () => {
   const killed = await cluster.leaderToKill();
   for (const sessionId of ["holder-0000000000000", "waiter-0000000000000"]) {
-    await ask("POST", "/v1/sessions", { sessionId, ttlMs: 60_000 });
+    await request("POST", "/v1/sessions", { sessionId, ttlMs: 60_000 });
   }
-  const held = await ask("POST", "/v1/locks/kept:acquire", {
+  const held = await request("POST", "/v1/locks/kept:acquire", {
     sessionId: "holder-0000000000000",
     claimId: "kept-1",
   });
@@ -156,15 +158,15 @@ it("kill -9 of the leader: the holder keeps its lock, the waiter its place, and 
     pollMs: 0,
     onDisconnect: "keep",
   };
-  const waiting = await ask("POST", "/v1/locks/kept:acquire", wait);
+  const waiting = await request("POST", "/v1/locks/kept:acquire", wait);
   expect([held.status, waiting.status]).toEqual([200, 202]);
 
   await killed.kill();
 
-  const lock = await ask("GET", "/v1/locks/kept");
+  const lock = await request("GET", "/v1/locks/kept");
   expect(lock.body).toMatchObject({ state: "held", holders: [{ claimId: "kept-1" }], queueLength: 1 });
-  const polled = ask("GET", "/v1/claims/kept-2?pollMs=20000");
-  const released = await ask("DELETE", "/v1/claims/kept-1", undefined, {
+  const polled = request("GET", "/v1/claims/kept-2?pollMs=20000");
+  const released = await request("DELETE", "/v1/claims/kept-1", undefined, {
     "holdfast-session": "holder-0000000000000",
   });
   expect(released.body).toMatchObject({ state: "ended", reason: "released" });

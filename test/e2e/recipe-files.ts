@@ -1,4 +1,4 @@
-/** The files that docs/RECIPES.md shows, by the name that stands in their first lines. */
+/** Extracts the files embedded in docs/RECIPES.md, keyed by the name in their `file:` comment. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../support/root.ts";

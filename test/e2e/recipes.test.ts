@@ -1,6 +1,7 @@
 /**
- * docs/RECIPES.md, run as it stands: its files are written into a directory beside small stand-ins for what a user has
- * (`./report`, `./worker`, …), and started on several "hosts" at once against a real node. `pipelines.test.ts` runs those of CI systems.
+ * Runs docs/RECIPES.md verbatim. Its files are written to a directory with small stand-ins for the user's
+ * programs (`./report`, `./worker`, …), and started on several simulated hosts against a real node.
+ * `pipelines.test.ts` covers the CI recipes.
  */
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -15,21 +16,21 @@ import { createTools, isRunning, startShortCluster } from "./run-harness.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 let cluster: Cluster;
-let place: ReturnType<typeof temporaryDirectory>;
+let temporary: ReturnType<typeof temporaryDirectory>;
 const tools = createTools(() => cluster);
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
-  place = temporaryDirectory();
+  temporary = temporaryDirectory();
 });
 
 afterAll(async () => {
   await cluster.destroy();
-  place.remove();
+  temporary.remove();
 });
 afterEach(() => endAll());
 
-/** The files of the page, and the store to which it links. */
+/** Returns the page's files and the store example that it links to. */
 function files(): ReadonlyMap<string, string> {
   return new Map([
     ...recipeFiles(),
@@ -37,9 +38,9 @@ function files(): ReadonlyMap<string, string> {
   ]);
 }
 
-/** A directory with the page's files and these stand-ins, all of them executable. */
+/** Creates a directory with the page's files and these stand-ins, all executable. */
 function directory(name: string, standIns: Readonly<Record<string, string>>): string {
-  const path = join(place.path, name);
+  const path = join(temporary.path, name);
   mkdirSync(join(path, "bin"), { recursive: true });
   const bin = `#!/bin/sh\nexec '${process.execPath}' '${join(root, "bin/holdfast.js")}' "$@"\n`;
   const all = [...files(), ...Object.entries(standIns).map(([file, text]) => [file, `#!/bin/sh\n${text}`])];
@@ -54,9 +55,9 @@ function sh(
   path: string,
   file: string,
   environment: Readonly<Record<string, string>> = {},
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): Running {
-  const running = startFile("/bin/sh", [file, ...words], {
+  const running = startFile("/bin/sh", [file, ...args], {
     cwd: path,
     environment: {
       PATH: [join(path, "bin"), process.env["PATH"]].join(delimiter),
@@ -72,12 +73,15 @@ function linesOf(path: string): readonly string[] {
   return existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
 }
 
-/** Notes when it begins and ends, and waits for a file to appear in between: no clock decides a test. */
-const noting = (gate: string): string =>
+/**
+ * Returns a script that logs its begin and end and waits for a gate file in between, so that no test depends
+ * on timing.
+ */
+const gatedScript = (gate: string): string =>
   `echo "begin $$" >> log; while [ ! -e ${gate} ]; do sleep 0.3; done; echo "end $$" >> log\n`;
 
-/** The most that were between their `begin` and `end` at a time. */
-function mostAtOnce(lines: readonly string[]): number {
+/** Returns the maximum number of scripts that were between `begin` and `end` at the same time. */
+function maxConcurrency(lines: readonly string[]): number {
   let now = 0;
   let most = 0;
   for (const line of lines) {
@@ -87,7 +91,7 @@ function mostAtOnce(lines: readonly string[]): number {
   return most;
 }
 
-test("every file of the page has a name, and every one is run, here or by `npm run clients`", () => {
+test("every recipe file has a name and is run either here or by `npm run clients`", () => {
   expect([...files().keys()].sort()).toEqual([
     "audit.sh",
     "back.sh",
@@ -113,7 +117,7 @@ test("every file of the page has a name, and every one is run, here or by `npm r
   ]);
 });
 
-test("a script takes its own lock by the line of docs/MIGRATING.md, and keeps its arguments", async () => {
+test("the self-locking line in docs/MIGRATING.md takes the lock and preserves the script's arguments", async () => {
   const [line = ""] =
     /^\[ .* exec holdfast run .*$/m.exec(readFileSync(join(root, "docs/MIGRATING.md"), "utf8")) ?? [];
   const script = `set -u\n${line}\necho "$HOLDFAST_LOCK: $1, $2" > said\n`;
@@ -123,7 +127,7 @@ test("a script takes its own lock by the line of docs/MIGRATING.md, and keeps it
   expect(linesOf(join(path, "said"))).toEqual(["nightly: a b, c"]);
 });
 
-test("cron, once in a fleet: the first host dies in the middle, the second does the work, the others are done", async () => {
+test("cron recipe: if the first host dies mid-job, one other host does the work and the rest skip it", async () => {
   const path = directory("cron", {
     date: "echo 2027-01-31\n",
     report: 'echo "$NAME $$" >> log; [ "$NAME" = first ] && exec sleep 1000; sleep 0.5; echo done >> log\n',
@@ -136,20 +140,20 @@ test("cron, once in a fleet: the first host dies in the middle, the second does 
   for (const each of others) each.child.stdin?.end();
   while ((await tools.lock("cron/nightly"))["queueLength"] !== 2)
     await new Promise((resolve) => setTimeout(resolve, 20));
-  // A host that dies takes all its processes with it.
+  // Simulate a host crash by killing both the run and its command.
   first.child.kill("SIGKILL");
   process.kill(Number(linesOf(join(path, "log"))[0]?.split(" ")[1]), "SIGKILL");
-  const ran = await Promise.all(others.map(({ ended }) => ended));
+  const results = await Promise.all(others.map(({ ended }) => ended));
   const late = await host("late").ended;
 
-  for (const each of [...ran, late]) expect(each).toMatchObject({ code: 0, stdout: "" });
+  for (const each of [...results, late]) expect(each).toMatchObject({ code: 0, stdout: "" });
   expect(late.stderr).toBe("");
-  // Both ask at the same time, so either may come first.
+  // Both hosts request the lock at the same time, so either may get it.
   const next = expect.stringMatching(/^(second|third)$/);
   expect(linesOf(join(path, "log")).map((line) => line.split(" ")[0])).toEqual(["first", next, "done"]);
 });
 
-test("cron, once in a fleet: a report that fails is written by the next host", async () => {
+test("cron recipe: a failed report is retried by the next host", async () => {
   const path = directory("failing", {
     date: "echo 2027-02-01\n",
     report: "echo tried >> log; [ $(wc -l < log) -gt 1 ]\n",
@@ -162,7 +166,7 @@ test("cron, once in a fleet: a report that fails is written by the next host", a
   expect(linesOf(join(path, "log"))).toHaveLength(2);
 });
 
-test("an import goes on where the last one stopped", async () => {
+test("import recipe: an interrupted import resumes from its checkpoint", async () => {
   const path = directory("import", {
     "copy-rows":
       'echo "$1" >> log; if [ "$1" = 2000 ] && [ ! -e dead ]; then touch dead; kill -9 $$; fi; [ "$1" -lt 4000 ] && echo 1000 || echo 0\n',
@@ -173,7 +177,7 @@ test("an import goes on where the last one stopped", async () => {
   expect(linesOf(join(path, "log"))).toEqual(["0", "1000", "2000", "2000", "3000", "4000"]);
 });
 
-test("an import that runs once a day goes on behind the rows of the day before", async () => {
+test("daily import recipe: each day's run resumes after the previous day's rows", async () => {
   const path = directory("daily", {
     date: 'cat "$(dirname "$0")/today"\n',
     "copy-rows": 'echo "$1" >> log; [ "$1" -lt "$(cat rows)" ] && echo 1000 || echo 0\n',
@@ -191,7 +195,7 @@ test("an import that runs once a day goes on behind the rows of the day before",
   expect(linesOf(join(path, "log"))).toEqual(["0", "1000", "2000", "2000", "3000"]);
 });
 
-test("where is the leader: its clients read the address", async () => {
+test("leader discovery recipe: clients read the leader's address", async () => {
   const path = directory("leader", { mailer: "echo led >> log; exec sleep 1000\n" });
   const where = async () => (await sh(path, "where.sh").ended).stdout.trim();
 
@@ -203,8 +207,8 @@ test("where is the leader: its clients read the address", async () => {
   await leader.ended;
 });
 
-test("rolling deploy: hosts, one at a time, in the order in which they asked", async () => {
-  const path = directory("deploy", { restart: "exit 0", "wait-until-healthy": noting("go") });
+test("rolling deploy recipe: hosts deploy one at a time, in request order", async () => {
+  const path = directory("deploy", { restart: "exit 0", "wait-until-healthy": gatedScript("go") });
   const hosts: Running[] = [];
   for (let i = 0; i < scaled(4, 3); i++) {
     const host = sh(path, "deploy.sh");
@@ -214,17 +218,17 @@ test("rolling deploy: hosts, one at a time, in the order in which they asked", a
       : host.said("stderr", /waiting for deploy\/web at place/));
   }
   writeFileSync(join(path, "go"), "");
-  const ran = await Promise.all(hosts.map(({ ended }) => ended));
+  const results = await Promise.all(hosts.map(({ ended }) => ended));
 
-  expect(ran.map(({ code }) => code)).toEqual(hosts.map(() => 0));
+  expect(results.map(({ code }) => code)).toEqual(hosts.map(() => 0));
   expect(linesOf(join(path, "log"))).toHaveLength(2 * hosts.length);
-  expect(mostAtOnce(linesOf(join(path, "log")))).toBe(1);
-  const fences = ran.map(({ stderr }) => Number(/fence (\d+)/.exec(stderr)?.[1]));
+  expect(maxConcurrency(linesOf(join(path, "log")))).toBe(1);
+  const fences = results.map(({ stderr }) => Number(/fence (\d+)/.exec(stderr)?.[1]));
   expect(fences).toEqual([...fences].sort((a, b) => a - b));
 });
 
-test("only the newest version, whoever asks last, and other services keep their places", async () => {
-  const path = directory("newest", { deploy: `echo "$1 $VERSION" >> deployed; ${noting("go")}` });
+test("newest-version recipe: older versions are skipped, and other services keep their queue position", async () => {
+  const path = directory("newest", { deploy: `echo "$1 $VERSION" >> deployed; ${gatedScript("go")}` });
   const start = (service: string, VERSION: string): Running =>
     sh(path, "newest.sh", { VERSION }, service, VERSION);
   const waiting = async (count: number): Promise<void> => {
@@ -239,21 +243,21 @@ test("only the newest version, whoever asks last, and other services keep their 
   await waiting(2);
   const four = start("web", "4");
   const replaced = await two.ended;
-  // Its tests took longer.
+  // Version 3 arrives after version 4, as if its tests had taken longer.
   const late = await start("web", "3").ended;
   writeFileSync(join(path, "go"), "");
-  const ran = await Promise.all([running, api, four].map(({ ended }) => ended));
+  const results = await Promise.all([running, api, four].map(({ ended }) => ended));
   const older = await start("web", "3").ended;
 
   const back = await sh(path, "back.sh", { VERSION: "2" }, "web", "2").ended;
   const forth = await start("web", "3").ended;
 
-  for (const { code } of [replaced, late, older, back, forth, ...ran]) expect(code).toBe(0);
+  for (const { code } of [replaced, late, older, back, forth, ...results]) expect(code).toBe(0);
   expect(linesOf(join(path, "deployed"))).toEqual(["web 1", "web 4", "api 1", "web 2", "web 3"]);
 });
 
-test("OpenTofu: one run at a time, with all its words", async () => {
-  const path = directory("tofu", { tofu: `echo "$*" >> words; ${noting("go")}` });
+test("OpenTofu recipe: runs are serialized and receive all their arguments", async () => {
+  const path = directory("tofu", { tofu: `echo "$*" >> words; ${gatedScript("go")}` });
   const PATH = `${path}:${path}/bin:${process.env["PATH"]}`;
   const runs = [1, 2].map(() => sh(path, "tofu.sh", { PATH }, "apply", "-auto-approve"));
   while ((await tools.lock("tofu/prod"))["queueLength"] !== 1)
@@ -262,14 +266,14 @@ test("OpenTofu: one run at a time, with all its words", async () => {
 
   expect((await Promise.all(runs.map(({ ended }) => ended))).map(({ code }) => code)).toEqual([0, 0]);
   expect(linesOf(join(path, "words"))).toEqual(["apply -auto-approve", "apply -auto-approve"]);
-  expect(mostAtOnce(linesOf(join(path, "log")))).toBe(1);
+  expect(maxConcurrency(linesOf(join(path, "log")))).toBe(1);
 });
 
-test("freeze: nobody deploys until its author ends it", async () => {
+test("freeze recipe: deploys are blocked until the freeze is lifted", async () => {
   const path = directory("freeze", { deploy: "exec holdfast run deploy/prod -n -- echo deployed" });
   const by = (file: string) => sh(path, file, { USER: "me" }).ended;
 
-  const ran = [
+  const results = [
     await by("freeze.sh"),
     await by("freeze.sh"),
     await by("deploy"),
@@ -277,13 +281,13 @@ test("freeze: nobody deploys until its author ends it", async () => {
     await by("deploy"),
   ];
 
-  expect(ran.map(({ code }) => code)).toEqual([0, 0, 75, 0, 0]);
-  expect(ran[2]?.stderr).toContain("freeze by me");
+  expect(results.map(({ code }) => code)).toEqual([0, 0, 75, 0, 0]);
+  expect(results[2]?.stderr).toContain("freeze by me");
 });
 
-describe("connection limiter", () => {
-  test("at most three workers at a time, and all of them have their turn", async () => {
-    const path = directory("limiter", { worker: noting("go") });
+describe("connection limiter recipe", () => {
+  test("runs at most three workers at a time, and eventually all of them", async () => {
+    const path = directory("limiter", { worker: gatedScript("go") });
     expect(await sh(path, "setup.sh").ended).toMatchObject({ code: 0 });
     const workers = Array.from({ length: scaled(8, 4) }, () => sh(path, "work.sh"));
     const settled = async () => {
@@ -291,24 +295,24 @@ describe("connection limiter", () => {
       return body["available"] === 0 && body["queueLength"] === workers.length - 3;
     };
     while (!(await settled())) await new Promise((resolve) => setTimeout(resolve, 20));
-    // Who has a permit needs a moment to begin.
+    // A worker needs a moment to start after it gets its permit.
     await until(() => linesOf(join(path, "log")).length === 3);
     writeFileSync(join(path, "go"), "");
-    const ran = await Promise.all(workers.map(({ ended }) => ended));
+    const results = await Promise.all(workers.map(({ ended }) => ended));
 
-    expect(ran.map(({ code }) => code)).toEqual(workers.map(() => 0));
+    expect(results.map(({ code }) => code)).toEqual(workers.map(() => 0));
     expect(linesOf(join(path, "log"))).toHaveLength(2 * workers.length);
-    expect(mostAtOnce(linesOf(join(path, "log")))).toBe(3);
+    expect(maxConcurrency(linesOf(join(path, "log")))).toBe(3);
   });
 
-  test("a worker that is killed leaks no permit", async () => {
-    const path = directory("leak", { worker: noting("go") });
+  test("leaks no permit when a worker is killed", async () => {
+    const path = directory("leak", { worker: gatedScript("go") });
     await sh(path, "setup.sh", { CONNECTIONS: "1" }).ended;
     const killed = sh(path, "work.sh", { TTL: "2s" });
     await until(() => linesOf(join(path, "log")).length === 1);
     const [, worker] = (linesOf(join(path, "log"))[0] ?? "").split(" ").map(Number);
     const next = sh(path, "work.sh");
-    // Both at once, as when their host dies.
+    // Kill both the run and the worker, as in a host crash.
     killed.child.kill("SIGKILL");
     process.kill(worker as number, "SIGKILL");
     await killed.ended;
@@ -319,21 +323,21 @@ describe("connection limiter", () => {
   });
 });
 
-test("a file of all that happened goes on after its last line, also after a rotation, and misses nothing", async () => {
+test("audit log recipe: resumes after the last line without gaps or duplicates, even after rotation", async () => {
   const path = directory("audit", {});
   const file = join(path, "audit.ndjson");
-  const taken = async (lock: string): Promise<void> => {
+  const lockAndAwaitAudit = async (lock: string): Promise<void> => {
     expect((await holdfast(["run", lock, "--", "true"], cluster.urls)).code).toBe(0);
     await until(() => linesOf(file).some((line) => line.includes(`"${lock}"`) && line.includes("released")));
   };
   const first = sh(path, "audit.sh");
-  await taken("audited/1");
+  await lockAndAwaitAudit("audited/1");
   first.child.kill("SIGTERM");
   await first.ended;
   await holdfast(["run", "audited/2", "--", "true"], cluster.urls);
   renameSync(file, `${file}.1`);
   sh(path, "audit.sh");
-  await taken("audited/3");
+  await lockAndAwaitAudit("audited/3");
 
   const lines = [`${file}.1`, file].flatMap(linesOf).map((line) => JSON.parse(line));
   const changes = lines.map(({ revision, claimId, state }) => `${revision} ${claimId} ${state}`);
@@ -342,22 +346,22 @@ test("a file of all that happened goes on after its last line, also after a rota
   expect(audited.map(({ state }) => state)).toEqual(["held", "ended", "held", "ended", "held", "ended"]);
 });
 
-test("a phone for each: nobody else has it, and the next one gets what is free", async () => {
-  const path = directory("phones", { "test-on": `echo "$1" >> tested; ${noting("go")}` });
+test("device pool recipe: each job gets its own phone, and the next job gets a freed one", async () => {
+  const path = directory("phones", { "test-on": `echo "$1" >> tested; ${gatedScript("go")}` });
   const first = Array.from({ length: 5 }, () => sh(path, "phone-test.sh"));
   await until(() => linesOf(join(path, "log")).length === 5);
   const next = sh(path, "phone-test.sh");
   writeFileSync(join(path, "go"), "");
-  const ran = await Promise.all([...first, next].map(({ ended }) => ended));
+  const results = await Promise.all([...first, next].map(({ ended }) => ended));
   const phones = linesOf(join(path, "tested"));
 
-  expect(ran.map(({ code }) => code)).toEqual([0, 0, 0, 0, 0, 0]);
+  expect(results.map(({ code }) => code)).toEqual([0, 0, 0, 0, 0, 0]);
   expect(phones.slice(0, 5).toSorted()).toEqual(["galaxy-1", "galaxy-2", "nokia", "pixel-1", "pixel-2"]);
   expect(phones).toHaveLength(6);
 });
 
-describe("fenced writer", () => {
-  test("a writer that slept through its lease finds its write refused, and the newer report stays", async () => {
+describe("fenced writer recipe", () => {
+  test("rejects the write of a writer that was paused past its lease, and keeps the newer report", async () => {
     const path = directory("writer", {
       compute:
         'if mkdir slow 2>/dev/null; then echo "$PPID" > slow/pid; while [ ! -e slow/go ]; do sleep 0.3; done; echo old; else echo new; fi\n',
@@ -369,12 +373,12 @@ describe("fenced writer", () => {
     const slow = sh(path, "write.sh", { ...environment, TTL: "2s" });
     await until(() => existsSync(join(path, "slow/pid")) && linesOf(join(path, "slow/pid"))[0] !== "");
     const leader = Number(linesOf(join(path, "slow/pid"))[0]);
-    // The whole machine sleeps: run and everything it started.
+    // Simulate a machine suspend by pausing the run and everything it started.
     slow.child.kill("SIGSTOP");
     process.kill(-leader, "SIGSTOP");
 
     const next = await sh(path, "write.sh", environment).ended;
-    // It wakes: the command goes on before run could end it.
+    // On resume, the command continues before the run can terminate it.
     writeFileSync(join(path, "slow/go"), "");
     process.kill(-leader, "SIGCONT");
     await until(() => !isRunning(leader));

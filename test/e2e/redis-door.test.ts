@@ -1,6 +1,6 @@
 /**
- * What a node says to clients of Redis, byte by byte over a socket, and how their keys and the locks of HTTP keep each other out. Real clients and
- * killed nodes: `redis.test.ts`.
+ * Tests a node's Redis replies byte by byte over a socket, and mutual exclusion between Redis keys and HTTP
+ * locks. See `redis.test.ts` for real clients and killed nodes.
  */
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
@@ -12,7 +12,7 @@ import { createTools, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { ask, lock, hold, name } = tools;
+const { ask: request, lock, hold, name } = tools;
 const sockets: Socket[] = [];
 
 beforeAll(async () => {
@@ -25,10 +25,10 @@ afterEach(() => {
 
 afterAll(() => cluster.destroy());
 
-const encoded = (words: readonly string[]): string =>
-  `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word, "latin1")}\r\n${word}\r\n`).join("")}`;
+const encoded = (args: readonly string[]): string =>
+  `*${args.length}\r\n${args.map((word) => `$${Buffer.byteLength(word, "latin1")}\r\n${word}\r\n`).join("")}`;
 
-/** The end of the first reply in a text, or undefined while it is not whole. */
+/** Returns the end offset of the first reply in `text`, or undefined if the reply is incomplete. */
 function endOf(text: string, from = 0): number | undefined {
   const line = text.indexOf("\r\n", from);
   if (line < 0) return undefined;
@@ -54,7 +54,7 @@ class Client {
     sockets.push(this.socket);
   }
 
-  /** Sends all of them in one write, and gives as many replies. */
+  /** Sends all requests in one write and returns their replies. */
   async sayAll(requests: readonly (readonly string[])[]): Promise<readonly string[]> {
     this.socket.write(requests.map(encoded).join(""), "latin1");
     const replies: string[] = [];
@@ -67,12 +67,12 @@ class Client {
     return replies;
   }
 
-  async say(...words: readonly string[]): Promise<string> {
-    return (await this.sayAll([words]))[0] as string;
+  async say(...args: readonly string[]): Promise<string> {
+    return (await this.sayAll([args]))[0] as string;
   }
 }
 
-/** As `redis-cli` shows them, shortened. */
+/** Splits a reply into its protocol lines. */
 const lines = (text: string): readonly string[] => text.trimEnd().split("\r\n");
 
 const recorded = JSON.parse(
@@ -80,7 +80,7 @@ const recorded = JSON.parse(
 ) as Readonly<Record<string, readonly string[]>>;
 
 test.each(recordedSeeds)(
-  "150 commands in one write are answered as Redis does, in order: sequence %i",
+  "150 pipelined commands get the same replies as from Redis, in order (sequence %i)",
   async (seed) => {
     const client = new Client();
     await client.say("SELECT", String(seed));
@@ -89,13 +89,13 @@ test.each(recordedSeeds)(
   },
 );
 
-describe("a key and a lock of HTTP", () => {
-  test("are one: a key keeps HTTP out, and whoever waits there has it with the DEL", async () => {
+describe("a Redis key and an HTTP lock of the same name", () => {
+  test("exclude each other, and DEL grants the lock to the HTTP waiter", async () => {
     const client = new Client();
     const key = name();
     await client.say("SET", key, "me", "NX", "PX", "60000");
     const sessionId = await tools.session(60_000);
-    const waiting = ask("POST", `/v1/locks/${key}:acquire`, { sessionId, waitMs: 20_000 });
+    const waiting = request("POST", `/v1/locks/${key}:acquire`, { sessionId, waitMs: 20_000 });
     await until(async () => (await lock(key))["queueLength"] === 1);
 
     const [deleted, again, seen] = await client.sayAll([
@@ -105,11 +105,11 @@ describe("a key and a lock of HTTP", () => {
     ]);
 
     expect((await waiting).body).toMatchObject({ state: "held" });
-    // Whoever waits is before it.
+    // The HTTP waiter gets the lock ahead of the pipelined SET.
     expect([deleted, again, seen]).toEqual([":1\r\n", "$-1\r\n", ":1\r\n"]);
   });
 
-  test("show their holders to each other", async () => {
+  test("expose their holders through both interfaces", async () => {
     const client = new Client();
     const [key, held] = [name(), name()];
     await client.say("SET", key, "me", "PX", "60000");
@@ -123,7 +123,7 @@ describe("a key and a lock of HTTP", () => {
     expect(await client.say("DEL", held)).toMatch(/^-LOCKED/);
   });
 
-  test("tell a command that finds a key held by whom, and name no session that it could look for", async () => {
+  test("make `holdfast run` report a Redis client as the holder, without a session", async () => {
     const client = new Client();
     const key = name();
     await client.say("SET", key, "worker-7", "PX", "60000");
@@ -134,17 +134,17 @@ describe("a key and a lock of HTTP", () => {
     expect(stderr).toMatch(/held by a client of Redis \(value=worker-7\) for /);
   });
 
-  test("show a value as the text that it is, and bytes that are none with a character each", async () => {
+  test("show the key's value over HTTP as UTF-8, or as Latin-1 if it is not valid UTF-8", async () => {
     const client = new Client();
     const shown: unknown[] = [];
     for (const bytes of [Buffer.from("Jürgen ✓"), Buffer.from("ü", "latin1")]) {
       const key = name();
       await client.say("SET", key, bytes.toString("latin1"), "PX", "60000");
-      const refused = await ask("POST", `/v1/locks/${key}:acquire`, {
+      const rejected = await request("POST", `/v1/locks/${key}:acquire`, {
         sessionId: await tools.session(60_000),
       });
       const [holder] = (await lock(key))["holders"] as readonly { readonly metadata: unknown }[];
-      const [blocker] = refused.body["blockedBy"] as readonly { readonly metadata: unknown }[];
+      const [blocker] = rejected.body["blockedBy"] as readonly { readonly metadata: unknown }[];
       shown.push(holder?.metadata, blocker?.metadata);
     }
 
@@ -152,7 +152,7 @@ describe("a key and a lock of HTTP", () => {
     expect(shown).toEqual([text, text, other, other]);
   });
 
-  test("have one fence counter, which FENCE tells, also behind the SET that took the key", async () => {
+  test("share one fencing token, which FENCE returns even when pipelined after the SET", async () => {
     const client = new Client();
     const key = name();
     const [, fence, other] = await client.sayAll([
@@ -165,18 +165,18 @@ describe("a key and a lock of HTTP", () => {
     expect([fence, other]).toEqual([`:${holder?.fence}\r\n`, "$-1\r\n"]);
   });
 
-  test("grow older while nobody writes, for stale reads too", async () => {
+  test("report a growing heldMs on an idle cluster, even for stale reads", async () => {
     const client = new Client();
     const key = name();
     await client.say("SET", key, "me");
     await new Promise((resolve) => setTimeout(resolve, 60));
 
-    const { body } = await ask("GET", `/v1/locks/${key}?consistency=stale`);
+    const { body } = await request("GET", `/v1/locks/${key}?consistency=stale`);
 
     expect((body["holders"] as readonly { readonly heldMs: number }[])[0]?.heldMs).toBeGreaterThan(40);
   });
 
-  test("whose lease is over is free, and nothing delays the next holder", async () => {
+  test("become free without lock-delay when the key's TTL expires", async () => {
     const client = new Client();
     const key = name();
     await client.say("SET", key, "me", "NX", "PX", "150");
@@ -186,13 +186,13 @@ describe("a key and a lock of HTTP", () => {
   });
 });
 
-describe("a transaction", () => {
-  test("is done at once, and leaves out nothing", async () => {
+describe("a Redis transaction", () => {
+  test("executes all queued commands atomically", async () => {
     const client = new Client();
     const key = name();
-    const said = await client.sayAll([["MULTI"], ["SET", key, "1"], ["INCR", key], ["PING"], ["EXEC"]]);
+    const replies = await client.sayAll([["MULTI"], ["SET", key, "1"], ["INCR", key], ["PING"], ["EXEC"]]);
 
-    expect(said).toEqual([
+    expect(replies).toEqual([
       "+OK\r\n",
       "+QUEUED\r\n",
       "+QUEUED\r\n",
@@ -201,10 +201,10 @@ describe("a transaction", () => {
     ]);
   });
 
-  test("gives back a lock that is still its own, as StackExchange.Redis does, and no other", async () => {
+  test("releases a lock only if the watched key is unchanged, as StackExchange.Redis expects", async () => {
     const [client, other] = [new Client(), new Client()];
     const key = name();
-    const giveBack = [["MULTI"], ["DEL", key], ["EXEC"]];
+    const release = [["MULTI"], ["DEL", key], ["EXEC"]];
     await client.say("SET", key, "me", "NX", "PX", "60000");
     await client.sayAll([
       ["WATCH", key],
@@ -212,14 +212,14 @@ describe("a transaction", () => {
     ]);
     await other.say("SET", key, "you");
 
-    expect((await client.sayAll(giveBack))[2]).toBe("$-1\r\n");
-    expect((await client.sayAll([["WATCH", key], ["GET", key], ...giveBack]))[4]).toBe("*1\r\n:1\r\n");
+    expect((await client.sayAll(release))[2]).toBe("$-1\r\n");
+    expect((await client.sayAll([["WATCH", key], ["GET", key], ...release]))[4]).toBe("*1\r\n:1\r\n");
   });
 
-  test("with a command that cannot be is not done, nor one that is dropped", async () => {
+  test("is not executed if it contains an unsupported command or is discarded", async () => {
     const client = new Client();
     const key = name();
-    const said = await client.sayAll([
+    const replies = await client.sayAll([
       ["MULTI"],
       ["SET", key, "1"],
       ["FENCE", key, "1"],
@@ -234,24 +234,24 @@ describe("a transaction", () => {
       ["EXEC"],
     ]);
 
-    expect([said[3]?.split(" ")[0], said[4]]).toEqual(["-EXECABORT", ":0\r\n"]);
+    expect([replies[3]?.split(" ")[0], replies[4]]).toEqual(["-EXECABORT", ":0\r\n"]);
     expect([dropped[3], dropped[4]?.split(" ")[0]]).toEqual([":0\r\n", "-ERR"]);
   });
 });
 
-test("keys belong to no session that anybody sees", async () => {
+test("Redis keys do not appear in the session list", async () => {
   const client = new Client();
   await client.say("SET", name(), "me");
   const metrics = await fetch(`${cluster.urls[0]}/metrics`);
 
-  expect([metrics.status, (await ask("GET", "/v1/sessions")).body["items"]]).toEqual([
+  expect([metrics.status, (await request("GET", "/v1/sessions")).body["items"]]).toEqual([
     200,
     expect.not.arrayContaining([expect.objectContaining({ label: "redis" })]),
   ]);
 });
 
-describe("a connection", () => {
-  test("greets as clients do, in both versions of the protocol", async () => {
+describe("a Redis connection", () => {
+  test("supports the handshake and Sentinel commands of clients in RESP2 and RESP3", async () => {
     const client = new Client();
 
     expect(await client.say("CLIENT", "SETINFO", "LIB-NAME", "x")).toBe("+OK\r\n");
@@ -263,14 +263,14 @@ describe("a connection", () => {
     const { hostname, port } = new URL(cluster.urls[0] as string);
     expect(lines(await client.say("SENTINEL", "get-master-addr-by-name", "any"))).toContain(port);
     expect(lines(await client.say("SENTINEL", "masters"))).toContain(hostname);
-    // As redis-py and node-redis read it.
+    // In the format that redis-py and node-redis parse.
     expect(await client.say("SENTINEL", "MASTER", "any")).toMatch(/^%5\r\n\$4\r\nname\r\n\$3\r\nany\r\n/);
     expect(lines(await client.say("SENTINEL", "masters"))).toContain("num-other-sentinels");
     expect(await client.say("RESET")).toBe("+RESET\r\n");
     expect(await client.say("GET", name())).toBe("$-1\r\n");
   });
 
-  test("learns a script once, and sends its text again when it is not known", async () => {
+  test("supports SCRIPT LOAD and EVALSHA, and replies NOSCRIPT for an unknown script", async () => {
     const client = new Client();
     const text = "return {KEYS[1], ARGV[1]}";
     const unknown = await client.say("EVALSHA", "0".repeat(40), "0");
@@ -287,7 +287,7 @@ describe("a connection", () => {
     expect(await client.say("EVAL", text, "3", "k")).toMatch(/^-ERR Number of keys/);
   });
 
-  test("that sends something else is told so, and closed", async () => {
+  test("is closed after a protocol error", async () => {
     const client = new Client();
     const closed = new Promise((resolve) => client.socket.on("close", resolve));
     expect(await client.say("PING")).toBe("+PONG\r\n");
@@ -298,7 +298,7 @@ describe("a connection", () => {
     expect(await new Client().say("QUIT")).toBe("+OK\r\n");
   });
 
-  test("is told of values that are too long, and of names", async () => {
+  test("gets an error for a value or key that is too long", async () => {
     const client = new Client();
 
     expect(await client.say("SET", name(), "x".repeat(5_000))).toMatch(/^-ERR value is too long: .*4096/);

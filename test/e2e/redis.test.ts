@@ -1,6 +1,6 @@
 /**
- * Programs that lock with Redis, unchanged but for the address: the clients as npm has them, against real nodes that are killed. What one
- * command says is in `test/server/frontend/redis`.
+ * Runs unmodified Redis lock clients from npm against real nodes that get killed. Replies to individual
+ * commands are tested in `test/server/frontend/redis`.
  */
 import { execFile, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -30,7 +30,9 @@ afterAll(async () => {
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const portOf = (url: string | undefined): number => Number(new URL(url ?? "").port);
 
-/** A client that knows all nodes, as sentinels: that is how clients of Redis survive the loss of one. */
+/**
+ * Returns a client that uses all nodes as sentinels, which is how Redis clients survive the loss of a node.
+ */
 function sentinels(Client: typeof Redis | typeof Redis5): Redis {
   const nodes = cluster.urls.map((url) => ({ host: "127.0.0.1", port: portOf(url) }));
   const options = { sentinels: nodes, name: "any", sentinelRetryStrategy: () => 50 };
@@ -40,7 +42,7 @@ function sentinels(Client: typeof Redis | typeof Redis5): Redis {
   return client;
 }
 
-/** One node's address, as in most programs. */
+/** Returns a client with a single node's address, as most applications use. */
 function single(i: number): Redis {
   const client = new Redis(`redis://127.0.0.1:${portOf(cluster.urls[i])}`);
   client.on("error", () => undefined);
@@ -48,8 +50,8 @@ function single(i: number): Redis {
   return client;
 }
 
-/** Everybody who has the lock `name` passes here. */
-class Room {
+/** Records every holder's pass through the critical section, and the maximum concurrency. */
+class CriticalSection {
   inside = 0;
   most = 0;
   readonly visits: string[] = [];
@@ -64,15 +66,15 @@ class Room {
   }
 }
 
-describe("one lock, five kinds of clients", () => {
-  test("no two have it while leaders are killed, and each holder has a higher fence", async () => {
-    const room = new Room();
-    // redis-semaphore puts the word before it.
-    const name = "mutex:door";
-    let isOver = false;
-    /** Its locks fail while there is no leader, as with Redis: the program goes on. */
+describe("five kinds of Redis and HTTP clients sharing one lock", () => {
+  test("never hold it at the same time while leaders are killed, and fencing tokens increase", async () => {
+    const section = new CriticalSection();
+    // redis-semaphore prefixes its keys with `mutex:`.
+    const name = "mutex:shared";
+    let isDone = false;
+    /** Locking fails while there is no leader, as it does with Redis, and the worker retries. */
     const worker = async (once: () => Promise<void>): Promise<void> => {
-      while (!isOver) {
+      while (!isDone) {
         await once().catch(() => undefined);
         await pause(10);
       }
@@ -92,81 +94,81 @@ describe("one lock, five kinds of clients", () => {
       worker(async () => {
         await redlock.using([name], 3_000, async () => {
           const value = await five.get(name);
-          await room.visit("redlock 5", await five.call("FENCE", name, value ?? ""));
+          await section.visit("redlock 5", await five.call("FENCE", name, value ?? ""));
         });
       }),
       worker(async () => {
         const lock = await redlock4.lock(name, 3_000);
-        await room.visit("redlock 4", await four.call("FENCE", name, lock.value ?? ""));
+        await section.visit("redlock 4", await four.call("FENCE", name, lock.value ?? ""));
         await lock.unlock();
       }),
       worker(async () => {
-        const mutex = new Mutex(semaphore, "door", { lockTimeout: 3_000, acquireTimeout: 5_000 });
+        const mutex = new Mutex(semaphore, "shared", { lockTimeout: 3_000, acquireTimeout: 5_000 });
         await mutex.acquire();
-        await room.visit("redis-semaphore", await semaphore.call("FENCE", name, mutex.identifier));
+        await section.visit("redis-semaphore", await semaphore.call("FENCE", name, mutex.identifier));
         await mutex.release();
       }),
       worker(async () => {
         const value = String(Math.random());
         if ((await plain.set(name, value, "PX", 3_000, "NX")) !== "OK") return;
-        await room.visit("SET NX", await plain.call("FENCE", name, value));
+        await section.visit("SET NX", await plain.call("FENCE", name, value));
         const script =
           'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end return 0';
         await plain.eval(script, 1, name, value);
       }),
       worker(async () => {
-        await holdfast.withLock(name, async ({ fence }) => room.visit("HTTP", fence));
+        await holdfast.withLock(name, async ({ fence }) => section.visit("HTTP", fence));
       }),
     ];
     for (let killed = 0; killed < 2; killed++) {
-      const before = room.visits.length;
-      while (room.visits.length < before + 40) await pause(20);
+      const before = section.visits.length;
+      while (section.visits.length < before + 40) await pause(20);
       const leader = await cluster.leaderToKill();
       await leader.kill();
       leader.start();
       await cluster.ready(leader);
     }
     const kinds = ["redlock 5", "redlock 4", "redis-semaphore", "SET NX", "HTTP"];
-    const later = room.visits.length;
-    while (!kinds.every((kind) => room.visits.slice(later).includes(kind))) await pause(20);
-    isOver = true;
+    const later = section.visits.length;
+    while (!kinds.every((kind) => section.visits.slice(later).includes(kind))) await pause(20);
+    isDone = true;
     await Promise.all(workers);
     await holdfast.close();
 
-    expect(room.most).toBe(1);
-    expect(room.fences).toEqual([...room.fences].sort((a, b) => a - b));
+    expect(section.most).toBe(1);
+    expect(section.fences).toEqual([...section.fences].sort((a, b) => a - b));
   });
 });
 
-test("a semaphore of redis-semaphore lets as many in as it should", async () => {
+test("a redis-semaphore semaphore admits exactly as many holders as its limit", async () => {
   const client = single(1);
-  const room = new Room();
+  const section = new CriticalSection();
   const visit = async (): Promise<void> => {
     const semaphore = new Semaphore(client, "pool", 2, { lockTimeout: 5_000, acquireTimeout: 20_000 });
     await semaphore.acquire();
-    await room.visit("semaphore", 0);
+    await section.visit("semaphore", 0);
     await semaphore.release();
   };
 
   await Promise.all(Array.from({ length: 8 }, visit));
 
-  expect([room.visits.length, room.most]).toEqual([8, 2]);
+  expect([section.visits.length, section.most]).toEqual([8, 2]);
 });
 
-test("node-redis locks at any node, in version 3 of the protocol", async () => {
-  const said: unknown[] = [];
+test("node-redis can lock through any node using RESP3", async () => {
+  const replies: unknown[] = [];
   for (const url of cluster.urls) {
     const client = createClient({ url: url.replace("http:", "redis:") });
     await client.connect();
-    said.push(await client.set("one", url, { condition: "NX", expiration: { type: "PX", value: 20_000 } }));
-    said.push(await client.get("one"));
+    replies.push(await client.set("one", url, { condition: "NX", expiration: { type: "PX", value: 20_000 } }));
+    replies.push(await client.get("one"));
     await client.close();
   }
 
-  expect(said).toEqual(["OK", cluster.urls[0], null, cluster.urls[0], null, cluster.urls[0]]);
+  expect(replies).toEqual(["OK", cluster.urls[0], null, cluster.urls[0], null, cluster.urls[0]]);
 });
 
-test("node-redis finds the leader by all nodes as sentinels", async () => {
+test("node-redis finds the leader by using all nodes as sentinels", async () => {
   const sentinelRootNodes = cluster.urls.map((url) => ({ host: "127.0.0.1", port: portOf(url) }));
   const client = createSentinel({ name: "holdfast", sentinelRootNodes });
   client.on("error", () => undefined);
@@ -176,13 +178,13 @@ test("node-redis finds the leader by all nodes as sentinels", async () => {
   await client.close();
 });
 
-/** One that has the package `redis`. */
+/** A Python interpreter that has the `redis` package. */
 const python = ["python3", "/usr/bin/python3"].find(
   (file) => spawnSync(file, ["-c", "import redis"]).status === 0,
 );
 
 test.skipIf(python === undefined)(
-  "redis-py's Lock, and a lock and a semaphore as tutorials write them",
+  "redis-py's Lock and tutorial-style locks and semaphores work",
   async () => {
     const file = fileURLToPath(new URL("redis-clients.py", import.meta.url));
     const { stdout } = await promisify(execFile)(python as string, [file, String(portOf(cluster.urls[2]))]);

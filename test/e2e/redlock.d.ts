@@ -1,4 +1,4 @@
-/** What the tests use of two packages that bring no types, or hide them. */
+/** Minimal type declarations for two packages that ship no types or do not export them. */
 declare module "redlock" {
   import type { EventEmitter } from "node:events";
   import type { Redis } from "ioredis";

@@ -1,13 +1,13 @@
 /**
- * A rolling restart under load: whoever leads is told to stop, ends with 0 and is started again, and then the next one.
- * A leader hands over before it ends, so that a client meets one short refusal for each restart at most, and then goes on.
+ * A rolling restart under load: each leader in turn is stopped, exits with 0 and is restarted. A leader
+ * transfers leadership before it exits, so a client sees at most one retryable error per restart.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { scaled } from "../support/scale.ts";
 import { Cluster, eventually, pause, timeLimit } from "./cluster.ts";
 
 const clientCount = scaled(6, 4);
-/** Each is of the node that leads. */
+/** Each restart targets the current leader. */
 const restarts = scaled(6, 3);
 const ttlMs = 6_000;
 
@@ -22,20 +22,20 @@ afterAll(async () => {
 });
 
 interface Attempt {
-  /** Undefined: nobody answered. */
+  /** Undefined if there was no response. */
   readonly status: number | undefined;
   readonly answer: Readonly<Record<string, unknown>>;
   readonly leader: string | null;
 }
 
-/** Locks and releases a name of its own, again and again, under one session. */
+/** Repeatedly acquires and releases its own lock in one session. */
 class Client {
   readonly #name: string;
   readonly #urls: readonly string[];
   #url: string;
-  /** Attempts that were not answered for good, by the restart they fell into. */
+  /** Error codes of the attempts that had to be retried, by restart number. */
   readonly failures = new Map<number, string[]>();
-  /** Answers that must not come. */
+  /** Unexpected responses. */
   readonly complaints: string[] = [];
   restart = 0;
   operations = 0;
@@ -56,7 +56,7 @@ class Client {
       const claimId = `${this.#name}-${n}`;
       await this.#ask("POST", `/v1/locks/${this.#name}:acquire`, { sessionId, claimId }, 200);
       await this.#ask("DELETE", `/v1/claims/${claimId}`, undefined, 200, sessionId);
-      // The nodes share the machine with those who ask.
+      // Pause, because the clients share the machine with the nodes.
       await pause(20);
       if (performance.now() - renewedMs < ttlMs / 3) continue;
       renewedMs = performance.now();
@@ -64,28 +64,31 @@ class Client {
     }
   }
 
-  /** Until it is decided, with the same ids; a redirect is followed at once and is no failure. */
+  /**
+   * Retries with the same IDs until it gets a definite response. A redirect is followed immediately and does
+   * not count as a failure.
+   */
   async #ask(method: string, path: string, body: object | undefined, wanted: number, session?: string) {
-    const begunMs = performance.now();
+    const startMs = performance.now();
     for (;;) {
-      const { status, answer, leader } = await this.#attempt(method, path, body, session);
+      const { status, answer: json, leader } = await this.#attempt(method, path, body, session);
       if (status === 307 && leader !== null) {
         this.#url = leader;
         continue;
       }
       if (status !== undefined && status !== 503) {
-        // A repetition of what was done already is told so.
+        // A retry of a create that already succeeded returns 200 instead of 201.
         if (status !== wanted && !(wanted === 201 && status === 200))
-          this.complaints.push(`${method} ${path}: ${status} ${JSON.stringify(answer)}`);
+          this.complaints.push(`${method} ${path}: ${status} ${JSON.stringify(json)}`);
         break;
       }
       const known = this.failures.get(this.restart) ?? [];
-      this.failures.set(this.restart, [...known, String(answer["code"])]);
-      await pause(Number(answer["retryAfterMs"] ?? 100));
+      this.failures.set(this.restart, [...known, String(json["code"])]);
+      await pause(Number(json["retryAfterMs"] ?? 100));
       this.#url = this.#urls[(this.#urls.indexOf(this.#url) + 1) % this.#urls.length] as string;
     }
     this.operations++;
-    this.slowestMs = Math.max(this.slowestMs, performance.now() - begunMs);
+    this.slowestMs = Math.max(this.slowestMs, performance.now() - startMs);
   }
 
   async #attempt(
@@ -105,8 +108,8 @@ class Client {
         },
         ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       });
-      const answer = (await response.json()) as Record<string, unknown>;
-      return { status: response.status, answer, leader: response.headers.get("holdfast-leader") };
+      const json = (await response.json()) as Record<string, unknown>;
+      return { status: response.status, answer: json, leader: response.headers.get("holdfast-leader") };
     } catch (error) {
       const cause = (error as Error).cause as NodeJS.ErrnoException | undefined;
       return { status: undefined, answer: { code: cause?.code ?? String(error) }, leader: null };
@@ -114,18 +117,18 @@ class Client {
   }
 }
 
-/** However slow the machine is, each has locked and released some more. */
-async function workedOn(clients: readonly Client[]): Promise<void> {
+/** Waits until every client has completed a few more operations, however slow the machine is. */
+async function untilProgress(clients: readonly Client[]): Promise<void> {
   const wanted = clients.map(({ operations }) => operations + 8);
-  const look = async (): Promise<boolean> =>
+  const check = async (): Promise<boolean> =>
     clients.every(({ operations }, i) => operations >= (wanted[i] as number));
-  await eventually(look, () => "the clients do not go on");
+  await eventually(check, () => "the clients are not making progress");
 }
 
-it("every node is stopped and started in turn under load: nothing is lost, and a client meets one refusal a restart at most", async () => {
+it("a rolling restart under load loses nothing, and a client retries at most once per restart", async () => {
   const clients = Array.from({ length: clientCount }, (_, i) => new Client(`c${i}`, cluster.urls));
   const running = Promise.all(clients.map((client) => client.run()));
-  await workedOn(clients);
+  await untilProgress(clients);
   let handedOver = 0;
   for (let restart = 1; restart <= restarts; restart++) {
     for (const client of clients) client.restart = restart;
@@ -134,7 +137,7 @@ it("every node is stopped and started in turn under load: nothing is lost, and a
     if (node.stderr.includes("handed-over")) handedOver++;
     node.start();
     await cluster.ready(node);
-    await workedOn(clients);
+    await untilProgress(clients);
   }
   for (const client of clients) client.isStopping = true;
   await running;
@@ -144,7 +147,7 @@ it("every node is stopped and started in turn under load: nothing is lost, and a
   const slowestMs = Math.max(...clients.map((client) => client.slowestMs));
   process.stdout.write(
     `rolling restart: ${operations} operations, ${restarts} leaders stopped, ` +
-      `${failures.flat().length} short refusals, the slowest operation took ${slowestMs.toFixed(0)} ms\n`,
+      `${failures.flat().length} retries, the slowest operation took ${slowestMs.toFixed(0)} ms\n`,
   );
   expect(clients.flatMap(({ complaints }) => complaints)).toEqual([]);
   expect(handedOver).toBe(restarts);

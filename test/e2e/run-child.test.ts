@@ -1,6 +1,6 @@
 /**
- * How lock commands have mistreated their commands elsewhere: one test for each bug, named after it. Real processes
- * against a real cluster.
+ * Regression tests for child-process bugs known from other lock commands, one test per bug. Runs real
+ * processes against a real cluster.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -24,7 +24,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runShort, runHere, ask, lock, hold, name } = tools;
+const { run, runShort, runHere: runInProcess, ask: request, lock, hold, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -36,25 +36,25 @@ afterAll(() => cluster.destroy());
 
 const hasPython = process.platform === "linux" && spawnSync("python3", ["--version"]).status === 0;
 
-/** Shell: says its pid and session, then goes on until it is ended. */
+/** Shell snippets: loop until killed, and print the session ID and PID. */
 const forever = "while :; do sleep 0.05; done";
-const sayAll = 'echo "session $HOLDFAST_SESSION"; echo "pids $$"';
+const printIds = 'echo "session $HOLDFAST_SESSION"; echo "pids $$"';
 
-/** As whoever stops a unit does it: first the process that was started, then all others there. */
-function signalAll(pid: number, what: NodeJS.Signals): void {
+/** Signals like a service manager that stops a unit: first the main process, then all the others. */
+function signalAll(pid: number, signalName: NodeJS.Signals): void {
   const rows = readProcesses() ?? [];
   const children = rows.filter(({ ppid }) => ppid === pid).map((child) => child.pid);
   const others = rows.filter(({ pgid }) => children.includes(pgid)).map((row) => row.pid);
   for (const each of [pid, ...others]) {
     try {
-      signal(each, what);
+      signal(each, signalName);
     } catch {
-      // It has ended meanwhile.
+      // The process has already exited.
     }
   }
 }
 
-/** The process beside the command of a run, by which it knows what went to all. */
+/** Returns the PID of a run's witness process, which detects signals sent to all of the run's processes. */
 function witnessOf(run: number): number | undefined {
   return (readProcesses() ?? []).find(
     ({ ppid, pid, isZombie }) => ppid === run && !isZombie && programOf(pid) === "cat",
@@ -65,54 +65,54 @@ async function sessionOf(running: ReturnType<typeof run>): Promise<string> {
   return /^session (\w+)$/m.exec(await running.said("stdout", /^session \w+\n/m))?.[1] ?? "";
 }
 
-/** The session is ended by somebody else: the next renewal brings the notice. */
-async function lose(running: ReturnType<typeof run>): Promise<void> {
-  expect((await ask("DELETE", `/v1/sessions/${await sessionOf(running)}`)).status).toBe(200);
+/** Closes the run's session from outside. The run finds out on its next keepalive. */
+async function loseLock(running: ReturnType<typeof run>): Promise<void> {
+  expect((await request("DELETE", `/v1/sessions/${await sessionOf(running)}`)).status).toBe(200);
 }
 
-describe("none of these happens:", () => {
-  test("child survives loss by not listening to TERM", async () => {
-    const running = runShort([name(), "--grace", "300ms", "-c", `trap "" TERM; ${sayAll}; ${forever}`]);
+describe("`holdfast run`", () => {
+  test("kills a child that ignores SIGTERM after the lock is lost", async () => {
+    const running = runShort([name(), "--grace", "300ms", "-c", `trap "" TERM; ${printIds}; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
 
-    await lose(running);
+    await loseLock(running);
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(90);
+    const result = await running.ended;
+    expect(result.code).toBe(90);
     expect(isRunning(pid)).toBe(false);
-    expect(eventNames(ran)).toContain("killed");
+    expect(eventNames(result)).toContain("killed");
   });
 
-  test("child gets another signal than the one it asked for at loss", async () => {
+  test("sends the --on-lost signal when the lock is lost", async () => {
     const running = runShort([
       name(),
       "--on-lost",
       "usr1",
       "-c",
-      `trap "echo asked; exit 4" USR1; ${sayAll}; ${forever}`,
+      `trap "echo asked; exit 4" USR1; ${printIds}; ${forever}`,
     ]);
     await pidsAfter(running, "pids");
 
-    await lose(running);
+    await loseLock(running);
 
     expect(await running.ended).toMatchObject({ code: 90, stdout: expect.stringContaining("asked\n") });
   });
 
-  test("child survives loss, or grandchildren survive", async () => {
+  test("terminates the child and its descendants when the lock is lost", async () => {
     const deep = '(sleep 1000 & echo "deep $!"; wait) & sleep 1000 & echo "pids $$ $!"; wait';
     const running = runShort([name(), "-c", `echo "session $HOLDFAST_SESSION"; ${deep}`]);
     const pids = [...(await pidsAfter(running, "pids")), ...(await pidsAfter(running, "deep"))];
     expect(pids.map(isRunning)).toEqual([true, true, true]);
 
-    await lose(running);
+    await loseLock(running);
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(90);
+    const result = await running.ended;
+    expect(result.code).toBe(90);
     expect(pids.map(isRunning)).toEqual([false, false, false]);
-    expect(eventOf(ran, "lost")).toMatchObject({ cause: "session-ended", signal: "TERM" });
+    expect(eventOf(result, "lost")).toMatchObject({ cause: "session-ended", signal: "TERM" });
   });
 
-  test("child started after TERM, which came while the lock was waited for", async () => {
+  test("does not start the command after SIGTERM while waiting for the lock", async () => {
     const temporary = temporaryDirectory();
     const marker = join(temporary.path, "marker");
     const lockName = name();
@@ -122,9 +122,9 @@ describe("none of these happens:", () => {
 
     running.child.kill("SIGTERM");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(143);
-    expect(eventNames(ran).at(-1)).toBe("cancelled");
+    const result = await running.ended;
+    expect(result.code).toBe(143);
+    expect(eventNames(result).at(-1)).toBe("cancelled");
     expect(await lock(lockName)).toMatchObject({ state: "held", queueLength: 0 });
     await holder.release();
     expect(await lock(lockName)).toMatchObject({ state: "free" });
@@ -133,7 +133,7 @@ describe("none of these happens:", () => {
   });
 
   test.each(["SIGINT", "SIGTERM"] as const)(
-    "child started after %s, which came at the very moment of the grant",
+    "releases the lock and leaves no command running if %s arrives right at the grant",
     async (name_) => {
       const temporary = temporaryDirectory();
       const marker = join(temporary.path, "marker");
@@ -146,16 +146,16 @@ describe("none of these happens:", () => {
 
       running.child.kill(name_);
 
-      const ran = await running.ended;
-      expect(ran.code).toBe(name_ === "SIGINT" ? 130 : 143);
-      // Either it came before the command, which then never ran, or it ended the command.
-      if (!eventNames(ran).includes("started")) expect(existsSync(marker)).toBe(false);
+      const result = await running.ended;
+      expect(result.code).toBe(name_ === "SIGINT" ? 130 : 143);
+      // Either the signal arrived first and the command never ran, or it terminated the command.
+      if (!eventNames(result).includes("started")) expect(existsSync(marker)).toBe(false);
       expect(await lock(lockName)).toMatchObject({ state: "free" });
       temporary.remove();
     },
   );
 
-  test("HUP/QUIT not forwarded, nor others", async () => {
+  test("forwards HUP, INT, QUIT, TERM, USR1 and USR2 to the command", async () => {
     const signals = ["HUP", "INT", "QUIT", "TERM", "USR1", "USR2"] as const;
     const traps = signals.map((one) => `trap 'echo got ${one}' ${one}`).join("; ");
     const last = "trap 'echo got USR2; exit 5' USR2";
@@ -167,13 +167,13 @@ describe("none of these happens:", () => {
       await running.said("stdout", new RegExp(`^got ${one}$`, "m"));
     }
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(5);
-    expect(ran.stdout.trim().split("\n").slice(1)).toEqual(signals.map((one) => `got ${one}`));
+    const result = await running.ended;
+    expect(result.code).toBe(5);
+    expect(result.stdout.trim().split("\n").slice(1)).toEqual(signals.map((one) => `got ${one}`));
   });
 
-  test("signals twice, where all processes get them, as from systemd", async () => {
-    // What it calls ends with each signal, and at other times.
+  test("does not forward a signal that the command already received directly, as under systemd", async () => {
+    // The shell's `sleep` children exit on each signal, and also on their own.
     const script = `n=0; trap 'n=$((n + 1)); echo "got $n"' TERM; trap 'exit $n' USR1; echo "pids $$"; ${forever}`;
     const running = run([name(), "-c", script]);
     const [pid = 0] = await pidsAfter(running, "pids");
@@ -187,11 +187,11 @@ describe("none of these happens:", () => {
     await running.said("stderr", /"signal":"SIGTERM"[^]*"signal":"SIGTERM"/);
     signal(pid, "SIGUSR1");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(2);
+    const result = await running.ended;
+    expect(result.code).toBe(2);
   });
 
-  test("a signal lost that the command did not get, although another process did", async () => {
+  test("still forwards a signal if only the witness process received it earlier", async () => {
     const running = run([name(), "-c", `trap 'echo got; exit 3' TERM; echo "pids $$"; ${forever}`]);
     await pidsAfter(running, "pids");
     await happened(running, "started");
@@ -206,7 +206,7 @@ describe("none of these happens:", () => {
     expect(await running.ended).toMatchObject({ code: 3, stdout: expect.stringContaining("got\n") });
   });
 
-  test("nohup has no effect: with --ignore HUP the command and the run outlive it", async () => {
+  test("and its command survive SIGHUP with --ignore HUP", async () => {
     const running = run([name(), "--ignore", "HUP", "--", "sh", "-c", 'echo "pids $$"; read line; exit 6']);
     const [pid = 0] = await pidsAfter(running, "pids");
 
@@ -214,12 +214,12 @@ describe("none of these happens:", () => {
     signal(pid, "SIGHUP");
     running.child.stdin?.end("\n");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(6);
-    expect(eventNames(ran)).not.toContain("signal");
+    const result = await running.ended;
+    expect(result.code).toBe(6);
+    expect(eventNames(result)).not.toContain("signal");
   });
 
-  test("signals swallowed", async () => {
+  test("passes SIGTERM to the command, exits with 143 and releases the lock", async () => {
     const lockName = name();
     const running = run([lockName, "--", "sleep", "1000"]);
     await happened(running, "started");
@@ -230,9 +230,9 @@ describe("none of these happens:", () => {
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  /** One run for the next three. */
+  /** A single run, shared by the next three tests. */
   let plain: Promise<Ran> | undefined;
-  const ranPlain = (): Promise<Ran> => {
+  const plainRun = (): Promise<Ran> => {
     if (plain !== undefined) return plain;
     const script =
       'printf "%s|" "$@"; echo; cat; cat /proc/self/fdinfo/0 /proc/self/fdinfo/1 /proc/self/fdinfo/2';
@@ -242,19 +242,19 @@ describe("none of these happens:", () => {
     return plain;
   };
 
-  test("stdin lost", async () => {
-    expect(await ranPlain()).toMatchObject({
+  test("passes stdin through to the command", async () => {
+    expect(await plainRun()).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(/^what was piped in$/m),
     });
   });
 
-  test("a shell reads what was meant as an argument", async () => {
-    expect((await ranPlain()).stdout.split("\n")[0]).toBe("$HOME|a b|--|-n|*|");
+  test("passes arguments to the command without shell expansion", async () => {
+    expect((await plainRun()).stdout.split("\n")[0]).toBe("$HOME|a b|--|-n|*|");
   });
 
-  test("standard streams made non-blocking, so that a command fails with EAGAIN", async () => {
-    const flags = [...(await ranPlain()).stdout.matchAll(/^flags:\s+(\d+)$/gm)].map(([, bits = ""]) =>
+  test("leaves the standard streams blocking, so that the command never gets EAGAIN", async () => {
+    const flags = [...(await plainRun()).stdout.matchAll(/^flags:\s+(\d+)$/gm)].map(([, bits = ""]) =>
       Number.parseInt(bits, 8),
     );
 
@@ -268,11 +268,11 @@ describe("none of these happens:", () => {
     ["exit 255", 255],
     ["kill -KILL $$", 137],
     ["kill -HUP $$", 129],
-  ])("exit code lost: %s", async (script, code) => {
-    expect((await runHere([name(), "-c", script])).code).toBe(code);
+  ])("propagates the exit status of `%s`", async (script, code) => {
+    expect((await runInProcess([name(), "-c", script])).code).toBe(code);
   });
 
-  test("shell dies while its child lives (-c)", async () => {
+  test("keeps the lock if the -c shell dies while its child is still running", async () => {
     const lockName = name();
     const running = run([lockName, "-c", 'sleep 1000 & echo "pids $$ $!"; wait']);
     const [shell = 0, child = 0] = await pidsAfter(running, "pids");
@@ -283,32 +283,33 @@ describe("none of these happens:", () => {
     expect(isRunning(child)).toBe(true);
     expect(await lock(lockName)).toMatchObject({ state: "held" });
     running.child.kill("SIGTERM");
-    const ran = await running.ended;
+    const result = await running.ended;
     expect(isRunning(child)).toBe(false);
-    expect(ran.code).toBe(137);
+    expect(result.code).toBe(137);
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("lock outlives the parent through a background grandchild", async () => {
+  test("keeps the lock until a background grandchild has exited", async () => {
     const lockName = name();
     const running = run([lockName, "-c", 'sleep 1000 & echo "pids $!"; exit 3']);
     const [background = 0] = await pidsAfter(running, "pids");
-    const told = await happened(running, "lingering");
-    expect(told).toContain('"count":1');
-    // Not released although its parent is gone: it still does what the lock is for.
+    const stderr = await happened(running, "lingering");
+    expect(stderr).toContain('"count":1');
+    // Still held although the parent has exited, because the background process may be doing protected work.
     expect(await lock(lockName)).toMatchObject({ state: "held" });
 
     signal(background, "SIGKILL");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(3);
-    expect(eventNames(ran).slice(-2)).toEqual(["lingering", "released"]);
+    const result = await running.ended;
+    expect(result.code).toBe(3);
+    expect(eventNames(result).slice(-2)).toEqual(["lingering", "released"]);
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test.skipIf(!hasPython)("lock released while a thread works whose main thread has ended", async () => {
+  test.skipIf(!hasPython)("keeps the lock while a thread outlives its process's main thread", async () => {
     const lockName = name();
-    // The system shows the process as dead from then on. 60 and 93 are exit(2) of the one thread on x86-64 and ARM.
+    // After its main thread exits, the process appears as a zombie. Syscalls 60 (x86-64) and 93 (ARM) are
+    // exit(2), which ends only the calling thread.
     const python = `
 import ctypes, os, threading
 threading.Thread(target=lambda: os.read(3, 1)).start()
@@ -319,9 +320,9 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     await until(() => !isRunning(pid));
     await happened(running, "lingering");
 
-    // Long enough for a look at the group.
+    // Long enough for the run to poll the process group.
     await new Promise((resolve) => setTimeout(resolve, 300));
-    // A busy machine may renew the session late, and the run says so.
+    // Ignore jeopardy events, which a late renewal on a busy machine can cause.
     const events = eventsOf(running.stderr()).map(({ event }) => event);
     expect(events.filter((event) => event !== "jeopardy" && event !== "healthy").at(-1)).toBe("lingering");
     expect(await lock(lockName)).toMatchObject({ state: "held" });
@@ -330,7 +331,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     expect((await running.ended).code).toBe(3);
   });
 
-  test("a background grandchild survives loss", async () => {
+  test("terminates a background grandchild when the lock is lost", async () => {
     const running = runShort([
       name(),
       "-c",
@@ -339,27 +340,27 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     const [background = 0] = await pidsAfter(running, "pids");
     await happened(running, "lingering");
 
-    await lose(running);
+    await loseLock(running);
 
     expect((await running.ended).code).toBe(90);
     expect(isRunning(background)).toBe(false);
   });
 
-  test("loss during start", async () => {
-    // Nobody renews this session before the command has started, however long that takes.
+  test("leaves no command running if the lock is lost during startup", async () => {
+    // Use a long TTL, because the session is not renewed until the command has started.
     const sessionId = await tools.session(15_000);
     const environment = { HOLDFAST_SESSION: sessionId };
     const running = run([name(), "-c", 'echo "pids $$"; exec sleep 1000'], { environment });
     await happened(running, "acquired");
 
-    await ask("DELETE", `/v1/sessions/${sessionId}`);
+    await request("DELETE", `/v1/sessions/${sessionId}`);
 
-    const ran = await running.ended;
-    // By the first renewal, before or after the command was started.
-    expect([75, 90]).toContain(ran.code);
-    const pid = /pids (\d+)/.exec(ran.stdout)?.[1];
+    const result = await running.ended;
+    // The first keepalive detects the loss, either before (75) or after (90) the command starts.
+    expect([75, 90]).toContain(result.code);
+    const pid = /pids (\d+)/.exec(result.stdout)?.[1];
     if (pid !== undefined) expect(isRunning(Number(pid))).toBe(false);
-    expect(eventNames(ran).includes("started")).toBe(ran.code === 90);
+    expect(eventNames(result).includes("started")).toBe(result.code === 90);
   });
 
   test.each([
@@ -368,18 +369,18 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     ["/no/such/command", 127, /no such command/],
     ["no-such-command", 127, /no such command/],
     ["", 127, /no such command/],
-  ])("not executable or not found ends otherwise than a shell would: %j", async (file, code, text) => {
+  ])("exits like a shell if the command %j is missing or not executable", async (file, code, text) => {
     const lockName = name();
 
-    const ran = await runHere([lockName, "--", file]);
+    const result = await runInProcess([lockName, "--", file]);
 
-    expect(ran.code).toBe(code);
-    expect(eventOf(ran, "failed")).toMatchObject({ exitCode: code, text: expect.stringMatching(text) });
+    expect(result.code).toBe(code);
+    expect(eventOf(result, "failed")).toMatchObject({ exitCode: code, text: expect.stringMatching(text) });
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("run is stopped by TSTP and the command goes on without anybody to renew", async () => {
-    // No shell: one that is stopped between vfork and exec of a child counts as busy, for as long as that is stopped.
+  test("stops the command too on SIGTSTP, so that it cannot run while the lease is not renewed", async () => {
+    // Exec the command, because a shell whose child is stopped between vfork and exec never shows as stopped.
     const running = run([name(), "-c", 'echo "pids $$"; exec sleep 1000']);
     const [pid = 0] = await pidsAfter(running, "pids");
     const state = (of: number) => readFileSync(`/proc/${of}/stat`, "latin1").replace(/^.*\) (.).*$/s, "$1");

@@ -1,6 +1,6 @@
 /**
- * `holdfast run` and its claim: waiting and not waiting, what the command is told, runs within runs. Real processes against a real
- * cluster. How a claim is lost: `run-lost.test.ts`.
+ * `holdfast run` and its claim: waiting, try-locks, the command's environment and nested runs. Runs real
+ * processes against a real cluster. See `run-lost.test.ts` for lost claims.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type Ran, start, until } from "../cli/process.ts";
@@ -18,7 +18,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runShort, runHere, ask, lock, hold, name } = tools;
+const { run, runShort, runHere: runInProcess, ask: request, lock, hold, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -30,7 +30,7 @@ afterAll(() => cluster.destroy());
 
 const forever = "while :; do sleep 0.1; done";
 
-describe("a lock that somebody else has", () => {
+describe("`holdfast run` on a lock held by another client", () => {
   test.each([
     [["-n"], 75],
     [["-w", "1s"], 75],
@@ -38,25 +38,25 @@ describe("a lock that somebody else has", () => {
     [["-w", "1s", "-E", "0"], 0],
     [["--if-held", "fail"], 75],
     [["--if-held", "skip"], 0],
-  ] as const)("with %j ends with %i, and nothing is run", async (flags, code) => {
+  ] as const)("with %j exits with %i without starting the command", async (flags, code) => {
     const lockName = name();
     const holder = await hold(lockName);
 
-    const ran = await runHere([lockName, ...flags, "--", "true"]);
+    const ran = await runInProcess([lockName, ...flags, "--", "true"]);
 
     expect(ran.code).toBe(code);
     expect(eventNames(ran)).not.toContain("started");
     expect(eventNames(ran).at(-1)).toBe(code === 0 ? "skipped" : "failed");
     if (code !== 0) {
-      const who = { blockedBy: [{ label: "the test" }] };
+      const blocker = { blockedBy: [{ label: "the test" }] };
       expect(eventOf(ran, "failed")).toMatchObject({ exitCode: code });
-      expect(eventOf(ran, flags[0] === "-w" ? "waiting" : "failed")).toMatchObject(who);
+      expect(eventOf(ran, flags[0] === "-w" ? "waiting" : "failed")).toMatchObject(blocker);
     }
     expect(await lock(lockName)).toMatchObject({ queueLength: 0 });
     await holder.release();
   });
 
-  test("is waited for without limit, and -v says for whom, when it came and when it went", async () => {
+  test("waits indefinitely, and with -v reports the holder, the acquire and the release", async () => {
     const lockName = name();
     const holder = await hold(lockName);
     const endpoints = cluster.urls.join(",");
@@ -74,15 +74,15 @@ describe("a lock that somebody else has", () => {
     expect(ran.stderr).toMatch(/^holdfast: released t\S+$/m);
   });
 
-  test("is free again at once after a run, without a lock-delay", async () => {
+  test("succeeds immediately after the previous run exits, without lock-delay", async () => {
     const lockName = name();
-    await runHere([lockName, "--", "true"]);
+    await runInProcess([lockName, "--", "true"]);
 
-    expect((await runHere([lockName, "-n", "--", "true"])).code).toBe(0);
+    expect((await runInProcess([lockName, "-n", "--", "true"])).code).toBe(0);
   });
 });
 
-test("others see which process has the lock, but no argument of its command", async () => {
+test("a run's claim metadata shows the command name and PID, but not its arguments", async () => {
   const lockName = name();
   const running = start(["run", lockName, "--", "sh", "-c", `echo "pids $$"; ${forever}`], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },
@@ -96,42 +96,42 @@ test("others see which process has the lock, but no argument of its command", as
   expect(holders).toMatchObject([{ metadata: { command: "sh", pid: String(running.child.pid) } }]);
 });
 
-test("a cluster without room for metadata serves a run all the same", async () => {
-  const set = (metadataBytes: number) => ask("PUT", "/v1/cluster/settings", { metadataBytes });
+test("a run succeeds on a cluster that allows no metadata", async () => {
+  const set = (metadataBytes: number) => request("PUT", "/v1/cluster/settings", { metadataBytes });
   await set(0);
 
-  const ran = await runHere([name(), "--", "true"]);
+  const ran = await runInProcess([name(), "--", "true"]);
   await set(4_096);
 
   expect(ran.code).toBe(0);
 });
 
-test("without -v a run that works says nothing of its own", async () => {
-  const words = ["run", name(), "--endpoint", cluster.urls.join(","), "-c", "echo out; echo err >&2"];
-  const ran = await start(words).ended;
+test("a successful run without -v adds no output of its own", async () => {
+  const args = ["run", name(), "--endpoint", cluster.urls.join(","), "-c", "echo out; echo err >&2"];
+  const ran = await start(args).ended;
 
   expect(ran).toMatchObject({ code: 0, stdout: "out\n", stderr: "err\n" });
 });
 
-test("no node at all is 69, and nothing is run", async () => {
+test("a run exits with 69 without starting the command if no node is reachable", async () => {
   const [address] = await cluster.spareAddresses(1);
 
-  const ran = await runHere([name(), "--endpoint", `http://${address}`, "--", "true"]);
+  const ran = await runInProcess([name(), "--endpoint", `http://${address}`, "--", "true"]);
 
   expect(ran.code).toBe(69);
   expect(eventNames(ran)).toEqual(["failed"]);
   expect(eventOf(ran, "failed")).toMatchObject({ exitCode: 69, code: "unreachable" });
 });
 
-test("the command knows its claim, with a sequencer that the cluster knows as current", async () => {
+test("a run passes its claim and a current sequencer to the command in HOLDFAST_* variables", async () => {
   const lockName = name();
   const [url = ""] = cluster.urls;
   const environment = { HOLDFAST_ENDPOINTS: url.replace("127.0.0.1", "localhost") };
   const running = run([lockName, "-c", "env | grep ^HOLDFAST_; read line"], { environment });
-  const said = await running.said("stdout", /^HOLDFAST_SEQUENCER=.*\n/m);
-  const sequencers = [/^HOLDFAST_SEQUENCER=(.*)$/m.exec(said)?.[1]];
+  const stdout = await running.said("stdout", /^HOLDFAST_SEQUENCER=.*\n/m);
+  const sequencers = [/^HOLDFAST_SEQUENCER=(.*)$/m.exec(stdout)?.[1]];
   const [{ body: checked }, { holders }] = await Promise.all([
-    ask("POST", "/v1/sequencers:check", { sequencers }),
+    request("POST", "/v1/sequencers:check", { sequencers }),
     lock(lockName),
   ]);
   running.child.stdin?.end("\n");
@@ -153,47 +153,47 @@ test("the command knows its claim, with a sequencer that the cluster knows as cu
     HOLDFAST_OWNER: expect.stringMatching(/^run-\w{16}$/),
     HOLDFAST_SESSION: expect.stringMatching(/^\w{32}$/),
   });
-  // Also what nobody named, but the cluster.
+  // Includes endpoints that were discovered from the cluster, not just the configured ones.
   expect(variables["HOLDFAST_ENDPOINTS"]?.split(",")).toContain(url);
 });
 
-test("every line of --json is one event", async () => {
-  const ran = await runHere([name(), "--", "true"]);
+test("a run with --json prints one event per line", async () => {
+  const ran = await runInProcess([name(), "--", "true"]);
 
   expect(eventNames(ran)).toEqual(["acquired", "started", "exited", "released"]);
   for (const event of eventsOf(ran.stderr)) expect(event).toMatchObject({ text: expect.any(String) });
   expect(eventOf(ran, "exited")).toMatchObject({ code: 0, signal: null });
 });
 
-describe("what is claimed", () => {
-  test("shared is together with shared, and keeps exclusive out", async () => {
+describe("lock modes of `holdfast run`", () => {
+  test("a shared lock admits other shared runs and excludes exclusive ones", async () => {
     const lockName = name();
     const reader = run([lockName, "-s", "-c", "echo $HOLDFAST_MODE; read line"]);
     await reader.said("stdout", /^shared$/m);
 
-    expect((await runHere([lockName, "-s", "-n", "--", "true"])).code).toBe(0);
-    expect((await runHere([lockName, "-n", "--", "true"])).code).toBe(75);
+    expect((await runInProcess([lockName, "-s", "-n", "--", "true"])).code).toBe(0);
+    expect((await runInProcess([lockName, "-n", "--", "true"])).code).toBe(75);
     reader.child.stdin?.end("\n");
     expect((await reader.ended).code).toBe(0);
-    expect((await runHere([lockName, "-x", "-n", "--", "true"])).code).toBe(0);
+    expect((await runInProcess([lockName, "-x", "-n", "--", "true"])).code).toBe(0);
   });
 
-  test("permits run that many at a time, and without a capacity there is no semaphore", async () => {
+  test("--permits limits concurrency to the capacity, which is required for a new semaphore", async () => {
     const semaphore = name();
-    expect((await runHere([semaphore, "--permits", "1", "--", "true"])).code).toBe(64);
+    expect((await runInProcess([semaphore, "--permits", "1", "--", "true"])).code).toBe(64);
     const two = run([semaphore, "--permits", "2", "--capacity", "3", "-c", "echo $HOLDFAST_MODE; read line"]);
     await two.said("stdout", /^semaphore$/m);
 
-    expect((await runHere([semaphore, "--permits", "1", "-n", "--", "true"])).code).toBe(0);
-    expect((await runHere([semaphore, "--permits", "2", "-n", "--", "true"])).code).toBe(75);
-    expect((await runHere([semaphore, "--permits", "4", "--", "true"])).code).toBe(64);
+    expect((await runInProcess([semaphore, "--permits", "1", "-n", "--", "true"])).code).toBe(0);
+    expect((await runInProcess([semaphore, "--permits", "2", "-n", "--", "true"])).code).toBe(75);
+    expect((await runInProcess([semaphore, "--permits", "4", "--", "true"])).code).toBe(64);
     two.child.stdin?.end("\n");
     expect((await two.ended).code).toBe(0);
   });
 });
 
 describe("--max-hold", () => {
-  test("ends the command before the cluster would end the hold, with 91, and releases cleanly", async () => {
+  test("terminates the command before the hold expires, exits with 91 and releases cleanly", async () => {
     const lockName = name();
     const running = run([lockName, "--max-hold", "2s", "-c", `trap "echo asked; exit 0" TERM; ${forever}`]);
 
@@ -204,7 +204,7 @@ describe("--max-hold", () => {
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("ends also a command that does not listen", async () => {
+  test("kills a command that ignores SIGTERM", async () => {
     const running = run([name(), "--max-hold", "1s", "-c", `trap "" TERM; echo "pids $$"; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
 
@@ -215,23 +215,23 @@ describe("--max-hold", () => {
     expect(isRunning(pid)).toBe(false);
   });
 
-  test("does not touch a command that ends before", async () => {
-    expect((await runHere([name(), "--max-hold", "1m", "-c", "exit 3"])).code).toBe(3);
+  test("does not affect a command that finishes in time", async () => {
+    expect((await runInProcess([name(), "--max-hold", "1m", "-c", "exit 3"])).code).toBe(3);
   });
 });
 
-describe("a run within a run", () => {
+describe("a nested run", () => {
   const lockName = name();
-  /** For the next two: one under another lock, and one under that of the run around it. */
+  /** Shared by the next two tests: one nested run on a different lock, and one on the outer run's lock. */
   let nested:
     | Promise<{ readonly ran: Ran; readonly during: unknown; readonly lines: readonly string[] }>
     | undefined;
-  const ranNested = async () => {
-    const say = (who: string) =>
-      `echo "${who} $HOLDFAST_SESSION $HOLDFAST_OWNER"; echo "${who} $HOLDFAST_CLAIM $HOLDFAST_FENCE"`;
-    const other = commandLine(["run", name(), "-c", say("other")]);
-    const same = commandLine(["run", "--json", lockName, "-c", say("same")]);
-    const running = run([lockName, "-c", `${say("outer")}; ${other}; ${same}; echo after; read x`]);
+  const runNested = async () => {
+    const printIds = (blocker: string) =>
+      `echo "${blocker} $HOLDFAST_SESSION $HOLDFAST_OWNER"; echo "${blocker} $HOLDFAST_CLAIM $HOLDFAST_FENCE"`;
+    const other = commandLine(["run", name(), "-c", printIds("other")]);
+    const same = commandLine(["run", "--json", lockName, "-c", printIds("same")]);
+    const running = run([lockName, "-c", `${printIds("outer")}; ${other}; ${same}; echo after; read x`]);
     await running.said("stdout", /^after$/m);
     const during = await lock(lockName);
     running.child.stdin?.end("\n");
@@ -239,8 +239,8 @@ describe("a run within a run", () => {
     return { ran, during, lines: ran.stdout.split("\n") };
   };
 
-  test("uses the session and the owner of the one around it, and leaves them alone", async () => {
-    nested ??= ranNested();
+  test("reuses the outer run's session and owner, and does not close the session", async () => {
+    nested ??= runNested();
     const { ran, lines } = await nested;
 
     expect(ran.code).toBe(0);
@@ -249,8 +249,8 @@ describe("a run within a run", () => {
     expect(eventNames(ran).at(-1)).toBe("released");
   });
 
-  test("that wants the lock of the one around it runs under that hold, and releases nothing", async () => {
-    nested ??= ranNested();
+  test("that requests the outer run's lock is covered by that hold and releases nothing", async () => {
+    nested ??= runNested();
     const { ran, during, lines } = await nested;
 
     expect(during).toMatchObject({ state: "held" });
@@ -263,7 +263,7 @@ describe("a run within a run", () => {
     ]);
   });
 
-  test("is ended with its command when the one around it loses its lock", async () => {
+  test("is terminated with its command when the outer run loses its lock", async () => {
     const inner = commandLine([
       "run",
       name(),
@@ -280,13 +280,13 @@ describe("a run within a run", () => {
     const pids = await pidsAfter(running, "pids");
     const sessionId = /^session (\w+)$/m.exec(running.stdout())?.[1];
 
-    await ask("DELETE", `/v1/sessions/${sessionId}`);
+    await request("DELETE", `/v1/sessions/${sessionId}`);
 
     expect((await running.ended).code).toBe(90);
     expect(pids.filter(isRunning)).toEqual([]);
   });
 
-  test("keeps the lock of the one around it as long as its command has anything in the background", async () => {
+  test("keeps the outer lock held while its command has background processes", async () => {
     const lockName = name();
     const inner = commandLine(["run", name(), "-c", 'sleep 1000 & echo "pids $!"']);
     const running = run([lockName, "-c", inner]);
@@ -300,22 +300,22 @@ describe("a run within a run", () => {
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("under a session that was lost is not run, and not skipped either", async () => {
+  test("in a killed session fails instead of running or skipping the command", async () => {
     const environment = { HOLDFAST_SESSION: await tools.session(60_000), HOLDFAST_OWNER: "run-0" };
-    const { sessionRef } = (await ask("GET", `/v1/sessions/${environment.HOLDFAST_SESSION}`)).body;
-    await ask("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });
+    const { sessionRef } = (await request("GET", `/v1/sessions/${environment.HOLDFAST_SESSION}`)).body;
+    await request("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });
 
-    const ran = await runHere([name(), "--if-held", "skip", "--", "true"], { environment });
+    const ran = await runInProcess([name(), "--if-held", "skip", "--", "true"], { environment });
 
     expect(ran.code).toBe(75);
     expect(eventNames(ran)).not.toContain("started");
     expect(eventOf(ran, "failed")).toMatchObject({ code: "session-expired" });
   });
 
-  test("that has ended, leaves its environment to a daemon, whose runs have sessions of their own", async () => {
+  test("opens its own session if it inherited one from a finished run, as a daemon would", async () => {
     const sessionId = await tools.session(60_000);
-    // As a run does it at its end.
-    expect((await ask("DELETE", `/v1/sessions/${sessionId}`)).status).toBe(200);
+    // Close the session, as a run does when it finishes.
+    expect((await request("DELETE", `/v1/sessions/${sessionId}`)).status).toBe(200);
     const environment = { HOLDFAST_SESSION: sessionId, HOLDFAST_OWNER: "run-0" };
     const script = 'echo "session=$HOLDFAST_SESSION"';
 
@@ -326,7 +326,7 @@ describe("a run within a run", () => {
   });
 });
 
-test("permits with numbers: the command gets its own", async () => {
+test("a run with --slots passes its own slot numbers to the command", async () => {
   const pool = name();
   const first = run([
     pool,
@@ -349,11 +349,11 @@ test("permits with numbers: the command gets its own", async () => {
   await first.ended;
 });
 
-describe("an operator takes the lock back", () => {
-  const operator = (...words: readonly string[]) =>
-    start(["revoke", ...words, "--reason", "hotfix first", "--endpoint", cluster.urls.join(",")]).ended;
+describe("`holdfast revoke` on a run's lock", () => {
+  const revoke = (...args: readonly string[]) =>
+    start(["revoke", ...args, "--reason", "hotfix first", "--endpoint", cluster.urls.join(",")]).ended;
 
-  test("the command is told, ends in time, and the next one has the lock at once", async () => {
+  test("stops the command within the grace period, and the next waiter gets the lock immediately", async () => {
     const lockName = name();
     const running = run([
       lockName,
@@ -368,61 +368,61 @@ describe("an operator takes the lock back", () => {
     const next = run([lockName, "--", "echo", "next"]);
     await until(async () => (await lock(lockName))["queueLength"] === 1);
 
-    const revoked = await operator(lockName, "--in", "6s");
+    const revoked = await revoke(lockName, "--in", "6s");
     const [ran, after] = await Promise.all([running.ended, next.ended]);
 
     expect([revoked.code, ran.code, after.stdout]).toEqual([0, 90, "next\n"]);
     expect(revoked.stdout).toMatch(/is taken back from .* in [56](\.\d)?s\n.*told/);
     expect(ran.stdout).toBe("began\nstopped\n");
     expect(eventOf(ran, "revoked")).toMatchObject({ note: "hotfix first" });
-    // Each renewal has told it again.
+    // Reported only once, although every keepalive response repeats the revocation.
     expect(ran.stderr.match(/"revoked"/g)).toHaveLength(1);
   });
 
-  test("of several holders, one is named, and a hold that nobody has cannot be taken", async () => {
+  test("requires --claim if there are several holders, and fails if the lock is not held", async () => {
     const pool = name();
-    await ask("PUT", `/v1/semaphores/${pool}`, { capacity: 2 });
+    await request("PUT", `/v1/semaphores/${pool}`, { capacity: 2 });
     const holders = [1, 2].map(() => run([pool, "--permits", "1", "-c", `echo $HOLDFAST_CLAIM; ${forever}`]));
     const [claim = ""] = await Promise.all(
       holders.map(async (holder) => (await holder.said("stdout", /^\S+$/m)).trim()),
     );
 
-    const refused = await operator(pool);
-    const revoked = await operator(pool, "--claim", claim, "--holder-is-gone");
-    const nobody = await operator(name());
+    const rejected = await revoke(pool);
+    const revoked = await revoke(pool, "--claim", claim, "--holder-is-gone");
+    const notHeld = await revoke(name());
     const first = await holders[0]?.ended;
     holders[1]?.child.kill("SIGTERM");
     await holders[1]?.ended;
 
-    expect([refused, revoked, nobody].map(({ code }) => code)).toEqual([64, 0, 1]);
-    expect(refused.stderr).toContain(`--claim ${claim}`);
-    expect([first?.code, nobody.stderr]).toEqual([90, expect.stringContaining("nobody has")]);
+    expect([rejected, revoked, notHeld].map(({ code }) => code)).toEqual([64, 0, 1]);
+    expect(rejected.stderr).toContain(`--claim ${claim}`);
+    expect([first?.code, notHeld.stderr]).toEqual([90, expect.stringContaining("nobody has")]);
   });
 });
 
-describe("several things", () => {
-  test("are claimed together, and the command gets a sequencer for each", async () => {
+describe("a run with several resources (--also)", () => {
+  test("acquires them atomically and passes a sequencer for each to the command", async () => {
     const [one, two, pool] = [name(), name(), name()];
-    await ask("PUT", `/v1/semaphores/${pool}`, { capacity: 5 });
+    await request("PUT", `/v1/semaphores/${pool}`, { capacity: 5 });
     const more = ["--also", two, "--also-permits", `2:${pool}`];
     const script =
       'echo "$HOLDFAST_LOCK $HOLDFAST_MODE" $(echo $HOLDFAST_SEQUENCERS | wc -w); echo "$HOLDFAST_SEQUENCERS" | grep -c "^$HOLDFAST_SEQUENCER "';
 
     const running = run([one, ...more, "-c", `${script}; ${forever}`]);
     await running.said("stdout", /^1$/m);
-    const held = await Promise.all([lock(two), ask("GET", `/v1/semaphores/${pool}`)]);
-    const refused = await runHere([two, "-n", "--also-shared", one, "--", "true"]);
+    const held = await Promise.all([lock(two), request("GET", `/v1/semaphores/${pool}`)]);
+    const rejected = await runInProcess([two, "-n", "--also-shared", one, "--", "true"]);
     running.child.kill("SIGTERM");
     const ran = await running.ended;
 
     expect(ran.stdout).toBe(`${one} exclusive 3\n1\n`);
     expect(held).toMatchObject([{ state: "held" }, { body: { available: 3 } }]);
-    expect(refused.code).toBe(75);
-    expect(eventOf(refused, "failed")).toMatchObject({ blockedBy: [{ name: two }] });
+    expect(rejected.code).toBe(75);
+    expect(eventOf(rejected, "failed")).toMatchObject({ blockedBy: [{ name: two }] });
     expect(await lock(two)).toMatchObject({ state: "free" });
   });
 
-  test("keep what is free for the one that waits, and `try` says so", async () => {
+  test("reserves its free locks while it waits for the rest, and `try` reports that", async () => {
     const [one, two] = [name(), name()];
     const holder = await hold(two);
     const waiting = run([one, "--also", two, "--", "echo", "ran"]);
@@ -438,10 +438,10 @@ describe("several things", () => {
     expect((await waiting.ended).stdout).toBe("ran\n");
   });
 
-  test("of which the run around has only some are refused, and all of them are not", async () => {
+  test("is covered if the outer run holds all of them, and is rejected if it holds only some", async () => {
     const [one, two, three] = [name(), name(), name()];
-    const inner = (...words: readonly string[]): string =>
-      `${commandLine(["run", ...words, "--", "echo", "ran"])} 2>&1`;
+    const inner = (...args: readonly string[]): string =>
+      `${commandLine(["run", ...args, "--", "echo", "ran"])} 2>&1`;
 
     const ran = await run([
       one,
@@ -459,9 +459,9 @@ describe("several things", () => {
     [["--also", ""], "the name is empty"],
     [["--also-permits", "pool"], "write COUNT:NAME, as 2:pool"],
     [["--also-permits", "0:pool"], "write COUNT:NAME, as 2:pool"],
-  ])("with %j are no request", async (flags, said) => {
-    const ran = await runHere([name(), ...flags, "--", "true"]);
+  ])("rejects %j as a usage error", async (flags, message) => {
+    const ran = await runInProcess([name(), ...flags, "--", "true"]);
 
-    expect([ran.code, ran.stderr]).toEqual([64, expect.stringContaining(said)]);
+    expect([ran.code, ran.stderr]).toEqual([64, expect.stringContaining(message)]);
   });
 });

@@ -1,13 +1,13 @@
 /**
- * What the tests of `holdfast run` share: a cluster with short leases, plain HTTP beside the command line, and commands
- * whose processes are known by pid. Nothing is left running.
+ * Shared helpers for the `holdfast run` tests: a cluster with short leases, direct HTTP requests, and
+ * tracking of the commands' PIDs so that nothing is left running.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { endAll, type Ran, type Running, type RunOptions, run, start, until } from "../cli/process.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 
-/** Smallest ttl of this cluster: eight election timeouts. */
+/** The minimum TTL of this cluster: eight election timeouts. */
 export const shortTtl = "2s";
 
 export function startShortCluster(options: Pick<ClusterOptions, "isHere" | "size"> = {}): Promise<Cluster> {
@@ -25,25 +25,34 @@ export interface Answer {
   readonly body: Record<string, unknown>;
 }
 
-/** One event of `--json`. */
+/** One event printed by `run --json`. */
 export type RunEvent = Readonly<Record<string, unknown>> & { readonly event: string };
 
 export interface RunTools {
-  /** `run --json …`. Its lease is as long as a user's: on a busy machine a process may stand still for two seconds. */
-  run(words: readonly string[], options?: RunOptions): Running;
-  /** As `run`, with a short ttl: for tests that wait until the lease is over, or until a renewal hears of a loss. */
-  runShort(words: readonly string[], options?: RunOptions): Running;
-  /** As `run`, to its end, in this process: where the command neither reads nor writes, and nobody sends a signal. */
-  runHere(words: readonly string[], options?: RunOptions): Promise<Ran>;
+  /**
+   * Starts `holdfast run --json` with the default TTL, because a process may stall for two seconds on a busy
+   * machine.
+   */
+  run(args: readonly string[], options?: RunOptions): Running;
+  /**
+   * Like `run`, with a short TTL. For tests that wait for the lease to expire, or for a keepalive to report a
+   * loss.
+   */
+  runShort(args: readonly string[], options?: RunOptions): Running;
+  /**
+   * Like `run`, but runs to completion inside the test process. Only for commands that do no I/O and receive
+   * no signals.
+   */
+  runHere(args: readonly string[], options?: RunOptions): Promise<Ran>;
   ask(method: string, path: string, body?: unknown, sessionId?: string): Promise<Answer>;
   lock(name: string): Promise<Record<string, unknown>>;
-  /** Holds a lock for as long as the test lasts, or until `release`. */
+  /** Holds a lock until `release` is called or its 60-second session expires. */
   hold(name: string): Promise<{ readonly sessionId: string; release(): Promise<void> }>;
-  /** A live session that nothing renews. */
+  /** Opens a session that is never renewed. */
   session(ttlMs: number): Promise<string>;
-  /** Ends whatever the test left, by pid. */
+  /** Kills, by PID, any processes that the test left running. */
   clean(): Promise<void>;
-  /** A name that no other test uses. */
+  /** Returns a name that no other test uses. */
   name(): string;
 }
 
@@ -51,7 +60,7 @@ const strays = new Set<number>();
 let names = 0;
 
 export function createTools(cluster: () => Cluster): RunTools {
-  const ask: RunTools["ask"] = async (method, path, body, sessionId) => {
+  const request: RunTools["request"] = async (method, path, body, sessionId) => {
     const response = await fetch(`${cluster().urls[0]}${path}`, {
       method,
       headers: {
@@ -64,7 +73,7 @@ export function createTools(cluster: () => Cluster): RunTools {
   };
   const session = async (ttlMs: number) => {
     const sessionId = randomBytes(16).toString("hex");
-    const { status, body } = await ask("POST", "/v1/sessions", { sessionId, ttlMs, label: "the test" });
+    const { status, body } = await request("POST", "/v1/sessions", { sessionId, ttlMs, label: "the test" });
     if (status !== 201) throw new Error(JSON.stringify(body));
     return sessionId;
   };
@@ -72,21 +81,21 @@ export function createTools(cluster: () => Cluster): RunTools {
     ...options,
     environment: { HOLDFAST_ENDPOINTS: cluster().urls.join(","), ...environment },
   });
-  const begin = ["run", "--json"];
+  const prefix = ["run", "--json"];
   return {
-    ask,
+    ask: request,
     session,
-    run: (words, options) => start([...begin, ...words], inCluster(options)),
-    runShort: (words, options) => start([...begin, "--ttl", shortTtl, ...words], inCluster(options)),
-    runHere: (words, options) => run([...begin, ...words], { ...inCluster(options), isHere: true }),
-    lock: async (name) => (await ask("GET", `/v1/locks/${name}`)).body,
+    run: (args, options) => start([...prefix, ...args], inCluster(options)),
+    runShort: (args, options) => start([...prefix, "--ttl", shortTtl, ...args], inCluster(options)),
+    runHere: (args, options) => run([...prefix, ...args], { ...inCluster(options), isHere: true }),
+    lock: async (name) => (await request("GET", `/v1/locks/${name}`)).body,
     hold: async (name) => {
       const sessionId = await session(60_000);
-      const { status, body } = await ask("POST", `/v1/locks/${name}:acquire`, { sessionId });
+      const { status, body } = await request("POST", `/v1/locks/${name}:acquire`, { sessionId });
       if (status !== 200) throw new Error(JSON.stringify(body));
       return {
         sessionId,
-        release: async () => void (await ask("DELETE", `/v1/sessions/${sessionId}`)),
+        release: async () => void (await request("DELETE", `/v1/sessions/${sessionId}`)),
       };
     },
     clean: async () => {
@@ -100,7 +109,7 @@ export function createTools(cluster: () => Cluster): RunTools {
   };
 }
 
-/** The command may write to stderr too; what it writes is no object. */
+/** Parses the JSON events in `text`, skipping lines that the command itself wrote to stderr. */
 export function eventsOf(text: string): readonly RunEvent[] {
   return text
     .split("\n")
@@ -108,12 +117,12 @@ export function eventsOf(text: string): readonly RunEvent[] {
     .map((line) => JSON.parse(line) as RunEvent);
 }
 
-export function eventNames(ran: Ran): readonly string[] {
-  return eventsOf(ran.stderr).map(({ event }) => event);
+export function eventNames(result: Ran): readonly string[] {
+  return eventsOf(result.stderr).map(({ event }) => event);
 }
 
-export function eventOf(ran: Ran | Running, name: string): RunEvent | undefined {
-  const text = typeof ran.stderr === "string" ? ran.stderr : ran.stderr();
+export function eventOf(result: Ran | Running, name: string): RunEvent | undefined {
+  const text = typeof result.stderr === "string" ? result.stderr : result.stderr();
   return eventsOf(text.slice(0, text.lastIndexOf("\n") + 1)).find(({ event }) => event === name);
 }
 
@@ -121,7 +130,7 @@ export function happened(running: Running, event: string): Promise<string> {
   return running.said("stderr", new RegExp(`"event":"${event}".*\n`));
 }
 
-/** The words that the command printed after `word`, as numbers; they are ended with the test. */
+/** Returns the PIDs that the command printed after `word`, and registers them for cleanup. */
 export async function pidsAfter(running: Running, word: string): Promise<readonly number[]> {
   const text = await running.said("stdout", new RegExp(`^${word} .*\n`, "m"));
   const line = text.split("\n").find((one) => one.startsWith(`${word} `)) ?? "";
@@ -130,7 +139,7 @@ export async function pidsAfter(running: Running, word: string): Promise<readonl
   return pids;
 }
 
-/** A process that does something: one that ended and was not asked for is none. */
+/** Returns true if the process exists and is not a zombie. */
 export function isRunning(pid: number): boolean {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
@@ -144,7 +153,7 @@ export function gone(pid: number): Promise<void> {
   return until(() => !isRunning(pid));
 }
 
-/** `process.kill`, of a process that the test knows to run. */
+/** Sends a signal to a process that the test knows to be running. */
 export function signal(pid: number, name: NodeJS.Signals): void {
   process.kill(pid, name);
 }

@@ -1,6 +1,6 @@
 /**
- * `holdfast run` loses its lock while its cluster is stopped and killed, or while it is stopped itself. Real processes against a real node.
- * That it keeps its lock when only a leader dies: `library.test.ts`.
+ * `holdfast run` loses its lock while its cluster is paused or killed, or while it is paused itself. Runs
+ * real processes against a real node. See `library.test.ts` for keeping a lock when only the leader dies.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { until } from "../cli/process.ts";
@@ -19,7 +19,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runShort, ask, lock, name } = tools;
+const { run, runShort, ask: request, lock, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ size: 1 });
@@ -34,36 +34,36 @@ afterAll(() => cluster.destroy());
 
 const forever = "while :; do sleep 0.1; done";
 
-describe("a lock is lost (90)", () => {
-  test("when its session is killed; and --grace that is longer than the lock-delay is warned of", async () => {
+describe("`holdfast run` exits with 90", () => {
+  test("when its session is killed, and warns if --grace exceeds the lock-delay", async () => {
     const lockName = name();
     const flags = ["--grace", "10s", "--lock-delay", "1s"];
     const running = runShort([lockName, ...flags, "-c", `echo "pids $$"; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
     const [holder] = (await lock(lockName))["holders"] as readonly { readonly sessionRef: string }[];
 
-    await ask("POST", `/v1/sessions/${holder?.sessionRef}:kill`, { reason: "a test" });
+    await request("POST", `/v1/sessions/${holder?.sessionRef}:kill`, { reason: "a test" });
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(90);
+    const result = await running.ended;
+    expect(result.code).toBe(90);
     expect(isRunning(pid)).toBe(false);
-    expect(eventOf(ran, "lost")).toMatchObject({ cause: "session-ended" });
-    expect(eventOf(ran, "grace")).toMatchObject({ graceMs: 10_000, lockDelayMs: 1000 });
+    expect(eventOf(result, "lost")).toMatchObject({ cause: "session-ended" });
+    expect(eventOf(result, "grace")).toMatchObject({ graceMs: 10_000, lockDelayMs: 1000 });
   });
 
-  test("when all nodes hang for longer than the ttl", async () => {
+  test("when all nodes hang for longer than the TTL", async () => {
     const running = runShort([name(), "-c", `echo "pids $$"; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
 
     for (const node of cluster.nodes) node.signal("SIGSTOP");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(90);
+    const result = await running.ended;
+    expect(result.code).toBe(90);
     expect(isRunning(pid)).toBe(false);
-    expect(eventOf(ran, "lost")).toMatchObject({ cause: "lapsed" });
+    expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed" });
   });
 
-  test("when run itself was stopped past its deadline: the command is ended as soon as it wakes", async () => {
+  test("when it was paused past its deadline, and kills the command as soon as it resumes", async () => {
     const lockName = name();
     const running = runShort([lockName, "-c", `echo "pids $$"; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
@@ -73,13 +73,13 @@ describe("a lock is lost (90)", () => {
     expect(isRunning(pid)).toBe(true);
     signal(running.pid, "SIGCONT");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(90);
+    const result = await running.ended;
+    expect(result.code).toBe(90);
     expect(isRunning(pid)).toBe(false);
-    expect(eventOf(ran, "lost")).toMatchObject({ cause: "lapsed", killInMs: 0 });
+    expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed", killInMs: 0 });
   });
 
-  test("when the command ended while run was stopped, and the release says that it was lost before", async () => {
+  test("when the command finished while the run was paused and the lock expired meanwhile", async () => {
     const lockName = name();
     const running = runShort([lockName, "-c", 'echo "pids $$"; read line; exit 0']);
     const [pid = 0] = await pidsAfter(running, "pids");
@@ -90,12 +90,12 @@ describe("a lock is lost (90)", () => {
     await gone(pid);
     signal(running.pid, "SIGCONT");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(90);
-    expect(eventOf(ran, "failed")).toMatchObject({ code: "claim-lost", exitCode: 90 });
+    const result = await running.ended;
+    expect(result.code).toBe(90);
+    expect(eventOf(result, "failed")).toMatchObject({ code: "claim-lost", exitCode: 90 });
   });
 
-  test("and nobody else is let in before the command is gone", async () => {
+  test("and kills its command before the lock-delay lets the next holder in", async () => {
     const lockName = name();
     const running = runShort([
       lockName,
@@ -109,7 +109,7 @@ describe("a lock is lost (90)", () => {
     const [pid = 0] = await pidsAfter(running, "pids");
     const waiting = run([lockName, "-c", `kill -0 ${pid} && echo together; true`]);
     await happened(waiting, "waiting");
-    // From here on, the command must be gone within the lease and the lock-delay together.
+    // From here on, the command must exit within the lease plus the lock-delay.
     signal(running.pid, "SIGSTOP");
     await until(async () => (await lock(lockName))["state"] === "delayed");
 
@@ -119,8 +119,8 @@ describe("a lock is lost (90)", () => {
     expect(await waiting.ended).toMatchObject({ code: 0, stdout: "" });
   });
 
-  // The last one: nothing starts the nodes again.
-  test("when all nodes are killed, but not what has ended before the deadline, though nobody hears its release", async () => {
+  // Must be the last test, because the nodes are not restarted.
+  test("when all nodes are killed, unless the command finishes before the deadline", async () => {
     const running = runShort([name(), "-c", `echo "pids $$"; ${forever}`]);
     const brief = run([name(), "-c", "echo ready; read line; exit 6"]);
     const [pid = 0] = await pidsAfter(running, "pids");
@@ -129,12 +129,12 @@ describe("a lock is lost (90)", () => {
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     brief.child.stdin?.end("\n");
 
-    const [ended, ran] = await Promise.all([brief.ended, running.ended]);
+    const [ended, result] = await Promise.all([brief.ended, running.ended]);
     expect(ended.code).toBe(6);
     expect(eventNames(ended).at(-1)).toBe("unreleased");
-    expect(ran.code).toBe(90);
+    expect(result.code).toBe(90);
     expect(isRunning(pid)).toBe(false);
-    expect(eventNames(ran)).toContain("jeopardy");
-    expect(eventOf(ran, "lost")).toMatchObject({ cause: "lapsed" });
+    expect(eventNames(result)).toContain("jeopardy");
+    expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed" });
   });
 });

@@ -1,4 +1,7 @@
-/** What is done only once: `holdfast run --once`, `--newer`, and `holdfast note`. The recipes for it are in `recipes.test.ts`. */
+/**
+ * Running work only once: `holdfast run --once`, `--newer`, and `holdfast note`. The related recipes are
+ * tested in `recipes.test.ts`.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
@@ -8,7 +11,7 @@ import { createTools, eventNames, eventOf, happened, startShortCluster } from ".
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { runHere, lock, name, ask } = tools;
+const { runHere: runInProcess, lock, name, ask: request } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -17,11 +20,11 @@ afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
 
 const codesOf = (all: readonly Ran[]) => all.map(({ code }) => code);
-const isRun = (ran: Ran): boolean => eventNames(ran).includes("started");
+const wasStarted = (ran: Ran): boolean => eventNames(ran).includes("started");
 
-test("--once runs until it has succeeded for this key, and then no more", async () => {
+test("--once runs the command until it succeeds for a key, and skips it afterwards", async () => {
   const day = name();
-  const once = (key: string, command: string) => runHere([day, "--once", key, "--", command]);
+  const once = (key: string, command: string) => runInProcess([day, "--once", key, "--", command]);
   const ran = [
     await once("monday", "false"),
     await once("monday", "true"),
@@ -30,30 +33,30 @@ test("--once runs until it has succeeded for this key, and then no more", async 
   ];
 
   expect(codesOf(ran)).toEqual([1, 0, 0, 0]);
-  expect(ran.map(isRun)).toEqual([true, true, false, true]);
+  expect(ran.map(wasStarted)).toEqual([true, true, false, true]);
   expect(ran.map((each) => eventNames(each).includes("skipped"))).toEqual([false, false, true, false]);
   expect(await lock(day)).toMatchObject({ state: "free", note: "tuesday" });
 });
 
-test("--newer never goes back, and an older one can be told from a failure", async () => {
+test("--newer skips versions that are not newer, and reports an older one as superseded", async () => {
   const version = name();
   const newer = (build: number, ...more: readonly string[]) =>
-    runHere([version, "--newer", String(build), ...more, "--", "true"]);
+    runInProcess([version, "--newer", String(build), ...more, "--", "true"]);
   const ran = [await newer(9), await newer(10), await newer(9), await newer(10), await newer(2, "-E", "0")];
 
   expect(codesOf(ran)).toEqual([0, 0, 75, 0, 0]);
-  expect(ran.map(isRun)).toEqual([true, true, false, false, false]);
+  expect(ran.map(wasStarted)).toEqual([true, true, false, false, false]);
   expect(eventOf(ran[2] as Ran, "failed")).toMatchObject({ code: "superseded" });
 });
 
-test("a skipped command says why without a terminal, except for cron's usual case", async () => {
+test("a skipped run explains why even without a terminal, unless its --once key is the latest", async () => {
   const [day, build] = [name(), name()];
-  const stderrOf = async (...words: readonly string[]) =>
-    (await holdfast(["run", ...words, "--", "true"], cluster.urls)).stderr;
-  for (const key of ["monday", "tuesday"]) await runHere([day, "--once", key, "--", "true"]);
-  await runHere([build, "--newer", "1091", "--", "true"]);
+  const stderrOf = async (...args: readonly string[]) =>
+    (await holdfast(["run", ...args, "--", "true"], cluster.urls)).stderr;
+  for (const key of ["monday", "tuesday"]) await runInProcess([day, "--once", key, "--", "true"]);
+  await runInProcess([build, "--newer", "1091", "--", "true"]);
 
-  const said = await Promise.all([
+  const stderrs = await Promise.all([
     stderrOf(day, "--once", "tuesday"),
     stderrOf(day, "--once", "monday"),
     stderrOf(build, "--newer", "1091"),
@@ -61,7 +64,7 @@ test("a skipped command says why without a terminal, except for cron's usual cas
     stderrOf(name(), "--once", "$(date +%F)"),
   ]);
 
-  expect(said).toEqual([
+  expect(stderrs).toEqual([
     "",
     "holdfast: skipped: monday is done (the note is now tuesday)\n",
     "holdfast: skipped: 1091 is done\n",
@@ -74,7 +77,7 @@ test.each([
   ["--once", "v7", "v7", 0],
   ["--newer", "42", "41", 75],
 ])(
-  "parallel steps of a named holder check, run and record %s one after the other",
+  "parallel steps of a named holder check, run and record %s serially",
   async (flag, one, two, code) => {
     const [migrate, as] = [name(), name()];
     const first = tools.run([migrate, "--as", as, flag, one, "-c", "read line"]);
@@ -85,25 +88,25 @@ test.each([
     first.child.stdin?.end("\n");
 
     const ran = await second.ended;
-    expect([ran.code, isRun(ran)]).toEqual([code, false]);
+    expect([ran.code, wasStarted(ran)]).toEqual([code, false]);
     expect(await lock(migrate)).toMatchObject({ note: one });
   },
 );
 
-test("a step that loses its guard is ended, and leaves the lock with its named holder and the job to the next step", async () => {
+test("a step whose --once guard is revoked exits with 90, and the named holder's next step runs the job", async () => {
   const [migrate, as] = [name(), name()];
   const first = tools.run([migrate, "--as", as, "--once", "v7", "--lock-delay", "0s", "--", "sleep", "1000"]);
   await happened(first, "started");
   const [guard] = (await lock(`${migrate}%23once`))["holders"] as { claimId: string }[];
 
-  await ask("POST", `/v1/claims/${guard?.claimId}:revoke`, { reason: "a test" });
+  await request("POST", `/v1/claims/${guard?.claimId}:revoke`, { reason: "a test" });
 
   expect((await first.ended).code).toBe(90);
-  const next = await runHere([migrate, "--as", as, "--once", "v7", "--", "true"]);
+  const next = await runInProcess([migrate, "--as", as, "--once", "v7", "--", "true"]);
   expect(eventNames(next)).toEqual(expect.arrayContaining(["covered", "started"]));
 });
 
-test("a job inside a job of the same lock does not wait for it, and the number does not fall", async () => {
+test("a nested --newer run on the same lock does not deadlock, and the higher version is kept", async () => {
   const [version, as] = [name(), name()];
   const inner = commandLine(["run", version, "--newer", "42", "--", "true"]);
 
@@ -115,7 +118,7 @@ test("a job inside a job of the same lock does not wait for it, and the number d
 
 test("a key or note that is not valid UTF-8 is rejected", async () => {
   const ran = [
-    await runHere([name(), "--once", "caf\ufffd", "--", "true"]),
+    await runInProcess([name(), "--once", "caf\ufffd", "--", "true"]),
     await holdfast(["note", "caf\ufffd"], cluster.urls),
   ];
 
@@ -123,13 +126,13 @@ test("a key or note that is not valid UTF-8 is rejected", async () => {
     expect(one).toMatchObject({ code: 64, stderr: expect.stringContaining("not valid UTF-8") });
 });
 
-test("at a limit the command does not start, until an operator has removed notes", async () => {
+test("--once does not start the command at the claim limit, until an operator removes notes", async () => {
   const small = await startShortCluster({ isHere: true, size: 1 });
-  const cli = (...words: readonly string[]) => holdfast(words, small.urls);
-  const { runHere: runThere, ask: askThere } = createTools(() => small);
-  const send = (invoice: number) => runThere([`invoice/${invoice}`, "--once", "sent", "--", "true"]);
+  const cli = (...args: readonly string[]) => holdfast(args, small.urls);
+  const { runHere: runOnSmall, ask: requestOnSmall } = createTools(() => small);
+  const send = (invoice: number) => runOnSmall([`invoice/${invoice}`, "--once", "sent", "--", "true"]);
   try {
-    await askThere("PUT", "/v1/cluster/settings", { claims: 3, claimsPerSession: 3 });
+    await requestOnSmall("PUT", "/v1/cluster/settings", { claims: 3, claimsPerSession: 3 });
     const ran = [await send(1), await send(2), await send(3), await send(1)];
     const [status, listed, unfiltered] = await Promise.all([
       cli("cluster", "status"),
@@ -138,7 +141,7 @@ test("at a limit the command does not start, until an operator has removed notes
     ]);
     const removed = await cli("notes", "remove", "invoice/");
 
-    expect(ran.map((one) => [one.code, isRun(one)])).toEqual([
+    expect(ran.map((one) => [one.code, wasStarted(one)])).toEqual([
       [0, true],
       [0, true],
       [69, false],
@@ -147,33 +150,33 @@ test("at a limit the command does not start, until an operator has removed notes
     expect(status.stdout).toMatch(/^notes +2, \d+ of \d+ bytes$/m);
     expect(listed.stdout).toMatch(/^invoice\/1\t.*sent\ninvoice\/2\t.*sent\n$/);
     expect([unfiltered.code, removed.stdout]).toEqual([64, "removed 2 notes\n"]);
-    expect(isRun(await send(3))).toBe(true);
+    expect(wasStarted(await send(3))).toBe(true);
   } finally {
     await small.destroy();
   }
 });
 
-test("a lock whose note is no number is left alone, with the way out", async () => {
+test("--newer rejects a lock whose note is not a number, and explains how to clear it", async () => {
   const mixed = name();
-  await runHere([mixed, "--once", "2027-01-31", "--", "true"]);
-  const ran = await runHere([mixed, "--newer", "7", "--", "true"]);
+  await runInProcess([mixed, "--once", "2027-01-31", "--", "true"]);
+  const ran = await runInProcess([mixed, "--newer", "7", "--", "true"]);
 
-  expect([ran.code, isRun(ran)]).toEqual([64, false]);
+  expect([ran.code, wasStarted(ran)]).toEqual([64, false]);
   expect(eventOf(ran, "failed")?.["detail"]).toContain(`holdfast run '${mixed}' -- holdfast note ''`);
 });
 
-test("work under a lock that was lost is not done", async () => {
+test("--once does not record the key if the lock was lost", async () => {
   const lost = name();
   const running = tools.run([lost, "--once", "x", "-c", 'echo "$HOLDFAST_SESSION"; sleep 1000']);
   const session = (await running.said("stdout", /\n/)).trim();
-  const { sessionRef } = (await ask("GET", `/v1/sessions/${session}`)).body;
-  await ask("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });
+  const { sessionRef } = (await request("GET", `/v1/sessions/${session}`)).body;
+  await request("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });
 
   expect((await running.ended).code).toBe(90);
   expect(await lock(lost)).not.toHaveProperty("note");
 });
 
-test("work that a signal has ended is not done, though the command exits with 0", async () => {
+test("--once does not record the key after a signal, even if the command exits with 0", async () => {
   const stopped = name();
   const running = tools.run([
     stopped,
@@ -191,15 +194,15 @@ test("work that a signal has ended is not done, though the command exits with 0"
   expect(await lock(stopped)).not.toHaveProperty("note");
 });
 
-test("--once inside of a run of the same lock, and under a name that keeps it", async () => {
+test("--once works inside a run of the same lock, and with a named holder", async () => {
   const [outer, kept, as] = [name(), name(), name()];
   const inner = await tools.run([
     outer,
     "-c",
     ["true", "false"].map((command) => commandLine(["run", outer, "--once", "x", "--", command])).join("; "),
   ]).ended;
-  const skipped = await runHere([outer, "--as", `${as}/other`, "--once", "x", "--", "true"]);
-  const named = [1, 2].map(() => runHere([kept, "--as", as, "--once", "x", "--", "true"]));
+  const skipped = await runInProcess([outer, "--as", `${as}/other`, "--once", "x", "--", "true"]);
+  const named = [1, 2].map(() => runInProcess([kept, "--as", as, "--once", "x", "--", "true"]));
 
   expect(inner.code).toBe(0);
   expect(await lock(outer)).toMatchObject({ note: "x" });
@@ -208,21 +211,21 @@ test("--once inside of a run of the same lock, and under a name that keeps it", 
   expect(await lock(kept)).toMatchObject({ state: "held", note: "x" });
 });
 
-test("holdfast note writes for the next holder, by a claim file too, and says when the lock was lost", async () => {
-  const place = temporaryDirectory();
-  const file = join(place.path, "claim");
+test("`holdfast note` writes a note for the next holder, and exits with 90 if the lock was lost", async () => {
+  const directory = temporaryDirectory();
+  const file = join(directory.path, "claim");
   const noted = name();
-  const cli = (...words: readonly string[]) => holdfast(words, cluster.urls);
+  const cli = (...args: readonly string[]) => holdfast(args, cluster.urls);
   await cli("acquire", noted, "--claim-file", file);
   const written = await cli("note", "half\nway", "--claim-file", file);
   const shown = await cli("show", noted);
   const { sessionId } = JSON.parse(readFileSync(file, "utf8"));
-  await ask("DELETE", `/v1/sessions/${sessionId}`);
+  await request("DELETE", `/v1/sessions/${sessionId}`);
   const late = await cli("note", "late", "--claim-file", file);
   const next = await tools.run([noted, "-c", 'printf %s "$HOLDFAST_NOTE"']).ended;
-  const taken = await cli("acquire", noted, "--claim-file", join(place.path, "next"));
+  const taken = await cli("acquire", noted, "--claim-file", join(directory.path, "next"));
   const nowhere = await cli("note", "x");
-  place.remove();
+  directory.remove();
 
   expect(written).toMatchObject({ code: 0, stdout: "" });
   expect(shown.stdout).toMatch(/^note +half\\nway$[^]*wrote the note 'half\\nway'$/m);
@@ -235,11 +238,11 @@ test("holdfast note writes for the next holder, by a claim file too, and says wh
 test.each([
   ["--shared", ["--shared"]],
   ["--permits", ["--permits", "1", "--capacity", "2"]],
-])("holdfast note says why there is none to write below a run with %s", async (flag, flags) => {
-  const place = name();
-  const ran = await tools.run([place, ...flags, "-c", commandLine(["note", "x"])]).ended;
+])("`holdfast note` explains that it cannot write a note inside a run with %s", async (flag, flags) => {
+  const lockName = name();
+  const ran = await tools.run([lockName, ...flags, "-c", commandLine(["note", "x"])]).ended;
 
   expect(ran.code).toBe(64);
-  expect(ran.stderr).toContain(`${place} is not held so: leave out`);
+  expect(ran.stderr).toContain(`${lockName} is not held so: leave out`);
   expect(ran.stderr).toContain(flag);
 });

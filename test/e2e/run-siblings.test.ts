@@ -1,4 +1,4 @@
-/** Runs side by side inside one run, as under `make -j`. Only the hold of an enclosing run covers a command. */
+/** Sibling runs inside one run, as under `make -j`. Only the hold of an enclosing run covers a command. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type Running, run as runProgram } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
@@ -6,7 +6,7 @@ import { createTools, eventNames, eventOf, happened, startShortCluster } from ".
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runHere, name, ask } = tools;
+const { run, runHere: runInProcess, name, ask: request } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -14,9 +14,12 @@ beforeAll(async () => {
 afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
 
-/** Starts a run whose command prints its variables and waits for a line. Returns the environment of a run inside it. */
-async function enter(words: readonly string[], environment: Record<string, string> = {}) {
-  const running = run([...words, "-c", "env | grep ^HOLDFAST_; echo entered; read line"], { environment });
+/**
+ * Starts a run whose command prints its variables and waits for a line. Returns the environment of a run
+ * inside it.
+ */
+async function enter(args: readonly string[], environment: Record<string, string> = {}) {
+  const running = run([...args, "-c", "env | grep ^HOLDFAST_; echo entered; read line"], { environment });
   const inside = async (): Promise<{ environment: Record<string, string> }> => {
     const lines = (await running.said("stdout", /^entered$/m)).split("\n");
     return {
@@ -34,21 +37,21 @@ async function leave(running: Running): Promise<number | null> {
 describe.each([
   ["a session", () => []],
   ["a named holder", () => ["--as", name()]],
-])("inside a run of %s", (_, holder) => {
-  test("a run waits for the lock of the run beside it, and is covered by the runs around it", async () => {
+])("inside a run with %s", (_, holder) => {
+  test("a nested run waits for a sibling's lock, but is covered by the locks of enclosing runs", async () => {
     const [release, db] = [name(), name()];
     const outer = await (await enter([release, ...holder()])).inside();
     const first = await enter([db], outer.environment);
     await first.inside();
 
-    const skipped = await runHere([db, "--if-held", "skip", "--", "true"], outer);
+    const skipped = await runInProcess([db, "--if-held", "skip", "--", "true"], outer);
     const second = await enter([db], outer.environment);
     await happened(second.running, "waiting");
     expect(await leave(first.running)).toBe(0);
     const inSecond = await second.inside();
     const inner = [
-      await runHere([release, "-n", "--", "true"], inSecond),
-      await runHere([db, "-n", "--", "true"], inSecond),
+      await runInProcess([release, "-n", "--", "true"], inSecond),
+      await runInProcess([db, "-n", "--", "true"], inSecond),
     ];
 
     expect([skipped.code, eventNames(skipped).at(-1)]).toEqual([0, "skipped"]);
@@ -67,12 +70,12 @@ test("another step of a named holder is not covered by a lock that a nested run 
   const outer = await (await enter([name(), "--as", as])).inside();
   await (await enter([db], outer.environment)).inside();
 
-  const step = await runHere([db, "--as", as, "-n", "--", "true"]);
+  const step = await runInProcess([db, "--as", as, "-n", "--", "true"]);
 
   expect([step.code, eventNames(step).includes("started")]).toEqual([75, false]);
 });
 
-test("the lock of a killed nested run is named to the steps that wait for it, and they can free it", async () => {
+test("a waiting step is shown the claim of a killed nested run, and can release it", async () => {
   const [as, db] = [name(), name()];
   const outer = await (await enter([name(), "--as", as])).inside();
   const killed = await enter([db], outer.environment);
@@ -88,13 +91,13 @@ test("the lock of a killed nested run is named to the steps that wait for it, an
   expect([released.code, (await step.ended).code]).toEqual([0, 0]);
 });
 
-test("readers side by side have holds of their own, and a writer queues behind them", async () => {
+test("sibling runs with --shared get separate holds, and an exclusive sibling queues behind them", async () => {
   const db = name();
   const outer = await (await enter([name()])).inside();
   const reader = await enter([db, "--shared"], outer.environment);
   await reader.inside();
 
-  const other = await runHere([db, "--shared", "-n", "--", "true"], outer);
+  const other = await runInProcess([db, "--shared", "-n", "--", "true"], outer);
   const writer = await enter([db], outer.environment);
   await happened(writer.running, "waiting");
   await leave(reader.running);
@@ -103,11 +106,11 @@ test("readers side by side have holds of their own, and a writer queues behind t
   await happened(writer.running, "acquired");
 });
 
-test("a shared hold of an enclosing run covers no exclusive request, alone or with another lock", async () => {
+test("an enclosing run's shared hold does not cover an exclusive request, alone or with --also", async () => {
   const [a, b] = [name(), name()];
   const outer = await (await enter([a, "--also-shared", b])).inside();
 
-  const ran = [await runHere([b, "--", "true"], outer), await runHere([a, "--also", b, "--", "true"], outer)];
+  const ran = [await runInProcess([b, "--", "true"], outer), await runInProcess([a, "--also", b, "--", "true"], outer)];
 
   expect(ran.map((one) => [one.code, eventOf(one, "failed")?.["code"]])).toEqual([
     [75, "deadlock"],
@@ -115,13 +118,13 @@ test("a shared hold of an enclosing run covers no exclusive request, alone or wi
   ]);
 });
 
-test("a covered command is ended when its hold is released", async () => {
+test("a covered command is terminated when the covering hold is released", async () => {
   const db = name();
   const outer = await (await enter([db])).inside();
   const covered = await enter([db], outer.environment);
   await covered.inside();
 
-  await ask(
+  await request(
     "DELETE",
     `/v1/claims/${outer.environment["HOLDFAST_CLAIM"]}`,
     undefined,
@@ -132,7 +135,7 @@ test("a covered command is ended when its hold is released", async () => {
   expect(eventOf(covered.running, "lost")).toMatchObject({ reason: "released" });
 });
 
-test("holdfast note writes the note of a lock that is held further out", async () => {
+test("`holdfast note --lock` writes the note of a lock held by an outer run", async () => {
   const [outer, inner] = [name(), name()];
 
   const ran = await run([

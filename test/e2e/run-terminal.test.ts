@@ -1,6 +1,6 @@
 /**
- * `holdfast run` on a terminal, a real one of `script`: the command stays in the foreground group, and all that it starts
- * is reached all the same.
+ * `holdfast run` on a pseudo-terminal provided by `script`. The command stays in the foreground process
+ * group, and signals still reach all its descendants.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -11,9 +11,9 @@ import { createTools, gone, isRunning, pidsAfter, startShortCluster } from "./ru
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { ask, lock, name } = tools;
+const { ask: request, lock, name } = tools;
 
-// util-linux's; that of the BSDs has other flags.
+// Requires util-linux's `script`; the BSD version has different flags.
 const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
@@ -25,15 +25,15 @@ afterEach(() => tools.clean());
 
 afterAll(() => cluster.destroy());
 
-/** stdin of `script` is what is typed; its stdout what the terminal shows. */
-function onTerminal(...words: readonly string[]): Running {
-  // A third of it passes until a loss is told.
+/** Runs under `script`, whose stdin is the keyboard and whose stdout is the screen. */
+function onTerminal(...args: readonly string[]): Running {
+  // A loss is detected after at most a third of the TTL.
   const flags = ["-v", "--ttl", "9s", "--endpoint", cluster.urls.join(",")];
-  const line = `exec ${commandLine(["run", ...flags, ...words])}`;
+  const line = `exec ${commandLine(["run", ...flags, ...args])}`;
   return startFile("script", ["-qefc", line, "/dev/null"]);
 }
 
-/** What a terminal shows ends its lines with CR LF. */
+/** Like `pidsAfter`, for terminal output, whose lines end with CRLF. */
 async function numbersAfter(running: Running, word: string): Promise<readonly number[]> {
   const text = await running.said("stdout", new RegExp(`^${word} .*\r\n`, "m"));
   return (new RegExp(`^${word} (.*)\r$`, "m").exec(text)?.[1] ?? "").split(" ").map(Number);
@@ -46,8 +46,8 @@ function groupOf(pid: number): number {
 
 const forever = "while :; do sleep 0.05; done";
 
-describe.skipIf(!hasScript)("on a terminal", () => {
-  test("the command has it, and stays in the foreground group", async () => {
+describe.skipIf(!hasScript)("`holdfast run` on a terminal", () => {
+  test("gives the command the terminal and keeps it in the foreground process group", async () => {
     const running = onTerminal(
       name(),
       "-c",
@@ -62,7 +62,7 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     expect((await running.ended).code).toBe(0);
   });
 
-  test("ctrl-C reaches the command, once", async () => {
+  test("delivers Ctrl-C to the command exactly once", async () => {
     const lockName = name();
     const script = `n=0; trap 'n=$((n+1)); echo "interrupted $n"' INT; trap 'echo "ended after $n"; exit 7' TERM; echo "pids $PPID"; ${forever}`;
     const running = onTerminal(lockName, "-c", script);
@@ -72,33 +72,33 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     await running.said("stdout", /interrupted 1/);
     process.kill(parent, "SIGTERM");
 
-    const ran = await running.ended;
-    expect(ran.code).toBe(7);
-    expect(ran.stdout).toContain("ended after 1");
+    const result = await running.ended;
+    expect(result.code).toBe(7);
+    expect(result.stdout).toContain("ended after 1");
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("loss reaches what the command started, also what it has left behind", async () => {
+  test("terminates the command's descendants, including orphans, when the lock is lost", async () => {
     const script = `echo "session $HOLDFAST_SESSION"; (sleep 1000 & echo "orphan $!"); sleep 1000 & echo "pids $$ $!"; wait`;
     const running = onTerminal(name(), "-c", script);
     const pids = [...(await numbersAfter(running, "pids")), ...(await numbersAfter(running, "orphan"))];
     const sessionId = /^session (\w+)/m.exec(running.stdout())?.[1];
     expect(pids.map(isRunning)).toEqual([true, true, true]);
 
-    await ask("DELETE", `/v1/sessions/${sessionId}`);
+    await request("DELETE", `/v1/sessions/${sessionId}`);
 
     expect((await running.ended).code).toBe(90);
     await Promise.all(pids.map(gone));
   });
 
-  test("a background process keeps the lock", async () => {
+  test("keeps the lock while a background process is running", async () => {
     const lockName = name();
     const running = onTerminal(lockName, "-c", 'sleep 1000 & echo "pids $!"; exit 3');
     const [background = 0] = await numbersAfter(running, "pids");
     await running.said("stdout", /one process of its group still runs/);
     expect(await lock(lockName)).toMatchObject({ state: "held" });
 
-    // The shell has made it deaf to ctrl-C.
+    // The shell starts background processes with SIGINT ignored, so Ctrl-C has no effect.
     running.child.stdin?.write("\x03");
     await running.said("stdout", new RegExp(`To end it: kill ${background}\\b`));
     process.kill(background, "SIGKILL");
@@ -108,7 +108,7 @@ describe.skipIf(!hasScript)("on a terminal", () => {
   });
 });
 
-test("without a terminal the command has a group of its own", async () => {
+test("without a terminal, `holdfast run` puts the command in its own process group", async () => {
   const running = tools.run([name(), "-c", 'echo "pids $$ $PPID"; read line']);
   const [pid = 0] = await pidsAfter(running, "pids");
 

@@ -1,4 +1,7 @@
-/** docs/SECURITY.md, run as it stands: a closed cluster, and a lock in it from everywhere. */
+/**
+ * Runs the commands in docs/SECURITY.md verbatim: they secure a cluster and acquire a lock from each kind of
+ * client.
+ */
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +11,7 @@ import { expect, it } from "vitest";
 import { freePorts } from "../support/ports.ts";
 import { program, root } from "../support/root.ts";
 
-/** A holder, and a resource that has nothing of the cluster but its public keys. */
+/** A lock holder, and a protected resource that knows only the cluster's public keys. */
 const guarded = `
   import { readFileSync } from "node:fs";
   import { createHoldfast } from "holdfast";
@@ -22,36 +25,36 @@ const guarded = `
   });
   await holdfast.close();`;
 
-it("the commands of the first minutes make a closed cluster, and take a lock in it in four ways", async () => {
-  const place = mkdtempSync(join(tmpdir(), "holdfast-secure-"));
+it("the commands in docs/SECURITY.md create a secured cluster and acquire a lock in four ways", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-secure-"));
   const [http = 0, ...others] = await freePorts(6);
   const all = [http, ...others];
   const members = ["n1", "n2", "n3"].map(
     (id, i) => `  - { id: ${id}, http: 127.0.0.1:${all[i]}, peer: 127.0.0.1:${all[i + 3]} }`,
   );
-  writeFileSync(join(place, "cluster.yaml"), ["clusterName: closed", "members:", ...members, ""].join("\n"));
-  // As after `npm install`.
-  mkdirSync(join(place, "node_modules"));
-  symlinkSync(root, join(place, "node_modules/holdfast"));
-  mkdirSync(join(place, "bin"));
+  writeFileSync(join(directory, "cluster.yaml"), ["clusterName: closed", "members:", ...members, ""].join("\n"));
+  // Simulate `npm install`.
+  mkdirSync(join(directory, "node_modules"));
+  symlinkSync(root, join(directory, "node_modules/holdfast"));
+  mkdirSync(join(directory, "bin"));
   const command = `#!/bin/sh\nexec "${process.execPath}" "${program}" "$@"\n`;
-  writeFileSync(join(place, "bin/holdfast"), command, { mode: 0o755 });
+  writeFileSync(join(directory, "bin/holdfast"), command, { mode: 0o755 });
   const page = readFileSync(join(root, "docs/SECURITY.md"), "utf8");
-  const [made = "", used = ""] = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block]) => block);
+  const [setup = "", usage = ""] = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block]) => block);
   const script = [
     'PATH="$PWD/bin:$PATH"',
     "umask 022",
     "trap 'kill $(jobs -p); wait' EXIT",
-    made,
-    // Pasted twice.
-    ...[used, used].map((lines) => lines.replaceAll("https://127.0.0.1:7400", `https://127.0.0.1:${http}`)),
+    setup,
+    // Run the usage commands twice, as if pasted twice.
+    ...[usage, usage].map((lines) => lines.replaceAll("https://127.0.0.1:7400", `https://127.0.0.1:${http}`)),
     `node --input-type=module -e '${guarded}'`,
-    // The tests' own folder is private, so only modes tell who could read a token elsewhere.
+    // The test directory is private, so only the file modes show who could read a token elsewhere.
     "echo files with tokens: $(grep -rlI hft_ --exclude-dir=node_modules . | xargs stat -c %a:%n | sort)",
   ].join("\n");
 
   try {
-    const { stdout } = await promisify(execFile)("bash", ["-ec", script], { cwd: place });
+    const { stdout } = await promisify(execFile)("bash", ["-ec", script], { cwd: directory });
 
     const held = stdout.match(
       /"lock":"app\/curl"|held by (a command|a program, fence \d+|Python, fence \d+)$/gm,
@@ -61,8 +64,8 @@ it("the commands of the first minutes make a closed cluster, and take a lock in 
     expect(stdout).toContain(`files with tokens: ${withTokens}\n`);
     expect(stdout).toMatch(/signed: in, unsigned: malformed/);
     for (const id of ["n1", "n2", "n3"])
-      expect(readFileSync(join(place, `${id}.log`), "utf8")).toMatch(/listening/);
+      expect(readFileSync(join(directory, `${id}.log`), "utf8")).toMatch(/listening/);
   } finally {
-    rmSync(place, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -1,4 +1,7 @@
-/** The process that makes a snapshot, of the built program: how it ends, and that the node outlives it, and never the other way round. */
+/**
+ * The built snapshot child process: how it exits, that its node survives it, and that it never survives its
+ * node.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,92 +9,95 @@ import { afterAll, afterEach, beforeEach, expect, it } from "vitest";
 import { readProcesses } from "../../src/cli/run/processes.ts";
 import { isAlive, temporaryDirectory, until } from "../cli/process.ts";
 
-/** Orders a snapshot of five entries, and never brings one. Says what it is asked for, and how it ended. */
+/**
+ * A fake node that requests a snapshot at index 5 but never supplies any entries. Prints each request for
+ * entries, and the outcome.
+ */
 const node = `
   const { createProcessMaker } = await import(process.argv[2]);
   const last = { index: 5, term: 1, time: 0, chain: 0 };
   const configuration = { index: 0, configuration: { voters: ["n1"], outgoing: [], wished: [] } };
   const maker = createProcessMaker(process.argv[3]);
-  const say = (what) => process.stdout.write(JSON.stringify(what) + "\\n");
-  maker.make({ base: 0, header: { clusterId: "c", last, configuration } }, (from) => say({ from }), say);
-  process.once("SIGUSR2", () => maker.close().then(() => say("closed")));
+  const print = (value) => process.stdout.write(JSON.stringify(value) + "\\n");
+  maker.make({ base: 0, header: { clusterId: "c", last, configuration } }, (from) => print({ from }), print);
+  process.once("SIGUSR2", () => maker.close().then(() => print("closed")));
 `;
 const built = new URL("../../dist/server/snapshots/snapshot-process.js", import.meta.url).href;
 
-const place = temporaryDirectory();
+const directory = temporaryDirectory();
 let host: ChildProcess;
-let said: string;
+let output: string;
 
 beforeEach(() => {
-  said = "";
-  const script = join(place.path, "node.mjs");
+  output = "";
+  const script = join(directory.path, "node.mjs");
   writeFileSync(script, node);
-  host = spawn(process.execPath, [script, built, place.path], {
+  host = spawn(process.execPath, [script, built, directory.path], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   host.stdout?.setEncoding("utf8").on("data", (text: string) => {
-    said += text;
+    output += text;
   });
 });
 afterEach(() => {
   host.kill("SIGKILL");
 });
-afterAll(() => place.remove());
+afterAll(() => directory.remove());
 
-/** Of the process that makes a snapshot for this one: a shell stands between them. */
-function makerOf(node: number | undefined): number | undefined {
+/** Returns the PID of the node's snapshot process, which is started through an intermediate shell. */
+function snapshotPidOf(node: number | undefined): number | undefined {
   const all = readProcesses() ?? [];
   const shell = all.find(({ ppid }) => ppid === node);
   return all.find(({ ppid }) => ppid === shell?.pid)?.pid;
 }
 
-/** Once it is at work. */
-async function maker(): Promise<number> {
-  await until(() => said.includes('{"from":1}'));
-  const pid = makerOf(host.pid);
-  if (pid === undefined) throw new Error("there is no such process");
+/** Waits until the snapshot process has requested entries, and returns its PID. */
+async function waitForSnapshotPid(): Promise<number> {
+  await until(() => output.includes('{"from":1}'));
+  const pid = snapshotPidOf(host.pid);
+  if (pid === undefined) throw new Error("the snapshot process was not found");
   return pid;
 }
 
-it("ends with its node, when that is killed and can end nothing itself", async () => {
-  const pid = await maker();
+it("the snapshot process exits when its node is killed with SIGKILL", async () => {
+  const pid = await waitForSnapshotPid();
   host.kill("SIGKILL");
 
   await until(() => !isAlive(pid));
 });
 
-it("does nothing for a node that was killed while it began, not even to a folder that is gone", async () => {
-  const gone = join(place.path, "gone");
+it("the snapshot process does not create its directory if its node is killed during startup", async () => {
+  const missing = join(directory.path, "gone");
   host.kill("SIGKILL");
-  const script = join(place.path, "node.mjs");
+  const script = join(directory.path, "node.mjs");
   for (let delayMs = 0; delayMs < 400; delayMs += 40) {
-    const one = spawn(process.execPath, [script, built, gone], { stdio: ["ignore", "ignore", "inherit"] });
+    const one = spawn(process.execPath, [script, built, missing], { stdio: ["ignore", "ignore", "inherit"] });
     let child: number | undefined;
     await until(() => {
-      child = makerOf(one.pid);
+      child = snapshotPidOf(one.pid);
       return child !== undefined;
     });
     await new Promise((resolve) => setTimeout(resolve, delayMs));
     one.kill("SIGKILL");
     await until(() => !isAlive(child as number));
-    expect(existsSync(gone), `killed after ${delayMs} ms`).toBe(false);
+    expect(existsSync(missing), `killed after ${delayMs} ms`).toBe(false);
   }
 });
 
-it("that is killed is a snapshot less, and the node is told", async () => {
-  process.kill(await maker(), "SIGKILL");
+it("killing the snapshot process reports an interrupted snapshot to the node", async () => {
+  process.kill(await waitForSnapshotPid(), "SIGKILL");
 
-  await until(() => said.includes('{"kind":"interrupted","why":"its process ended early (SIGKILL)"}'));
+  await until(() => output.includes('{"kind":"interrupted","why":"its process ended early (SIGKILL)"}'));
 });
 
-it("outlives the signals that a terminal sends to everybody, and ends when the node says so", async () => {
-  const pid = await maker();
+it("the snapshot process ignores SIGINT and SIGTERM, and exits when the node closes it", async () => {
+  const pid = await waitForSnapshotPid();
   process.kill(pid, "SIGINT");
   process.kill(pid, "SIGTERM");
   host.kill("SIGUSR2");
 
-  await until(() => said.includes('"closed"'));
-  // A process that ends closes its files first, and is gone a moment later.
+  await until(() => output.includes('"closed"'));
+  // An exiting process closes its files first and disappears a moment later.
   await until(() => readProcesses()?.find((one) => one.pid === pid)?.isZombie ?? true);
-  expect(said).not.toContain("interrupted");
+  expect(output).not.toContain("interrupted");
 });

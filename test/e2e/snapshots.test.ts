@@ -1,6 +1,6 @@
 /**
- * Snapshots of real nodes on real disks: the log of a node that works stays short, a member that was away comes back
- * through another one's state, and what a failing disk does to the files is found at the next start.
+ * Snapshots with real nodes and disks: the log of a busy node stays short, a member that was down catches up
+ * from another member's snapshot, and damaged snapshot files are detected at the next start.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,15 +19,15 @@ afterAll(async () => {
 
 const session = "snapshot-session-1";
 
-/** All three run, and show the same. */
-async function whole(): Promise<ClusterNode> {
+/** Waits until all three nodes are running and at the same revision, and returns the leader. */
+async function readyLeader(): Promise<ClusterNode> {
   for (const node of cluster.nodes) if (!node.isRunning) node.start();
   for (const node of cluster.nodes) await cluster.ready(node);
-  await level();
+  await untilCaughtUp();
   return cluster.leader();
 }
 
-function asked(node: ClusterNode, path: string, body: object): Promise<Response> {
+function send(node: ClusterNode, path: string, body: object): Promise<Response> {
   return fetch(node.url + path, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -36,17 +36,17 @@ function asked(node: ClusterNode, path: string, body: object): Promise<Response>
 }
 
 async function post(node: ClusterNode, path: string, body: object): Promise<number> {
-  const response = await asked(node, path, body);
+  const response = await send(node, path, body);
   await response.arrayBuffer();
   return response.status;
 }
 
-async function answer(node: ClusterNode, path: string, body: object): Promise<Record<string, unknown>> {
-  return (await (await asked(node, path, body)).json()) as Record<string, unknown>;
+async function postForJson(node: ClusterNode, path: string, body: object): Promise<Record<string, unknown>> {
+  return (await (await send(node, path, body)).json()) as Record<string, unknown>;
 }
 
-/** Locks `name-0` and so on, all held to the end. */
-async function take({
+/** Acquires the locks `name-0`, `name-1` and so on, and never releases them. */
+async function acquireMany({
   leader,
   name,
   count,
@@ -61,7 +61,7 @@ async function take({
       const lock = `${name}-${from + i}`;
       return { op: "acquire", sessionId: session, claimId: lock, lock };
     });
-    const results = (await answer(leader, "/v1/batch", { operations }))["results"] as readonly Result[];
+    const results = (await postForJson(leader, "/v1/batch", { operations }))["results"] as readonly Result[];
     expect(new Set(results.map(({ status }) => status))).toEqual(new Set([200]));
   }
 }
@@ -74,7 +74,7 @@ function filesOf(node: ClusterNode): readonly string[] {
   return readdirSync(join(node.dataPath, "snapshots")).filter((name) => name.endsWith(".snap"));
 }
 
-/** Turns one bit in the middle. */
+/** Flips one bit in the middle of a snapshot file. */
 function damage(node: ClusterNode, name: string): void {
   const path = join(node.dataPath, "snapshots", name);
   const bytes = readFileSync(path);
@@ -86,84 +86,87 @@ async function revisionOf(node: ClusterNode): Promise<unknown> {
   return (await bodyOf(`${node.url}/v1/cluster`))?.["revision"];
 }
 
-/** All members that run show the same entry. */
-async function level(): Promise<void> {
-  const look = async (): Promise<boolean> => {
+/** Waits until all running members report the same revision. */
+async function untilCaughtUp(): Promise<void> {
+  const check = async (): Promise<boolean> => {
     const revisions = await Promise.all(cluster.nodes.filter(({ isRunning }) => isRunning).map(revisionOf));
     return revisions[0] !== undefined && new Set(revisions).size === 1;
   };
-  await eventually(look, () => "the members do not come to the same entry");
+  await eventually(check, () => "the members have not reached the same revision");
 }
 
-/** Up to there its log is given up. */
+/** Returns the index up to which the node has compacted its log. */
 function boundaryOf(node: ClusterNode): number {
-  const told = node.stderr.match(/compact boundary=\d+/g)?.at(-1) ?? "=0";
-  return Number(told.slice(told.indexOf("=") + 1));
+  const logged = node.stderr.match(/compact boundary=\d+/g)?.at(-1) ?? "=0";
+  return Number(logged.slice(logged.indexOf("=") + 1));
 }
 
-/** Twice, with something in between: the log is kept back to the snapshot before the newest. */
+/** Takes two snapshots with writes in between, because the log is retained back to the second-newest one. */
 async function snapshotTwice(node: ClusterNode, leader: ClusterNode, name: string): Promise<void> {
   for (const part of ["a", "b"]) {
-    await take({ leader, name: `${name}-${part}`, count: 5 });
-    await level();
+    await acquireMany({ leader, name: `${name}-${part}`, count: 5 });
+    await untilCaughtUp();
     expect(await post(node, "/v1/cluster:snapshot", {})).toBe(200);
   }
 }
 
-/** Whoever leads says so: on a busy machine leadership may move on at any time, and the answer is to try again. */
+/**
+ * Asserts that the locks are held. Retries across nodes, because leadership may change at any time on a busy
+ * machine.
+ */
 async function expectHeld(names: readonly string[]): Promise<void> {
   for (const name of names) {
     const wanted = { lock: name, state: "held", holders: [{ claimId: name }] };
-    expect(await answered(`/v1/locks/${name}`)).toMatchObject(wanted);
+    expect(await getFromAnyNode(`/v1/locks/${name}`)).toMatchObject(wanted);
   }
 }
 
-async function answered(path: string): Promise<unknown> {
+async function getFromAnyNode(path: string): Promise<unknown> {
   const { nodes } = cluster;
-  let asked = 0;
-  const look = async (): Promise<unknown> => {
-    const node = nodes[asked++ % nodes.length] as ClusterNode;
+  let attempts = 0;
+  const check = async (): Promise<unknown> => {
+    const node = nodes[attempts++ % nodes.length] as ClusterNode;
     const response = await fetch(`${node.url}${path}`).catch(() => undefined);
     return response === undefined || response.status === 503 ? undefined : await response.json();
   };
-  return eventually(look, () => "nobody answers");
+  return eventually(check, () => "no node responds");
 }
 
-it("a member that was away gets the state of another one, and serves it after a change of leader", async () => {
+it("a lagging member catches up from a snapshot and serves that state after a leader change", async () => {
   const { nodes } = cluster;
-  const leader = await whole();
-  const away = nodes.find((node) => node !== leader) as ClusterNode;
-  await take({ leader, name: "before", count: 100 });
+  const leader = await readyLeader();
+  const lagging = nodes.find((node) => node !== leader) as ClusterNode;
+  await acquireMany({ leader, name: "before", count: 100 });
   const before = Number(await revisionOf(leader));
-  await away.kill();
-  await take({ leader, name: "while", count: 300 });
-  for (const node of nodes) if (node !== away) await snapshotTwice(node, leader, `of-${node.id}`);
+  await lagging.kill();
+  await acquireMany({ leader, name: "while", count: 300 });
+  for (const node of nodes) if (node !== lagging) await snapshotTwice(node, leader, `of-${node.id}`);
   await eventually(
     async () => boundaryOf(leader) > before,
-    () => "the log is not given up",
+    () => "the leader has not compacted its log",
   );
   expect(filesOf(leader).length).toBeLessThanOrEqual(3);
 
   const newest = Number(await revisionOf(leader));
-  away.start();
-  await cluster.ready(away);
-  expect(Number(await revisionOf(away))).toBeGreaterThanOrEqual(newest);
-  await level();
+  lagging.start();
+  await cluster.ready(lagging);
+  expect(Number(await revisionOf(lagging))).toBeGreaterThanOrEqual(newest);
+  await untilCaughtUp();
 
-  expect(away.stderr).toMatch(/ fetch-done .*\n[^]* install /);
-  // Nobody else can lead without it now.
-  const third = nodes.find((node) => node !== leader && node !== away) as ClusterNode;
+  expect(lagging.stderr).toMatch(/ fetch-done .*\n[^]* install /);
+  // From here on, no leader can be elected without the member that caught up.
+  const third = nodes.find((node) => node !== leader && node !== lagging) as ClusterNode;
   await third.kill();
   await leader.stop();
   third.start();
   await expectHeld(["before-7", "while-0", "while-299"]);
 });
 
-it("a damaged snapshot is passed over for the one before, and named; without any the node refuses to start", async () => {
+it("a node falls back from a damaged snapshot to the previous one, and fails to start if all are damaged", async () => {
   const { nodes } = cluster;
-  const leader = await whole();
+  const leader = await readyLeader();
   const victim = nodes.find((node) => node !== leader) as ClusterNode;
-  await take({ leader, name: "lock", count: 100 });
+  await acquireMany({ leader, name: "lock", count: 100 });
   await snapshotTwice(victim, leader, "more");
   await victim.stop();
   const newest = byIndex(filesOf(victim)).at(-1);
@@ -171,7 +174,7 @@ it("a damaged snapshot is passed over for the one before, and named; without any
 
   victim.start();
   await cluster.ready(victim);
-  await level();
+  await untilCaughtUp();
   expect(victim.stderr).toContain(`the snapshot at ${Number.parseInt(newest as string, 10)} is of no use`);
 
   await victim.stop();

@@ -1,4 +1,4 @@
-/** Who follows the changes of locks sees each once and in order, whatever happens to the nodes. */
+/** A watcher sees every lock change exactly once and in order, whatever happens to the nodes. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { createHoldfast, type Holdfast } from "../../src/index.ts";
 import { endAll, type Running, start } from "../cli/process.ts";
@@ -19,8 +19,8 @@ afterAll(async () => {
   await cluster.destroy();
 });
 
-function watch(endpoints: readonly string[], ...words: readonly string[]): Running {
-  return start(["watch", ...words], { environment: { HOLDFAST_ENDPOINTS: endpoints.join() } });
+function watch(endpoints: readonly string[], ...args: readonly string[]): Running {
+  return start(["watch", ...args], { environment: { HOLDFAST_ENDPOINTS: endpoints.join() } });
 }
 
 const summary = (line: string): string => {
@@ -34,65 +34,65 @@ const linesOf = (running: Running): readonly string[] =>
 const revisionNow = async ({ url }: ClusterNode): Promise<number> =>
   Number((await bodyOf(`${url}/v1/changes`))?.["revision"]);
 
-/** Holds some locks one after the other, and says what watchers should see. */
-async function work(name: string, count: number): Promise<readonly string[]> {
+/** Acquires and releases `count` locks in turn, and returns the changes that watchers should see. */
+async function lockInTurn(name: string, count: number): Promise<readonly string[]> {
   const names = Array.from({ length: count }, (_, i) => `${name}/${i}`);
   for (const lock of names) await client.withLock(lock, () => undefined);
   return names.flatMap((lock) => [`${lock} held`, `${lock} released`]);
 }
 
-describe("changes", () => {
-  it("come once and in order while one leader after the other is killed", async () => {
+describe("watched lock changes", () => {
+  it("arrive exactly once and in order while successive leaders are killed", async () => {
     const since = await revisionNow(await cluster.leader());
     const command = watch(cluster.urls, "killed/", "-o", "ndjson", "--since", String(since));
-    const told: string[] = [];
+    const received: string[] = [];
     const stop = new AbortController();
     const reading = (async () => {
       for await (const change of client.changes("killed/", { since, signal: stop.signal }))
-        told.push(summary(JSON.stringify(change)));
+        received.push(summary(JSON.stringify(change)));
     })();
-    const expected = [...(await work("killed/0", 3))];
+    const expected = [...(await lockInTurn("killed/0", 3))];
     for (let round = 1; round <= 3; round++) {
       const leader = await cluster.leader();
       await leader.kill();
-      expected.push(...(await work(`killed/${round}`, 3)));
+      expected.push(...(await lockInTurn(`killed/${round}`, 3)));
       leader.start();
       await cluster.ready(leader);
     }
     const isComplete = async (): Promise<boolean> =>
-      linesOf(command).length >= expected.length && told.length >= expected.length;
-    await eventually(isComplete, () => `told: ${told.join()}\n${command.stdout()}${command.stderr()}`);
+      linesOf(command).length >= expected.length && received.length >= expected.length;
+    await eventually(isComplete, () => `received: ${received.join()}\n${command.stdout()}${command.stderr()}`);
     stop.abort();
     await reading;
     command.child.kill("SIGINT");
 
     expect((await command.ended).code).toBe(130);
     expect(linesOf(command)).toEqual(expected);
-    expect(told).toEqual(expected);
+    expect(received).toEqual(expected);
   });
 
-  it("come from the others when a node was given a snapshot in their place", async () => {
+  it("are fetched from other nodes if one node skipped them by installing a snapshot", async () => {
     const leader = await cluster.leader();
-    const away = cluster.nodes.find((node) => node !== leader) as ClusterNode;
+    const lagging = cluster.nodes.find((node) => node !== leader) as ClusterNode;
     const since = await revisionNow(leader);
-    await away.stop();
-    const expected = [...(await work("away/0", 3))];
-    // The log is kept back to the snapshot before the newest.
+    await lagging.stop();
+    const expected = [...(await lockInTurn("away/0", 3))];
+    // The log is retained back to the second-newest snapshot.
     for (const part of [1, 2, 3]) {
       for (const { url, isRunning } of cluster.nodes)
         if (isRunning) await fetch(`${url}/v1/cluster:snapshot`, { method: "POST" });
-      expected.push(...(await work(`away/${part}`, 2)));
+      expected.push(...(await lockInTurn(`away/${part}`, 2)));
     }
-    away.start();
-    await cluster.ready(away);
-    expected.push(...(await work("away/last", 1)));
+    lagging.start();
+    await cluster.ready(lagging);
+    expected.push(...(await lockInTurn("away/last", 1)));
 
     const path = `/v1/changes?prefix=away/&since=${since}`;
     await eventually(
-      async () => (await bodyOf(away.url + path))?.["forgotten"],
-      () => `${away.id} got no snapshot\n${away.stderr}`,
+      async () => (await bodyOf(lagging.url + path))?.["forgotten"],
+      () => `${lagging.id} did not receive a snapshot\n${lagging.stderr}`,
     );
-    const order = [away.url, ...cluster.urls.filter((url) => url !== away.url)];
+    const order = [lagging.url, ...cluster.urls.filter((url) => url !== lagging.url)];
     const command = watch(order, "away/", "-o", "ndjson", "--since", String(since));
     await eventually(
       async () => linesOf(command).length >= expected.length,
@@ -101,20 +101,20 @@ describe("changes", () => {
 
     expect(linesOf(command)).toEqual(expected);
     expect(command.stderr()).toBe("");
-    const alone = watch([away.url], "away/", "--since", "0");
+    const alone = watch([lagging.url], "away/", "--since", "0");
     expect(await alone.said("stderr", /missing/)).toContain("no node remembers them");
   });
 });
 
 describe("holdfast watch", () => {
-  it("says who waits, who holds and why it ended, and stops when nobody reads it", async () => {
+  it("prints waits, grants and releases, and exits when its output is closed", async () => {
     const since = await revisionNow(await cluster.leader());
     const first = await client.lock("text/a");
     const second = holdfast(["run", "text/a", "--label", "bob", "--", "true"], cluster.urls);
     await eventually(
       async () =>
         ((await bodyOf(`${(await cluster.leader()).url}/v1/locks/text/a`))?.["queueLength"] as number) > 0,
-      () => "nobody waits",
+      () => "there is no waiter",
     );
     await first.release();
     await second;
@@ -139,7 +139,7 @@ describe("holdfast watch", () => {
     expect((await command.ended).code).toBe(0);
   });
 
-  it("says that a hold is taken back", async () => {
+  it("prints a revocation with its grace period and reason", async () => {
     const since = await revisionNow(await cluster.leader());
     const lock = await client.lock("back/a");
     await holdfast(["revoke", "back/a", "--in", "5m", "--reason", "hotfix first"], cluster.urls);
@@ -150,9 +150,9 @@ describe("holdfast watch", () => {
     await lock.release();
   });
 
-  it("ends when no node answers at the start", async () => {
+  it("exits with 69 if no node is reachable at startup", async () => {
     const [address] = await cluster.spareAddresses(1);
-    const ran = await holdfast(["watch"], [`http://${address}`]);
-    expect([ran.code, ran.stdout]).toEqual([69, ""]);
+    const result = await holdfast(["watch"], [`http://${address}`]);
+    expect([result.code, result.stdout]).toEqual([69, ""]);
   });
 });

@@ -1,4 +1,7 @@
-/** The same commands and scripts here and in a real `redis-server`, where there is one. `UPDATE=1` writes down what it says. */
+/**
+ * Runs the same commands and scripts against Holdfast's implementation and a real `redis-server`, if
+ * installed. `UPDATE=1` records the real server's replies.
+ */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
@@ -27,16 +30,16 @@ const hasRedis = ((): boolean => {
 let server: ChildProcess;
 let socket: Socket;
 
-/** The bytes that come until an echo that was sent behind the request. */
-async function ask(words: readonly string[]): Promise<string> {
-  const mark = "the end of this answer";
+/** Sends a command and returns its raw reply, delimited by an ECHO sent right after it. */
+async function send(command: readonly string[]): Promise<string> {
+  const mark = "the end of this reply";
   const end = `$${mark.length}\r\n${mark}\r\n`;
   let text = "";
   const take = (bytes: Buffer): void => {
     text += bytes.toString("latin1");
   };
   socket.on("data", take);
-  for (const each of [words, ["ECHO", mark]])
+  for (const each of [command, ["ECHO", mark]])
     socket.write(
       `*${each.length}\r\n${each.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`,
       "latin1",
@@ -46,7 +49,7 @@ async function ask(words: readonly string[]): Promise<string> {
   return text.slice(0, -end.length);
 }
 
-describe.skipIf(!hasRedis)("beside redis-server 7", () => {
+describe.skipIf(!hasRedis)("compared with redis-server 7", () => {
   beforeAll(async () => {
     const [port = 0] = await freePorts(1);
     server = spawn("redis-server", ["--port", String(port), "--bind", "127.0.0.1", "--save", ""], {
@@ -57,7 +60,7 @@ describe.skipIf(!hasRedis)("beside redis-server 7", () => {
         new Promise<boolean>((resolve) => {
           socket = connect(port, "127.0.0.1", () => resolve(true)).on("error", () => resolve(false));
         }),
-      () => "redis-server does not answer",
+      () => "redis-server is not accepting connections",
     );
   });
 
@@ -66,33 +69,33 @@ describe.skipIf(!hasRedis)("beside redis-server 7", () => {
     server.kill();
   });
 
-  it("commands on keys say the same, errors too", async () => {
+  it("key commands give the same replies, including errors", async () => {
     const recorded: Record<string, readonly string[]> = {};
     for (let seed = 1; seed <= 20; seed++) {
-      await ask(["FLUSHALL"]);
+      await send(["FLUSHALL"]);
       const space = new MemoryKeys();
-      const said: string[] = [];
-      for (const words of sequenceOf(seed, sequenceLength)) {
-        const theirs = comparable(await ask(words));
-        expect([...words, comparable(encodeReply(execute(space, words), 2))]).toEqual([...words, theirs]);
-        said.push(theirs);
+      const replies: string[] = [];
+      for (const command of sequenceOf(seed, sequenceLength)) {
+        const theirs = comparable(await send(command));
+        expect([...command, comparable(encodeReply(execute(space, command), 2))]).toEqual([...command, theirs]);
+        replies.push(theirs);
       }
-      if (recordedSeeds.includes(seed)) recorded[seed] = said;
+      if (recordedSeeds.includes(seed)) recorded[seed] = replies;
     }
     await compareRecord("commands.json", recorded);
   });
 
-  it("scripts without commands do", async () => {
-    const said: Record<string, string> = {};
+  it("the recorded replies for scripts without Redis calls match", async () => {
+    const replies: Record<string, string> = {};
     for (const source of snippets)
-      said[source] = await ask(["EVAL", source, String(keys.length), ...keys, ...args]);
-    await compareRecord("scripts.json", said);
+      replies[source] = await send(["EVAL", source, String(keys.length), ...keys, ...args]);
+    await compareRecord("scripts.json", replies);
   });
 });
 
-/** What is recorded is for machines without a redis-server. */
-async function compareRecord(name: string, said: object): Promise<void> {
+/** Compares the replies with the recording, which is used on machines without redis-server. */
+async function compareRecord(name: string, replies: object): Promise<void> {
   const file = new URL(`../../server/frontend/redis/recorded/${name}`, import.meta.url);
-  if (process.env["UPDATE"] === "1") writeFileSync(file, `${JSON.stringify(said, null, 1)}\n`);
-  expect(JSON.parse(readFileSync(file, "utf8"))).toEqual(said);
+  if (process.env["UPDATE"] === "1") writeFileSync(file, `${JSON.stringify(replies, null, 1)}\n`);
+  expect(JSON.parse(readFileSync(file, "utf8"))).toEqual(replies);
 }
