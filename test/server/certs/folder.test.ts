@@ -1,4 +1,7 @@
-/** The folder of certificates from both sides: `holdfast cert` fills it, and a node reads it, whole or not at all. */
+/**
+ * Tests both sides of the certificate directory: `holdfast cert` writes it, and a node loads it completely or
+ * not at all.
+ */
 import { X509Certificate } from "node:crypto";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -33,7 +36,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const file = (name: string): string => join(folder, name);
 
-/** Gives n1 a certificate for clients from somebody else. */
+/** Gives n1 a client-facing certificate signed by a third-party CA. */
 function writeHttp(hosts: readonly string[], days = 90): void {
   const validity = validFor(days, now);
   const subject = { name: "company", uris: [], hosts, uses: memberUses };
@@ -42,8 +45,8 @@ function writeHttp(hosts: readonly string[], days = 90): void {
   writeFileSync(file("n1/http.crt"), certificate);
 }
 
-describe("certificates of a cluster", () => {
-  it("are made once, and fit", () => {
+describe("cluster certificates", () => {
+  it("are issued only once and can be loaded by a node", () => {
     const first = renewCertificates(folder, members, { now });
     const again = renewCertificates(folder, members, { now });
 
@@ -54,7 +57,7 @@ describe("certificates of a cluster", () => {
     expect(adminHash).toMatch(/^[0-9a-f]{64}$/);
   });
 
-  it("are made anew where they are due: other addresses, a new member, the last third of a life", () => {
+  it("are reissued for changed hosts, for a new member, and in the last third of their lifetime", () => {
     renewCertificates(folder, members, { now });
     const [n1, n2] = members as [MemberNames, MemberNames];
     const moved = { ...n1, hosts: ["127.0.0.1", "n1.example"] };
@@ -72,7 +75,7 @@ describe("certificates of a cluster", () => {
     expect(why(renewCertificates(folder, [n2], { now, isForced: true }))).toEqual([["n2", "asked for"]]);
   });
 
-  it("change to another authority in three steps, and every node trusts every other one after each copied folder", () => {
+  it("rotate to a new CA in three steps, with all nodes trusting each other throughout", () => {
     const read = (id: string) => readNodeFolder(file(id), { ...self, id }, now);
     const trusts = (a: string, b: string): boolean =>
       (read(a).ca.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----/g) ?? []).some((authority) =>
@@ -85,12 +88,12 @@ describe("certificates of a cluster", () => {
     const isKnown = (): readonly boolean[] =>
       signed.map(createVerifier(readFileSync(file("sequencer.pub"), "utf8")));
     const steps = ["both-trusted", "new-signs", "old-gone"].map((step) => {
-      // n1 gets its folder first: what n2 has is that of the step before.
+      // n1 is updated first, so n2 still has the files of the previous step.
       const [, n2] = members as [MemberNames, MemberNames];
       const { rotation } = renewCertificates(folder, [members[0] as MemberNames], { now, isRotating: true });
       expect([step, trusts("n1", "n2"), trusts("n2", "n1")]).toEqual([step, true, true]);
       signed.push(signSequencer(unsigned, read("n1").sequencerKey ?? ""));
-      // What the old authority signed counts as long as members trust it.
+      // Sequencers signed under the old CA verify for as long as members trust that CA.
       const isOldGone = step === "old-gone";
       expect([step, isKnown()]).toEqual([step, signed.map((_, at) => !isOldGone || at > 1)]);
       renewCertificates(folder, [n2], { now });
@@ -102,7 +105,7 @@ describe("certificates of a cluster", () => {
     expect(read("n1").ca).not.toContain(old.trim());
   });
 
-  it("have another authority after its end, as a node says that refuses the old one", () => {
+  it("recover from an expired CA by rotation, as the node's error message advises", () => {
     renewCertificates(folder, members, { now });
     const later = inDays(4_000);
     expect(() => readNodeFolder(file("n1"), self, later)).toThrow(/ca\.crt ended on .*--rotate` three times/);
@@ -113,7 +116,7 @@ describe("certificates of a cluster", () => {
     expect(readNodeFolder(file("n1"), self, later).caExpiresAt.getTime()).toBeGreaterThan(later.getTime());
   });
 
-  it("are made anew where a node could not use them, and nothing else is", () => {
+  it("are reissued only for a node whose files are unusable", () => {
     renewCertificates(folder, members, { now });
     rmSync(file("n1/node.key"));
 
@@ -122,7 +125,7 @@ describe("certificates of a cluster", () => {
     expect(renewCertificates(folder, members, { now }).issued).toEqual([]);
   });
 
-  it("another first token reaches every folder", () => {
+  it("are updated in every node directory when the admin token is replaced", () => {
     renewCertificates(folder, members, { now });
     const before = readFileSync(file("n2/admin.hash"), "utf8");
 
@@ -132,14 +135,14 @@ describe("certificates of a cluster", () => {
     expect(readFileSync(file("n2/admin.hash"), "utf8")).not.toBe(before);
   });
 
-  it.skipIf(process.platform === "win32")("keep their secrets from others on the machine", () => {
+  it.skipIf(process.platform === "win32")("store keys and tokens in files that only the owner can access", () => {
     renewCertificates(folder, members, { now });
 
     for (const name of ["ca.key", "admin.token", "curl", "n1/node.key"])
       expect([name, statSync(file(name)).mode & 0o077]).toEqual([name, 0]);
   });
 
-  it("are not signed by a new authority when the key of the old one is elsewhere", () => {
+  it("are not reissued under a new CA when ca.key is missing", () => {
     renewCertificates(folder, members, { now });
     rmSync(file("ca.key"));
 
@@ -148,7 +151,7 @@ describe("certificates of a cluster", () => {
     );
   });
 
-  it("are not signed by a new authority on a node, which has only its own folder", () => {
+  it("are not reissued under a new CA on a host that has only its own node directory", () => {
     renewCertificates(folder, members, { now });
     for (const name of ["ca.key", "ca.crt", "n1"]) rmSync(file(name), { recursive: true });
     const before = readFileSync(file("n2/node.crt"), "utf8");
@@ -160,7 +163,7 @@ describe("certificates of a cluster", () => {
   });
 });
 
-describe("a node refuses its folder, with the file and what to do", () => {
+describe("errors for an invalid certificate directory", () => {
   beforeEach(() => void renewCertificates(folder, members, { now }));
 
   const read = (at = now): unknown => readNodeFolder(file("n1"), self, at);
@@ -174,28 +177,28 @@ describe("a node refuses its folder, with the file and what to do", () => {
 
   it.each<readonly [string, () => void, RegExp]>([
     [
-      "a missing file",
+      "a missing certificate",
       () => rmSync(file("n1/node.crt")),
       /node\.crt is missing\. Make it anew with `holdfast cert --config FILE` on the machine that keeps ca\.key/,
     ],
     [
-      "a half-copied folder",
+      "a key that does not match the certificate",
       () => writeFileSync(file("n1/node.crt"), other().certificate),
       /node\.key does not belong to node\.crt/,
     ],
     [
-      "no certificate at all",
+      "a CA file without a certificate",
       () => writeFileSync(file("n1/ca.crt"), "hello"),
       /ca\.crt has no certificate in PEM/,
     ],
-    ["no key at all", () => writeFileSync(file("n1/node.key"), "hello"), /node\.key is no private key/],
+    ["a key file without a private key", () => writeFileSync(file("n1/node.key"), "hello"), /node\.key is no private key/],
     [
-      "a key for everybody",
+      "a world-readable key",
       () => chmodSync(file("n1/node.key"), 0o644),
       /node\.key can be read by everybody.*chmod o-rwx/,
     ],
     [
-      "a certificate for clients whose chain was cut off",
+      "a client-facing certificate with a truncated chain",
       () => {
         const { certificate, key } = other();
         writeFileSync(file("n1/http.crt"), certificate + certificate.slice(0, 200));
@@ -204,7 +207,7 @@ describe("a node refuses its folder, with the file and what to do", () => {
       /http\.crt cannot be used for TLS/,
     ],
     [
-      "a certificate for clients without its key",
+      "a client-facing certificate without its key",
       () => {
         writeHttp(["127.0.0.1"]);
         rmSync(file("n1/http.key"));
@@ -212,18 +215,18 @@ describe("a node refuses its folder, with the file and what to do", () => {
       /http\.key is missing\. http\.crt and http\.key come from whoever signed/,
     ],
     [
-      "a hash that is none",
+      "a malformed admin token hash",
       () => writeFileSync(file("n1/admin.hash"), "hft_secret"),
       /admin\.hash is no hash/,
     ],
-  ])("%s", (_what, spoil, message) => {
-    spoil();
+  ])("rejects %s", (_name, corrupt, message) => {
+    corrupt();
 
     expect(read).toThrow(CertificateError);
     expect(read).toThrow(message);
   });
 
-  it("another node's folder, and certificates that have ended or do not count yet", () => {
+  it("rejects another node's directory, and expired or not yet valid certificates", () => {
     expect(() => readNodeFolder(file("n2"), self, now)).toThrow(
       /belongs to n2 of the cluster test, and this node is n1/,
     );
@@ -231,80 +234,80 @@ describe("a node refuses its folder, with the file and what to do", () => {
     expect(() => read(inDays(-30))).toThrow(/counts only from.*clock/);
   });
 
-  it("a certificate of another authority", () => {
-    const elsewhere = mkdtempSync(join(tmpdir(), "holdfast-certs-"));
-    renewCertificates(elsewhere, members, { now });
-    writeFileSync(file("n1/ca.crt"), readFileSync(join(elsewhere, "ca.crt")));
-    rmSync(elsewhere, { recursive: true });
+  it("rejects a certificate signed by another CA", () => {
+    const otherFolder = mkdtempSync(join(tmpdir(), "holdfast-certs-"));
+    renewCertificates(otherFolder, members, { now });
+    writeFileSync(file("n1/ca.crt"), readFileSync(join(otherFolder, "ca.crt")));
+    rmSync(otherFolder, { recursive: true });
 
     expect(read).toThrow(/node\.crt is signed by no authority of ca\.crt/);
   });
 });
 
-describe("new files are taken up while a node runs", () => {
-  const logged: { readonly event: string; readonly [fact: string]: unknown }[] = [];
+describe("certificate reloading", () => {
+  const logged: { readonly event: string; readonly [field: string]: unknown }[] = [];
   const events = () => logged.map(({ event }) => event);
-  const startKeeper = (host = "127.0.0.1"): CertificateReloader =>
+  const startReloader = (host = "127.0.0.1"): CertificateReloader =>
     new CertificateReloader({
       folder: file("n1"),
       self,
       host,
-      log: (_level, event, facts) => void logged.push({ event, ...facts }),
+      log: (_level, event, fields) => void logged.push({ event, ...fields }),
     });
 
   beforeEach(() => void logged.splice(0));
 
-  it("when they fit; else the old certificates stay, and the reason is logged once", () => {
+  it("loads valid files, but keeps the old certificates and logs once if the files are invalid", () => {
     renewCertificates(folder, members, { now });
-    const keeper = startKeeper();
-    const first = keeper.current;
+    const reloader = startReloader();
+    const first = reloader.current;
     const used: string[] = [];
-    keeper.follow(({ member }) => void used.push(member.certificate));
+    reloader.follow(({ member }) => void used.push(member.certificate));
 
     writeFileSync(file("n1/node.key"), "half a k");
-    keeper.reload();
-    keeper.reload();
-    expect(keeper.current).toBe(first);
+    reloader.reload();
+    reloader.reload();
+    expect(reloader.current).toBe(first);
     renewCertificates(folder, members, { now, isForced: true });
-    keeper.reload();
-    keeper.reload();
+    reloader.reload();
+    reloader.reload();
 
     expect(events()).toEqual(["tls-kept", "tls-renewed"]);
     expect(used).toEqual([first.member.certificate, readFileSync(file("n1/node.crt"), "utf8")]);
   });
 
-  it("and their end is logged a month before", () => {
+  it("logs a warning a month before a certificate expires", () => {
     renewCertificates(folder, members, { now: inDays(-380) });
 
-    startKeeper();
+    startReloader();
 
     expect(events()).toEqual(["tls-ends"]);
   });
 
-  it("and what is logged of ends is of the file that ends first", () => {
+  it("logs the expiry of the certificate that expires first", () => {
     renewCertificates(folder, members, { now });
-    const keeper = startKeeper();
+    const reloader = startReloader();
     writeHttp(["127.0.0.1"], 20);
-    keeper.reload();
-    startKeeper();
+    reloader.reload();
+    startReloader();
 
     expect(logged).toMatchObject([
-      { event: "tls-renewed", file: "http.crt", expiresAt: keeper.current.http.expiresAt.toISOString() },
+      { event: "tls-renewed", file: "http.crt", expiresAt: reloader.current.http.expiresAt.toISOString() },
       { event: "tls-ends", text: expect.stringMatching(/http\.crt ends in \d+ days: .*whoever signed it/) },
     ]);
   });
 
-  it("unless clients that come to the node's address would refuse them", () => {
+  it("rejects a client-facing certificate that does not cover the node's host", () => {
     renewCertificates(folder, members, { now });
-    const keeper = startKeeper("n1.locks.example");
-    const first = keeper.current;
+    const reloader = startReloader("n1.locks.example");
+    const first = reloader.current;
     writeHttp(["locks.example", "10.0.0.1"]);
-    keeper.reload();
-    expect(keeper.current).toBe(first);
+    reloader.reload();
+    expect(reloader.current).toBe(first);
     writeHttp(["*.locks.example"]);
-    keeper.reload();
+    reloader.reload();
 
-    expect(keeper.current.http).not.toBe(keeper.current.member);
+    expect(reloader.current.http).not.toBe(reloader.current.member);
     expect(logged).toMatchObject([
       {
         event: "tls-kept",
@@ -316,12 +319,12 @@ describe("new files are taken up while a node runs", () => {
     ]);
   });
 
-  it("and at a start with other names, for clients behind a proxy, with a warning each time", () => {
+  it("allows a host mismatch that existed at startup (as behind a proxy) and warns on each load", () => {
     renewCertificates(folder, members, { now });
     writeHttp(["locks.example"]);
-    const keeper = startKeeper("10.0.0.1");
+    const reloader = startReloader("10.0.0.1");
     writeHttp(["locks.example"]);
-    keeper.reload();
+    reloader.reload();
 
     expect(events()).toEqual(["tls-names", "tls-renewed", "tls-names"]);
     expect(logged[0]?.["text"]).toMatch(/is for DNS:locks\.example: clients that come to 10\.0\.0\.1/);
