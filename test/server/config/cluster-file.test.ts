@@ -16,7 +16,7 @@ function parse(text: string, { environment = {}, flags = {} }: Extra = {}) {
   return parseClusterFile({ file: "c.yaml", text, environment, flags: new Map(Object.entries(flags)) });
 }
 
-/** Every problem as it is printed. */
+/** Returns every validation error, formatted as it is printed. */
 function problemsOf(text: string, extra: Extra = {}): readonly string[] {
   try {
     parse(text, extra);
@@ -41,29 +41,29 @@ timing:
 `;
 
 test.each([
-  ["in front of a member", "  - id", "\t- id", ["3:1"]],
+  ["before a member", "  - id", "\t- id", ["3:1"]],
   ["after the dash", "- id", "-\tid", ["3:4"]],
-  ["in a member", "    peer", "\t\tpeer", ["4:1"]],
-  ["after blanks", "    peer", "  \tpeer", ["4:1"]],
-  ["in a group", "  tickMs", "\ttickMs", ["7:1"]],
-  ["in every line", /^ +/gm, "\t", ["3:1", "4:1", "5:1", "7:1", "8:1"]],
-] as const)("a tab %s is told, and nothing that only follows from it", (_, right, wrong, places) => {
-  const told = places.map((place) => `c.yaml:${place}: tabs are not allowed as indentation: write spaces`);
-  const text = lines.replace(right, wrong);
+  ["inside a member", "    peer", "\t\tpeer", ["4:1"]],
+  ["after spaces", "    peer", "  \tpeer", ["4:1"]],
+  ["inside a section", "  tickMs", "\ttickMs", ["7:1"]],
+  ["on every line", /^ +/gm, "\t", ["3:1", "4:1", "5:1", "7:1", "8:1"]],
+] as const)("reports a tab %s in a cluster file, without follow-on errors", (_, original, replacement, positions) => {
+  const expected = positions.map((position) => `c.yaml:${position}: tabs are not allowed as indentation: write spaces`);
+  const text = lines.replace(original, replacement);
 
   expect(problemsOf(lines)).toEqual([]);
-  expect(problemsOf(text)).toEqual(told);
-  // What is sure is still told.
+  expect(problemsOf(text)).toEqual(expected);
+  // Errors that do not result from the tabs are still reported.
   const flags = { "timing.tickMs": "soon" };
   expect(problemsOf(`clusterName: d\n${text}`, { flags })).toEqual([
     expect.stringMatching(/^c\.yaml:2:1: map keys must be unique/),
-    ...told.map((line) => line.replace(/\d+/, (at) => String(Number(at) + 1))),
+    ...expected.map((line) => line.replace(/\d+/, (at) => String(Number(at) + 1))),
     expect.stringMatching(/^flag --set timing\.tickMs/),
   ]);
 });
 
-describe("a file that is right", () => {
-  test("the smallest one gets every default", () => {
+describe("a valid cluster file", () => {
+  test("gets the default for every omitted key", () => {
     const { config, warnings, origins } = parse(base);
 
     expect(config).toEqual({
@@ -82,7 +82,7 @@ describe("a file that is right", () => {
     expect(origins.get("timing.tickMs")).toEqual({ kind: "default" });
   });
 
-  test("the example in the repository says what the defaults are", () => {
+  test("cluster.example.yaml lists the actual defaults", () => {
     const text = readFileSync(new URL("../../../cluster.example.yaml", import.meta.url), "utf8");
     const { config, warnings, origins } = parse(text);
 
@@ -105,13 +105,13 @@ describe("a file that is right", () => {
     ]);
   });
 
-  test("the longest election timeout follows from the file's", () => {
+  test("derives electionTimeoutMaxMs from electionTimeoutMs", () => {
     const { config } = parse(`${base}timing: { electionTimeoutMs: 1000 }\n`);
 
     expect(config.settings.electionTimeoutMaxMs).toBe(2000);
   });
 
-  test("numbers and booleans may stand in quotes", () => {
+  test("may quote numbers and booleans", () => {
     const text = `${base}timing: { tickMs: "50" }\nsecurity: { open: "true" }\n`;
 
     const { config } = parse(text);
@@ -121,17 +121,17 @@ describe("a file that is right", () => {
   });
 
   test.each<[string, (text: string) => Uint8Array]>([
-    ["UTF-16, as Windows calls Unicode", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
-    ["UTF-16, the other way round", (text) => Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
-    ["UTF-8 with a mark", (text) => Buffer.from(`\ufeff${text}`)],
-    ["CR at the end of lines", (text) => Buffer.from(text.replaceAll("\n", "\r"))],
-    ["CR LF at the end of lines", (text) => Buffer.from(text.replaceAll("\n", "\r\n"))],
-    ["the blanks of a web page", (text) => Buffer.from(text.replaceAll(" ", "\u00a0"))],
-  ])("saved with %s", (_, bytesOf) => {
+    ["UTF-16LE encoding", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
+    ["UTF-16BE encoding", (text) => Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
+    ["a UTF-8 byte order mark", (text) => Buffer.from(`\ufeff${text}`)],
+    ["CR line endings", (text) => Buffer.from(text.replaceAll("\n", "\r"))],
+    ["CRLF line endings", (text) => Buffer.from(text.replaceAll("\n", "\r\n"))],
+    ["non-breaking spaces", (text) => Buffer.from(text.replaceAll(" ", "\u00a0"))],
+  ])("may be saved with %s", (_, bytesOf) => {
     expect(parse(plainText(bytesOf(base))).config).toEqual(parse(base).config);
   });
 
-  test("empty groups, comments, anchors and JSON are all YAML", () => {
+  test("may use empty sections, comments, YAML anchors and JSON syntax", () => {
     expect(problemsOf(`${base}timing:\nnode: {}\n# end\n`)).toEqual([]);
     expect(problemsOf(`${base}timing: { tickMs: &t 100, heartbeatMs: *t }\n`)).not.toEqual([]);
     expect(parse(`${base}timing: { tickMs: &t 50, heartbeatMs: *t }\n`).config.timing.heartbeatMs).toBe(50);
@@ -142,7 +142,7 @@ describe("a file that is right", () => {
     expect(parse(json).config.members[0]?.peer).toEqual({ host: "::1", port: 1 });
   });
 
-  test("clients reach a node by every host that the file names", () => {
+  test("allows every client-facing host that it names", () => {
     const named = `clusterName: c\nmembers:\n  - { id: a, peer: p.example:1, http: A.example:2 }\n`;
     const more = `listen: { http: 0.0.0.0:80 }\nsecurity: { open: true, hosts: "lb.example, Locks" }\n`;
 
@@ -152,7 +152,7 @@ describe("a file that is right", () => {
     expect([...hostNamesOf(config)]).toEqual(["a.example", "0.0.0.0", "lb.example", "locks"]);
   });
 
-  test("an open door is a warning at every start, and so is an even number of members", () => {
+  test("warns about an unsecured public address and an even number of members", () => {
     const two = `clusterName: c\nmembers:\n  - { id: a, peer: a.example:1, http: a.example:2 }\n  - { id: b, peer: 127.0.0.1:3, http: 127.0.0.1:4 }\n`;
     const { warnings } = parse(`${two}security: { open: true }\n`);
 
@@ -162,31 +162,31 @@ describe("a file that is right", () => {
   });
 });
 
-describe("a file that is wrong names the place, what is wrong and what would be right", () => {
+describe("cluster file errors give the position, the problem and the fix", () => {
   const cases: readonly (readonly [name: string, text: string, problems: readonly RegExp[]])[] = [
     [
-      "nothing at all",
+      "an empty file",
       "",
       [/^c\.yaml:1:1: clusterName is missing: add it$/, /^c\.yaml:1:1: members is missing: list the/],
     ],
     [
-      "no map",
+      "a top level that is not a map",
       "- a\n",
       [/^c\.yaml:1:1: the file must be a map, is a list/, /clusterName is missing/, /members is missing/],
     ],
-    ["an unknown key", `${base}tming: {}\n`, [/^c\.yaml:4:1: tming is not known: did you mean timing\?$/]],
+    ["a misspelled key", `${base}tming: {}\n`, [/^c\.yaml:4:1: tming is not known: did you mean timing\?$/]],
     [
-      "an unknown key below",
+      "a misspelled nested key",
       `${base}timing: { tikMs: 1 }\n`,
       [/^c\.yaml:4:11: timing\.tikMs is not known: did you mean tickMs\?$/],
     ],
     [
-      "a strange key",
+      "an unknown key with no close match",
       `${base}node: { colour: 1 }\n`,
       [/^c\.yaml:4:9: node\.colour is not known: known here: bodyBytes, batchBytes/],
     ],
     [
-      "a key twice",
+      "a duplicate key",
       `${base}clusterName: d\n`,
       [/^c\.yaml:4:1: map keys must be unique: give each key once$/],
     ],
@@ -198,49 +198,49 @@ describe("a file that is wrong names the place, what is wrong and what would be 
       ],
     ],
     [
-      "a duration for a number",
+      "a duration instead of a number",
       `${base}settings: { defaultTtlMs: 20s }\n`,
       [/^c\.yaml:4:27: .* is the text "20s": write 20000$/],
     ],
     [
-      "a fraction",
+      "a fractional number",
       `${base}timing: { tickMs: 0.5 }\n`,
       [/^c\.yaml:4:19: .* must be a whole number of milliseconds, is 0\.5/],
     ],
     [
-      "out of range",
+      "a number out of range",
       `${base}settings: { lockDelayMs: 60001 }\n`,
       [/^c\.yaml:4:26: settings\.lockDelayMs must be between 0 and 60000 milliseconds, is 60001/],
     ],
-    ["negative", `${base}node: { connections: -1 }\n`, [/^c\.yaml:4:22: .* between 1 and/]],
-    ["infinite", `${base}node: { logBytes: .inf }\n`, [/must be a whole number of bytes/]],
+    ["a negative number", `${base}node: { connections: -1 }\n`, [/^c\.yaml:4:22: .* between 1 and/]],
+    ["an infinite number", `${base}node: { logBytes: .inf }\n`, [/must be a whole number of bytes/]],
     [
-      "a map for a number",
+      "a map instead of a number",
       `${base}timing: { tickMs: {} }\n`,
       [/^c\.yaml:4:19: timing\.tickMs must be one value, is a map/],
     ],
     [
-      "a value for a map",
+      "a scalar instead of a map",
       `${base}timing: 50\n`,
       [/^c\.yaml:4:9: timing must be a map, is a single value: write keys below it/],
     ],
     [
-      "no value",
+      "a key without a value",
       `${base}timing:\n  tickMs:\n`,
       [/^c\.yaml:5:\d+: timing\.tickMs has no value: write one or remove the key$/],
     ],
     [
-      "yes for true",
+      "\"yes\" instead of true",
       `${base}security: { open: yes }\n`,
       [/^c\.yaml:4:19: security\.open must be true or false, is the text "yes"/],
     ],
     [
-      "a number for a name",
+      "a number as the cluster name",
       `clusterName: 7\n${members}`,
       [/^c\.yaml:1:14: clusterName must be text, is the number 7: put it in quotes: "7"$/],
     ],
     ...["07", "1.10", "1e3", "0x1F", "True"].map((name): [string, string, RegExp[]] => [
-      `${name} for a name`,
+      `unquoted ${name} as the cluster name`,
       `clusterName: ${name}\n${members}`,
       [new RegExp(`put it in quotes: "${name}"$`)],
     ]),
@@ -254,7 +254,7 @@ describe("a file that is wrong names the place, what is wrong and what would be 
       "clusterName: c\nmembers: { id: n1 }\n",
       [/^c\.yaml:2:10: members must be a list, is a map: begin each item/],
     ],
-    ["no members", "clusterName: c\nmembers: []\n", [/^c\.yaml:2:10: members must be 1 to 15, are 0/]],
+    ["an empty member list", "clusterName: c\nmembers: []\n", [/^c\.yaml:2:10: members must be 1 to 15, are 0/]],
     [
       "a member without its addresses",
       "clusterName: c\nmembers:\n  - id: n1\n",
@@ -264,22 +264,22 @@ describe("a file that is wrong names the place, what is wrong and what would be 
       ],
     ],
     [
-      "a member with another key",
+      "a member with an unknown key",
       `${base.trimEnd()}\n  - { id: n2, peer: 127.0.0.1:1, http: 127.0.0.1:2, htpp: x }\n`,
       [/^c\.yaml:4:53: members\[1\]\.htpp is not known: did you mean http\?$/],
     ],
     [
-      "a member id with a slash",
+      "a member ID with a slash",
       "clusterName: c\nmembers:\n  - { id: a/b, peer: 127.0.0.1:1, http: 127.0.0.1:2 }\n",
       [/^c\.yaml:3:11: members\[0\]\.id must be a name, is the text "a\/b"/],
     ],
     [
-      "a member id that is too long",
+      "a member ID that is too long",
       `clusterName: c\nmembers:\n  - { id: ${"a".repeat(65)}, peer: 127.0.0.1:1, http: 127.0.0.1:2 }\n`,
       [/^c\.yaml:3:11: members\[0\]\.id must be a name/],
     ],
     [
-      "a bad address",
+      "a malformed address",
       "clusterName: c\nmembers:\n  - { id: a, peer: 127.0.0.1, http: http://127.0.0.1:2 }\n",
       [
         /^c\.yaml:3:20: members\[0\]\.peer must be an address, is the text "127\.0\.0\.1": write host:port, as 127\.0\.0\.1:7400$/,
@@ -287,27 +287,27 @@ describe("a file that is wrong names the place, what is wrong and what would be 
       ],
     ],
     [
-      "an id twice",
+      "a duplicate member ID",
       `${base}  - { id: n1, peer: 127.0.0.1:1, http: 127.0.0.1:2 }\n`,
       [/^c\.yaml:4:11: members\[1\]\.id is n1, which members\[0\] has already: give each member an id/],
     ],
     [
-      "an address twice",
+      "an address shared by two members",
       `${base}  - { id: n2, peer: 127.0.0.1:7400, http: 127.0.0.1:2 }\n`,
       [/^c\.yaml:4:21: members\[1\]\.peer is 127\.0\.0\.1:7400, which members\[0\]\.http has already/],
     ],
     [
-      "one address for both",
+      "the same address for peer and http",
       "clusterName: c\nmembers:\n  - { id: a, peer: 127.0.0.1:1, http: 127.0.0.1:1 }\n",
       [/members\[0\]\.http is 127\.0\.0\.1:1, which members\[0\]\.peer has already/],
     ],
     [
-      "a wildcard to dial",
+      "a wildcard as a member's address",
       "clusterName: c\nmembers:\n  - { id: a, peer: 0.0.0.0:1, http: 127.0.0.1:2 }\nsecurity: { open: true }\n",
       [/^c\.yaml:3:20: members\[0\]\.peer is 0\.0\.0\.0:1, which nobody can dial: .* under listen$/],
     ],
     [
-      "a door to the world",
+      "an unsecured public address",
       "clusterName: c\nmembers:\n  - { id: a, peer: 10.0.0.1:1, http: 127.0.0.1:2 }\nlisten:\n  http: 0.0.0.0:2\n",
       [
         /^c\.yaml:3:20: members\[0\]\.peer is 10\.0\.0\.1:1, which other machines may reach, and nothing protects it: .*open: true/,
@@ -315,19 +315,19 @@ describe("a file that is wrong names the place, what is wrong and what would be 
       ],
     ],
     [
-      "an odd heartbeat",
+      "a heartbeat that is not a multiple of the tick",
       `${base}timing: { heartbeatMs: 120 }\n`,
       [/^c\.yaml:4:24: timing\.heartbeatMs must be a multiple of tickMs \(50\), is 120: write 100$/],
     ],
     [
-      "a hasty election",
+      "an election timeout that is too short",
       `${base}timing: { electionTimeoutMs: 200 }\n`,
       [
         /^c\.yaml:4:30: timing\.electionTimeoutMs must be more than twice heartbeatMs \(100\), is 200: .* write 250 or more$/,
       ],
     ],
     [
-      "a tick that fits nothing",
+      "a tick that divides neither the heartbeat nor the election timeout",
       `${base}timing: { tickMs: 60 }\n`,
       [
         /^c\.yaml:4:19: timing\.heartbeatMs must be a multiple of tickMs \(60\)/,
@@ -335,20 +335,20 @@ describe("a file that is wrong names the place, what is wrong and what would be 
       ],
     ],
     [
-      "a ttl above the longest",
+      "a default TTL above the maximum",
       `${base}settings: { ttlMsMax: 10000 }\n`,
       [
         /^c\.yaml:4:23: settings\.defaultTtlMs is 15000 and must not exceed settings\.ttlMsMax, which is 10000/,
       ],
     ],
     [
-      "a batch smaller than a body",
+      "a batch size limit below the body size limit",
       `${base}node: { batchBytes: 2048 }\n`,
       [/node\.bodyBytes is 65536 and must not exceed node\.batchBytes/],
     ],
-    ["two documents", `${base}---\nx: 1\n`, [/^c\.yaml:\d+:\d+: .*correct the YAML here$/]],
-    ["no YAML", "clusterName: [c\n", [/^c\.yaml:\d+:\d+: .*: correct the YAML here$/]],
-    ["a strange tag", `${base}timing: { tickMs: !secret 50 }\n`, [/^c\.yaml:4:19: .*tag.*correct the YAML/i]],
+    ["two YAML documents", `${base}---\nx: 1\n`, [/^c\.yaml:\d+:\d+: .*correct the YAML here$/]],
+    ["invalid YAML", "clusterName: [c\n", [/^c\.yaml:\d+:\d+: .*: correct the YAML here$/]],
+    ["an unknown YAML tag", `${base}timing: { tickMs: !secret 50 }\n`, [/^c\.yaml:4:19: .*tag.*correct the YAML/i]],
   ];
 
   test.each(cases)("%s", (_name, text, problems) => {
@@ -361,7 +361,7 @@ describe("a file that is wrong names the place, what is wrong and what would be 
       ).toBe(true);
   });
 
-  test("all of it is said, in the order of the file", () => {
+  test("reports all errors in file order", () => {
     const text = `clusterName: a b\nmembers:\n  - { id: n1, peer: x, http: 127.0.0.1:1 }\nnode: { a: 1 }\ntiming:\n  tickMs: x\n`;
 
     const lines = problemsOf(text).map((line) => line.split(": ")[0]);
@@ -370,28 +370,28 @@ describe("a file that is wrong names the place, what is wrong and what would be 
   });
 });
 
-describe("an address that other machines reach", () => {
-  const far = "clusterName: c\nmembers:\n  - { id: a, peer: 10.0.0.1:1, http: 10.0.0.1:2 }\n";
-  const isRight = (security: string): boolean => {
+describe("a cluster with non-loopback addresses", () => {
+  const publicCluster = "clusterName: c\nmembers:\n  - { id: a, peer: 10.0.0.1:1, http: 10.0.0.1:2 }\n";
+  const isValid = (security: string): boolean => {
     try {
-      return parse(`${far}security: { ${security} }\n`).warnings.length === 0;
+      return parse(`${publicCluster}security: { ${security} }\n`).warnings.length === 0;
     } catch {
       return false;
     }
   };
 
-  test("needs TLS, and a token for more than reading", () => {
-    expect(isRight("tls: tls")).toBe(true);
-    expect(isRight("tls: tls, anonymous: read")).toBe(true);
-    expect(isRight("hosts: lb.example")).toBe(false);
-    expect(isRight("tls: tls, anonymous: acquire")).toBe(false);
-    expect(isRight("tls: tls, plain: true")).toBe(false);
+  test("requires TLS and allows anonymous clients at most read access", () => {
+    expect(isValid("tls: tls")).toBe(true);
+    expect(isValid("tls: tls, anonymous: read")).toBe(true);
+    expect(isValid("hosts: lb.example")).toBe(false);
+    expect(isValid("tls: tls, anonymous: acquire")).toBe(false);
+    expect(isValid("tls: tls, plain: true")).toBe(false);
   });
 
-  test("the folder of certificates is found from the cluster file", () => {
+  test("resolves the certificate directory relative to the cluster file", () => {
     const { config } = parseClusterFile({
       file: "/etc/holdfast/c.yaml",
-      text: `${far}security: { tls: ../tls }\n`,
+      text: `${publicCluster}security: { tls: ../tls }\n`,
       environment: {},
       flags: new Map(),
     });
@@ -400,8 +400,8 @@ describe("an address that other machines reach", () => {
   });
 });
 
-describe("environment and flags", () => {
-  test("default < file < environment < flag", () => {
+describe("config overrides from the environment and flags", () => {
+  test("apply in the order default < file < environment < flag", () => {
     const name = "HOLDFAST_TIMING_ELECTION_TIMEOUT_MS";
     const file = `${base}timing: { electionTimeoutMs: 800 }\n`;
     const value = (text: string, extra: Extra) => parse(text, extra).config.timing.electionTimeoutMs;
@@ -419,7 +419,7 @@ describe("environment and flags", () => {
     });
   });
 
-  test("every key has its variable, and every variable works", () => {
+  test("provide a working environment variable for every key", () => {
     expect(environmentName("settings.lockDelayMs")).toBe("HOLDFAST_SETTINGS_LOCK_DELAY_MS");
     expect(environmentName("node.logBytes")).toBe("HOLDFAST_NODE_LOG_BYTES");
     expect(environmentName("listen.http")).toBe("HOLDFAST_LISTEN_HTTP");
@@ -442,7 +442,7 @@ describe("environment and flags", () => {
     expect(warnings).toEqual([]);
   });
 
-  test("what is wrong there is said with its name", () => {
+  test("name the variable or flag that has an invalid value", () => {
     const environment = {
       HOLDFAST_NODE_LOG_BYTES: "1GB",
       HOLDFAST_SECURITY_OPEN: "1",
@@ -465,7 +465,7 @@ describe("environment and flags", () => {
     ]);
   });
 
-  test("a relation that a variable breaks is reported at the variable", () => {
+  test("report a violated cross-key constraint at the variable that caused it", () => {
     const [problem] = problemsOf(base, { environment: { HOLDFAST_TIMING_HEARTBEAT_MS: "500" } });
 
     expect(problem).toMatch(
@@ -473,7 +473,7 @@ describe("environment and flags", () => {
     );
   });
 
-  test("a mistyped variable is a warning; one of another program is nothing", () => {
+  test("warn about a misspelled variable and ignore unrelated variables", () => {
     const environment = {
       HOLDFAST_TIMING_TIK_MS: "50",
       HOLDFAST_SESSION: "x",
@@ -485,20 +485,20 @@ describe("environment and flags", () => {
     expect(warnings).toEqual(["HOLDFAST_TIMING_TIK_MS sets nothing: did you mean HOLDFAST_TIMING_TICK_MS?"]);
   });
 
-  test("a name from the environment is enough", () => {
+  test("can supply a cluster name that the file omits", () => {
     const { config } = parse(members, { environment: { HOLDFAST_CLUSTER_NAME: "prod" } });
 
     expect(config.clusterName).toBe("prod");
   });
 });
 
-test("every replicated setting but the derived one is a key of the file", () => {
+test("every replicated setting except the derived one is a cluster file key", () => {
   expect([...fileSettingNames, "electionTimeoutMaxMs"].sort()).toEqual([...settingNames].sort());
   const inFile = fields.flatMap(({ path }) => (path.startsWith("settings.") ? [path.slice(9)] : []));
   expect(inFile.sort()).toEqual([...fileSettingNames].sort());
 });
 
-test("every default lies within its bounds", () => {
+test("every config default is within its bounds", () => {
   for (const { path, type } of fields) {
     if (type.kind !== "integer") continue;
     expect(type.fallback, path).toBeGreaterThanOrEqual(type.min);
@@ -506,7 +506,7 @@ test("every default lies within its bounds", () => {
   }
 });
 
-test("a name may be written as Kubernetes writes it in other namespaces, and not as a part of a foreign name", () => {
+test("isFormOf accepts the Kubernetes DNS forms of a host name and rejects other suffixes", () => {
   const pod = "holdfast-0.holdfast";
   const forms = ["", ".shop.svc", ".shop.svc.cluster.local", ".svc"];
   const foreign = [

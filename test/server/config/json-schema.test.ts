@@ -21,41 +21,41 @@ interface Schema {
 
 const schema = clusterFileSchema() as Schema;
 
-/** As much of JSON Schema as this one uses. */
-function faults(value: unknown, by: Schema, at = ""): readonly string[] {
-  const types = Array.isArray(by.type) ? by.type : [by.type];
+/** Validates `value` against the subset of JSON Schema that the cluster file schema uses. */
+function validate(value: unknown, rules: Schema, at = ""): readonly string[] {
+  const types = Array.isArray(rules.type) ? rules.type : [rules.type];
   const type = value === null ? "null" : Array.isArray(value) ? "array" : typeof value;
   const named = type === "number" && Number.isInteger(value) ? "integer" : type;
   if (!types.includes(named)) return [`${at} is ${named}`];
-  if (typeof value === "number" && (value < (by.minimum ?? 0) || value > (by.maximum ?? 0)))
+  if (typeof value === "number" && (value < (rules.minimum ?? 0) || value > (rules.maximum ?? 0)))
     return [`${at} range`];
-  if (typeof value === "string" && by.pattern !== undefined && !new RegExp(by.pattern).test(value))
+  if (typeof value === "string" && rules.pattern !== undefined && !new RegExp(rules.pattern).test(value))
     return [`${at} pattern`];
-  if (Array.isArray(value)) return value.flatMap((item, i) => faults(item, by.items ?? {}, `${at}[${i}]`));
+  if (Array.isArray(value)) return value.flatMap((item, i) => validate(item, rules.items ?? {}, `${at}[${i}]`));
   if (type !== "object") return [];
   const entries = Object.entries(value as object);
-  const missing = (by.required ?? []).filter((key) => !(key in (value as object)));
+  const missing = (rules.required ?? []).filter((key) => !(key in (value as object)));
   return [
     ...missing.map((key) => `${at}.${key} is missing`),
     ...entries.flatMap(([key, one]) => {
-      const below = by.properties?.[key];
-      return below === undefined ? [`${at}.${key} is not known`] : faults(one, below, `${at}.${key}`);
+      const child = rules.properties?.[key];
+      return child === undefined ? [`${at}.${key} is not known`] : validate(one, child, `${at}.${key}`);
     }),
   ];
 }
 
-test("the published file is the generated one (`holdfast config schema > docs/cluster.schema.json`)", () => {
+test("the published schema matches the generated one (`holdfast config schema > docs/cluster.schema.json`)", () => {
   expect(JSON.parse(read("docs/cluster.schema.json"))).toEqual(JSON.parse(clusterFileSchemaText()));
 });
 
-test("the example names it, and it is there", () => {
+test("the example cluster file references the JSON schema and conforms to it", () => {
   const [, path] = /^# yaml-language-server: \$schema=(\S+)$/m.exec(read("cluster.example.yaml")) ?? [];
 
   expect(path).toBe("docs/cluster.schema.json");
-  expect(faults(parse(read("cluster.example.yaml")), schema)).toEqual([]);
+  expect(validate(parse(read("cluster.example.yaml")), schema)).toEqual([]);
 });
 
-test("it has every key of the table, with its bounds and what it is for", () => {
+test("the JSON schema has every config key with its bounds and description", () => {
   for (const { path, doc, type } of fields) {
     const found = path.split(".").reduce<Schema | undefined>((at, key) => at?.properties?.[key], schema);
     expect(found, path).toMatchObject({ description: doc });
@@ -65,8 +65,8 @@ test("it has every key of the table, with its bounds and what it is for", () => 
   }
 });
 
-describe("it refuses", () => {
-  const right = parse(
+describe("validation against the cluster file schema", () => {
+  const valid = parse(
     "clusterName: c\nmembers: [{ id: n1, peer: '127.0.0.1:1', http: '[::1]:2' }]\n",
   ) as object;
 
@@ -82,6 +82,6 @@ describe("it refuses", () => {
     ],
     [{ security: { open: "yes" } }, [".security.open is string"]],
   ])("%j: %j", (change, expected) => {
-    expect(faults({ ...right, ...change }, schema)).toEqual(expected);
+    expect(validate({ ...valid, ...change }, schema)).toEqual(expected);
   });
 });

@@ -46,7 +46,7 @@ describe("durations", () => {
     "0.0001",
     "∞",
     "9007199254740993",
-  ])("%j is no duration", (text) => {
+  ])("rejects %j", (text) => {
     expect(parseDuration(text)).toBeUndefined();
   });
 
@@ -57,11 +57,11 @@ describe("durations", () => {
     [10_000, "10s"],
     [5_400_000, "1h30m"],
     [61_250, "1m1s250ms"],
-  ])("%d ms is shown as %s", (ms, text) => {
+  ])("formats %d ms as %s", (ms, text) => {
     expect(formatDuration(ms)).toBe(text);
   });
 
-  test("what is shown is read back as the same", () => {
+  test("formatting and parsing round-trip", () => {
     for (const ms of [1, 999, 1000, 59_999, 3_600_001, 86_399_999]) {
       expect(parseDuration(formatDuration(ms))).toBe(ms);
     }
@@ -96,19 +96,19 @@ describe("addresses", () => {
     ["a b:7400", /host:port/],
     ["-a:7400", /host:port/],
     ["", /host:port/],
-  ])("%j is refused", (text, right) => {
+  ])("rejects %j", (text, hint) => {
     const reading = readAddress(text);
 
     expect(reading.kind).toBe("wrong");
-    if (reading.kind === "wrong") expect(reading.right).toMatch(right);
+    if (reading.kind === "wrong") expect(reading.right).toMatch(hint);
   });
 
-  test("localhost is bound where everybody asks for it, whatever comes first on this system", () => {
+  test("binds localhost to 127.0.0.1, regardless of the system's resolver order", () => {
     expect(boundBy({ host: "LocalHost", port: 1 })).toEqual({ host: "127.0.0.1", port: 1 });
     for (const host of ["::1", "0.0.0.0", "node-1"]) expect(boundBy({ host, port: 1 }).host).toBe(host);
   });
 
-  test("only what no other machine can reach is loopback", () => {
+  test("classifies loopback and wildcard hosts", () => {
     const loopback = [
       "127.0.0.1",
       "127.9.9.9",
@@ -140,7 +140,7 @@ describe("addresses", () => {
     ]);
   });
 
-  test("two spellings of one address are the same", () => {
+  test("canonicalizes equivalent spellings of an address", () => {
     expect(canonicalAddress({ host: "0:0::1", port: 1 })).toBe(canonicalAddress({ host: "::1", port: 1 }));
     expect(canonicalAddress({ host: "A.example", port: 1 })).toBe(
       canonicalAddress({ host: "a.example", port: 1 }),
@@ -149,7 +149,7 @@ describe("addresses", () => {
   });
 });
 
-test("a wrong word finds the one that was meant, and a strange one none", () => {
+test("closest suggests the intended key for a typo and nothing for an unrelated word", () => {
   const words = ["tickMs", "heartbeatMs", "electionTimeoutMs"];
 
   expect(closest("ticMs", words)).toBe("tickMs");
