@@ -1,4 +1,6 @@
-/** Who may do what: each route with no token, with an unknown one and with the right one, as the table of routes says. */
+/**
+ * Tests authorization against the route table: every route with no token, an unknown token and a valid token.
+ */
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { isAllowed, type Role, roles } from "../../../../src/api/access.ts";
@@ -26,14 +28,14 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-/** The route, with a name or id that nothing has. */
-function ask(id: (typeof routeIds)[number], headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
+/** Requests the route with a name or ID that does not exist. */
+function send(id: (typeof routeIds)[number], headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
   const route = routeOf(id);
   const path = templateOf(route).replace(/\{\w+\}/, "a-name-of-nothing");
   return server.request(route.method, path, undefined, headers);
 }
 
-/** Not all of them answer in JSON. */
+/** Returns only the status, because not every route responds with JSON. */
 async function statusOf(
   id: (typeof routeIds)[number],
   headers: Readonly<Record<string, string>> = {},
@@ -48,7 +50,7 @@ async function statusOf(
 describe.each(routeIds)("%s", (id) => {
   const { needs } = routeOf(id);
 
-  it("is refused without a token to everybody who has not the role that it needs", async () => {
+  it("returns 401 without a token unless the anonymous role is sufficient", async () => {
     for (const role of roles) {
       anonymous = role;
       expect([role, (await statusOf(id)) === 401]).toEqual([role, !isAllowed(role, needs)]);
@@ -56,7 +58,7 @@ describe.each(routeIds)("%s", (id) => {
     anonymous = "none";
   });
 
-  it("refuses a token that is unknown, and takes the first one in either header", async () => {
+  it("rejects an unknown token and accepts the admin token in either header", async () => {
     const isOpen = needs === "none";
     expect((await statusOf(id, { "holdfast-token": other })) === 401).toBe(!isOpen);
     expect(await statusOf(id, { "holdfast-token": token })).not.toBe(401);
@@ -64,7 +66,7 @@ describe.each(routeIds)("%s", (id) => {
   });
 });
 
-it("everybody is told whether a node is ready, and who may monitor it also why not", async () => {
+it("/readyz is public, but lists the reasons only for callers with the monitor role", async () => {
   const { app } = appFor(stubNode({ status: () => followerOf(undefined) }), { access: () => access });
   const readyz = async (headers = {}) => (await app.inject({ url: "/readyz", headers })).json();
   const why = { status: "unready", reasons: [expect.stringContaining("no leader is known")] };
@@ -78,26 +80,26 @@ it("everybody is told whether a node is ready, and who may monitor it also why n
   expect(await readyz({ "holdfast-token": other })).toEqual({ status: "unready", reasons: [] });
 });
 
-it("a token that was cut off is told so, and two different ones are a mistake", async () => {
-  const cut = await ask("get-cluster", { "holdfast-token": token.slice(0, -1) });
-  const two = await ask("get-cluster", { "holdfast-token": token, authorization: `Bearer ${other}` });
+it("rejects a truncated token as malformed, and two different tokens with 400", async () => {
+  const truncated = await send("get-cluster", { "holdfast-token": token.slice(0, -1) });
+  const two = await send("get-cluster", { "holdfast-token": token, authorization: `Bearer ${other}` });
 
-  expect([cut.status, cut.body["reason"]]).toEqual([401, "malformed"]);
-  expect(cut.headers["www-authenticate"]).toBe("Bearer");
+  expect([truncated.status, truncated.body["reason"]]).toEqual([401, "malformed"]);
+  expect(truncated.headers["www-authenticate"]).toBe("Bearer");
   expect(two.status).toBe(400);
 });
 
-it("a token in the query is refused", async () => {
+it("rejects a token in the query string", async () => {
   const target = `/v1/cluster?token=${token}`;
   const { status } = await server.request("GET", target, undefined, { "holdfast-token": token });
 
   expect(status).toBe(422);
 });
 
-it("the rights of a caller can be asked for", async () => {
-  const mine = await ask("whoami", { "holdfast-token": token });
+it("whoami returns the caller's permissions", async () => {
+  const mine = await send("whoami", { "holdfast-token": token });
   anonymous = "monitor";
-  const anybodys = await ask("whoami");
+  const anonymousResponse = await send("whoami");
   anonymous = "none";
 
   expect(mine.body).toEqual({
@@ -105,20 +107,20 @@ it("the rights of a caller can be asked for", async () => {
     id: tokenIdOf(token),
     grants: [{ role: "admin", names: "*" }],
   });
-  expect(anybodys.body).toEqual({ grants: [{ role: "monitor", names: "*" }] });
+  expect(anonymousResponse.body).toEqual({ grants: [{ role: "monitor", names: "*" }] });
 });
 
-it("a web page is kept out by its origin only where it could ask without a token", async () => {
+it("rejects a cross-origin request only if anonymous access is enabled", async () => {
   const page = { origin: "https://status.example" };
   anonymous = "read";
-  const without = await ask("get-lock", page);
+  const without = await send("get-lock", page);
   anonymous = "none";
-  const withToken = await ask("get-lock", { ...page, "holdfast-token": token });
+  const withToken = await send("get-lock", { ...page, "holdfast-token": token });
 
   expect([without.status, withToken.status]).toEqual([403, 200]);
 });
 
-it("an operation of a batch needs what it would need alone", async () => {
+it("a batch operation requires the same role as the standalone request", async () => {
   anonymous = "read";
   const operations = [
     { op: "get", claimId: "a-claim" },
@@ -131,11 +133,11 @@ it("an operation of a batch needs what it would need alone", async () => {
   expect(results.map(({ status }) => status)).toEqual([404, 401]);
 });
 
-it("the operator is told who used the rights of one and who was refused, and never a token", async () => {
+it("the audit log records admin actions and rejected requests, but never a token", async () => {
   audited.length = 0;
   await server.request("PUT", "/v1/semaphores/pool", { capacity: 3 }, { "holdfast-token": token });
-  await ask("list-locks");
-  await ask("list-locks", { "holdfast-token": token });
+  await send("list-locks");
+  await send("list-locks", { "holdfast-token": token });
 
   expect(audited).toMatchObject([
     { caller: { name: "admin", id: tokenIdOf(token) }, did: "set-semaphore", on: "pool", status: 201 },
@@ -149,7 +151,7 @@ it("the operator is told who used the rights of one and who was refused, and nev
   expect(audited).toMatchObject([{ did: "keep-alive", on: refOf(secret), status: 401 }]);
 });
 
-it("a token has a checksum that finds a wrong character", () => {
+it("a token's checksum detects any single wrong character", () => {
   expect(token).toMatch(/^hft_[a-z2-7]{48}$/);
   expect(isToken(token)).toBe(true);
   for (let i = 4; i < token.length; i++) {

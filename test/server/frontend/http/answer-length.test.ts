@@ -1,11 +1,14 @@
-/** Clients choose metadata, and 4 KB of it may be 24 KB as JSON. No answer grows with it without an end, and what is cut says so. */
+/**
+ * Clients control metadata, and 4 KB of it can take 24 KB as JSON. Response size must stay bounded, and
+ * truncation must be marked.
+ */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { HolderView, ListView, LockView, OldestView, SemaphoreView } from "../../../../src/api/types.ts";
 import { type Json, type Running, startServer } from "./harness.ts";
 
 const bytesMax = 1_000_000;
 const holders = 60;
-/** As long as the settings allow, and six times as long in JSON. */
+/** Close to the maximum size, and six times as long once JSON-escaped. */
 const metadata = { a: "\u0001".repeat(4_000) };
 
 let server: Running;
@@ -30,7 +33,7 @@ function times(count: number, operation: object): readonly object[] {
   return Array.from({ length: count }, () => operation);
 }
 
-/** The answer to the last ones. A request may have a megabyte. */
+/** Sends the operations in batches of 30 to stay under the 1 MB request limit. Returns the last response. */
 async function batch(operations: readonly object[]): Promise<Json> {
   const first = operations.slice(0, 30);
   const { status, body } = await server.request("POST", "/v1/batch", { operations: first });
@@ -48,7 +51,7 @@ function bytesOf(body: unknown): number {
   return Buffer.byteLength(JSON.stringify(body));
 }
 
-/** All pages of a list, each of which must be short. */
+/** Fetches all pages of a list and checks the size of each. */
 async function pagesOf<T>(path: string): Promise<readonly (readonly T[])[]> {
   const pages: (readonly T[])[] = [];
   let cursor: string | undefined;
@@ -62,7 +65,7 @@ async function pagesOf<T>(path: string): Promise<readonly (readonly T[])[]> {
   return pages;
 }
 
-/** Who holds it is always said. Metadata is there, or marked as left out. */
+/** Checks that every holder is listed, and that its metadata is either present or marked as omitted. */
 function expectHolders(shown: readonly HolderView[]): void {
   expect(shown).toHaveLength(holders);
   expect(shown[0]?.metadata).toEqual(metadata);
@@ -70,8 +73,8 @@ function expectHolders(shown: readonly HolderView[]): void {
   expect(shown.filter(({ metadataOmitted }) => metadataOmitted)).not.toHaveLength(0);
 }
 
-describe("long metadata", () => {
-  it("ends a page of a list, and the cursor leads to the rest", async () => {
+describe("large metadata", () => {
+  it("ends a list page early, with a cursor for the rest", async () => {
     const locks = await pagesOf<LockView>("/v1/locks");
     const semaphores = await pagesOf<SemaphoreView>("/v1/semaphores");
     const sessions = await pagesOf("/v1/sessions");
@@ -83,7 +86,7 @@ describe("long metadata", () => {
     expect(sessions.flat()).toHaveLength(2 + holders);
   });
 
-  it("is left out of one lock or semaphore where there is no room", async () => {
+  it("is omitted from a lock or semaphore once the response size budget is spent", async () => {
     const lock = await get<LockView>("/v1/locks/app/a");
     const semaphore = await get<SemaphoreView>("/v1/semaphores/app/p");
 
@@ -93,19 +96,19 @@ describe("long metadata", () => {
     }
   });
 
-  it("ends the lists of what lasts longest, which say so", async () => {
+  it("truncates the lists of /v1/oldest, which sets `more`", async () => {
     const { body, bytes } = await get<OldestView>("/v1/oldest");
 
     expect(bytes).toBeLessThan(2 * bytesMax);
     expect(body).toMatchObject({ held: [{ lock: "app/a" }], waited: [{ lock: "app/a" }], more: true });
   });
 
-  it("is left out of the claims in the way, for all claims of an answer together", async () => {
-    const refused = await batch(times(30, { op: "acquire", sessionId: waiting, lock: "app/b" }));
+  it("is omitted from blocking claims, with one size budget for the whole response", async () => {
+    const rejected = await batch(times(30, { op: "acquire", sessionId: waiting, lock: "app/b" }));
     const session = await get<Json>(`/v1/sessions/${waiting}`);
     const claims = await get<Json>(`/v1/sessions/${waiting}/claims`);
 
-    for (const body of [refused, session.body, claims.body]) {
+    for (const body of [rejected, session.body, claims.body]) {
       expect(bytesOf(body)).toBeLessThan(bytesMax);
       expect(JSON.stringify(body).includes('"metadata":{},"metadataOmitted":true')).toBe(true);
     }

@@ -13,8 +13,8 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-describe("a snapshot that is asked for", () => {
-  it("covers all that was acknowledged, and again is the same one", async () => {
+describe("an on-demand snapshot", () => {
+  it("covers all acknowledged writes, and a second request returns the same snapshot", async () => {
     await server.openSession();
     const first = await server.request("POST", "/v1/cluster:snapshot", {});
     const again = await server.request("POST", "/v1/cluster:snapshot", {});
@@ -29,7 +29,7 @@ describe("a snapshot that is asked for", () => {
 });
 
 describe("a backup", () => {
-  it("is the file of a snapshot, with its length and the entry that it goes to", async () => {
+  it("is a snapshot file, with its length and last index in the headers", async () => {
     const sessionId = await server.openSession();
     await server.request("POST", "/v1/locks/orders:acquire", { sessionId, claimId: "c" });
     const response = await fetch(`${server.url}/v1/cluster/backup`);
@@ -46,18 +46,18 @@ describe("a backup", () => {
   });
 
   const state = createLockState();
-  const broken = (
+  const serveStub = (
     snapshot: HoldfastNode["snapshot"],
     parts: readonly (number | undefined)[] = [],
     limits: ServeOptions["limits"] = {},
   ): Promise<Served> => {
-    const left = [...parts];
+    const remaining = [...parts];
     return serve(
       stubNode({
         read: (reply) => reply({ kind: "confirmed", view: { state, clusterTimeMs: 0, revision: 0 } }),
         snapshot,
         snapshotPart: (_index, _offset, _max, reply) => {
-          const bytes = left.shift();
+          const bytes = remaining.shift();
           reply(bytes === undefined ? undefined : { bytes: new Uint8Array(bytes), total: 30 });
         },
       }),
@@ -65,11 +65,11 @@ describe("a backup", () => {
     );
   };
 
-  it("that takes longer than a connection may stand still is waited for", async () => {
-    const slowly: HoldfastNode["snapshot"] = (reply) => {
+  it("may take longer to prepare than the connection stall timeout", async () => {
+    const slowSnapshot: HoldfastNode["snapshot"] = (reply) => {
       setTimeout(() => reply({ kind: "made", index: 7, bytes: 30 }), 1_000);
     };
-    const node = await broken(slowly, [30], { stalledMs: 100 });
+    const node = await serveStub(slowSnapshot, [30], { stalledMs: 100 });
     const [backup, snapshot] = await Promise.all([
       fetch(`${node.url}/v1/cluster/backup`).then((response) => response.arrayBuffer()),
       node.request("POST", "/v1/cluster:snapshot", {}),
@@ -79,8 +79,8 @@ describe("a backup", () => {
     expect([backup.byteLength, snapshot.status]).toEqual([30, 200]);
   });
 
-  it("that cannot be made is 503 and says why", async () => {
-    const node = await broken((reply) => reply({ kind: "failed", why: "no memory" }));
+  it("fails with 503 and the reason if the snapshot cannot be created", async () => {
+    const node = await serveStub((reply) => reply({ kind: "failed", why: "no memory" }));
     const backup = await node.request("GET", "/v1/cluster/backup");
     const snapshot = await node.request("POST", "/v1/cluster:snapshot", {});
     await node.server.close();
@@ -91,8 +91,8 @@ describe("a backup", () => {
     }
   });
 
-  it("whose file goes while it is sent is cut off, and its reader knows", async () => {
-    const node = await broken((reply) => reply({ kind: "made", index: 7, bytes: 30 }), [20, undefined]);
+  it("fails visibly for the client if its file disappears mid-transfer", async () => {
+    const node = await serveStub((reply) => reply({ kind: "made", index: 7, bytes: 30 }), [20, undefined]);
     const reading = fetch(`${node.url}/v1/cluster/backup`).then((response) => response.arrayBuffer());
 
     await expect(reading).rejects.toThrow();

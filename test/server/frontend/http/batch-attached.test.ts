@@ -1,13 +1,13 @@
-/** Who is attached to a claim while a batch that asks for it is under way (SEMANTICS §3, connection loss). */
+/** Tests that a batch in flight stays attached to the claims it requests (SEMANTICS §3, connection loss). */
 import { expect, it } from "vitest";
 import { delegate, rawConnection, startServer, until } from "./harness.ts";
 
-function text(path: string, body: object): string {
+function formatPost(path: string, body: object): string {
   const json = JSON.stringify(body);
   return `POST ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: ${json.length}\r\n\r\n${json}`;
 }
 
-it("another request for the same claim that hangs up does not give it up", async () => {
+it("a batch in flight keeps its claim waiting when another request for that claim disconnects", async () => {
   let stuck = 0;
   let held = 0;
   const server = await startServer({
@@ -30,21 +30,21 @@ it("another request for the same claim that hangs up does not give it up", async
     { op: "acquire", ...acquire },
     { op: "acquire", sessionId, lock: "stuck" },
   ];
-  const batch = rawConnection(server.server.port, text("/v1/batch", { operations }));
+  const batch = rawConnection(server.server.port, formatPost("/v1/batch", { operations }));
   const { claims } = server.node.staleView().state;
   await until(() => stuck === 1 && claims.get("w")?.state === "waiting");
-  const single = rawConnection(server.server.port, text("/v1/claims", acquire));
+  const single = rawConnection(server.server.port, formatPost("/v1/claims", acquire));
   await until(() => held === 1);
 
   single.socket.end();
   await single.answer();
-  // Whatever its end led to has applied when later requests are answered.
+  // Once later requests complete, any command that the disconnect caused has been applied.
   await server.openSession();
   await server.openSession();
-  const whileUnderWay = claims.get("w")?.state;
+  const stateInFlight = claims.get("w")?.state;
   batch.socket.destroy();
   await until(() => claims.get("w")?.state === "ended");
 
-  expect(whileUnderWay).toBe("waiting");
+  expect(stateInFlight).toBe("waiting");
   await server.close();
 });

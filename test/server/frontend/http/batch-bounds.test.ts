@@ -1,4 +1,7 @@
-/** What one batch may make a node remember and say: each session once, and of ended holds no more than one session's. */
+/**
+ * Tests the bounds on a batch's memory use and response size: one keepalive per session, and at most one
+ * session's worth of ended holds.
+ */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Json, type Running, startServer, until } from "./harness.ts";
 
@@ -16,8 +19,8 @@ async function batch(operations: readonly object[]): Promise<readonly { status: 
   return body["results"] as { status: number; body: Json }[];
 }
 
-/** A session that was told of nothing yet, with that many holds that their max-hold ended. */
-async function sessionWithEnds(count: number): Promise<string> {
+/** Opens a session with `count` holds that ended by max-hold and have not been reported yet. */
+async function sessionWithEndedHolds(count: number): Promise<string> {
   const sessionId = await server.openSession({ ttlMs: 600_000 });
   for (let from = 0; from < count; from += 250) {
     const numbers = Array.from({ length: Math.min(250, count - from) }, (_, i) => from + i);
@@ -33,7 +36,7 @@ async function sessionWithEnds(count: number): Promise<string> {
   return sessionId;
 }
 
-it("renews a session once, and says so of the second time", async () => {
+it("rejects a second keepalive for the same session in one batch", async () => {
   const sessionId = await server.openSession();
 
   const [first, second] = await batch([
@@ -45,8 +48,8 @@ it("renews a session once, and says so of the second time", async () => {
   expect(second).toMatchObject({ status: 422, body: { errors: [{ path: "/sessionId" }] } });
 });
 
-it("tells each session's ends whole or not at all, and asks to repeat what did not fit", async () => {
-  const sessions = [await sessionWithEnds(6_000), await sessionWithEnds(6_000)];
+it("a batch reports all or none of a session's ended holds, and marks the overflow as retryable", async () => {
+  const sessions = [await sessionWithEndedHolds(6_000), await sessionWithEndedHolds(6_000)];
 
   const [first, second] = await batch(sessions.map((sessionId) => ({ op: "keepalive", sessionId })));
   const alone = await server.request("POST", `/v1/sessions/${sessions[1]}:keepalive`);

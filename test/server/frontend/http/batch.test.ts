@@ -1,6 +1,6 @@
 /**
- * POST /v1/batch: operations in their order, each with its own outcome; what fails, fails alone; what hanging up, a
- * change of leader and a stop of the node mean for what is under way.
+ * Tests POST /v1/batch: operations run in order and succeed or fail independently. Also covers what a
+ * disconnect, a leader change and a shutdown do to a batch in flight.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
@@ -48,7 +48,7 @@ async function resultsOf(operations: readonly unknown[]): Promise<readonly Resul
   return body["results"] as readonly Result[];
 }
 
-/** Without what differs from one request to the next: its id, the clock, the ids that it chose. */
+/** Masks the fields that differ between requests: the request ID, timestamps and caller-chosen IDs. */
 function comparable({ status, body }: Result | Answer): unknown {
   const text = JSON.stringify({ status, body }, (key, value) =>
     [
@@ -69,8 +69,8 @@ function comparable({ status, body }: Result | Answer): unknown {
   return JSON.parse(text.replace(/(alone|batched)-\d+|at most \d+/g, "…"));
 }
 
-describe("the operations of a batch", () => {
-  it("are answered in their order, each with the status and body of its own request", async () => {
+describe("batch operations", () => {
+  it("return results in order, each with the status and body of the standalone request", async () => {
     const n = ++names;
     await server.request("POST", "/v1/claims", {
       sessionId: theirs,
@@ -112,27 +112,27 @@ describe("the operations of a batch", () => {
     ];
     const batched = await resultsOf(operations(`batched-${n}`));
 
-    const alone: Answer[] = [];
+    const standalone: Answer[] = [];
     for (const { op, ...fields } of operations(`alone-${n}`)) {
       const { sessionId, claimId, ...rest } = fields as { sessionId: string; claimId: string };
-      if (op === "acquire") alone.push(await server.request("POST", "/v1/claims", fields));
+      if (op === "acquire") standalone.push(await server.request("POST", "/v1/claims", fields));
       else if (op === "release")
-        alone.push(await server.request("DELETE", `/v1/claims/${claimId}`, { sessionId }));
-      else if (op === "get") alone.push(await server.request("GET", `/v1/claims/${claimId}`));
-      else alone.push(await server.request("POST", `/v1/sessions/${sessionId}:keepalive`, rest));
+        standalone.push(await server.request("DELETE", `/v1/claims/${claimId}`, { sessionId }));
+      else if (op === "get") standalone.push(await server.request("GET", `/v1/claims/${claimId}`));
+      else standalone.push(await server.request("POST", `/v1/sessions/${sessionId}:keepalive`, rest));
     }
 
     expect(batched.map(({ status }) => status)).toEqual([
       200, 423, 200, 404, 410, 422, 409, 403, 200, 404, 200, 422, 410, 404, 200, 404,
     ]);
     for (const [i, result] of batched.entries()) {
-      expect(comparable(result), `operation ${i}`).toEqual(comparable(alone[i] as Answer));
+      expect(comparable(result), `operation ${i}`).toEqual(comparable(standalone[i] as Answer));
     }
     expect(JSON.stringify(batched)).not.toContain(theirs);
     expect(JSON.stringify(batched)).not.toContain(mine);
   });
 
-  it("never wait: a claim that does is 202 at once, and is kept whoever hangs up", async () => {
+  it("never block: a waiting claim returns 202 immediately and is kept on disconnect", async () => {
     const n = ++names;
     const [held, waiting] = await resultsOf([
       { op: "acquire", sessionId: theirs, lock: `w-${n}` },
@@ -144,7 +144,7 @@ describe("the operations of a batch", () => {
     expect(server.node.staleView().state.claims.get(`w-${n}`)?.terms.cancelOnDisconnect).toBe(false);
   });
 
-  it("take the session of an acquire from the header too", async () => {
+  it("accept an acquire's session ID from the header", async () => {
     const { body } = await batch(
       [
         { op: "acquire", lock: `h-${++names}` },
@@ -163,7 +163,7 @@ describe("the operations of a batch", () => {
     [{ op: "convert" }, "/op"],
     [{ op: 7 }, "/op"],
     [{ op: null }, "/op"],
-    // Every object has these, and no batch does.
+    // Inherited from Object.prototype, but not batch operations.
     [{ op: "constructor" }, "/op"],
     [{ op: "toString" }, "/op"],
     [{ op: "__proto__" }, "/op"],
@@ -177,7 +177,7 @@ describe("the operations of a batch", () => {
     [{ op: "acquire", sessionId: "x".repeat(16), lokc: "a" }, "/lokc"],
     [{ op: "acquire", sessionId: "x".repeat(16), lock: "a", semaphore: "b" }, "/lock"],
     [{ op: "acquire", sessionId: "x".repeat(16), lock: "a", waitMs: 1e15 }, "/waitMs"],
-  ])("that are wrong fail alone: %j", async (operation, path) => {
+  ])("fail individually if invalid: %j", async (operation, path) => {
     const n = ++names;
     const results = await resultsOf([
       { op: "acquire", sessionId: mine, claimId: `before-${n}`, lock: `before-${n}` },
@@ -191,7 +191,7 @@ describe("the operations of a batch", () => {
     if (path !== "") expect(error?.path).toBe(path);
   });
 
-  it("with another pollMs than 0 are a bad request, alone", async () => {
+  it("fail individually with bad-request if pollMs is not 0", async () => {
     const results = await resultsOf([
       { op: "acquire", sessionId: mine, lock: "poll", pollMs: 5, waitMs: 5 },
       { op: "get", claimId: "none" },
@@ -204,7 +204,7 @@ describe("the operations of a batch", () => {
   });
 });
 
-describe("a batch as a whole", () => {
+describe("a batch request", () => {
   it.each([
     [{}],
     [{ operations: [] }],
@@ -214,13 +214,13 @@ describe("a batch as a whole", () => {
     [{ operations: [[]] }],
     [{ operations: [{ op: "get", claimId: "a" }], atomic: true }],
     [[]],
-  ])("is refused when it is none: %j", async (body) => {
-    const answer = await server.request("POST", "/v1/batch", body);
+  ])("is rejected if malformed: %j", async (body) => {
+    const response = await server.request("POST", "/v1/batch", body);
 
-    expect([answer.status, answer.body["code"]]).toEqual([422, "invalid"]);
+    expect([response.status, response.body["code"]]).toEqual([422, "invalid"]);
   });
 
-  it("has 256 operations and no more", async () => {
+  it("may contain at most 256 operations", async () => {
     const operation = { op: "get", claimId: "none" };
 
     expect(await resultsOf(Array.from({ length: 256 }, () => operation))).toHaveLength(256);
@@ -228,7 +228,7 @@ describe("a batch as a whole", () => {
     expect([status, body["code"]]).toEqual([413, "too-large"]);
   });
 
-  it("has a larger body than others, and no larger one than that", async () => {
+  it("has its own, larger body size limit", async () => {
     const operation = { op: "acquire", sessionId: mine, lock: "big", metadata: { a: "x".repeat(4_000) } };
 
     const large = await batch(Array.from({ length: 200 }, () => operation));
@@ -239,9 +239,9 @@ describe("a batch as a whole", () => {
   });
 });
 
-// ---- nodes that say what a test wants ------------------------------------------------------------------------------
+// ---- stub nodes with scripted replies
 
-function leaderLike(overrides: Partial<HoldfastNode>): HoldfastNode {
+function stubLeader(overrides: Partial<HoldfastNode>): HoldfastNode {
   return stubNode({ status: () => ({ ...followerOf("n1"), role: "leader", isServing: true }), ...overrides });
 }
 
@@ -253,19 +253,19 @@ const operations = [
   { op: "get", claimId: "c" },
 ];
 
-describe("a change of leader", () => {
-  it("leaves each write in doubt by itself, with the ids that the node made", async () => {
+describe("a batch during a leader change", () => {
+  it("reports each write as indeterminate and includes server-generated claim IDs", async () => {
     const { app } = appFor(
-      leaderLike({
+      stubLeader({
         propose: (_proposal, reply) => reply({ kind: "indeterminate" }),
         keepAlive: (_item, reply) => reply({ kind: "indeterminate" }),
         read: (reply) => reply({ kind: "not-leader", leader: "n2" }),
       }),
     );
 
-    const answer = await app.inject({ method: "POST", url: "/v1/batch", payload: { operations } });
+    const response = await app.inject({ method: "POST", url: "/v1/batch", payload: { operations } });
 
-    const { results } = answer.json();
+    const { results } = response.json();
     expect(results.map(({ status, body }: Result) => [status, body["code"]])).toEqual([
       [503, "indeterminate"],
       [503, "indeterminate"],
@@ -279,8 +279,8 @@ describe("a change of leader", () => {
 
   it.each([
     ["a follower", "follower"],
-    ["a leader that has just lost its place", "leader"],
-  ] as const)("%s sends the whole on, once", async (_who, role) => {
+    ["a leader that was just deposed", "leader"],
+  ] as const)("is redirected as a whole by %s", async (_who, role) => {
     const { app } = appFor(
       stubNode({
         status: () => ({ ...followerOf("n2"), role }),
@@ -290,15 +290,15 @@ describe("a change of leader", () => {
       }),
     );
 
-    const answer = await app.inject({ method: "POST", url: "/v1/batch", payload: { operations } });
+    const response = await app.inject({ method: "POST", url: "/v1/batch", payload: { operations } });
 
-    expect([answer.statusCode, answer.headers["location"]]).toEqual([307, "http://127.0.0.1:7401/v1/batch"]);
-    expect(answer.json().code).toBe("not-leader");
+    expect([response.statusCode, response.headers["location"]]).toEqual([307, "http://127.0.0.1:7401/v1/batch"]);
+    expect(response.json().code).toBe("not-leader");
   });
 });
 
-describe("a node that stops in the middle of a batch", () => {
-  it("says of each operation what it knows, and names the ids that it made", async () => {
+describe("a node that shuts down during a batch", () => {
+  it("reports each operation's known outcome and includes server-generated claim IDs", async () => {
     let stuck = 0;
     const stopping = await startServer({
       limits: { closeGraceMs: 50 },
@@ -311,7 +311,7 @@ describe("a node that stops in the middle of a batch", () => {
         }),
     });
     const sessionId = await stopping.openSession();
-    const answer = stopping.request("POST", "/v1/batch", {
+    const response = stopping.request("POST", "/v1/batch", {
       operations: [
         { op: "acquire", sessionId, claimId: "free", lock: "free" },
         { op: "acquire", sessionId, lock: "stuck" },
@@ -321,20 +321,23 @@ describe("a node that stops in the middle of a batch", () => {
 
     await stopping.close();
 
-    expect((await answer).body["results"]).toMatchObject([
+    expect((await response).body["results"]).toMatchObject([
       { status: 200, body: { claimId: "free", state: "held" } },
       { status: 503, body: { code: "indeterminate", claimId: expect.stringMatching(/^c_/) } },
     ]);
   });
 });
 
-describe("a client that hangs up a batch", () => {
-  function text(ops: readonly unknown[]): string {
+describe("a client disconnect during a batch", () => {
+  function formatBatchRequest(ops: readonly unknown[]): string {
     const body = JSON.stringify({ operations: ops });
     return `POST /v1/batch HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
   }
 
-  /** A server on which one operation of a batch never ends, so that the test decides when its client goes. */
+  /**
+   * Starts a server on which one batch operation never completes, so that the test controls when the client
+   * disconnects.
+   */
   async function withStuck(): Promise<{ running: Running; sessionId: string; stuck: () => number }> {
     let stuck = 0;
     const running = await startServer({
@@ -349,13 +352,13 @@ describe("a client that hangs up a batch", () => {
     return { running, sessionId: await running.openSession(), stuck: () => stuck };
   }
 
-  it('gives up what asked for onDisconnect "cancel", and nothing else', async () => {
+  it("ends only the claims with onDisconnect \"cancel\"", async () => {
     const { running, sessionId, stuck } = await withStuck();
     await running.request("POST", "/v1/claims", { sessionId, lock: "a" });
     const waiting = { op: "acquire", sessionId, lock: "a", waitMs: 60_000 };
     const connection = rawConnection(
       running.server.port,
-      text([
+      formatBatchRequest([
         { ...waiting, claimId: "cancel", onDisconnect: "cancel" },
         { ...waiting, claimId: "keep" },
         { op: "acquire", sessionId, claimId: "unheard", lock: "b", onDisconnect: "cancel" },
@@ -373,15 +376,15 @@ describe("a client that hangs up a batch", () => {
     await running.close();
   });
 
-  it("gives up nothing that it only looked at", async () => {
-    // The read is confirmed after the client has gone.
-    const late: (() => void)[] = [];
+  it("does not cancel a claim that the batch only read", async () => {
+    // The read is confirmed only after the client has disconnected.
+    const delayedReads: (() => void)[] = [];
     let isSlow = false;
     const running = await startServer({
       wrap: (node) =>
         delegate(node, {
           read(reply) {
-            if (isSlow) late.push(() => node.read(reply));
+            if (isSlow) delayedReads.push(() => node.read(reply));
             else node.read(reply);
           },
         }),
@@ -391,13 +394,13 @@ describe("a client that hangs up a batch", () => {
     await running.request("POST", "/v1/claims", { sessionId, lock: "a" });
     await running.request("POST", "/v1/claims", waiting);
     isSlow = true;
-    const connection = rawConnection(running.server.port, text([{ op: "get", claimId: "w" }]));
-    await until(() => late.length === 1);
+    const connection = rawConnection(running.server.port, formatBatchRequest([{ op: "get", claimId: "w" }]));
+    await until(() => delayedReads.length === 1);
     connection.socket.end();
     await connection.answer();
     await running.request("GET", "/livez");
 
-    for (const go of late) go();
+    for (const resume of delayedReads) resume();
     isSlow = false;
     await running.openSession();
     await running.request("GET", "/v1/claims/w?pollMs=0");
@@ -406,13 +409,13 @@ describe("a client that hangs up a batch", () => {
     await running.close();
   });
 
-  it("is not gone while a repetition of one of its operations is under way elsewhere", async () => {
+  it("does not cancel a claim while a retry of it is in flight on another connection", async () => {
     const { running, sessionId, stuck } = await withStuck();
     await running.request("POST", "/v1/claims", { sessionId, claimId: "first", lock: "a" });
     const acquire = { sessionId, claimId: "w", lock: "a", waitMs: 60_000, onDisconnect: "cancel" };
     const connection = rawConnection(
       running.server.port,
-      text([
+      formatBatchRequest([
         { op: "acquire", ...acquire },
         { op: "acquire", sessionId, lock: "stuck" },
       ]),
@@ -420,7 +423,7 @@ describe("a client that hangs up a batch", () => {
     const { claims } = running.node.staleView().state;
     await until(() => stuck() === 1 && claims.get("w")?.state === "waiting");
     const again = running.request("POST", "/v1/claims", acquire);
-    // The repetition has been proposed, and so it is attached, when a later request was answered.
+    // Once a later request completes, the retry has been proposed and is therefore attached.
     await running.openSession();
 
     connection.socket.destroy();

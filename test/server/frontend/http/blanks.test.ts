@@ -1,4 +1,4 @@
-/** Blanks around a name, over HTTP: they change neither the lock that is meant nor the right to it. */
+/** Tests that whitespace around a name changes neither the lock it identifies nor the permissions for it. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Answer, closedAccess, firstToken, type Running, startServer } from "./harness.ts";
 
@@ -10,31 +10,31 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-async function tokenFor(name: string, names: string): Promise<(...asked: Asked) => Promise<Answer>> {
+async function tokenFor(name: string, names: string): Promise<(...args: RequestArgs) => Promise<Answer>> {
   const header = (token: string) => ({ "holdfast-token": token });
   const body = { grants: [{ role: "acquire", names }] };
-  const made = await server.request("PUT", `/v1/tokens/${name}`, body, header(firstToken));
-  return (method, path, sent) => server.request(method, path, sent, header(String(made.body["token"])));
+  const created = await server.request("PUT", `/v1/tokens/${name}`, body, header(firstToken));
+  return (method, path, sent) => server.request(method, path, sent, header(String(created.body["token"])));
 }
 
-type Asked = [method: string, path: string, body?: object];
+type RequestArgs = [method: string, path: string, body?: object];
 
 it.each([
   ["one", "nightly"],
   ["two", "nightly "],
-])("a token for one spelling may use both, and sees one lock (%s)", async (token, names) => {
-  const ask = await tokenFor(token, names);
+])("a token covers a lock name with or without trailing whitespace, as the same lock (%s)", async (token, names) => {
+  const send = await tokenFor(token, names);
   const sessionId = `blanks-of-token-${token}`;
-  await ask("POST", "/v1/sessions", { sessionId });
+  await send("POST", "/v1/sessions", { sessionId });
 
-  const taken = await ask("POST", "/v1/claims", { sessionId, lock: "nightly " });
+  const acquired = await send("POST", "/v1/claims", { sessionId, lock: "nightly " });
   const seen = await Promise.all(
-    ["nightly", "nightly%20"].map((spelled) => ask("GET", `/v1/locks/${spelled}`)),
+    ["nightly", "nightly%20"].map((spelling) => send("GET", `/v1/locks/${spelling}`)),
   );
-  const claim = await ask("GET", `/v1/claims/${String(taken.body["claimId"])}`);
-  await ask("DELETE", `/v1/sessions/${sessionId}`);
+  const claim = await send("GET", `/v1/claims/${String(acquired.body["claimId"])}`);
+  await send("DELETE", `/v1/sessions/${sessionId}`);
 
-  expect([taken, claim].map(({ status, body }) => [status, body["resources"]])).toMatchObject([
+  expect([acquired, claim].map(({ status, body }) => [status, body["resources"]])).toMatchObject([
     [200, [{ lock: "nightly" }]],
     [200, [{ lock: "nightly" }]],
   ]);
@@ -44,18 +44,18 @@ it.each([
   ]);
 });
 
-it("a token for all below a prefix may use that prefix with a blank, and nothing else", async () => {
-  const ask = await tokenFor("three", "billing /");
-  const asked = ["billing/a", "billing /b", "other /c"].map((name) =>
-    ask("GET", `/v1/locks/${encodeURIComponent(name)}`),
+it("a prefix grant with whitespace covers both spellings of the prefix and nothing else", async () => {
+  const send = await tokenFor("three", "billing /");
+  const requests = ["billing/a", "billing /b", "other /c"].map((name) =>
+    send("GET", `/v1/locks/${encodeURIComponent(name)}`),
   );
-  expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([200, 200, 403]);
+  expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([200, 200, 403]);
 });
 
-it("a claim cannot name one lock in two spellings", async () => {
-  const ask = await tokenFor("four", "*");
+it("rejects a claim that names the same lock with and without trailing whitespace", async () => {
+  const send = await tokenFor("four", "*");
   const sessionId = "blanks-of-token-four";
-  await ask("POST", "/v1/sessions", { sessionId });
+  await send("POST", "/v1/sessions", { sessionId });
   const resources = [{ lock: "a" }, { lock: "a " }];
-  expect((await ask("POST", "/v1/claims", { sessionId, resources })).status).toBe(422);
+  expect((await send("POST", "/v1/claims", { sessionId, resources })).status).toBe(422);
 });

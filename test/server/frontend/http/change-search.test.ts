@@ -1,4 +1,4 @@
-/** How much one look at the changes costs, counted in names. */
+/** Tests the cost of one scan of the change log, measured in resource names visited. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { type Caller, hasRole, rightTo, roles } from "../../../../src/api/access.ts";
@@ -13,11 +13,11 @@ import {
 import type { Change, Changes } from "../../../../src/server/node/change-feed.ts";
 import { check } from "../../../support/prop.ts";
 
-const things = 64;
-/** A look ends after the revision with which it has met so many names. */
-const lookNames = 20_000;
+const resourcesPerClaim = 64;
+/** A scan stops at the end of the revision in which it reaches this many names. */
+const scanNamesMax = 20_000;
 
-/** Claims of many things each, of which every hundredth has one for everybody. */
+/** Builds changes for multi-resource claims. Every hundredth claim includes a lock under `open/`. */
 function changesOf(count: number): Changes {
   const list = Array.from({ length: count }, (_, i) => ({
     revision: Math.floor(i / 2) + 1,
@@ -25,7 +25,7 @@ function changesOf(count: number): Changes {
     state: "held",
     claimId: `c-${i}`,
     label: "",
-    asked: Array.from({ length: things }, (__, n) => ({
+    asked: Array.from({ length: resourcesPerClaim }, (__, n) => ({
       kind: "lock",
       name: `${i % 100 === 0 && n === 0 ? "open" : "app"}/${i}/${n}`,
       mode: "exclusive",
@@ -36,45 +36,45 @@ function changesOf(count: number): Changes {
 }
 
 const grants = Array.from({ length: 64 }, (_, i) => ({ role: "read", names: `team${i}/` }) as const);
-const wantedBy = (caller: Caller): ChangeFilter => new ChangeFilter(caller, {});
-const reader = wantedBy({ grants: [...grants, { role: "read", names: "open/" }] });
+const filterFor = (caller: Caller): ChangeFilter => new ChangeFilter(caller, {});
+const reader = filterFor({ grants: [...grants, { role: "read", names: "open/" }] });
 
 const idsIn = ({ texts }: Pick<Found, "texts">): readonly string[] =>
   texts.changes.map((text) => JSON.parse(text).claimId);
 
-it("a look ends in the middle of the list, between two revisions, and the next one goes on from there", () => {
+it("a change log scan stops at a revision boundary, and the next scan resumes there", () => {
   const changes = changesOf(2_500);
-  const kept = new ChangeTexts();
+  const cache = new ChangeTexts();
   const found: string[] = [];
-  const looks: Found[] = [];
+  const scans: Found[] = [];
 
   for (let since = 0, hasMore = true; hasMore; ) {
-    const look = changesAfter(changes, { since, now: 1_250 }, reader, kept);
-    found.push(...idsIn(look));
-    looks.push(look);
-    ({ revision: since, hasMore } = look);
+    const scan = changesAfter(changes, { since, now: 1_250 }, reader, cache);
+    found.push(...idsIn(scan));
+    scans.push(scan);
+    ({ revision: since, hasMore } = scan);
   }
 
   expect(found).toEqual(Array.from({ length: 25 }, (_, i) => `c-${100 * i}`));
-  expect(looks.length).toBe(8);
-  for (const { names } of looks) expect(names).toBeLessThan(lookNames + 2 * things);
+  expect(scans.length).toBe(8);
+  for (const { names } of scans) expect(names).toBeLessThan(scanNamesMax + 2 * resourcesPerClaim);
 });
 
-it("the newest changes are found in as many looks as it takes, and told once", () => {
+it("a search for the newest changes spans several scans and returns them once, at the end", () => {
   const changes = changesOf(2_500);
-  const kept = new ChangeTexts();
+  const cache = new ChangeTexts();
   const newest = new Newest(20, 1_250);
-  const looks = [newest.goOn(changes, reader, kept)];
-  while (looks.at(-1)?.hasMore === true) looks.push(newest.goOn(changes, reader, kept));
+  const scans = [newest.goOn(changes, reader, cache)];
+  while (scans.at(-1)?.hasMore === true) scans.push(newest.goOn(changes, reader, cache));
 
-  expect(idsIn(present(looks.at(-1), "a look"))).toEqual(
+  expect(idsIn(present(scans.at(-1), "a scan"))).toEqual(
     Array.from({ length: 20 }, (_, i) => `c-${100 * (i + 5)}`),
   );
-  expect(looks.slice(0, -1).flatMap(({ texts }) => texts.changes)).toEqual([]);
-  for (const { names } of looks) expect(names).toBeLessThan(lookNames + 2 * things);
+  expect(scans.slice(0, -1).flatMap(({ texts }) => texts.changes)).toEqual([]);
+  for (const { names } of scans) expect(names).toBeLessThan(scanNamesMax + 2 * resourcesPerClaim);
 });
 
-it("the rights for many names are the same as for each of them", () => {
+it("the precompiled permission check agrees with hasRole for any grants and name", () => {
   const name = fc.array(fc.constantFrom("a", "b", "ab", "é"), { minLength: 1, maxLength: 4 });
   const names = fc.oneof(
     name.map((parts) => parts.join("/")),
@@ -83,8 +83,8 @@ it("the rights for many names are the same as for each of them", () => {
   );
   const grant = fc.record({ role: fc.constantFrom(...roles), names });
   check(
-    fc.property(fc.array(grant, { maxLength: 6 }), names, (given, asked) => {
-      expect(rightTo({ grants: given }, "read")(asked)).toBe(hasRole({ grants: given }, "read", asked));
+    fc.property(fc.array(grant, { maxLength: 6 }), names, (given, requested) => {
+      expect(rightTo({ grants: given }, "read")(requested)).toBe(hasRole({ grants: given }, "read", requested));
     }),
     2_000,
     200,

@@ -1,4 +1,4 @@
-/** GET /v1/changes: what happens to locks, as it happens. */
+/** Tests GET /v1/changes, the feed of lock changes. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Changes } from "../../../../src/server/node/change-feed.ts";
 import {
@@ -18,55 +18,55 @@ import {
 
 let server: Running;
 let sessionId: string;
-/** True while another node seems to lead. */
-let isAway = false;
-/** How often the node was asked for its status, as a request that begins now does. */
-let looked = 0;
+/** While true, the node acts as a follower. */
+let isFollower = false;
+/** Counts status() calls. A request without `since` makes one as it starts. */
+let statusCalls = 0;
 
 beforeAll(async () => {
   server = await startServer({
     http: { access: () => closedAccess, connections: 2_000 },
     wrap: (node) =>
       delegate(node, {
-        notLeading: () => (isAway ? { kind: "not-leader", leader: "n1" } : node.notLeading()),
+        notLeading: () => (isFollower ? { kind: "not-leader", leader: "n1" } : node.notLeading()),
         status() {
-          looked++;
+          statusCalls++;
           return node.status();
         },
       }),
   });
-  sessionId = (await ask("POST", "/v1/sessions", { label: "ann" })).body["sessionId"] as string;
+  sessionId = (await send("POST", "/v1/sessions", { label: "ann" })).body["sessionId"] as string;
 });
 
 afterAll(() => server.close());
 
-const ask = (method: string, path: string, body?: object, token = first): Promise<Answer> =>
+const send = (method: string, path: string, body?: object, token = first): Promise<Answer> =>
   server.request(method, path, body, { "holdfast-token": token });
 
 const changes = (query = "", token?: string): Promise<Answer> =>
-  ask("GET", `/v1/changes${query}`, undefined, token);
+  send("GET", `/v1/changes${query}`, undefined, token);
 
-async function take(lock: string, more: object = {}): Promise<string> {
-  const { body } = await ask("POST", "/v1/claims", { sessionId, lock, ...more });
+async function acquire(lock: string, more: object = {}): Promise<string> {
+  const { body } = await send("POST", "/v1/claims", { sessionId, lock, ...more });
   return body["claimId"] as string;
 }
 
-const give = (claimId: string): Promise<Answer> => ask("DELETE", `/v1/claims/${claimId}`, { sessionId });
+const release = (claimId: string): Promise<Answer> => send("DELETE", `/v1/claims/${claimId}`, { sessionId });
 
 const now = async (): Promise<number> => (await changes()).body["revision"] as number;
 
-function told({ body }: Answer): readonly string[] {
+function summarize({ body }: Answer): readonly string[] {
   return (body["changes"] as readonly Json[]).map((change) => {
-    const things = change["resources"] as readonly { lock?: string; semaphore?: string }[];
-    return `${things.map(({ lock, semaphore }) => lock ?? semaphore).join("+")} ${change["reason"] ?? change["state"]}`;
+    const resources = change["resources"] as readonly { lock?: string; semaphore?: string }[];
+    return `${resources.map(({ lock, semaphore }) => lock ?? semaphore).join("+")} ${change["reason"] ?? change["state"]}`;
   });
 }
 
-describe("asking for changes", () => {
-  it("begins with the present revision, and goes on from there", async () => {
+describe("GET /v1/changes", () => {
+  it("starts at the current revision and continues from `since`", async () => {
     const start = await changes();
-    const claimId = await take("go/on");
-    await give(claimId);
+    const claimId = await acquire("go/on");
+    await release(claimId);
 
     const { body } = await changes(`?since=${start.body["revision"]}`);
 
@@ -84,31 +84,31 @@ describe("asking for changes", () => {
     expect((await changes(`?since=${body["revision"]}`)).body["changes"]).toEqual([]);
   });
 
-  it("waits for a change of what was asked for", async () => {
+  it("long-polls until a change matches the name or prefix", async () => {
     const since = await now();
-    const before = looked;
-    const answers = [
+    const before = statusCalls;
+    const responses = [
       changes(`?prefix=mine/&since=${since}&pollMs=20000`),
       changes(`?name=mine/b&since=${since}&pollMs=20000`),
       changes("?prefix=mine/&pollMs=20000"),
     ];
-    await until(() => looked > before);
-    await take("others");
-    await take("mine/b");
+    await until(() => statusCalls > before);
+    await acquire("others");
+    await acquire("mine/b");
 
-    for (const answer of await Promise.all(answers)) expect(told(answer)).toEqual(["mine/b held"]);
+    for (const response of await Promise.all(responses)) expect(summarize(response)).toEqual(["mine/b held"]);
   });
 
-  it("gives the newest of one name", async () => {
-    for (let i = 0; i < 3; i++) await give(await take("last"));
-    await take("last/other");
+  it("returns the newest changes for a name or prefix with `last`", async () => {
+    for (let i = 0; i < 3; i++) await release(await acquire("last"));
+    await acquire("last/other");
 
-    expect(told(await changes("?name=last&last=3"))).toEqual(["last released", "last held", "last released"]);
-    expect(told(await changes("?prefix=last&last=2"))).toEqual(["last released", "last/other held"]);
+    expect(summarize(await changes("?name=last&last=3"))).toEqual(["last released", "last held", "last released"]);
+    expect(summarize(await changes("?prefix=last&last=2"))).toEqual(["last released", "last/other held"]);
   });
 
-  it("refuses what makes no sense", async () => {
-    const refused = [
+  it("rejects invalid query parameters", async () => {
+    const rejected = [
       "?last=0",
       "?last=1001",
       "?last=1&since=2",
@@ -116,104 +116,104 @@ describe("asking for changes", () => {
       "?pollMs=99999",
       "?since=x",
     ];
-    for (const query of refused) expect((await changes(query)).status).toBe(422);
+    for (const query of rejected) expect((await changes(query)).status).toBe(422);
   });
 
-  it("ends long answers after a whole revision, and says that there is more", async () => {
+  it("truncates a long response at a revision boundary and sets `more`", async () => {
     const since = await now();
     const label = "l".repeat(256);
-    const own = (await ask("POST", "/v1/sessions", { label })).body["sessionId"] as string;
+    const own = (await send("POST", "/v1/sessions", { label })).body["sessionId"] as string;
     const lock = (i: number): string => `long/${i}/`.padEnd(500, "n");
     const operations = Array.from({ length: 250 }, (_, i) => ({
       op: "acquire",
       sessionId: own,
       lock: lock(i),
     }));
-    await ask("POST", "/v1/batch", { operations });
-    await ask("DELETE", `/v1/sessions/${own}`);
+    await send("POST", "/v1/batch", { operations });
+    await send("DELETE", `/v1/sessions/${own}`);
 
     const seen: Json[] = [];
-    let answers = 0;
-    for (let body: Json = { revision: since, more: true }; body["more"] === true; answers++) {
+    let responseCount = 0;
+    for (let body: Json = { revision: since, more: true }; body["more"] === true; responseCount++) {
       body = (await changes(`?since=${body["revision"]}`)).body;
       seen.push(...(body["changes"] as readonly Json[]));
       expect(seen.at(-1)?.["revision"]).toBeLessThanOrEqual(body["revision"] as number);
     }
 
-    expect(answers).toBe(2);
+    expect(responseCount).toBe(2);
     expect(seen.map(({ state }) => state)).toEqual([...Array(250).fill("held"), ...Array(250).fill("ended")]);
   });
 });
 
-describe("a token", () => {
-  it("sees the names that it may read, also of a claim that has others", async () => {
+describe("change feed authorization", () => {
+  it("shows a token only the names it may read, even within a multi-lock claim", async () => {
     const grants = [{ role: "read", names: "open/" }];
-    const token = (await ask("PUT", "/v1/tokens/reader", { grants })).body["token"] as string;
+    const token = (await send("PUT", "/v1/tokens/reader", { grants })).body["token"] as string;
     const since = await now();
-    await take("secret/a");
-    await take("open/a");
+    await acquire("secret/a");
+    await acquire("open/a");
     const resources = [{ lock: "secret/b" }, { lock: "open/b" }];
-    await ask("POST", "/v1/claims", { sessionId, resources });
+    await send("POST", "/v1/claims", { sessionId, resources });
 
-    expect(told(await changes(`?since=${since}`, token))).toEqual(["open/a held", "open/b held"]);
-    expect(told(await changes(`?since=${since}`))).toEqual([
+    expect(summarize(await changes(`?since=${since}`, token))).toEqual(["open/a held", "open/b held"]);
+    expect(summarize(await changes(`?since=${since}`))).toEqual([
       "secret/a held",
       "open/a held",
       "secret/b+open/b held",
     ]);
     expect((await changes("?name=secret/a", token)).status).toBe(403);
-    expect(told(await changes("?prefix=secret/&last=5", token))).toEqual([]);
+    expect(summarize(await changes("?prefix=secret/&last=5", token))).toEqual([]);
   });
 
-  it("that was deleted hears nothing more, also by a request that waits", async () => {
+  it("fails a pending long poll once its token is deleted", async () => {
     const grants = [{ role: "read", names: "*" }];
-    const token = (await ask("PUT", "/v1/tokens/gone", { grants })).body["token"] as string;
+    const token = (await send("PUT", "/v1/tokens/gone", { grants })).body["token"] as string;
     const since = await now();
-    const before = looked;
-    const heard = changes(`?prefix=after&since=${since}&pollMs=20000`, token);
-    await until(() => looked > before);
-    await ask("DELETE", "/v1/tokens/gone");
-    await take("after/it");
+    const before = statusCalls;
+    const poll = changes(`?prefix=after&since=${since}&pollMs=20000`, token);
+    await until(() => statusCalls > before);
+    await send("DELETE", "/v1/tokens/gone");
+    await acquire("after/it");
 
-    expect(await heard).toMatchObject({ status: 401, body: { code: "unauthenticated" } });
+    expect(await poll).toMatchObject({ status: 401, body: { code: "unauthenticated" } });
   });
 
-  it("is needed", async () => {
+  it("requires a token", async () => {
     const { status } = await server.request("GET", "/v1/changes");
     expect(status).toBe(401);
   });
 });
 
-describe("a node", () => {
-  it("that is behind waits, and never goes back", async () => {
+describe("a node serving the change feed", () => {
+  it("waits until it reaches `since` if it lags, and never returns older changes", async () => {
     const since = (await now()) + 2;
-    isAway = true;
-    const before = looked;
-    const answer = changes(`?prefix=late&since=${since}&pollMs=20000`);
-    await until(() => looked > before);
-    isAway = false;
-    await take("late/1");
-    await take("late/2");
-    await take("late/3");
+    isFollower = true;
+    const before = statusCalls;
+    const response = changes(`?prefix=late&since=${since}&pollMs=20000`);
+    await until(() => statusCalls > before);
+    isFollower = false;
+    await acquire("late/1");
+    await acquire("late/2");
+    await acquire("late/3");
 
-    expect(told(await answer)).toEqual(["late/3 held"]);
+    expect(summarize(await response)).toEqual(["late/3 held"]);
   });
 
-  it("tells all that it knows to who comes with a revision from before a restore", async () => {
-    await take("restored/1");
+  it("returns all retained changes for a revision from before a restore", async () => {
+    await acquire("restored/1");
     const since = (await now()) + 1_000;
-    isAway = true;
+    isFollower = true;
     const atFollower = await changes(`?since=${since}&pollMs=10`);
-    isAway = false;
+    isFollower = false;
     const here = await changes(`?prefix=restored/&since=${since}&pollMs=20000`);
 
     expect(atFollower.status).toBe(307);
-    expect(told(here)).toEqual(["restored/1 held"]);
+    expect(summarize(here)).toEqual(["restored/1 held"]);
     expect(here.body["revision"]).toBe(await now());
   });
 
-  it("says when it does not know all since then, and what it knows", async () => {
-    const forgetful = await startServer({ wrap: (node) => delegate(node, { changes: kept }) });
+  it("sets `forgotten` if it has discarded changes after `since`", async () => {
+    const forgetful = await startServer({ wrap: (node) => delegate(node, { changes: shortHistory }) });
     const { body } = await forgetful.request("GET", "/v1/changes?since=1&pollMs=20000");
     const next = await forgetful.request("GET", "/v1/changes?since=2");
     await forgetful.close();
@@ -222,10 +222,10 @@ describe("a node", () => {
     expect(next.body).not.toHaveProperty("forgotten");
   });
 
-  it("says when the time is over whether what was read still holds: nothing written, and every member up", async () => {
+  it("sets `unchanged` on a poll timeout only if nothing was written and all members are up", async () => {
     const since = await now();
     const quiet = await changes(`?prefix=none&since=${since}&pollMs=10`);
-    await take("written/elsewhere");
+    await acquire("written/elsewhere");
     const written = await changes(`?prefix=none&since=${since}&pollMs=10`);
     const { members, ...status } = followerOf("n1");
     const down = members.map((member) => ({ ...member, state: "down" as const }));
@@ -235,44 +235,44 @@ describe("a node", () => {
         status: () => ({ ...status, appliedIndex: 99, members: down }),
       }),
     );
-    const lonely = await alone.request("GET", "/v1/changes?since=99&pollMs=10");
+    const degraded = await alone.request("GET", "/v1/changes?since=99&pollMs=10");
     await alone.server.close();
 
     expect(quiet.body).toEqual({ revision: since, changes: [], unchanged: true });
     expect(written.body).toEqual({ revision: await now(), changes: [] });
-    expect(lonely.body).toEqual({ revision: 99, changes: [] });
+    expect(degraded.body).toEqual({ revision: 99, changes: [] });
   });
 
-  const kept = new Changes(2);
+  const shortHistory = new Changes(2);
 
-  it("without a leader sends its watchers elsewhere", async () => {
+  it("responds with no-leader when there is no leader", async () => {
     const cut = { notLeading: () => ({ kind: "not-leader", leader: undefined }) as const };
     const alone = await serve(stubNode({ ...cut, status: () => followerOf(undefined) }));
-    const answers = [
+    const responses = [
       await alone.request("GET", "/v1/changes"),
       await alone.request("GET", "/v1/changes?since=9&pollMs=10"),
     ];
     await alone.server.close();
 
-    expect(answers.map(({ body }) => body["code"])).toEqual(["no-leader", "no-leader"]);
+    expect(responses.map(({ body }) => body["code"])).toEqual(["no-leader", "no-leader"]);
   });
 
-  it("leaves places to others, however many requests of one token wait, and forgets those who hang up", async () => {
+  it("limits long polls per token and frees their slots on disconnect", async () => {
     const grants = [{ role: "read", names: "*" }];
-    const other = (await ask("PUT", "/v1/tokens/other", { grants })).body["token"] as string;
+    const other = (await send("PUT", "/v1/tokens/other", { grants })).body["token"] as string;
     const since = await now();
     const request = `GET /v1/changes?prefix=none&since=${since}&pollMs=25000 HTTP/1.1\r\nHost: localhost\r\nHoldfast-Token: ${first}\r\n\r\n`;
     const watchers = Array.from({ length: 910 }, () => rawConnection(server.server.port, request));
     await until(() => watchers.filter(({ received }) => received() !== "").length === 10);
     const counted = server.server.watchers;
-    const refused = await changes(`?since=${since}&pollMs=9`);
-    const atOnce = await changes("?last=5");
+    const rejected = await changes(`?since=${since}&pollMs=9`);
+    const immediate = await changes("?last=5");
     const others = [await changes("?last=5", other), await changes(`?since=${since}&pollMs=9`, other)];
     for (const { socket } of watchers) socket.destroy();
 
     expect(counted).toBe(900);
-    expect(refused).toMatchObject({ status: 503, body: { code: "overloaded", reason: "watchers" } });
-    expect([atOnce, ...others].map(({ status }) => status)).toEqual([200, 200, 200]);
+    expect(rejected).toMatchObject({ status: 503, body: { code: "overloaded", reason: "watchers" } });
+    expect([immediate, ...others].map(({ status }) => status)).toEqual([200, 200, 200]);
     await until(() => server.server.watchers === 0);
     expect((await changes(`?since=${since}&pollMs=9`)).status).toBe(200);
   });

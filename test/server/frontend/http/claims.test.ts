@@ -10,7 +10,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-/** A lock of its own for each test, with two sessions. */
+/** Returns a fresh lock name and two sessions for one test. */
 async function arrange(): Promise<{ lock: string; path: string; mine: string; theirs: string }> {
   const lock = `test/${++names}`;
   const mine = await server.openSession({ label: "mine" });
@@ -26,12 +26,12 @@ function release(claimId: string, sessionId: string): Promise<Answer> {
   return server.request("DELETE", `/v1/claims/${claimId}`, undefined, { "holdfast-session": sessionId });
 }
 
-async function waiting(claimId: string): Promise<void> {
+async function untilWaiting(claimId: string): Promise<void> {
   await until(() => server.node.staleView().state.claims.get(claimId)?.state === "waiting");
 }
 
-describe("acquiring", () => {
-  it("holds a free lock at once", async () => {
+describe("an acquire request", () => {
+  it("is granted a free lock immediately", async () => {
     const { path, lock, mine } = await arrange();
 
     const { status, body } = await acquire(path, { sessionId: mine });
@@ -52,7 +52,7 @@ describe("acquiring", () => {
     });
   });
 
-  it("takes the session from the header too, and refuses none or two", async () => {
+  it("may pass its session ID in a header, but fails if the ID is missing, malformed or conflicting", async () => {
     const { path, mine, theirs } = await arrange();
     const header = { "holdfast-session": mine };
 
@@ -66,7 +66,7 @@ describe("acquiring", () => {
       expect([status, body["code"]]).toEqual([400, "bad-request"]);
   });
 
-  it("refuses a try-lock on a held lock, and says who holds it", async () => {
+  it("fails as a try-lock on a held lock and reports the holder", async () => {
     const { path, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs, claimId: `theirs-${names}`, metadata: { url: "http://x" } });
 
@@ -90,7 +90,7 @@ describe("acquiring", () => {
     });
   });
 
-  it("says the same of the holder when the refusal is repeated, as long as the hold lives", async () => {
+  it("reports the holder's metadata on a retried try-lock for as long as the hold lasts", async () => {
     const { path, mine, theirs } = await arrange();
     const holder = { sessionId: theirs, claimId: `theirs-${names}` };
     const metadataShown = async (): Promise<unknown> => {
@@ -106,7 +106,7 @@ describe("acquiring", () => {
     expect(seen).toEqual([{ url: "http://x" }, { url: "http://x" }, {}]);
   });
 
-  it("names the same lock in the body of POST /v1/claims, in either form", async () => {
+  it("may name the lock with `lock` or `resources` in POST /v1/claims", async () => {
     const { lock, mine, theirs } = await arrange();
 
     const byLock = await acquire("/v1/claims", { sessionId: mine, lock });
@@ -119,12 +119,12 @@ describe("acquiring", () => {
     expect(byResources.body).toMatchObject({ code: "locked" });
   });
 
-  it("refuses an id that stands for another lock, and says that it is remembered", async () => {
+  it("fails with claim-conflict if its claim ID is in use for another lock", async () => {
     const { path, mine } = await arrange();
-    const wish = { sessionId: mine, claimId: `taken-${names}` };
-    await acquire(path, wish);
+    const request = { sessionId: mine, claimId: `taken-${names}` };
+    await acquire(path, request);
 
-    const { body } = await acquire("/v1/locks/another:acquire", wish);
+    const { body } = await acquire("/v1/locks/another:acquire", request);
 
     expect(body).toMatchObject({ code: "claim-conflict", forgotten: false });
   });
@@ -162,7 +162,7 @@ describe("acquiring", () => {
     [{ lock: "a", lockDelayMs: 60_001 }, "/lockDelayMs"],
     [{ lock: "a", metadata: { a: "x".repeat(4_096) } }, "/metadata"],
     [{ lock: "a", onDisconnect: "drop" }, "/onDisconnect"],
-  ])("refuses %j at %s", async (fields, path) => {
+  ])("with %j fails validation at %s", async (fields, path) => {
     const { mine } = await arrange();
 
     const { status, body } = await acquire("/v1/claims", { sessionId: mine, ...fields });
@@ -182,13 +182,13 @@ describe("acquiring", () => {
     [`/v1/locks/${"x".repeat(513)}:acquire`, 422],
     ["/v1/locks/%E4:acquire", 400],
     ["/v1/locks/%:acquire", 400],
-  ])("refuses the path %s with %i", async (path, status) => {
+  ])("to the path %s fails with %i", async (path, status) => {
     const { mine } = await arrange();
 
     expect((await acquire(path, { sessionId: mine })).status).toBe(status);
   });
 
-  it("takes raw and encoded spellings of a name for one lock", async () => {
+  it("treats raw and percent-encoded spellings of a name as the same lock", async () => {
     const { mine, theirs } = await arrange();
     await acquire("/v1/locks/a/b:%F0%9F%94%92:acquire", { sessionId: mine });
 
@@ -200,12 +200,12 @@ describe("acquiring", () => {
   });
 });
 
-describe("waiting", () => {
-  it("holds the request until the lock is released, and answers with the grant", async () => {
+describe("a waiting acquire request", () => {
+  it("blocks until the lock is released, then returns the grant", async () => {
     const { path, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs, claimId: `first-${names}` });
     const second = acquire(path, { sessionId: mine, claimId: `second-${names}`, waitMs: 60_000 });
-    await waiting(`second-${names}`);
+    await untilWaiting(`second-${names}`);
 
     await release(`first-${names}`, theirs);
     const { status, body } = await second;
@@ -214,13 +214,13 @@ describe("waiting", () => {
     expect(body).toMatchObject({ state: "held", waitedMs: expect.any(Number) });
   });
 
-  it("answers 202 at once with pollMs 0: the place where to wait on, who is ahead, and how many", async () => {
+  it("with pollMs 0 returns 202 immediately, with the poll URL, blockers and queue position", async () => {
     const { path, lock, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs, claimId: `first-${names}` });
-    const wish = { sessionId: mine, waitMs: 60_000, pollMs: 0 };
+    const request = { sessionId: mine, waitMs: 60_000, pollMs: 0 };
 
-    const { status, headers, body } = await acquire(path, { ...wish, claimId: `second-${names}` });
-    await acquire(path, { ...wish, claimId: `third-${names}` });
+    const { status, headers, body } = await acquire(path, { ...request, claimId: `second-${names}` });
+    await acquire(path, { ...request, claimId: `third-${names}` });
     const third = await server.request("GET", `/v1/claims/third-${names}?pollMs=0`);
     const shown = await server.request("GET", `/v1/locks/${lock}`);
 
@@ -244,7 +244,7 @@ describe("waiting", () => {
     });
   });
 
-  it("answers 202 when pollMs is over, and keeps the place", async () => {
+  it("returns 202 when pollMs elapses and keeps its queue position", async () => {
     const { path, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs, claimId: `first-${names}` });
     const { status } = await acquire(path, {
@@ -263,7 +263,7 @@ describe("waiting", () => {
     expect(granted.body).toMatchObject({ claimId: `second-${names}`, state: "held" });
   });
 
-  it("answers 423 wait-timeout when waitMs is over, and again for the same id", async () => {
+  it("returns 423 wait-timeout when waitMs elapses, and again on a retry", async () => {
     const { path, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs, claimId: `first-${names}` });
     const body = { sessionId: mine, claimId: `second-${names}`, waitMs: 30 };
@@ -278,11 +278,11 @@ describe("waiting", () => {
     expect([read.status, read.body["state"], read.body["reason"]]).toEqual([200, "ended", "wait-timeout"]);
   });
 
-  it("tells a waiting request that its claim was cancelled", async () => {
+  it("fails with claim-ended when its claim is cancelled", async () => {
     const { path, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs });
     const second = acquire(path, { sessionId: mine, claimId: `second-${names}`, waitMs: 60_000 });
-    await waiting(`second-${names}`);
+    await untilWaiting(`second-${names}`);
 
     const cancelled = await release(`second-${names}`, mine);
     const { status, body } = await second;
@@ -292,8 +292,8 @@ describe("waiting", () => {
   });
 });
 
-describe("releasing", () => {
-  it("says how the claim ended, also when it is repeated, and to who acquires under that id", async () => {
+describe("a release request", () => {
+  it("is idempotent, and a later acquire with the same ID learns how the claim ended", async () => {
     const { path, mine } = await arrange();
     const claimId = `over-${names}`;
     const { body: claim } = await acquire(path, { sessionId: mine, claimId });
@@ -313,19 +313,19 @@ describe("releasing", () => {
     expect(late.body).toMatchObject({ code: "claim-ended", claim: { state: "ended", reason: "released" } });
   });
 
-  it("refuses another session with 403, and needs one at all", async () => {
+  it("fails with 403 from another session and with 400 without a session", async () => {
     const { path, lock, mine, theirs } = await arrange();
     await acquire(path, { sessionId: mine, claimId: `mine-${names}` });
 
     const other = await release(`mine-${names}`, theirs);
-    const nobody = await server.request("DELETE", `/v1/claims/mine-${names}`);
+    const withoutSession = await server.request("DELETE", `/v1/claims/mine-${names}`);
 
     expect([other.status, other.body["code"]]).toEqual([403, "not-holder"]);
-    expect([nobody.status, nobody.body["code"]]).toEqual([400, "bad-request"]);
+    expect([withoutSession.status, withoutSession.body["code"]]).toEqual([400, "bad-request"]);
     expect((await server.request("GET", `/v1/locks/${lock}`)).body["state"]).toBe("held");
   });
 
-  it("says 409 claim-lost for a hold that its session's end took away, and delays the lock", async () => {
+  it("returns 409 claim-lost after session expiry, and the lock stays in lock-delay", async () => {
     const { path, lock, theirs } = await arrange();
     const mine = await server.openSession({ ttlMs: 3_000 });
     await acquire(path, { sessionId: mine, claimId: `lost-${names}`, lockDelayMs: 30_000 });
@@ -349,7 +349,7 @@ describe("releasing", () => {
 });
 
 describe("reading a claim", () => {
-  it("answers 404 for an id that nobody knows and 422 for one that cannot be", async () => {
+  it("returns 404 for an unknown ID and 422 for an invalid one", async () => {
     const unknown = await server.request("GET", "/v1/claims/never-was");
     const impossible = await server.request("GET", "/v1/claims/a%20b");
 
@@ -364,7 +364,7 @@ describe("reading a claim", () => {
     ["pollMs=1&pollMs=2"],
     ["poll=1"],
     ["consistency=maybe"],
-  ])("refuses the query %s", async (query) => {
+  ])("rejects the query %s", async (query) => {
     const { status, body } = await server.request("GET", `/v1/claims/x?${query}`);
 
     expect([status, body["code"]]).toEqual([422, "invalid"]);

@@ -1,4 +1,4 @@
-/** Requests as frames of one WebSocket: the same answers as over HTTP, in whatever order they are known. */
+/** Tests requests sent as WebSocket frames. They get the same responses as over HTTP, in completion order. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { NodeStatus, NotLeading } from "../../../../src/server/node/contract.ts";
 import { expectDocumented } from "./documented.ts";
@@ -17,16 +17,16 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-async function refusal(given: Promise<FrameClient>): Promise<string> {
-  const error = await given.then(
-    () => new Error("it was opened"),
+async function rejectionOf(opening: Promise<FrameClient>): Promise<string> {
+  const error = await opening.then(
+    () => new Error("the connection was accepted"),
     (failure: Error) => failure,
   );
   return error.message;
 }
 
-describe("a request in a frame", () => {
-  it("has the answer that it has over HTTP", async () => {
+describe("a request over WebSocket", () => {
+  it("gets the same response as over HTTP", async () => {
     const opened = await client.ask("POST", "/v1/sessions", { sessionId: "framed-session-1", ttlMs: 15_000 });
     expect(opened.status).toBe(201);
     expectDocumented("POST", "/v1/sessions", opened);
@@ -53,19 +53,19 @@ describe("a request in a frame", () => {
     ["GET", "/v1/cluster/backup", "bad-request"],
     ["GET", "/v1/connect", "bad-request"],
     ["GET", "/metrics", "bad-request"],
-  ])("%s %s is refused: %s", async (method, path, code, body?: object) => {
+  ])("%s %s is rejected with %s", async (method, path, code, body?: object) => {
     const { status, body: problem } = await client.ask(method, path, body);
     expect(problem).toMatchObject({ code, status, detail: expect.any(String) });
   });
 
-  it("with a field that there is not is refused, under its number", async () => {
+  it("with an unknown field is rejected under its request number", async () => {
     client.send({ n: 77, method: "GET", path: "/v1/cluster", headers: {} });
     expect(await client.answer(77)).toMatchObject({ status: 422, body: { code: "invalid" } });
   });
 });
 
-describe("a claim that waits", () => {
-  it("is answered when it is granted, while others are answered before", async () => {
+describe("a waiting claim over WebSocket", () => {
+  it("gets its response on grant without blocking later requests", async () => {
     const other = await server.openSession();
     await client.ask("POST", "/v1/locks/w:acquire", { claimId: "w-1" }, session);
     client.send({
@@ -80,20 +80,20 @@ describe("a claim that waits", () => {
     expect(await client.answer(1001)).toMatchObject({ status: 200, body: { state: "held", claimId: "w-2" } });
   });
 
-  it("is given up when the connection closes", async () => {
-    const gone = await openFrames(server.url);
+  it("is cancelled when the connection closes", async () => {
+    const closing = await openFrames(server.url);
     await client.ask("POST", "/v1/locks/g:acquire", { claimId: "g-1" }, session);
-    const asked = { claimId: "g-2", waitMs: 60_000, sessionId: await server.openSession() };
-    gone.send({ n: 1, method: "POST", path: "/v1/locks/g:acquire", body: asked });
+    const body = { claimId: "g-2", waitMs: 60_000, sessionId: await server.openSession() };
+    closing.send({ n: 1, method: "POST", path: "/v1/locks/g:acquire", body });
     const stateOf = (): string | undefined => server.node.staleView().state.claims.get("g-2")?.state;
     await until(() => stateOf() === "waiting");
-    gone.socket.terminate();
+    closing.socket.terminate();
     await until(() => stateOf() === "ended");
   });
 });
 
-describe("a frame", () => {
-  it("may be a list, and answers of one turn come as one", async () => {
+describe("a WebSocket frame", () => {
+  it("may carry a list of requests, and responses from one event loop turn share a frame", async () => {
     const before = client.frames.length;
     const list = [2001, 2002, 2003].map((n) => ({ n, method: "GET", path: "/v1/cluster" }));
     client.send(list);
@@ -105,16 +105,16 @@ describe("a frame", () => {
   });
 
   it.each([
-    ["that is no JSON", "{", 1008],
-    ["that is a text", '"hello"', 1008],
-    ["without a number", { method: "GET", path: "/v1/cluster" }, 1008],
-    ["with half a number", { n: 0.5, method: "GET", path: "/v1/cluster" }, 1008],
-    ["whose number has an open request", [hanging(1), hanging(1)], 1008],
-    ["with more requests than a batch", Array.from({ length: 257 }, (_, n) => ({ n })), 1008],
-    ["that would poison a prototype", '{"n":1,"__proto__":{"a":1}}', 1008],
-    ["of bytes", Buffer.from('{"n":1,"method":"GET","path":"/v1/cluster"}'), 1003],
+    ["with invalid JSON", "{", 1008],
+    ["that is a JSON string", '"hello"', 1008],
+    ["without a request number", { method: "GET", path: "/v1/cluster" }, 1008],
+    ["with a fractional request number", { n: 0.5, method: "GET", path: "/v1/cluster" }, 1008],
+    ["that reuses the number of a request in flight", [getLockRequest(1), getLockRequest(1)], 1008],
+    ["with more requests than a batch allows", Array.from({ length: 257 }, (_, n) => ({ n })), 1008],
+    ["with a __proto__ key", '{"n":1,"__proto__":{"a":1}}', 1008],
+    ["of binary data", Buffer.from('{"n":1,"method":"GET","path":"/v1/cluster"}'), 1003],
     ["that is too large", { n: 1, path: "x".repeat(1_100_000) }, 1009],
-  ])("%s ends the connection, which says why", async (_what, frame, code) => {
+  ])("%s closes the connection with the matching close code", async (_what, frame, code) => {
     const victim = await openFrames(server.url);
     victim.send(frame);
     await until(() => victim.closed() !== undefined);
@@ -132,11 +132,11 @@ describe("a frame", () => {
     expect([client.closed()?.[0], client.frames]).toEqual([1007, []]);
   });
 
-  function hanging(n: number): object {
+  function getLockRequest(n: number): object {
     return { n, method: "GET", path: "/v1/locks/a" };
   }
 
-  it("of answers stays small, however much is asked for in a turn", async () => {
+  it("of responses stays bounded in size, however many requests arrive in one turn", async () => {
     const reader = await openFrames(server.url);
     const metadata = { much: "x".repeat(4_000) };
     for (let i = 0; i < 50; i++) await reader.ask("POST", "/v1/sessions", { label: "long", metadata });
@@ -150,7 +150,7 @@ describe("a frame", () => {
     reader.socket.terminate();
   });
 
-  it("beyond the requests that a connection may have unanswered is refused", async () => {
+  it("has its requests beyond the connection's in-flight limit rejected as overloaded", async () => {
     const busy = await openFrames(server.url);
     const sessionId = await server.openSession();
     await client.ask("POST", "/v1/locks/many:acquire", { claimId: "many" }, session);
@@ -169,43 +169,43 @@ describe("a frame", () => {
   });
 });
 
-describe("a connection", () => {
-  it("is refused to web pages of other origins, and to hosts that this node is not", async () => {
+describe("a WebSocket connection", () => {
+  it("is rejected for a foreign origin or an unknown host", async () => {
     const foreign = openFrames(server.url, { origin: "http://evil.example" });
-    expect(await refusal(foreign)).toContain("403");
+    expect(await rejectionOf(foreign)).toContain("403");
     const rebound = openFrames(server.url, { host: "evil.example" });
-    expect(await refusal(rebound)).toContain("421");
+    expect(await rejectionOf(rebound)).toContain("421");
     const own = await openFrames(server.url, { origin: server.url });
     own.socket.terminate();
   });
 
-  it("is ended when nobody answers its pings", async () => {
-    const watchful = await startServer({ limits: { pingMs: 1_000 } });
-    const awake = await openFrames(watchful.url);
-    const dead = await openFrames(watchful.url);
+  it("is closed if the client does not respond to pings", async () => {
+    const pinging = await startServer({ limits: { pingMs: 1_000 } });
+    const alive = await openFrames(pinging.url);
+    const dead = await openFrames(pinging.url);
     dead.socket.pong = () => undefined;
     await until(() => dead.closed() !== undefined);
     expect(dead.closed()?.[0]).toBe(1006);
-    expect((await awake.ask("GET", "/v1/cluster")).status).toBe(200);
-    await watchful.close();
-    await until(() => awake.closed() !== undefined);
-    expect(awake.closed()?.[0]).toBe(1001);
+    expect((await alive.ask("GET", "/v1/cluster")).status).toBe(200);
+    await pinging.close();
+    await until(() => alive.closed() !== undefined);
+    expect(alive.closed()?.[0]).toBe(1001);
   });
 
-  it("that does not read its answers is read no more, until it does", async () => {
+  it("is paused while the client does not read its responses, then resumes", async () => {
     const small = await startServer({ limits: { unreadBytes: 1_000 } });
     const slow = await openFrames(small.url);
     slow.socket.pause();
-    const asked = 3_000;
-    for (let n = 0; n < asked; n++) slow.send({ n, method: "GET", path: "/v1/cluster" });
+    const requestCount = 3_000;
+    for (let n = 0; n < requestCount; n++) slow.send({ n, method: "GET", path: "/v1/cluster" });
     slow.socket.resume();
-    await slow.answer(asked - 1);
-    expect(slow.frames.flat()).toHaveLength(asked);
+    await slow.answer(requestCount - 1);
+    expect(slow.frames.flat()).toHaveLength(requestCount);
     await small.close();
   });
 });
 
-it("a node that stops takes nothing more from frames, and answers what it had", async () => {
+it("a stopping node fails both pending and new WebSocket requests with shutting-down", async () => {
   const stopping = await startServer();
   const busy = await openFrames(stopping.url);
   const [one, two] = [await stopping.openSession(), await stopping.openSession()];
@@ -220,14 +220,14 @@ it("a node that stops takes nothing more from frames, and answers what it had", 
 
   const closed = stopping.server.close();
   busy.send({ n: 901, method: "POST", path: "/v1/sessions" });
-  const answers = [await busy.answer(900), await busy.answer(901)];
+  const responses = [await busy.answer(900), await busy.answer(901)];
   await closed;
   stopping.stop();
 
-  expect(answers.map(({ body }) => body["code"])).toEqual(["shutting-down", "shutting-down"]);
+  expect(responses.map(({ body }) => body["code"])).toEqual(["shutting-down", "shutting-down"]);
 });
 
-describe("when another node leads", () => {
+describe("WebSocket requests to a node that is not the leader", () => {
   const elsewhere: NotLeading = { kind: "not-leader", leader: "n2" };
   let isDeposed = false;
   let moving: Running;
@@ -245,7 +245,7 @@ describe("when another node leads", () => {
 
   afterAll(() => moving.close());
 
-  it("requests are sent on, then the connection closes and names it", async () => {
+  it("are redirected, then the connection closes with the leader's URL as the reason", async () => {
     isDeposed = false;
     const moved = await openFrames(moving.url);
     isDeposed = true;
@@ -259,103 +259,103 @@ describe("when another node leads", () => {
     expect(moved.closed()).toEqual([4307, "http://127.0.0.1:7401"]);
   });
 
-  it("an URL that is too long for a close is named by each answer", async () => {
-    const far = `http://${"a".repeat(63)}.${"b".repeat(63)}.example:7400`;
-    let isFar = false;
+  it("are redirected one by one if the leader's URL is too long for a close frame", async () => {
+    const longUrl = `http://${"a".repeat(63)}.${"b".repeat(63)}.example:7400`;
+    let isRedirecting = false;
     const node = await startServer({
-      http: { urlOf: () => far },
-      wrap: (real) => delegate(real, { read: (reply) => (isFar ? reply(elsewhere) : real.read(reply)) }),
+      http: { urlOf: () => longUrl },
+      wrap: (real) => delegate(real, { read: (reply) => (isRedirecting ? reply(elsewhere) : real.read(reply)) }),
     });
     const moved = await openFrames(node.url);
-    isFar = true;
+    isRedirecting = true;
 
     for (let i = 0; i < 2; i++)
       expect(await moved.ask("GET", "/v1/locks/a")).toMatchObject({
         status: 307,
-        location: `${far}/v1/locks/a`,
+        location: `${longUrl}/v1/locks/a`,
       });
 
     await node.close();
   });
 
-  it("a connection is opened there", async () => {
+  it("are redirected at the handshake for a new connection", async () => {
     isDeposed = true;
     const text = "GET /v1/connect HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade, close\r\n";
     const key = "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
     const { port } = moving.server;
-    const answer = await rawConnection(port, `${text}Upgrade: websocket\r\n${key}\r\n`).answer();
-    expect(answer).toMatch(/^HTTP\/1.1 307 /);
-    expect(answer.toLowerCase()).toContain("location: http://127.0.0.1:7401/v1/connect\r\n");
+    const response = await rawConnection(port, `${text}Upgrade: websocket\r\n${key}\r\n`).answer();
+    expect(response).toMatch(/^HTTP\/1.1 307 /);
+    expect(response.toLowerCase()).toContain("location: http://127.0.0.1:7401/v1/connect\r\n");
   });
 });
 
-describe("a request that asks for an upgrade which it does not need", () => {
-  it("is answered as any other, with its body", async () => {
+describe("an HTTP request with an Upgrade header that the server does not act on", () => {
+  it("is served normally, including its body", async () => {
     const body = JSON.stringify({ sessionId: "upgraded-session" });
     const head = "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade, HTTP2-Settings\r\n";
     const upgrade = "Upgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA\r\n";
     const rest = `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
-    const asked = rawConnection(server.server.port, head + upgrade + rest);
-    const isWhole = (text: string): boolean => text.includes("upgraded-session");
-    expect(await asked.answer(isWhole)).toMatch(/^HTTP\/1.1 201 /);
-    asked.socket.write("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
-    expect(await asked.answer()).toContain('{"status":"ok"}');
+    const connection = rawConnection(server.server.port, head + upgrade + rest);
+    const isComplete = (text: string): boolean => text.includes("upgraded-session");
+    expect(await connection.answer(isComplete)).toMatch(/^HTTP\/1.1 201 /);
+    connection.socket.write("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
+    expect(await connection.answer()).toContain('{"status":"ok"}');
   });
 
-  it("is answered when its body comes later, as Java's client sends it", async () => {
+  it("is served when its body arrives after the headers, as from Java's client", async () => {
     const body = JSON.stringify({ sessionId: "upgraded-slowly-1" });
     const head = "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade, close\r\n";
     const rest = `Upgrade: h2c\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n`;
-    const asked = rawConnection(server.server.port, head + rest);
-    // The node has read the headers when it has answered somebody who came later.
+    const connection = rawConnection(server.server.port, head + rest);
+    // Once a later request completes, the node has read these headers.
     await client.ask("GET", "/v1/cluster");
-    asked.socket.write(body);
+    connection.socket.write(body);
 
-    expect(await asked.answer()).toMatch(/^HTTP\/1.1 201 /);
+    expect(await connection.answer()).toMatch(/^HTTP\/1.1 201 /);
   });
 
   it.each([
     ["Content-Length: 5", "hello"],
     ["Transfer-Encoding: chunked", "5\r\nhello\r\n0\r\n\r\n"],
-  ])("is one for a WebSocket that has a body (%s)", async (length, body) => {
+  ])("is rejected if it is a WebSocket handshake with a body (%s)", async (length, body) => {
     const key = "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
     const head = `GET /v1/connect HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade, close\r\n${key}`;
     const type = "Upgrade: websocket\r\nContent-Type: application/json\r\n";
-    const asked = rawConnection(server.server.port, `${head}${type}${length}\r\n\r\n`);
+    const connection = rawConnection(server.server.port, `${head}${type}${length}\r\n\r\n`);
     await client.ask("GET", "/v1/cluster");
-    asked.socket.write(body);
+    connection.socket.write(body);
 
-    expect(await asked.answer()).toMatch(/^HTTP\/1.1 4\d\d /);
+    expect(await connection.answer()).toMatch(/^HTTP\/1.1 4\d\d /);
     expect((await client.ask("GET", "/v1/cluster")).status).toBe(200);
   });
 
   it.each([
     ["", "", ["200", "200"]],
-    // Node keeps a thousand headers, if it is not told otherwise: the length of the body is among the others.
+    // By default Node.js keeps only 1,000 headers. Content-Length comes after them here.
     ["a:\r\n".repeat(1_200), "DELETE /v1/claims/none HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", ["200", "400"]],
   ])(
-    "may follow another one in the same packet, and hides none in its body",
+    "may be pipelined behind another request, and cannot smuggle one in its body",
     async (headers, body, statuses) => {
       const first = "GET /v1/locks/a HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
-      const asked = body === "" ? "GET /v1/locks/b" : "POST /v1/sessions";
+      const requestLine = body === "" ? "GET /v1/locks/b" : "POST /v1/sessions";
       const length = `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
-      const head = `${asked} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n`;
-      const { answer } = rawConnection(server.server.port, `${first}${head}${headers}${length}\r\n${body}`);
+      const head = `${requestLine} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n`;
+      const { answer: readResponse } = rawConnection(server.server.port, `${first}${head}${headers}${length}\r\n${body}`);
       const statusesIn = (text: string): readonly string[] =>
         [...text.matchAll(/HTTP\/1.1 (\d+)/g)].map(([, status = ""]) => status);
 
-      const text = await answer((received) => statusesIn(received).length >= 2);
+      const text = await readResponse((received) => statusesIn(received).length >= 2);
 
       expect(statusesIn(text)).toEqual(statuses);
     },
   );
 
-  it("is a GET as curl's --http2 sends it", async () => {
+  it("is served when it is a GET from curl --http2", async () => {
     const head = "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nUser-Agent: curl/8.14.1\r\nAccept: */*\r\n";
     const upgrade =
       "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA\r\n";
-    const { answer } = rawConnection(server.server.port, `${head}${upgrade}\r\n`);
+    const { answer: readResponse } = rawConnection(server.server.port, `${head}${upgrade}\r\n`);
 
-    expect(await answer((text) => text.includes("}"))).toContain('"ok"');
+    expect(await readResponse((text) => text.includes("}"))).toContain('"ok"');
   });
 });

@@ -1,4 +1,4 @@
-/** Many clients at once: at one node, and after the death of a leader. */
+/** Tests many concurrent clients, as at a busy node or after a leader failure. */
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { expect, it } from "vitest";
@@ -7,26 +7,26 @@ import { rawConnection, startServer } from "./harness.ts";
 
 const somaxconn = "/proc/sys/net/core/somaxconn";
 
-/** How many connections wait to be accepted: the receive queue of a socket that listens. */
-function waitingAt(port: number): number {
-  const place = `0100007F:${port.toString(16).toUpperCase().padStart(4, "0")}`;
+/** Returns the accept backlog: the receive queue length of the listening socket. */
+function backlogAt(port: number): number {
+  const address = `0100007F:${port.toString(16).toUpperCase().padStart(4, "0")}`;
   const lines = readFileSync("/proc/net/tcp", "utf8").split("\n");
   const listening = lines
     .map((line) => line.trim().split(/\s+/))
-    .find((row) => row[1] === place && row[3] === "0A");
+    .find((row) => row[1] === address && row[3] === "0A");
   return Number.parseInt(listening?.[4]?.split(":")[1] ?? "", 16);
 }
 
 it.runIf(process.platform === "linux")(
-  "the clients that come before the node can accept them are not turned away",
+  "the listen backlog holds a burst of clients that the node has not accepted yet",
   async () => {
     const server = await startServer({ http: { connections: 2_000 } });
     const count = Math.min(1_500, Number(readFileSync(somaxconn, "utf8")));
 
-    // These ticks belong to the same turn of the event loop, in which no connection is accepted.
+    // These ticks run within one event loop turn, so no connection is accepted in between.
     const clients = Array.from({ length: count }, () => connect(server.server.port, "127.0.0.1"));
     await new Promise((resolve) => process.nextTick(resolve));
-    const waiting = waitingAt(server.server.port);
+    const waiting = backlogAt(server.server.port);
 
     expect(waiting).toBe(count);
     for (const client of clients) client.on("error", () => undefined).destroy();
@@ -34,23 +34,23 @@ it.runIf(process.platform === "linux")(
   },
 );
 
-it("a client beyond the limit is told so, whatever it speaks, and the others go on", async () => {
+it("rejects HTTP and WebSocket clients over the connection limit and keeps serving the others", async () => {
   const server = await startServer({ http: { connections: 1 } });
   const { body } = await server.request("POST", "/v1/sessions", {}, { connection: "close" });
-  const inside = await openFrames(server.url);
+  const admitted = await openFrames(server.url);
 
-  const refused = await openFrames(server.url).then(
+  const rejected = await openFrames(server.url).then(
     () => "opened",
     ({ message }: Error) => message,
   );
-  const asked = rawConnection(server.server.port, "GET /v1/cluster HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
+  const connection = rawConnection(server.server.port, "GET /v1/cluster HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
   const health = rawConnection(server.server.port, "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
-  const answer = await asked.answer();
+  const response = await connection.answer();
 
-  expect(refused).toContain("503");
-  expect(answer).toMatch(/^HTTP\/1.1 503 /);
-  expect(answer).toMatch(/connection: close/i);
-  const problem = JSON.parse(answer.slice(answer.indexOf("\r\n\r\n")));
+  expect(rejected).toContain("503");
+  expect(response).toMatch(/^HTTP\/1.1 503 /);
+  expect(response).toMatch(/connection: close/i);
+  const problem = JSON.parse(response.slice(response.indexOf("\r\n\r\n")));
   expect(problem).toMatchObject({
     code: "overloaded",
     reason: "connections",
@@ -59,27 +59,27 @@ it("a client beyond the limit is told so, whatever it speaks, and the others go 
     detail: expect.stringContaining("node.connections"),
   });
   expect(await health.answer((text) => text.includes("ok"))).toContain("200 OK");
-  const renewed = await inside.ask("POST", `/v1/sessions/${body["sessionId"]}:keepalive`, {});
+  const renewed = await admitted.ask("POST", `/v1/sessions/${body["sessionId"]}:keepalive`, {});
   expect(renewed.status).toBe(200);
-  inside.socket.terminate();
+  admitted.socket.terminate();
   await server.close();
 });
 
-it("a renewal overtakes what others have asked before", async () => {
+it("a keepalive overtakes other clients' queued requests", async () => {
   const server = await startServer();
   const sessionId = await server.openSession();
   const others = await Promise.all(Array.from({ length: 50 }, () => openFrames(server.url)));
   const holder = await openFrames(server.url);
-  const asked = 400;
+  const requestCount = 400;
 
   for (const { send } of others)
-    for (let n = 0; n < asked; n++) send({ n, method: "GET", path: "/v1/locks/wanted-by-all" });
+    for (let n = 0; n < requestCount; n++) send({ n, method: "GET", path: "/v1/locks/wanted-by-all" });
   const renewed = await holder.ask("POST", `/v1/sessions/${sessionId}:keepalive`, {});
-  const answered = others.reduce((sum, { frames }) => sum + frames.flat().length, 0);
-  for (const other of others) await other.answer(asked - 1);
+  const responseCount = others.reduce((sum, { frames }) => sum + frames.flat().length, 0);
+  for (const other of others) await other.answer(requestCount - 1);
 
   expect(renewed.status).toBe(200);
-  expect(answered).toBeLessThan(others.length * asked);
+  expect(responseCount).toBeLessThan(others.length * requestCount);
   for (const { socket } of [holder, ...others]) socket.terminate();
   await server.close();
 });

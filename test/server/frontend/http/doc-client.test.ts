@@ -1,4 +1,4 @@
-/** docs/client.mjs, as a reader would use it: against a real server, through a follower, and when things go wrong. */
+/** Tests the example client docs/client.mjs against a real server, through a follower, and under failures. */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import {
   delegate,
@@ -20,7 +20,7 @@ interface Hold {
 
 interface Session {
   readonly signal: AbortSignal;
-  acquire(lock: string, wish?: object): Promise<Hold>;
+  acquire(lock: string, options?: object): Promise<Hold>;
   close(): Promise<unknown>;
 }
 
@@ -31,25 +31,25 @@ const { openSession } = (await import(page.href)) as {
 
 let server: Running;
 let follower: Served;
-let isDeaf = false;
+let failsKeepAlives = false;
 
 beforeAll(async () => {
   server = await startServer({
     wrap: (node) =>
       delegate(node, {
         keepAlive(item, reply) {
-          if (isDeaf) reply({ kind: "indeterminate" });
+          if (failsKeepAlives) reply({ kind: "indeterminate" });
           else node.keepAlive(item, reply);
         },
       }),
   });
-  const notHere = { kind: "not-leader", leader: "n2" } as const;
+  const notLeader = { kind: "not-leader", leader: "n2" } as const;
   follower = await serve(
     stubNode({
       status: () => followerOf("n2"),
-      propose: (_proposal, reply) => reply(notHere),
-      keepAlive: (_item, reply) => reply(notHere),
-      read: (reply) => reply(notHere),
+      propose: (_proposal, reply) => reply(notLeader),
+      keepAlive: (_item, reply) => reply(notLeader),
+      read: (reply) => reply(notLeader),
     }),
     { http: { urlOf: urlsOf({ n2: server.url }) } },
   );
@@ -63,8 +63,8 @@ afterAll(async () => {
 describe.each([
   ["the leader", () => server.url],
   ["a follower that redirects", () => follower.url],
-])("docs/client.mjs at %s", (_where, url) => {
-  it("takes turns at a lock, with rising fences", async () => {
+])("docs/client.mjs connected to %s", (_where, url) => {
+  it("passes a lock between sessions with increasing fencing tokens", async () => {
     const [one, two] = [await openSession(url(), { label: "one" }), await openSession(url())];
     const first = await one.acquire("turns/a:b");
     const second = two.acquire("turns/a:b", { waitMs: 60_000 });
@@ -81,7 +81,7 @@ describe.each([
     expect(one.signal.aborted).toBe(true);
   });
 
-  it("polls on after a 202", async () => {
+  it("keeps polling after a 202", async () => {
     const [one, two] = [await openSession(url()), await openSession(url())];
     const first = await one.acquire("polled");
     const second = two.acquire("polled", { waitMs: 60_000, pollMs: 0 });
@@ -94,7 +94,7 @@ describe.each([
     await two.close();
   });
 
-  it("says why a lock was not granted", async () => {
+  it("reports why a lock was not granted", async () => {
     const [one, two] = [await openSession(url()), await openSession(url())];
     await one.acquire("refused");
 
@@ -105,7 +105,7 @@ describe.each([
     await two.close();
   });
 
-  it("hears of a hold that was taken away", async () => {
+  it("aborts a hold that the server ended", async () => {
     const session = await openSession(url(), { ttlMs: 6_000 });
     const hold = await session.acquire(`taken-${new URL(url()).port}`, { maxHoldMs: 50 });
 
@@ -117,7 +117,7 @@ describe.each([
     await session.close();
   });
 
-  it("is told that its session was killed", async () => {
+  it("aborts when its session is killed", async () => {
     const session = await openSession(url(), { ttlMs: 6_000, label: `killed-${url()}` });
     const { body } = await server.request("GET", "/v1/sessions?limit=1000");
     const found = (body["items"] as { label: string; sessionRef: string }[]).find(
@@ -150,19 +150,19 @@ describe("docs/client.mjs", () => {
     await session.close();
   });
 
-  it("keeps its session alive for longer than its ttl", async () => {
+  it("keeps its session alive beyond the TTL", async () => {
     const session = await openSession(follower.url, { ttlMs: 6_000 });
     const lost = await server.openSession({ ttlMs: 6_000 });
     await session.acquire("alive");
 
-    // Another one of the same ttl, that nobody renews, is gone.
+    // Wait until another session with the same TTL, which is never renewed, has expired.
     await until(() => server.node.staleView().state.tombstones.has(lost));
 
     expect(session.signal.aborted).toBe(false);
     await session.close();
   });
 
-  it("stops believing by its own clock, before the server lets anybody else in", async () => {
+  it("aborts a hold on its own clock, before the server can grant the lock to another client", async () => {
     const session = await openSession(server.url, { ttlMs: 3_000 });
     const hold = await session.acquire("cut-off");
     const { state } = server.node.staleView();
@@ -170,10 +170,10 @@ describe("docs/client.mjs", () => {
     session.signal.addEventListener("abort", () => {
       holders = state.resources.get("cut-off")?.holders.size ?? 0;
     });
-    isDeaf = true;
+    failsKeepAlives = true;
 
     await until(() => session.signal.aborted);
-    isDeaf = false;
+    failsKeepAlives = false;
 
     expect([hold.signal.aborted, holders]).toEqual([true, 1]);
     await until(() => state.resources.get("cut-off")?.holders.size !== 1);

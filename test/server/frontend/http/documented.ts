@@ -1,7 +1,8 @@
 /**
- * Holds answers to the OpenAPI document: the status, the code and every field must be in it, for the route that was asked.
- * Stricter than the document, which lets later versions add fields: a field that it does not name is an error here.
- * Never for answers to what is no route (404, 405): the document has nothing to say about those.
+ * Validates responses against the OpenAPI document: the status, the error code and every field must be
+ * documented for the requested route. This is stricter than the document, which allows later versions to add
+ * fields: here an undocumented field is an error. Responses to unmatched routes (404, 405) are skipped,
+ * because the document does not cover them.
  */
 import { Ajv2020, type ValidateFunction } from "ajv/dist/2020.js";
 import { openApiDocument, templateOf } from "../../../../src/api/openapi.ts";
@@ -12,17 +13,17 @@ const document = openApiDocument();
 
 const ajv = new Ajv2020({ strict: true, strictTypes: false, allErrors: true });
 ajv.addVocabulary(["components"]);
-ajv.addSchema(closed({ $id: "api", components: document.components }) as object);
+ajv.addSchema(withClosedObjects({ $id: "api", components: document.components }) as object);
 
 const validators = new Map<string, ValidateFunction>();
-const met = new Set<string>();
+const seen = new Set<string>();
 
-/** What the tests of this process have met: `route status code`. */
+/** Returns the responses that tests in this process have seen, each as `route status code`. */
 export function metAnswers(): ReadonlySet<string> {
-  return met;
+  return seen;
 }
 
-/** Throws when the document does not say that this route answers so. */
+/** Throws if the document does not list this response for the route. */
 export function expectDocumented(
   method: string,
   target: string,
@@ -32,15 +33,15 @@ export function expectDocumented(
   const match = matchRoute(method, path);
   if (match.kind !== "route") return;
   expectShape(match.id, status, body);
-  // Each part of a batch is answered as the operation alone would be.
+  // Each batch result must match a response of the standalone operation.
   for (const result of (body["results"] ?? []) as {
     status: number;
     body?: Readonly<Record<string, unknown>>;
   }[]) {
     if (match.id !== "batch" || result.body === undefined) continue;
-    const isShown = batchRoutes.some((id) => isDocumented(id, result.status, result.body ?? {}));
-    if (!isShown)
-      throw new Error(`no operation of a batch is documented to answer ${JSON.stringify(result)}`);
+    const hasMatch = batchRoutes.some((id) => isDocumented(id, result.status, result.body ?? {}));
+    if (!hasMatch)
+      throw new Error(`no batch operation is documented to return ${JSON.stringify(result)}`);
   }
 }
 
@@ -60,12 +61,12 @@ function expectShape(id: RouteId, status: number, body: Readonly<Record<string, 
   const response = document.paths[templateOf(route)]?.[route.method.toLowerCase()]?.responses[status];
   const schema = Object.values(response?.content ?? {})[0]?.schema;
   const code = String(body["code"] ?? "");
-  if (schema === undefined) throw new Error(`${id} is not documented to answer ${status} ${code}`);
-  met.add(`${id} ${status} ${code}`.trim());
+  if (schema === undefined) throw new Error(`${id} is not documented to return ${status} ${code}`);
+  seen.add(`${id} ${status} ${code}`.trim());
   const isProblem = "code" in body;
   const codes = schema.allOf?.[1]?.properties?.["code"]?.enum;
   if (isProblem && !codes?.includes(code))
-    throw new Error(`${id} is not documented to answer ${status} ${code}`);
+    throw new Error(`${id} is not documented to return ${status} ${code}`);
   const named = isProblem ? "#/components/schemas/Problem" : (schema.$ref ?? "");
   const validate = validators.get(named) ?? ajv.compile({ $ref: `api${named}` });
   validators.set(named, validate);
@@ -75,11 +76,11 @@ function expectShape(id: RouteId, status: number, body: Readonly<Record<string, 
   );
 }
 
-/** The same schemas, with every object that names its fields closed. */
-function closed(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(closed);
+/** Copies the schemas, adding `additionalProperties: false` to every object that lists its properties. */
+function withClosedObjects(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withClosedObjects);
   if (typeof value !== "object" || value === null) return value;
-  const copy = Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, closed(inner)]));
+  const copy = Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withClosedObjects(inner)]));
   const { type, properties, additionalProperties } = value as Schema;
   const isClosed = type === "object" && properties !== undefined && additionalProperties === undefined;
   return isClosed && !("openapi" in properties) ? { ...copy, additionalProperties: false } : copy;

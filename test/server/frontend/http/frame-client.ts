@@ -1,4 +1,4 @@
-/** A WebSocket client of `GET /v1/connect` for tests: what it is sent is kept, in order. */
+/** A WebSocket test client for `GET /v1/connect`. Records every frame it receives, in order. */
 import { WebSocket } from "ws";
 import { until } from "./harness.ts";
 
@@ -11,12 +11,12 @@ export interface Framed {
 
 export interface FrameClient {
   readonly socket: WebSocket;
-  /** Each frame as it came: one answer, or a list. */
+  /** Received frames, each a single response or a list of responses. */
   readonly frames: readonly (Framed | readonly Framed[])[];
-  /** Code and reason, when it is closed. */
+  /** Returns the close code and reason, or undefined while the connection is open. */
   readonly closed: () => readonly [number, string] | undefined;
   send(frame: unknown): void;
-  /** The answer with this number, when it is there. */
+  /** Waits for the final response to request `n`. */
   answer(n: number): Promise<Framed>;
   ask(method: string, path: string, body?: object, session?: string): Promise<Framed>;
 }
@@ -32,11 +32,11 @@ export async function openFrames(url: string, headers: Record<string, string> = 
   let count = 0;
   const send = (frame: unknown): void =>
     socket.send(typeof frame === "string" || Buffer.isBuffer(frame) ? frame : JSON.stringify(frame));
-  const answer = async (n: number): Promise<Framed> => {
+  const responseTo = async (n: number): Promise<Framed> => {
     const find = (): Framed | undefined => frames.flat().find((each) => each.n === n && each.status !== 102);
     await until(() => find() !== undefined || closed !== undefined);
     const found = find();
-    if (found === undefined) throw new Error(`closed without an answer to ${n}: ${closed}`);
+    if (found === undefined) throw new Error(`connection closed without a response to request ${n}: ${closed}`);
     return found;
   };
   return {
@@ -44,11 +44,11 @@ export async function openFrames(url: string, headers: Record<string, string> = 
     frames,
     closed: () => closed,
     send,
-    answer,
+    answer: responseTo,
     ask(method, path, body, session) {
       const n = --count;
       send({ n, method, path, body, session });
-      return answer(n);
+      return responseTo(n);
     },
   };
 }

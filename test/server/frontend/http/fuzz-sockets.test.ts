@@ -1,7 +1,7 @@
 /**
- * Anything at all over bare sockets: requests that were mutated, cut, doubled and pipelined, random bytes, chunks and
- * lengths that lie. The node goes on, no answer is a 500, and nothing that was hidden in a body is ever executed.
- * Seeded: `HTTP_SEED` replays; a failure prints the bytes.
+ * Fuzzes the server over raw sockets with mutated, truncated, duplicated and pipelined requests, random
+ * bytes, and incorrect chunk sizes and lengths. The node must keep running, never respond with 500, and never
+ * execute a request smuggled in a body. Set `HTTP_SEED` to replay a run; a failure prints the bytes.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
@@ -10,7 +10,7 @@ import { scaled } from "../../../support/scale.ts";
 import { type Running, rawConnection, startServer, until } from "./harness.ts";
 
 const seed = Number(process.env["HTTP_SEED"] ?? 6_000);
-const connectionsAtOnce = 40;
+const concurrency = 40;
 const session = "a-session-of-mine";
 const bugs: unknown[] = [];
 const statuses = new Map<number, number>();
@@ -32,19 +32,22 @@ afterAll(async () => {
   await server.close();
 });
 
-/** Sends it and takes what comes until the server closes, or (a request that is held) until we do. */
+/**
+ * Sends the bytes and collects the output until the server closes the connection. Gives up after 1.5 s,
+ * because a long poll keeps it open.
+ */
 async function send(bytes: Buffer, isHalfClosed: boolean): Promise<string> {
   inputs++;
   const connection = rawConnection(server.server.port, "");
   if (isHalfClosed) connection.socket.end(bytes);
   else connection.socket.write(bytes);
-  const giveUp = setTimeout(() => connection.socket.destroy(), 1_500);
+  const timeout = setTimeout(() => connection.socket.destroy(), 1_500);
   const received = await connection.answer();
-  clearTimeout(giveUp);
+  clearTimeout(timeout);
   return received;
 }
 
-/** Every status line is one that we know, and every problem is of the catalogue. */
+/** Checks that no response is a 500 and that every error code is in the catalog. */
 function check(received: string, bytes: Buffer): void {
   for (const [, text] of received.matchAll(/^HTTP\/1\.1 (\d{3}) /gm)) {
     const status = Number(text);
@@ -57,64 +60,64 @@ function check(received: string, bytes: Buffer): void {
   )) {
     expect(errorCodes).toContain(code);
   }
-  // Whatever is answered is HTTP from its first byte on.
+  // Any output must be HTTP from the first byte.
   if (received !== "") expect(received.slice(0, 9)).toBe("HTTP/1.1 ");
 }
 
 async function sendAll(
   count: number,
-  make: (i: number) => readonly [bytes: Buffer, isHalfClosed: boolean],
+  generate: (i: number) => readonly [bytes: Buffer, isHalfClosed: boolean],
 ): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
     while (next < count) {
-      const [bytes, isHalfClosed] = make(next++);
+      const [bytes, isHalfClosed] = generate(next++);
       check(await send(bytes, isHalfClosed), bytes);
     }
   };
-  await Promise.all(Array.from({ length: connectionsAtOnce }, worker));
+  await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
-function text(method: string, target: string, body?: object, headers = ""): string {
+function formatRequest(method: string, target: string, body?: object, headers = ""): string {
   const json = body === undefined ? "" : JSON.stringify(body);
   const length =
     body === undefined ? "" : `Content-Type: application/json\r\nContent-Length: ${json.length}\r\n`;
   return `${method} ${target} HTTP/1.1\r\nHost: 127.0.0.1\r\nHoldfast-Session: ${session}\r\n${headers}${length}\r\n${json}`;
 }
 
-const sound: readonly string[] = [
-  text("GET", "/livez"),
-  text("GET", "/openapi.json"),
-  text("POST", "/v1/sessions", { label: "x", metadata: { a: "b" } }),
-  text("POST", `/v1/sessions/${session}:keepalive`, { seen: 0 }),
-  text("GET", "/v1/sessions?limit=2"),
-  text("POST", "/v1/locks/a%2Fb:c:acquire", { claimId: "c-1", mode: "shared", waitMs: 5, pollMs: 0 }),
-  text("POST", "/v1/claims", {
+const validRequests: readonly string[] = [
+  formatRequest("GET", "/livez"),
+  formatRequest("GET", "/openapi.json"),
+  formatRequest("POST", "/v1/sessions", { label: "x", metadata: { a: "b" } }),
+  formatRequest("POST", `/v1/sessions/${session}:keepalive`, { seen: 0 }),
+  formatRequest("GET", "/v1/sessions?limit=2"),
+  formatRequest("POST", "/v1/locks/a%2Fb:c:acquire", { claimId: "c-1", mode: "shared", waitMs: 5, pollMs: 0 }),
+  formatRequest("POST", "/v1/claims", {
     claimId: "c-2",
     resources: [{ semaphore: "p", permits: 1, capacity: 2 }],
     pollMs: 0,
   }),
-  text("GET", "/v1/claims/c-1?pollMs=0"),
-  text("DELETE", "/v1/claims/c-1"),
-  text("POST", "/v1/claims/c-2:shrink", { permits: 1 }),
-  text("GET", "/v1/locks?prefix=a&state=held&limit=3"),
-  text("GET", "/v1/locks/x?consistency=stale"),
-  text("PUT", "/v1/semaphores/pool", { capacity: 3 }),
-  text("DELETE", "/v1/semaphores/pool"),
-  text("POST", "/v1/sequencers:check", { sequencers: ["hf1.YQ.00000000"] }),
-  text("POST", "/v1/batch", {
+  formatRequest("GET", "/v1/claims/c-1?pollMs=0"),
+  formatRequest("DELETE", "/v1/claims/c-1"),
+  formatRequest("POST", "/v1/claims/c-2:shrink", { permits: 1 }),
+  formatRequest("GET", "/v1/locks?prefix=a&state=held&limit=3"),
+  formatRequest("GET", "/v1/locks/x?consistency=stale"),
+  formatRequest("PUT", "/v1/semaphores/pool", { capacity: 3 }),
+  formatRequest("DELETE", "/v1/semaphores/pool"),
+  formatRequest("POST", "/v1/sequencers:check", { sequencers: ["hf1.YQ.00000000"] }),
+  formatRequest("POST", "/v1/batch", {
     operations: [
       { op: "get", claimId: "c-1" },
       { op: "keepalive", sessionId: session },
     ],
   }),
-  text("GET", "/v1/cluster/settings"),
-  text("PATCH", "/v1/locks/x"),
-  text("POST", "/v1/cluster:transfer-leadership", { to: "n1" }),
+  formatRequest("GET", "/v1/cluster/settings"),
+  formatRequest("PATCH", "/v1/locks/x"),
+  formatRequest("POST", "/v1/cluster:transfer-leadership", { to: "n1" }),
   "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n2;a=b\r\n{}\r\n0\r\nT: x\r\n\r\n",
 ];
 
-const scraps = [
+const fragments = [
   "\r\n",
   "\n",
   "\r",
@@ -160,7 +163,7 @@ function mutate(random: Prng): Buffer {
     return Buffer.from(Array.from({ length: random.between(0, 300) }, () => random.between(0, 255)));
   }
   let bytes = Buffer.from(
-    Array.from({ length: random.chance(0.3) ? random.between(2, 6) : 1 }, () => random.pick(sound)).join(""),
+    Array.from({ length: random.chance(0.3) ? random.between(2, 6) : 1 }, () => random.pick(validRequests)).join(""),
     "latin1",
   );
   for (let n = random.between(0, 4); n > 0; n--) {
@@ -169,7 +172,7 @@ function mutate(random: Prng): Buffer {
     const kind = random.between(0, 4);
     const middle =
       kind === 0
-        ? Buffer.from(random.pick(scraps), "latin1")
+        ? Buffer.from(random.pick(fragments), "latin1")
         : kind === 1
           ? Buffer.alloc(0)
           : kind === 2
@@ -182,14 +185,15 @@ function mutate(random: Prng): Buffer {
   return random.chance(0.1) ? bytes.subarray(0, random.between(0, bytes.length)) : bytes;
 }
 
-describe("anything at all over a socket", () => {
-  it("is answered with what the catalogue has, or closed, and the node goes on", {
+describe("fuzzed input over a socket", () => {
+  it("gets a documented error or a closed connection, and the node keeps running", {
     timeout: 120_000,
   }, async () => {
     const random = createPrng(seed, "sockets");
-    const last = text("GET", "/livez", undefined, "Connection: close\r\n");
-    // One after the other, so that each is answered before a time limit. A busy machine cuts many of the others short.
-    for (const request of sound) {
+    const last = formatRequest("GET", "/livez", undefined, "Connection: close\r\n");
+    // Send the valid requests one at a time, so that each completes before a timeout. On a busy machine, many
+    // of the concurrent ones time out.
+    for (const request of validRequests) {
       const bytes = Buffer.from(request + last, "latin1");
       check(await send(bytes, false), bytes);
     }
@@ -197,7 +201,8 @@ describe("anything at all over a socket", () => {
 
     await sendAll(scaled(6_000), () => {
       const bytes = mutate(random);
-      // A last request that closes: whatever is whole before it has been answered when the connection ends.
+      // A final `Connection: close` request ensures that every complete request before it gets a response
+      // before the connection ends.
       const isHalfClosed = random.chance(0.5);
       return [isHalfClosed ? bytes : Buffer.concat([bytes, Buffer.from(last)]), isHalfClosed];
     });
@@ -207,8 +212,8 @@ describe("anything at all over a socket", () => {
   });
 });
 
-describe("a request that is hidden in the body of another", () => {
-  const hidden = text("POST", "/v1/sessions", { sessionId: "smuggled-session-1" });
+describe("a request smuggled in another request's body", () => {
+  const hidden = formatRequest("POST", "/v1/sessions", { sessionId: "smuggled-session-1" });
   const lengths = (length: number): readonly string[] => [
     `Content-Length: ${length}\r\n`,
     `Content-Length: +${length}\r\n`,
@@ -242,7 +247,7 @@ describe("a request that is hidden in the body of another", () => {
     "Transfer-Encoding: chunked\nX: y\r\n",
   ];
 
-  it("is never executed, whatever its lengths and encodings say", async () => {
+  it("is never executed, for any combination of Content-Length and Transfer-Encoding", async () => {
     const cases: Buffer[] = [];
     for (const before of ["0\r\n\r\n", "", "1\r\nZ\r\n0\r\n\r\n", "0;a\r\n\r\n", "\r\n"]) {
       const body = before + hidden;
@@ -270,21 +275,21 @@ describe("a request that is hidden in the body of another", () => {
     ]);
   });
 
-  it("would be, were it a request of its own: what these tests look for can be seen", async () => {
-    const own = text("POST", "/v1/sessions", { sessionId: "pipelined-session-1" });
-    // Its own limits: a busy machine is no slow client.
-    const patient = await startServer();
+  it("is executed when pipelined as a separate request (positive control)", async () => {
+    const own = formatRequest("POST", "/v1/sessions", { sessionId: "pipelined-session-1" });
+    // Use the default timeouts, so that a busy machine is not mistaken for a slow client.
+    const lenient = await startServer();
 
-    const connection = rawConnection(patient.server.port, text("GET", "/livez") + own);
+    const connection = rawConnection(lenient.server.port, formatRequest("GET", "/livez") + own);
     connection.socket.end();
     await connection.answer();
-    const { sessions } = patient.node.staleView().state;
+    const { sessions } = lenient.node.staleView().state;
     await until(() => sessions.has("pipelined-session-1"));
 
-    await patient.close();
+    await lenient.close();
   });
 
-  it("in a body that a GET does not read is not executed either", async () => {
+  it("is not executed when it is in the ignored body of a GET", async () => {
     const bytes = Buffer.from(
       `GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: ${hidden.length}\r\nConnection: close\r\n\r\n${hidden}`,
     );
@@ -295,21 +300,21 @@ describe("a request that is hidden in the body of another", () => {
   });
 });
 
-describe("chunks that lie", () => {
+describe("malformed chunked encoding", () => {
   const head =
     "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
   it.each([
-    ["longer than any number", "fffffffffffffffff\r\n{}\r\n0\r\n\r\n"],
-    ["a negative length", "-2\r\n{}\r\n0\r\n\r\n"],
-    ["a length in decimal with a sign", "+2\r\n{}\r\n0\r\n\r\n"],
-    ["a prefix", "0x2\r\n{}\r\n0\r\n\r\n"],
-    ["longer than it says", "2\r\n{}{}\r\n0\r\n\r\n"],
-    ["no end of line", "2{}\r\n0\r\n\r\n"],
-    ["an extension without end", `2;${"a".repeat(20_000)}\r\n{}\r\n0\r\n\r\n`],
+    ["an overflowing chunk size", "fffffffffffffffff\r\n{}\r\n0\r\n\r\n"],
+    ["a negative chunk size", "-2\r\n{}\r\n0\r\n\r\n"],
+    ["a chunk size with a plus sign", "+2\r\n{}\r\n0\r\n\r\n"],
+    ["a chunk size with a 0x prefix", "0x2\r\n{}\r\n0\r\n\r\n"],
+    ["a chunk longer than its declared size", "2\r\n{}{}\r\n0\r\n\r\n"],
+    ["no line break after the chunk size", "2{}\r\n0\r\n\r\n"],
+    ["an oversized chunk extension", `2;${"a".repeat(20_000)}\r\n{}\r\n0\r\n\r\n`],
     ["bare line feeds", "2\n{}\n0\n\n"],
-    ["a NUL in an extension", "2;\0\r\n{}\r\n0\r\n\r\n"],
-  ])("%s: no session is opened", async (_what, body) => {
-    // By their ids: those that other tests opened may end meanwhile.
+    ["a NUL in a chunk extension", "2;\0\r\n{}\r\n0\r\n\r\n"],
+  ])("with %s opens no session", async (_what, body) => {
+    // Compare IDs, not counts: sessions from other tests may end in the meantime.
     const before = new Set(server.node.staleView().state.sessions.keys());
     const bytes = Buffer.from(head + body, "latin1");
 
@@ -321,14 +326,14 @@ describe("chunks that lie", () => {
     expect(opened).toEqual([]);
   });
 
-  it("more than a body may have are refused, however small each one is", async () => {
-    const patient = await startServer();
+  it("is rejected once many tiny chunks exceed the body size limit", async () => {
+    const lenient = await startServer();
     const chunks = `${head}${"1\r\n \r\n".repeat(70_000)}0\r\n\r\n`;
 
-    const connection = rawConnection(patient.server.port, chunks);
-    const refused = "413 Payload Too Large";
-    expect(await connection.answer((received) => received.includes(refused))).toContain(refused);
+    const connection = rawConnection(lenient.server.port, chunks);
+    const statusLine = "413 Payload Too Large";
+    expect(await connection.answer((received) => received.includes(statusLine))).toContain(statusLine);
     connection.socket.destroy();
-    await patient.close();
+    await lenient.close();
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Anything at all, through every part of the server but the socket: wrong types in every field of every schema, names of
- * every kind, and random requests. Seeded: `HTTP_SEED` replays; a failure names its request.
+ * Fuzzes the whole server except the socket layer: wrong types in every field of every schema, unusual names,
+ * and random requests. Set `HTTP_SEED` to replay a run; a failure prints its request.
  */
 import type { FastifyInstance } from "fastify";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -38,7 +38,7 @@ beforeAll(async () => {
 afterAll(async () => {
   console.log(`hostile requests without a socket: ${inputs} (seed ${seed})`);
   expect(bugs).toEqual([]);
-  // Different answers of different routes: what was tried was not all the same.
+  // Guards against a degenerate run: the inputs must have reached many distinct routes and responses.
   expect(metAnswers().size).toBeGreaterThan(60);
   expect(statuses.has(500)).toBe(false);
   expect((await app.inject("/readyz")).statusCode).toBe(200);
@@ -46,27 +46,27 @@ afterAll(async () => {
   member.stop();
 });
 
-/** Asks, and holds the answer to the catalogue and the document. */
-async function ask(
+/** Sends a request and validates the response against the error catalog and the OpenAPI document. */
+async function send(
   method: string,
   url: string,
   payload?: string,
   headers: Readonly<Record<string, string>> = {},
 ): Promise<number> {
   inputs++;
-  const answer = await app.inject({
+  const response = await app.inject({
     method: method as "GET",
     url,
     headers: { ...(payload === undefined ? undefined : { "content-type": "application/json" }), ...headers },
     ...(payload === undefined ? undefined : { payload }),
   });
-  const status = answer.statusCode;
-  // The status page is for people.
-  if (String(answer.headers["content-type"]).startsWith("text/html")) return status;
+  const status = response.statusCode;
+  // The status page is HTML, not JSON.
+  if (String(response.headers["content-type"]).startsWith("text/html")) return status;
   statuses.set(status, (statuses.get(status) ?? 0) + 1);
   const request = `HTTP_SEED=${seed}: ${method} ${url} ${payload?.slice(0, 300)}`;
   try {
-    const body = answer.json();
+    const body = response.json();
     expectDocumented(method, url, { status, body });
     if (status >= 300) expect(errorCodes).toContain(body.code);
     expect(status).not.toBe(500);
@@ -76,9 +76,9 @@ async function ask(
   return status;
 }
 
-// ---- every field of every schema -----------------------------------------------------------------------------------
+// ---- every field of every schema
 
-const wrong: readonly unknown[] = [
+const badValues: readonly unknown[] = [
   null,
   true,
   0,
@@ -103,7 +103,7 @@ const wrong: readonly unknown[] = [
   { length: 1 },
 ];
 
-/** Whether a value is what a schema asks for, as far as these schemas go; only to know what must be refused. */
+/** Checks only the top-level type, which is enough to know which values must be rejected. */
 function hasType({ type }: Schema, value: unknown): boolean {
   if (type === "integer") return typeof value === "number" && Number.isInteger(value);
   if (type === "array") return Array.isArray(value);
@@ -111,8 +111,8 @@ function hasType({ type }: Schema, value: unknown): boolean {
   return typeof value === type;
 }
 
-/** A sound value of each required field, so that one field alone is wrong. */
-const sound: Readonly<Record<string, unknown>> = {
+/** A valid value for each required field, so that only the field under test is invalid. */
+const validValues: Readonly<Record<string, unknown>> = {
   permits: 1,
   reason: "r",
   capacity: 1,
@@ -126,41 +126,41 @@ function urlOf(template: string): string {
   return template.replace("{name}", "fuzz").replace("{id}", "a-session-to-close");
 }
 
-describe("a wrong value in any field", () => {
+describe("an invalid value in any field", () => {
   const withBody = routeIds.filter((id) => routeOf(id).body !== undefined);
 
-  it.each(withBody)("of %s is refused by type, and never a bug", async (id) => {
+  it.each(withBody)("of the %s body is rejected if its type is wrong, and never causes a 500", async (id) => {
     const { body = {}, method } = routeOf(id);
     const url = urlOf(templateOf(routeOf(id)));
-    const required = Object.fromEntries((body.required ?? []).map((name) => [name, sound[name]]));
+    const required = Object.fromEntries((body.required ?? []).map((name) => [name, validValues[name]]));
     for (const [name, schema] of Object.entries({ ...body.properties, unknownField: {} as Schema })) {
-      for (const value of wrong) {
+      for (const value of badValues) {
         const payload = { pollMs: 0, ...required, [name]: value };
-        // Only an acquire has a pollMs.
+        // Only acquire requests accept pollMs.
         if (body.properties?.["pollMs"] === undefined) Reflect.deleteProperty(payload, "pollMs");
-        const status = await ask(method, url, JSON.stringify(payload), { "holdfast-session": session });
+        const status = await send(method, url, JSON.stringify(payload), { "holdfast-session": session });
         const isWrong = schema.type === undefined || !hasType(schema, JSON.parse(JSON.stringify(value)));
         if (isWrong) expect([id, name, value, status]).toEqual([id, name, value, 422]);
       }
     }
-    for (const value of wrong) await ask(method, url, JSON.stringify(value), { "holdfast-session": session });
+    for (const value of badValues) await send(method, url, JSON.stringify(value), { "holdfast-session": session });
   });
 
-  it.each(Object.keys(batchOperations))("of the operation %s fails alone", async (op) => {
+  it.each(Object.keys(batchOperations))("of the batch operation %s does not fail the batch", async (op) => {
     const schema = batchOperations[op] ?? {};
     for (const name of [...Object.keys(schema.properties ?? {}), "unknownField"]) {
-      for (const value of wrong) {
+      for (const value of badValues) {
         const operation = { op, sessionId: session, claimId: "c", lock: "fuzz", [name]: value };
-        expect(await ask("POST", "/v1/batch", JSON.stringify({ operations: [operation] }))).toBe(200);
+        expect(await send("POST", "/v1/batch", JSON.stringify({ operations: [operation] }))).toBe(200);
       }
     }
   });
 
   it.each(routeIds.filter((id) => Object.keys(routeOf(id).query.properties ?? {}).length > 0))(
-    "of the query of %s is refused or understood",
+    "of the %s query gets a documented response",
     async (id) => {
       const { method, query } = routeOf(id);
-      const texts = [
+      const queryValues = [
         "",
         "0",
         "-1",
@@ -181,16 +181,17 @@ describe("a wrong value in any field", () => {
         "%F0%9F%94%92",
       ];
       for (const name of [...Object.keys(query.properties ?? {}), "unknown", "__proto__", "constructor"]) {
-        for (const text of texts)
-          await ask(method, `${urlOf(templateOf(routeOf(id)))}?pollMs=0&${name}=${text}`);
+        for (const text of queryValues)
+          await send(method, `${urlOf(templateOf(routeOf(id)))}?pollMs=0&${name}=${text}`);
       }
     },
   );
 });
 
-// ---- names ---------------------------------------------------------------------------------------------------------
+// ---- names
+// ---------------------------------------------------------------------------------------------------------
 
-describe("names of every kind", () => {
+describe("fuzzed lock names", () => {
   const pieces = [
     "a",
     "/",
@@ -239,27 +240,27 @@ describe("names of every kind", () => {
     "__proto__",
   ];
 
-  it("mean the same in a path and in a body, and are refused there by the same rule", async () => {
+  it("are interpreted and validated the same way in a path and in a body", async () => {
     const random = createPrng(seed, "names");
     for (let i = 0; i < scaled(2_000); i++) {
       const name = Array.from({ length: random.between(1, 4) }, () => random.pick(pieces)).join("");
       const isName = lockNameFault(name) === undefined;
 
-      const inBody = await ask(
+      const inBody = await send(
         "POST",
         "/v1/claims",
         JSON.stringify({ sessionId: session, claimId: `n-${i}`, lock: name }),
       );
       expect([name, inBody === 422]).toEqual([name, !isName]);
-      // No URL can carry the one, and URL libraries eat the others.
+      // A URL cannot carry ill-formed Unicode, and URL libraries normalize dot segments away.
       if (!isWellFormed(name) || name === "." || name === "..") continue;
-      const inPath = await ask("GET", `/v1/locks/${encodeURIComponent(name)}`);
+      const inPath = await send("GET", `/v1/locks/${encodeURIComponent(name)}`);
       expect([name, inPath]).toEqual([name, isName ? 200 : 422]);
       if (!isName) continue;
       const { state } = member.node.staleView();
       const held = state.resources.get(meantName(state, name)) !== undefined;
       expect([name, held]).toEqual([name, true]);
-      await ask("DELETE", `/v1/claims/n-${i}`, undefined, { "holdfast-session": session });
+      await send("DELETE", `/v1/claims/n-${i}`, undefined, { "holdfast-session": session });
     }
   });
 
@@ -274,16 +275,16 @@ describe("names of every kind", () => {
     "%u0061",
     "%",
     "%4",
-  ])("%s is no UTF-8, and no name", async (text) => {
+  ])("are rejected for the invalid UTF-8 escape %s", async (text) => {
     expect(decodePathPart(text)).toBeUndefined();
-    expect(await ask("GET", `/v1/locks/${text}`)).toBe(400);
-    expect(await ask("PUT", `/v1/semaphores/${text}`, '{"capacity":1}')).toBe(400);
+    expect(await send("GET", `/v1/locks/${text}`)).toBe(400);
+    expect(await send("PUT", `/v1/semaphores/${text}`, '{"capacity":1}')).toBe(400);
   });
 });
 
-// ---- anything ------------------------------------------------------------------------------------------------------
+// ---- random requests
 
-describe("anything at all", () => {
+describe("a random request", () => {
   const pieces = (
     "/ v1 locks claims sessions semaphores cluster settings sequencers batch livez : acquire keepalive kill shrink check " +
     "transfer-leadership % %2F %3A %00 %E4 %f0%9f%94%92 .. . a _ ? & = # pollMs=0 limit=1 cursor=YQ since=0 consistency=stale " +
@@ -306,7 +307,7 @@ describe("anything at all", () => {
     "/openapi.json",
   ];
   const scalars: readonly unknown[] = [
-    ...wrong,
+    ...badValues,
     "a",
     "exclusive",
     "keep",
@@ -319,7 +320,7 @@ describe("anything at all", () => {
     "onDisconnect ttlMs label seen reason operations sequencers constructor toString "
   ).split(" ");
 
-  it("gets an answer of the catalogue, and the node goes on", { timeout: 120_000 }, async () => {
+  it("gets a documented response, and the node keeps running", { timeout: 120_000 }, async () => {
     const random = createPrng(seed, "http-fuzz");
     for (let i = 0; i < scaled(15_000); i++) {
       const length = random.between(0, 12);
@@ -345,19 +346,19 @@ describe("anything at all", () => {
         "text/plain",
         "x",
       ]);
-      const presented = random.pick([undefined, session, "a", "\u00e9"]);
-      // What `inject` itself cannot send goes over sockets, in fuzz-sockets.test.ts. Nothing here is held.
+      const sessionHeader = random.pick([undefined, session, "a", "\u00e9"]);
+      // Skip long polls, and URLs that `inject` cannot send (fuzz-sockets.test.ts covers them).
       if (
         !URL.canParse(url, "http://x") ||
         (method === "GET" && url.includes("/claims") && !url.includes("pollMs=0"))
       )
         continue;
-      const header = presented === undefined ? undefined : { "holdfast-session": presented };
-      if (method === "GET") await ask(method, url, undefined, header);
-      else await ask(method, url, payload, { "content-type": type, ...header });
+      const header = sessionHeader === undefined ? undefined : { "holdfast-session": sessionHeader };
+      if (method === "GET") await send(method, url, undefined, header);
+      else await send(method, url, payload, { "content-type": type, ...header });
     }
 
-    // It went everywhere: a run that only met one answer has tried nothing.
+    // Guards against a degenerate run: all of these statuses must have occurred.
     for (const status of [200, 201, 400, 404, 405, 409, 415, 422, 423]) {
       expect([status, statuses.has(status)]).toEqual([status, true]);
     }

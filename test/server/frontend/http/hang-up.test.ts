@@ -1,6 +1,6 @@
 /**
- * What closing a connection means for a claim (SEMANTICS §3). The requests go over bare sockets, so that the test
- * decides when they close; it then waits for what the state machine shows.
+ * Tests what a closed connection does to a claim (SEMANTICS §3). Requests use raw sockets so that each test
+ * controls when they close. The test then waits for the effect in the state machine.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Claim } from "../../../../src/core/locks/records.ts";
@@ -17,7 +17,7 @@ import {
 
 let server: Running;
 let names = 0;
-/** Requests that were held, by claim. */
+/** Number of long-polling requests seen, by claim ID. */
 const held = new Map<string, number>();
 
 beforeAll(async () => {
@@ -34,7 +34,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-/** A lock that another session holds by its first claim; the second one is for the test to make. */
+/** Sets up a lock that another session holds with claim `first`. The test creates claim `second`. */
 async function arrange() {
   const n = ++names;
   const [mine, theirs] = [await server.openSession(), await server.openSession()];
@@ -48,7 +48,7 @@ function claimOf(id: string): Claim | undefined {
   return server.node.staleView().state.claims.get(id);
 }
 
-function acquireText(lock: string, body: object): string {
+function formatAcquire(lock: string, body: object): string {
   const text = JSON.stringify(body);
   return (
     `POST /v1/locks/${lock}:acquire HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n` +
@@ -56,20 +56,20 @@ function acquireText(lock: string, body: object): string {
   );
 }
 
-function pollText(claimId: string, sessionId?: string): string {
+function formatPoll(claimId: string, sessionId?: string): string {
   const header = sessionId === undefined ? "" : `Holdfast-Session: ${sessionId}\r\n`;
   return `GET /v1/claims/${claimId} HTTP/1.1\r\nHost: 127.0.0.1\r\n${header}\r\n`;
 }
 
-describe("a client that hangs up while its claim waits", () => {
+describe("a client that disconnects while its claim waits", () => {
   it.each([
     ["resets", "destroy"],
-    ["closes its half of", "end"],
-  ] as const)("cancels it when it %s the connection", async (_how, method) => {
+    ["half-closes", "end"],
+  ] as const)("cancels the claim when it %s the connection", async (_how, method) => {
     const { lock, mine, first, second } = await arrange();
     const connection = rawConnection(
       server.server.port,
-      acquireText(lock, { sessionId: mine, claimId: second, waitMs: 60_000 }),
+      formatAcquire(lock, { sessionId: mine, claimId: second, waitMs: 60_000 }),
     );
     await until(() => claimOf(second)?.state === "waiting");
 
@@ -80,10 +80,10 @@ describe("a client that hangs up while its claim waits", () => {
     expect(claimOf(first)?.state).toBe("held");
   });
 
-  it('leaves it alone when it asked for onDisconnect "keep"', async () => {
+  it("keeps the claim with onDisconnect \"keep\"", async () => {
     const { lock, mine, second, release } = await arrange();
     const body = { sessionId: mine, claimId: second, waitMs: 60_000, onDisconnect: "keep" };
-    const connection = rawConnection(server.server.port, acquireText(lock, body));
+    const connection = rawConnection(server.server.port, formatAcquire(lock, body));
     await until(() => claimOf(second)?.state === "waiting");
 
     connection.socket.destroy();
@@ -92,13 +92,13 @@ describe("a client that hangs up while its claim waits", () => {
     await until(() => claimOf(second)?.state === "held");
   });
 
-  it("cancels it too when its request waits behind another one of the connection", async () => {
+  it("also cancels a claim whose request is pipelined behind another", async () => {
     const { lock, mine, second } = await arrange();
     const third = `third-${names}`;
     const connection = rawConnection(
       server.server.port,
-      acquireText(lock, { sessionId: mine, claimId: second, waitMs: 60_000 }) +
-        acquireText(lock, { sessionId: mine, claimId: third, waitMs: 60_000 }),
+      formatAcquire(lock, { sessionId: mine, claimId: second, waitMs: 60_000 }) +
+        formatAcquire(lock, { sessionId: mine, claimId: third, waitMs: 60_000 }),
     );
     await until(() => claimOf(second)?.state === "waiting" && claimOf(third)?.state === "waiting");
 
@@ -107,10 +107,10 @@ describe("a client that hangs up while its claim waits", () => {
     await until(() => claimOf(second)?.state === "ended" && claimOf(third)?.state === "ended");
   });
 
-  it("keeps it while a repetition of its request is under way elsewhere", async () => {
+  it("keeps the claim while a retry is in flight on another connection", async () => {
     const { lock, mine, second, release } = await arrange();
     const body = { sessionId: mine, claimId: second, waitMs: 60_000 };
-    const lost = rawConnection(server.server.port, acquireText(lock, body));
+    const lost = rawConnection(server.server.port, formatAcquire(lock, body));
     await until(() => claimOf(second)?.state === "waiting");
     const retry = server.request("POST", `/v1/locks/${lock}:acquire`, body);
     await until(() => held.get(second) === 2);
@@ -123,9 +123,9 @@ describe("a client that hangs up while its claim waits", () => {
   });
 });
 
-describe("a client that hangs up before it is answered", () => {
-  it("does not keep a lock that it was granted without knowing", async () => {
-    // The acquire is kept on its way until its client has gone.
+describe("a client that disconnects before the response", () => {
+  it("does not keep a lock whose grant it never received", async () => {
+    // Delay the acquire proposal until the client has disconnected.
     let propose = (): void => undefined;
     const slow = await startServer({
       wrap: (node) =>
@@ -140,7 +140,7 @@ describe("a client that hangs up before it is answered", () => {
     const never = propose;
     const connection = rawConnection(
       slow.server.port,
-      acquireText("a", { sessionId: mine, claimId: "unheard" }),
+      formatAcquire("a", { sessionId: mine, claimId: "unheard" }),
     );
     await until(() => propose !== never);
 
@@ -157,13 +157,13 @@ describe("a client that hangs up before it is answered", () => {
       end: { reason: "cancelled" },
     });
     expect((await slow.request("GET", "/v1/locks/a")).body["state"]).toBe("free");
-    // It ended without its session's asking, so the session is told.
+    // The session did not end the claim itself, so its next keepalive reports the end.
     const { body } = await slow.request("POST", `/v1/sessions/${mine}:keepalive`);
     expect(body["ended"]).toMatchObject([{ claimId: "unheard", reason: "cancelled" }]);
     await slow.close();
   });
 
-  it("gives nothing of anybody else's back when its id belongs to another session", async () => {
+  it("does not cancel another session's claim that has the same ID", async () => {
     const { lock, mine, theirs, second } = await arrange();
     await server.request("POST", `/v1/locks/${lock}:acquire`, {
       sessionId: theirs,
@@ -175,7 +175,7 @@ describe("a client that hangs up before it is answered", () => {
     for (let i = 0; i < 20; i++) {
       const connection = rawConnection(
         server.server.port,
-        acquireText(lock, { sessionId: mine, claimId: second }),
+        formatAcquire(lock, { sessionId: mine, claimId: second }),
       );
       await until(() => !connection.socket.connecting);
       connection.socket.destroySoon();
@@ -187,7 +187,7 @@ describe("a client that hangs up before it is answered", () => {
   });
 });
 
-describe("a client that hangs up a poll", () => {
+describe("a client that disconnects from a long poll", () => {
   async function waiting(): Promise<{ mine: string; second: string }> {
     const { lock, mine, second } = await arrange();
     await server.request("POST", `/v1/locks/${lock}:acquire`, {
@@ -199,15 +199,15 @@ describe("a client that hangs up a poll", () => {
     return { mine, second };
   }
 
-  /** Polls over a bare socket; resolves when the server holds the request. */
+  /** Polls over a raw socket. Resolves once the server is holding the request. */
   async function poll(claimId: string, sessionId?: string): Promise<RawConnection> {
     const before = held.get(claimId) ?? 0;
-    const connection = rawConnection(server.server.port, pollText(claimId, sessionId));
+    const connection = rawConnection(server.server.port, formatPoll(claimId, sessionId));
     await until(() => (held.get(claimId) ?? 0) > before);
     return connection;
   }
 
-  it("cancels the claim when it presents the claim's session", async () => {
+  it("cancels the claim if it presented the claim's session", async () => {
     const { mine, second } = await waiting();
     const connection = await poll(second, mine);
 
@@ -217,10 +217,10 @@ describe("a client that hangs up a poll", () => {
     expect(claimOf(second)?.end?.reason).toBe("cancelled");
   });
 
-  it("changes nothing when it does not: anybody may read", async () => {
+  it("leaves the claim unchanged if it did not present the claim's session", async () => {
     const { second } = await waiting();
-    const stranger = await server.openSession();
-    for (const presented of [undefined, stranger]) {
+    const otherSession = await server.openSession();
+    for (const presented of [undefined, otherSession]) {
       const connection = await poll(second, presented);
       connection.socket.destroy();
       await until(() => connection.socket.destroyed);
@@ -232,32 +232,32 @@ describe("a client that hangs up a poll", () => {
   });
 });
 
-describe("a client that never comes back after 202", () => {
-  it("loses its place when the time for that is over", async () => {
-    const impatient = await startServer({ settings: { disconnectGraceMs: 50 } });
-    const mine = await impatient.openSession();
-    await impatient.request("POST", "/v1/locks/a:acquire", { sessionId: mine });
+describe("a client that never polls after a 202", () => {
+  it("loses its queue position after the disconnect grace period", async () => {
+    const shortGrace = await startServer({ settings: { disconnectGraceMs: 50 } });
+    const mine = await shortGrace.openSession();
+    await shortGrace.request("POST", "/v1/locks/a:acquire", { sessionId: mine });
     const body = { sessionId: mine, claimId: "gone", waitMs: 60_000, pollMs: 0 };
 
-    await impatient.request("POST", "/v1/locks/a:acquire", body);
-    const { state } = impatient.node.staleView();
+    await shortGrace.request("POST", "/v1/locks/a:acquire", body);
+    const { state } = shortGrace.node.staleView();
     await until(() => state.claims.get("gone")?.state === "ended");
 
     expect(state.claims.get("gone")?.end?.reason).toBe("cancelled");
-    await impatient.close();
+    await shortGrace.close();
   });
 });
 
-describe("a connection that is gone before its request is handled", () => {
-  /** Bytes that are no request destroy the socket, with the whole request in front of them still to be handled. */
+describe("a connection that closes before its request is handled", () => {
+  /** Trailing garbage destroys the socket while the complete request before it is still unhandled. */
   const garbage = "\u0001\u0002 nonsense\r\n\r\n";
 
-  it("leaves nothing behind that waits, and nothing that is granted later", async () => {
+  it("leaves no claim that waits or is granted later", async () => {
     const { lock, mine, second, release } = await arrange();
 
     rawConnection(
       server.server.port,
-      acquireText(lock, { sessionId: mine, claimId: second, waitMs: 60_000 }) + garbage,
+      formatAcquire(lock, { sessionId: mine, claimId: second, waitMs: 60_000 }) + garbage,
     );
     await server.openSession();
     await until(() => claimOf(second) === undefined || claimOf(second)?.state === "ended");
@@ -266,31 +266,31 @@ describe("a connection that is gone before its request is handled", () => {
     expect(claimOf(second)?.state).not.toBe("held");
   });
 
-  it("of a stranger does not keep another one's claim alive, nor does a stranger's request under way", async () => {
-    const impatient = await startServer({ settings: { disconnectGraceMs: 200 } });
-    const mine = await impatient.openSession();
-    await impatient.request("POST", "/v1/locks/a:acquire", { sessionId: mine });
+  it("does not keep another session's claim alive by using the same claim ID", async () => {
+    const shortGrace = await startServer({ settings: { disconnectGraceMs: 200 } });
+    const mine = await shortGrace.openSession();
+    await shortGrace.request("POST", "/v1/locks/a:acquire", { sessionId: mine });
     const body = { sessionId: mine, claimId: "victim", waitMs: 60_000, pollMs: 0 };
-    await impatient.request("POST", "/v1/locks/a:acquire", body);
+    await shortGrace.request("POST", "/v1/locks/a:acquire", body);
 
-    const strangers = { sessionId: "stranger-stranger-1", claimId: "victim", waitMs: 60_000 };
-    for (let i = 0; i < 5; i++) rawConnection(impatient.server.port, acquireText("a", strangers) + garbage);
-    const { state } = impatient.node.staleView();
+    const otherBody = { sessionId: "stranger-stranger-1", claimId: "victim", waitMs: 60_000 };
+    for (let i = 0; i < 5; i++) rawConnection(shortGrace.server.port, formatAcquire("a", otherBody) + garbage);
+    const { state } = shortGrace.node.staleView();
     await until(() => state.claims.get("victim")?.state === "ended");
 
     expect(state.claims.get("victim")?.end?.reason).toBe("cancelled");
-    await impatient.close();
+    await shortGrace.close();
   });
 });
 
-it("the operator is told the address of a client that hung up before its answer", async () => {
+it("the audit log records the address of a client that disconnected before the response", async () => {
   const audited: AuditEntry[] = [];
   const { app } = appFor(undefined, {
     access: () => ({ adminHash: () => undefined, anonymous: () => "none" }),
     audit: (entry) => void audited.push(entry),
   });
   app.addHook("onSend", ({ raw }, _reply, _body, done) => {
-    // As a socket whose other end has gone.
+    // Simulates a socket whose peer has disconnected.
     Object.defineProperty(raw.socket, "remoteAddress", { value: undefined });
     done();
   });

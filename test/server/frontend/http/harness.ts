@@ -1,6 +1,7 @@
 /**
- * A real member behind a real HTTP server, in this process: the driver, the state machine and the core as they ship; a
- * disk in memory. Time passes by a real timer, so tests wait for what they expect and never for a while.
+ * Runs a real member behind a real HTTP server in this process, with the production driver, state machine and
+ * Raft core, and in-memory storage. Time is real, so tests wait for conditions and never for a fixed
+ * duration.
  */
 
 import { createHash } from "node:crypto";
@@ -34,7 +35,7 @@ export interface Member {
   stop(): void;
 }
 
-/** A disk that is always up to date and calls back in a later turn, as a real one does. */
+/** Creates storage that always succeeds and, like a real disk, calls back in a later event loop turn. */
 function createMemoryStorage(): RaftStorage {
   let step = 0;
   return {
@@ -59,7 +60,7 @@ function createMemoryStorage(): RaftStorage {
   };
 }
 
-/** One member that is its own majority. It leads after a few ticks. */
+/** Starts a single-member cluster, which elects itself after a few ticks. */
 export function startMember(settings: Partial<Settings> = {}, table?: TableOptions): Member {
   const storage = createMemoryStorage();
   const node = createTestNode({
@@ -85,7 +86,7 @@ export function startMember(settings: Partial<Settings> = {}, table?: TableOptio
   };
 }
 
-/** The node's methods, of which some may be replaced. */
+/** Wraps `node`, replacing the methods given in `overrides`. */
 export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): HoldfastNode {
   return {
     get term() {
@@ -108,21 +109,21 @@ export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): 
     abandon: (claimId) => node.abandon(claimId),
     status: () => node.status(),
     transferLeadership: (to) => node.transferLeadership(to),
-    changeMembers: (ask, more) => node.changeMembers(ask, more),
+    changeMembers: (change, more) => node.changeMembers(change, more),
     snapshot: (reply) => node.snapshot(reply),
-    snapshotPart: (...asked) => node.snapshotPart(...asked),
+    snapshotPart: (...args) => node.snapshotPart(...args),
     ...overrides,
   };
 }
 
-/** Resolves when `isTrue` holds; looked at once every few milliseconds. */
-export async function until(isTrue: () => boolean): Promise<void> {
-  while (!isTrue()) await new Promise((resolve) => setTimeout(resolve, 2));
+/** Polls `condition` every few milliseconds and resolves once it holds. */
+export async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 2));
 }
 
-/** What `urlOf` answers: these by name, nothing for any other. */
+/** Returns a `urlOf` that looks up members by name and yields undefined for unknown ones. */
 export function urlsOf(urls: Readonly<Record<string, string>>): HttpServerOptions["urlOf"] {
-  return (who) => (Object.hasOwn(urls, memberName(who)) ? urls[memberName(who)] : undefined);
+  return (member) => (Object.hasOwn(urls, memberName(member)) ? urls[memberName(member)] : undefined);
 }
 
 export function memberOf(name: string, more: Partial<MemberStatus> = {}): MemberStatus {
@@ -159,7 +160,7 @@ export function optionsFor(
   };
 }
 
-/** The app without a socket, for `inject`. */
+/** Creates the app without a socket, for `inject`. */
 export function appFor(
   node: HoldfastNode | undefined,
   overrides: Partial<HttpServerOptions> = {},
@@ -168,12 +169,12 @@ export function appFor(
   return { app: createApp(context), context };
 }
 
-/** A node that answers as a test wants; whatever the test does not name must not be asked. */
+/** Creates a stub node. Request methods that the test does not override throw. */
 export function stubNode(
   overrides: Partial<HoldfastNode> & { readonly quietMs?: number | undefined } = {},
 ): HoldfastNode {
   const unexpected = (): never => {
-    throw new Error("this test does not expect the node to be asked that");
+    throw new Error("unexpected call to the stub node");
   };
   const state = { ...createLockState(), settings: defaultSettings };
   const { quietMs, ...methods } = { quietMs: 12.4, ...overrides };
@@ -181,7 +182,7 @@ export function stubNode(
     term: 7,
     isServing: true,
     changes: new Changes(0),
-    // A test that lets it be proposed to means it to lead.
+    // Acts as the leader by default, so that tests can send it proposals.
     notLeading: () => undefined,
     propose: unexpected,
     keepAlive: unexpected,
@@ -202,7 +203,7 @@ export function stubNode(
   };
 }
 
-/** The status of a follower; of nobody when `leader` is undefined. */
+/** Returns a follower's status. An undefined `leader` means that no leader is known. */
 export function followerOf(leader: string | undefined): NodeStatus {
   return {
     name: "n1",
@@ -231,16 +232,16 @@ export interface Answer {
   readonly body: Json;
 }
 
-/** Untyped JSON, for tests that look inside. */
+/** Untyped JSON, for tests that inspect a body. */
 export interface Json {
   readonly [key: string]: unknown;
 }
 
-/** A server on a port of its own, and a client of it. */
+/** A server on an ephemeral port, with a client for it. */
 export interface Served {
   readonly server: HttpServer;
   readonly url: string;
-  /** Over a socket; the answer must be one that the OpenAPI document has. */
+  /** Sends a request over a socket and validates the response against the OpenAPI document. */
   request(
     method: string,
     path: string,
@@ -250,7 +251,7 @@ export interface Served {
 }
 
 export interface Running extends Member, Served {
-  /** Opens a session and returns its id. */
+  /** Opens a session and returns its ID. */
   openSession(body?: object): Promise<string>;
   close(): Promise<void>;
 }
@@ -260,7 +261,7 @@ export interface ServeOptions {
   readonly http?: Partial<HttpServerOptions>;
 }
 
-/** Serves any node, a stub too. */
+/** Serves any node, including a stub. */
 export async function serve(
   node: HoldfastNode | undefined,
   { limits, http }: ServeOptions = {},
@@ -272,7 +273,7 @@ export async function serve(
     url,
     async request(method, path, body, headers = {}) {
       const sent = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
-      const answer = await fetch(url + path, {
+      const response = await fetch(url + path, {
         method,
         redirect: "manual",
         headers: {
@@ -281,9 +282,9 @@ export async function serve(
         },
         ...(sent === undefined ? undefined : { body: sent }),
       });
-      const shown = (await answer.json()) as Json;
-      expectDocumented(method, path, { status: answer.status, body: shown });
-      return { status: answer.status, headers: Object.fromEntries(answer.headers), body: shown };
+      const json = (await response.json()) as Json;
+      expectDocumented(method, path, { status: response.status, body: json });
+      return { status: response.status, headers: Object.fromEntries(response.headers), body: json };
     },
   };
 }
@@ -291,12 +292,13 @@ export async function serve(
 export async function startServer(
   options: ServeOptions & {
     readonly settings?: Partial<Settings>;
-    /** What stands between the server and the node. */
+    /** Wraps the node to intercept the server's calls. */
     readonly wrap?: (node: HoldfastNode) => HoldfastNode;
   } = {},
 ): Promise<Running> {
   const member = startMember(options.settings);
-  // A new leader raises the version in an entry of its own, which no test should find among its own entries.
+  // A new leader appends an entry that raises the cluster version. Wait for it, so that it does not appear
+  // among a test's own entries.
   await until(() => member.node.leaderView()?.state.version === newestVersion);
   const node = options.wrap === undefined ? member.node : options.wrap(member.node);
   const served = await serve(node, options).catch((error) => {
@@ -317,18 +319,21 @@ export async function startServer(
   };
 }
 
-/** The first token of a cluster that is closed to everybody else. */
+/** The bootstrap admin token of a secured cluster. */
 export const firstToken = tokenOf(new Uint8Array(tokenBytes).fill(7));
 export const closedAccess = {
   adminHash: () => createHash("sha256").update(firstToken).digest("hex"),
   anonymous: () => "none" as const,
 };
 
-/** A bare connection: what a client sends, byte for byte, and what it gets until the server closes or `isEnough`. */
+/** A raw TCP connection, for sending exact bytes and collecting the server's output. */
 export interface RawConnection {
   readonly socket: Socket;
   readonly received: () => string;
-  /** Resolves with everything received, when the other end has closed or `isEnough` of it. */
+  /**
+   * Resolves with everything received so far, once the server closes the connection or `isEnough` returns
+   * true.
+   */
   answer(isEnough?: (text: string) => boolean): Promise<string>;
 }
 

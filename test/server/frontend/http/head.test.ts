@@ -1,4 +1,7 @@
-/** HEAD, as load balancers and `wget --spider` ask it: what GET answers, without the body, and at once. */
+/**
+ * Tests HEAD, as sent by load balancers and `wget --spider`: the GET response without a body, and without
+ * long polling.
+ */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
@@ -21,33 +24,33 @@ afterAll(() => server.close());
 
 function urlOf(id: RouteId): string {
   const template = templateOf(routeOf(id));
-  const thing = template.startsWith("/v1/claims") ? "waiting" : sessionId;
+  const resourceId = template.startsWith("/v1/claims") ? "waiting" : sessionId;
   return (
-    server.url + template.replace("{id}", thing).replace("{name}", template.includes("sem") ? "pool" : "a")
+    server.url + template.replace("{id}", resourceId).replace("{name}", template.includes("sem") ? "pool" : "a")
   );
 }
 
-const got = routeIds.filter((id) => routeOf(id).method === "GET" && id !== "get-backup");
+const getRoutes = routeIds.filter((id) => routeOf(id).method === "GET" && id !== "get-backup");
 
-it.each(got)("%s answers HEAD as GET, and holds nothing", async (id) => {
+it.each(getRoutes)("HEAD on %s matches GET and never long-polls", async (id) => {
   const isPoll = routeOf(id).query.properties?.["pollMs"] !== undefined;
   const get = await fetch(`${urlOf(id)}${isPoll ? "?pollMs=0" : ""}`);
   await get.text();
 
-  // Held it would be for 25 s, which is longer than a test may take.
+  // A long poll would take 25 s, which exceeds the test timeout.
   const head = await fetch(urlOf(id), { method: "HEAD" });
 
   expect([head.status, head.headers.get("content-type")]).toEqual([
     get.status,
     get.headers.get("content-type"),
   ]);
-  // The times that are left in an answer may have a digit less by now.
+  // Remaining-time fields in the body may have lost a digit between the two requests.
   const lengths = [get, head].map(({ headers }) => Number(headers.get("content-length")));
   expect(Math.min(...lengths)).toBeGreaterThan(Math.max(...lengths) - 5);
   expect(await head.text()).toBe("");
 });
 
-it("no backup is made for a HEAD", async () => {
+it("HEAD on the backup route is rejected with 405", async () => {
   const { status, headers } = await fetch(`${server.url}/v1/cluster/backup`, { method: "HEAD" });
 
   expect([status, headers.get("allow")]).toEqual([405, "GET"]);

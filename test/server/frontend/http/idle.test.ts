@@ -1,4 +1,4 @@
-/** Connections that wait for their next request, as load balancers keep them. */
+/** Tests idle keep-alive connections, such as load balancers maintain. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { rawConnection, type Served, serve, stubNode } from "./harness.ts";
 
@@ -6,21 +6,21 @@ const request = "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
 
 describe("an idle connection", () => {
   const limits = { stalledMs: 50, keepAliveMs: 400 };
-  let usual: Served;
-  let hasty: Served;
+  let standard: Served;
+  let shortTimeouts: Served;
 
   beforeAll(async () => {
-    usual = await serve(stubNode());
-    hasty = await serve(stubNode(), { limits });
+    standard = await serve(stubNode());
+    shortTimeouts = await serve(stubNode(), { limits });
   });
 
   afterAll(async () => {
-    await usual.server.close();
-    await hasty.server.close();
+    await standard.server.close();
+    await shortTimeouts.server.close();
   });
 
-  it("is kept for longer than the 60 s after which balancers close theirs", async () => {
-    const connection = rawConnection(usual.server.port, request);
+  it("is kept open beyond the 60 s idle timeout of common load balancers", async () => {
+    const connection = rawConnection(standard.server.port, request);
 
     const text = await connection.answer((received) => received.includes('{"status":"ok"}'));
     connection.socket.destroy();
@@ -28,14 +28,14 @@ describe("an idle connection", () => {
     expect(Number(/^keep-alive: timeout=(\d+)/im.exec(text)?.[1])).toBeGreaterThan(65);
   });
 
-  it("is closed after its own time, not after that of one that stalls", async () => {
-    const connection = rawConnection(hasty.server.port, request);
+  it("is closed after the keep-alive timeout, not the shorter stall timeout", async () => {
+    const connection = rawConnection(shortTimeouts.server.port, request);
     await connection.answer((received) => received.includes('{"status":"ok"}'));
-    const answeredAt = performance.now();
+    const respondedAt = performance.now();
 
     await connection.answer();
 
-    // Timers may be a millisecond early, and the answer took a moment to arrive.
-    expect(performance.now() - answeredAt).toBeGreaterThan(limits.keepAliveMs / 2);
+    // Allow slack: timers may fire a millisecond early, and the response took time to arrive.
+    expect(performance.now() - respondedAt).toBeGreaterThan(limits.keepAliveMs / 2);
   });
 });

@@ -1,18 +1,18 @@
-/** What waits when many requests come at once, and what comes first. */
+/** Tests how the inbox queues and prioritizes a burst of requests. */
 import { expect, it } from "vitest";
 import { type Arrival, Inbox } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { until } from "./harness.ts";
 
-function arrival(handle: () => void, refuse: () => void = unexpected): Arrival {
-  return { handle, refuse };
+function arrival(handle: () => void, reject: () => void = unexpected): Arrival {
+  return { handle, refuse: reject };
 }
 
 function unexpected(): never {
-  throw new Error("it was refused");
+  throw new Error("unexpected rejection");
 }
 
-/** From here on, the rest of this turn has no time. */
-function useUp(inbox: Inbox): void {
+/** Exhausts the time budget of the current event loop turn. */
+function exhaustBudget(inbox: Inbox): void {
   inbox.take(
     false,
     arrival(() => busyFor(15)),
@@ -24,7 +24,7 @@ function busyFor(ms: number): void {
   while (performance.now() < untilMs);
 }
 
-it("a request is handled at once while there is time", () => {
+it("the inbox handles a request immediately while the turn's time budget lasts", () => {
   const inbox = new Inbox();
   const handled: string[] = [];
 
@@ -40,27 +40,27 @@ it("a request is handled at once while there is time", () => {
   expect(handled).toEqual(["lock", "renewal"]);
 });
 
-it("when a turn has taken too long, the rest waits: renewals come first, and all others keep their order", async () => {
+it("the inbox queues requests once the turn's budget is spent: renewals first, the rest in order", async () => {
   const inbox = new Inbox();
   const handled: string[] = [];
-  useUp(inbox);
+  exhaustBudget(inbox);
 
   for (const name of ["lock 1", "renewal 1", "lock 2", "renewal 2"])
     inbox.take(
       name.startsWith("renewal"),
       arrival(() => handled.push(name)),
     );
-  const atOnce = handled.length;
+  const handledImmediately = handled.length;
   await until(() => handled.length === 4);
 
-  expect(atOnce).toBe(0);
+  expect(handledImmediately).toBe(0);
   expect(handled).toEqual(["renewal 1", "renewal 2", "lock 1", "lock 2"]);
 });
 
-it("while requests wait, the node does its other work, and each turn also handles one that is no renewal", async () => {
+it("a backlogged inbox yields to timers and handles at least one non-renewal per turn", async () => {
   const inbox = new Inbox();
   const done: string[] = [];
-  useUp(inbox);
+  exhaustBudget(inbox);
   for (let i = 0; i < 3; i++) {
     const renewal = (): void => {
       busyFor(15);
@@ -84,10 +84,10 @@ it("while requests wait, the node does its other work, and each turn also handle
   expect(turns).toEqual(["renewal lock", "renewal lock", "renewal lock"]);
 });
 
-it("when requests wait too long, more of them are refused at once, and renewals are not", async () => {
+it("the inbox sheds new requests when the queue delay is too long, but never renewals", async () => {
   const inbox = new Inbox();
   const done: string[] = [];
-  useUp(inbox);
+  exhaustBudget(inbox);
   inbox.take(
     false,
     arrival(() => done.push("first")),

@@ -1,6 +1,6 @@
 /**
- * Where a request goes when this node does not lead, does not know who does, or stops: redirects and 503s, with a node
- * that says what the test wants.
+ * Tests redirects and 503s from a node that is a follower, knows no leader, or is stopping. Most tests use a
+ * stub node.
  */
 import { describe, expect, it } from "vitest";
 import { routeAnswers } from "../../../../src/api/route-responses.ts";
@@ -20,8 +20,8 @@ import {
 
 const sessionId = "a-session-of-mine";
 
-/** One request for each thing that only the leader may answer. */
-const leadersOnly = [
+/** One request for each route that only the leader may serve. */
+const leaderOnlyRequests = [
   ["POST", "/v1/sessions", {}],
   ["GET", "/v1/sessions?limit=7", undefined],
   ["GET", `/v1/sessions/${sessionId}`, undefined],
@@ -64,7 +64,7 @@ const leadersOnly = [
   ["POST", "/v1/tokens/ci:end-sessions", { reason: "seen" }],
 ] as const;
 
-function refusing(leader: string | undefined) {
+function followerStub(leader: string | undefined) {
   return stubNode({
     status: () => followerOf(leader),
     notLeading: () => ({ kind: "not-leader", leader }),
@@ -74,31 +74,31 @@ function refusing(leader: string | undefined) {
   });
 }
 
-describe("a node that does not lead", () => {
-  it("is asked for every route that is not its own to answer", () => {
-    const asked = new Set<string>();
-    for (const [method, url] of leadersOnly) {
+describe("a follower", () => {
+  it("is tested on every leader-only route", () => {
+    const covered = new Set<string>();
+    for (const [method, url] of leaderOnlyRequests) {
       const match = matchRoute(method, url.split("?")[0] ?? "");
-      if (match.kind === "route") asked.add(match.id);
+      if (match.kind === "route") covered.add(match.id);
     }
-    const own = routeIds.filter((id) => ["node", "process"].includes(routeAnswers[id].by));
-    // Any node tells the changes, and redirects only a caller whose token it does not know.
-    own.push("get-changes");
+    const localRoutes = routeIds.filter((id) => ["node", "process"].includes(routeAnswers[id].by));
+    // Any node serves the change feed. It redirects only callers whose token it does not know.
+    localRoutes.push("get-changes");
 
-    expect([...asked, ...own].sort()).toEqual([...routeIds].sort());
+    expect([...covered, ...localRoutes].sort()).toEqual([...routeIds].sort());
   });
 
-  it.each(leadersOnly)(
-    "sends %s %s to the leader, path and query byte for byte, and says so when nobody is known to lead",
+  it.each(leaderOnlyRequests)(
+    "redirects %s %s with the exact path and query, or returns 503 without a leader",
     async (method, url, payload) => {
       const body = payload === undefined ? undefined : { payload };
       const request = { method, url, headers: { "holdfast-session": sessionId }, ...body };
 
-      const answer = await appFor(refusing("n2")).app.inject(request);
-      const alone = await appFor(refusing(undefined)).app.inject(request);
+      const response = await appFor(followerStub("n2")).app.inject(request);
+      const leaderless = await appFor(followerStub(undefined)).app.inject(request);
 
-      expect([answer.statusCode, alone.statusCode]).toEqual([307, 503]);
-      expect(answer.headers).toMatchObject({
+      expect([response.statusCode, leaderless.statusCode]).toEqual([307, 503]);
+      expect(response.headers).toMatchObject({
         location: `http://127.0.0.1:7401${url}`,
         "holdfast-leader": "http://127.0.0.1:7401",
         "cache-control": "no-store",
@@ -106,40 +106,40 @@ describe("a node that does not lead", () => {
         "holdfast-term": "7",
         "content-type": "application/problem+json; charset=utf-8",
       });
-      expect(answer.json()).toMatchObject({ code: "not-leader", retryable: true, leader: "n2" });
-      expect(alone.headers["retry-after"]).toBe("1");
-      expect(alone.json()).toMatchObject({ code: "no-leader", retryable: true, retryAfterMs: 500 });
-      for (const said of [answer, alone])
-        expectDocumented(method, url, { status: said.statusCode, body: said.json() });
+      expect(response.json()).toMatchObject({ code: "not-leader", retryable: true, leader: "n2" });
+      expect(leaderless.headers["retry-after"]).toBe("1");
+      expect(leaderless.json()).toMatchObject({ code: "no-leader", retryable: true, retryAfterMs: 500 });
+      for (const each of [response, leaderless])
+        expectDocumented(method, url, { status: each.statusCode, body: each.json() });
     },
   );
 
-  it("refuses nothing by settings that may have changed since: it may lag behind (SEMANTICS rule 1)", async () => {
-    const { app } = appFor(refusing("n2"));
+  it("does not validate against its settings, which may be stale (SEMANTICS rule 1)", async () => {
+    const { app } = appFor(followerStub("n2"));
     const payload = { sessionId, lockDelayMs: 60_001, waitMs: 1e12, metadata: { a: "x".repeat(5_000) } };
 
-    const answer = await app.inject({ method: "POST", url: "/v1/locks/a:acquire", payload });
+    const response = await app.inject({ method: "POST", url: "/v1/locks/a:acquire", payload });
 
-    expect(answer.statusCode).toBe(307);
+    expect(response.statusCode).toBe(307);
   });
 
-  it("answers 503 for a leader whose address it does not know", async () => {
-    const { app } = appFor(refusing("n9"));
+  it("returns 503 if it does not know the leader's address", async () => {
+    const { app } = appFor(followerStub("n9"));
 
     expect((await app.inject({ method: "GET", url: "/v1/locks/a" })).json().code).toBe("no-leader");
   });
 
-  it("sends a request in absolute form on by its path alone", async () => {
-    const { app } = appFor(refusing("n2"));
+  it("redirects an absolute-form request by its path only", async () => {
+    const { app } = appFor(followerStub("n2"));
     await app.ready();
 
-    const answer = await app.inject({ method: "GET", url: "http://10.0.0.7/v1/locks/a" });
+    const response = await app.inject({ method: "GET", url: "http://10.0.0.7/v1/locks/a" });
 
-    expect(answer.headers["location"]).toBe("http://127.0.0.1:7401/v1/locks/a");
+    expect(response.headers["location"]).toBe("http://127.0.0.1:7401/v1/locks/a");
   });
 
-  it("answers for itself where it may", async () => {
-    const { app } = appFor(refusing("n2"));
+  it("serves the health and cluster status routes locally", async () => {
+    const { app } = appFor(followerStub("n2"));
 
     expect((await app.inject("/livez")).json()).toEqual({ status: "ok" });
     expect((await app.inject("/readyz?probe=1")).json()).toEqual({ status: "ready" });
@@ -156,7 +156,7 @@ describe("a node that does not lead", () => {
   });
 });
 
-describe("being ready", () => {
+describe("/readyz", () => {
   it.each([
     [{ leader: undefined }, "no leader"],
     [{ isFounded: false }, "settings"],
@@ -175,35 +175,35 @@ describe("being ready", () => {
       { missing: 9, fetching: { index: 70, from: "n2", bytes: 3 * 2 ** 19, total: 2 ** 22 } },
       "it fetches a snapshot from n2, up to entry 70: 1.5 of 4.0 MiB are here",
     ],
-  ])("needs more than %j", async (status, reason) => {
+  ])("returns 503 with a reason for the status %j", async (status, reason) => {
     const { app } = appFor(stubNode({ status: () => ({ ...followerOf("n2"), ...status }) }));
 
-    const answer = await app.inject("/readyz");
+    const response = await app.inject("/readyz");
 
-    expect(answer.statusCode).toBe(503);
-    expect(answer.json()).toEqual({ status: "unready", reasons: [expect.stringContaining(reason)] });
+    expect(response.statusCode).toBe(503);
+    expect(response.json()).toEqual({ status: "unready", reasons: [expect.stringContaining(reason)] });
   });
 
-  it("is refused, with the reason, while the node takes no part in a cluster; being alive is not", async () => {
+  it("returns 503 with a reason before the node is part of a cluster, while /livez returns 200", async () => {
     const { app } = appFor(undefined);
 
     const ready = await app.inject("/readyz");
     const alive = await app.inject("/livez");
-    const asked = await app.inject("/v1/locks/a");
+    const lockResponse = await app.inject("/v1/locks/a");
 
     expect([ready.statusCode, ready.json()]).toEqual([
       503,
       { status: "unready", reasons: ["waiting for n2, n3"] },
     ]);
     expect(alive.statusCode).toBe(200);
-    expect([asked.statusCode, asked.json().code]).toEqual([503, "no-leader"]);
-    expect(asked.json().detail).toContain("waiting for n2, n3");
-    expect(asked.headers["holdfast-node"]).toBe("n1");
+    expect([lockResponse.statusCode, lockResponse.json().code]).toEqual([503, "no-leader"]);
+    expect(lockResponse.json().detail).toContain("waiting for n2, n3");
+    expect(lockResponse.headers["holdfast-node"]).toBe("n1");
   });
 });
 
-describe("leadership lost under way", () => {
-  it("leaves a write in doubt, and names the ids that the node made for it", async () => {
+describe("losing leadership mid-request", () => {
+  it("makes a write indeterminate, and the response includes the server-generated IDs", async () => {
     const node = stubNode({ propose: (_proposal, reply) => reply({ kind: "indeterminate" }) });
     const { app } = appFor(node);
 
@@ -219,14 +219,14 @@ describe("leadership lost under way", () => {
       headers: { "holdfast-session": sessionId },
     });
 
-    for (const answer of [opened, acquired, released]) {
-      expect([answer.statusCode, answer.json().code]).toEqual([503, "indeterminate"]);
+    for (const response of [opened, acquired, released]) {
+      expect([response.statusCode, response.json().code]).toEqual([503, "indeterminate"]);
     }
     expect(opened.json().sessionId).toMatch(/^[0-9a-f]{32}$/);
     expect(acquired.json().claimId).toMatch(/^c_[0-9a-f]{24}$/);
   });
 
-  it("sends a waiting client to the next leader, but never with an id that it does not know", async () => {
+  it("redirects a waiting client only if the client knows its claim ID", async () => {
     const server = await startServer();
     const mine = await server.openSession();
     await server.request("POST", "/v1/locks/a:acquire", { sessionId: mine });
@@ -258,8 +258,8 @@ describe("leadership lost under way", () => {
   });
 });
 
-describe("a node that stops", () => {
-  it("answers held requests at once, writes in doubt as such, and then closes every connection", async () => {
+describe("a stopping node", () => {
+  it("fails long polls immediately, reports pending writes as indeterminate, then closes all connections", async () => {
     let isStuck = false;
     let stuck = 0;
     const server = await startServer({
@@ -280,25 +280,25 @@ describe("a node that stops", () => {
     });
     await until(() => server.node.staleView().state.claims.get("w")?.state === "waiting");
     isStuck = true;
-    const doubtful = server.request("POST", "/v1/sessions", {});
+    const pendingWrite = server.request("POST", "/v1/sessions", {});
     const idle = rawConnection(server.server.port, "");
     const halfSent = rawConnection(server.server.port, "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\n");
     await until(() => stuck === 1 && halfSent.socket.bytesWritten > 0 && !idle.socket.connecting);
 
     const closing = server.server.close();
-    const answers = await Promise.all([held, doubtful]);
+    const responses = await Promise.all([held, pendingWrite]);
     await Promise.all([closing, server.close(), idle.answer(), halfSent.answer()]);
 
-    expect(answers[0].body).toMatchObject({ code: "shutting-down", status: 503, retryable: true });
-    expect(answers[1].body).toMatchObject({ code: "indeterminate", sessionId: expect.any(String) });
+    expect(responses[0].body).toMatchObject({ code: "shutting-down", status: 503, retryable: true });
+    expect(responses[1].body).toMatchObject({ code: "indeterminate", sessionId: expect.any(String) });
     await expect(server.request("GET", "/livez")).rejects.toThrow();
-    // The claim waits on: another node may lead soon.
+    // The claim keeps waiting, because another node may take over soon.
     expect(server.node.staleView().state.claims.get("w")?.state).toBe("waiting");
   });
 });
 
-describe("listening", () => {
-  it("says which address is taken", async () => {
+describe("the HTTP listener", () => {
+  it("reports the address if its port is in use", async () => {
     const server = await startServer();
 
     const second = startServer({ http: { listen: { host: "127.0.0.1", port: server.server.port } } });

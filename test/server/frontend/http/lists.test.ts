@@ -12,8 +12,8 @@ import { handlers } from "../../../../src/server/frontend/handlers/routes/table.
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { optionsFor, stubNode } from "./harness.ts";
 
-describe("pages", () => {
-  it("of any collection, put together, are the collection in order, each item once", () => {
+describe("pagination", () => {
+  it("yields every item of a collection exactly once, in order", () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 60 }),
@@ -23,7 +23,7 @@ describe("pages", () => {
           let after: string | undefined;
           do {
             const { items, cursor } = pageOf<string>(
-              (see) => keys.forEach((key) => see(key)),
+              (visit) => keys.forEach((key) => visit(key)),
               (key) => key,
               { after, limit },
             );
@@ -39,9 +39,9 @@ describe("pages", () => {
   });
 });
 
-const everything: Caller = { grants: [{ role: "admin", names: allNames }] };
+const admin: Caller = { grants: [{ role: "admin", names: allNames }] };
 
-/** Locks that are looked up or walked through as the test says, and lists of them. */
+/** Creates a list handler over a stubbed resource table, with manually controlled pauses. */
 function createLister(resources: Partial<ReadableState["resources"]>) {
   const lock = lockRecord("app/a", { revision: 3, exclusiveMark: 0, sharedMark: 0 });
   const { state, ...view } = stubNode().staleView();
@@ -57,11 +57,11 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
     return () => undefined;
   };
   const context = createContext(optionsFor(node), defaultLimits, { after, randomHex: () => "" });
-  const answers: string[] = [];
+  const responses: string[] = [];
   return {
     pauses,
-    answers,
-    list(id: string, caller = everything): Exchange {
+    responses,
+    list(id: string, caller = admin): Exchange {
       const request = {
         id,
         headers: {},
@@ -71,7 +71,7 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
         validateRequest: () => undefined,
       };
       const respond = (status: number, _: unknown, body: unknown): void =>
-        void answers.push(`${id} ${status} ${String(body)}`);
+        void responses.push(`${id} ${status} ${String(body)}`);
       const from = { request, respond, connection: new ClientConnection() };
       const exchange = new Exchange(context, from, { node, target: "/v1/locks", param: "" });
       handlers["list-locks"](exchange, answer);
@@ -80,28 +80,28 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
   };
 }
 
-describe("a list", () => {
-  it("searches nothing for a caller that may read single names only", () => {
-    const { answers, list } = createLister({
+describe("a lock list request", () => {
+  it("does not scan the table for a caller that may read only exact names", () => {
+    const { responses, list } = createLister({
       values: () => {
-        throw new Error("it walks through all names");
+        throw new Error("unexpected full scan");
       },
     });
 
     list("1", { grants: ["app/a", "app/a"].map((names) => ({ role: "acquire", names })) });
 
-    expect(answers).toEqual([
+    expect(responses).toEqual([
       expect.stringMatching(/^1 200 \{"items":\[\{"lock":"app\/a"[^[]*\[\][^[]*\]\}$/),
     ]);
   });
 
-  it("waits while there is a pause after a long search, unless its client hangs up", () => {
+  it("waits out the pause after a slow scan, and is dropped if its client disconnects", () => {
     let searches = 0;
-    const { answers, pauses, list } = createLister({
+    const { responses, pauses, list } = createLister({
       values: () => {
         searches++;
-        const beganMs = performance.now();
-        while (performance.now() - beganMs < 5);
+        const startMs = performance.now();
+        while (performance.now() - startMs < 5);
         return [];
       },
     });
@@ -110,11 +110,11 @@ describe("a list", () => {
     list("2");
     list("3").handleHangUp();
     list("4");
-    const before = [...answers];
+    const before = [...responses];
     while (pauses.length > 0) pauses.shift()?.();
 
     expect(before).toEqual(['1 200 {"items":[]}']);
-    expect(answers.slice(1)).toEqual(['2 200 {"items":[]}', '4 200 {"items":[]}']);
+    expect(responses.slice(1)).toEqual(['2 200 {"items":[]}', '4 200 {"items":[]}']);
     expect(searches).toBe(3);
   });
 });

@@ -20,8 +20,8 @@ async function names(query: string): Promise<unknown> {
   return (body["items"] as { lock: string }[]).map(({ lock }) => lock);
 }
 
-describe("looking at locks", () => {
-  it("calls a lock that nobody uses free, never absent", async () => {
+describe("reading locks", () => {
+  it("reports an unused lock as free, not as missing", async () => {
     const { status, body, headers } = await server.request("GET", "/v1/locks/nobody/uses/this");
 
     expect(status).toBe(200);
@@ -35,7 +35,7 @@ describe("looking at locks", () => {
     });
   });
 
-  it("lists locks by name, of a prefix, of a state", async () => {
+  it("lists locks in name order, filtered by prefix or state", async () => {
     expect(await names("")).toEqual(["a/1", "b/1", "b/2", "b/3", "c:1", "ä"]);
     expect(await names("?prefix=b/")).toEqual(["b/1", "b/2", "b/3"]);
     expect(await names("?prefix=%C3%A4")).toEqual(["ä"]);
@@ -45,7 +45,7 @@ describe("looking at locks", () => {
     expect(await names("?state=free")).toEqual([]);
   });
 
-  it("pages through them, and stays right when the last one of a page vanishes", async () => {
+  it("paginates correctly even if a page's last lock disappears", async () => {
     const first = await server.request("GET", "/v1/locks?prefix=b/&limit=2");
     const { holders } = (first.body["items"] as { holders: { claimId: string }[] }[])[1] ?? { holders: [] };
     await server.request("DELETE", `/v1/claims/${holders[0]?.claimId}`, undefined, {
@@ -60,7 +60,7 @@ describe("looking at locks", () => {
   });
 
   it.each([["state=frozen"], ["limit=0"], ["limit=1001"], ["cursor=*"], ["prefix=a&prefix=b"], ["q=a"]])(
-    "refuses the query %s",
+    "rejects the query %s",
     async (query) => {
       const { status, body } = await server.request("GET", `/v1/locks?${query}`);
 
@@ -68,31 +68,31 @@ describe("looking at locks", () => {
     },
   );
 
-  it("refuses a query that is not percent-encoded UTF-8", async () => {
+  it("rejects a query that is not percent-encoded UTF-8", async () => {
     expect((await server.request("GET", "/v1/locks?prefix=%E4")).status).toBe(400);
   });
 });
 
 describe("stale reads", () => {
-  it("are answered where they are asked, with how old they may be", async () => {
+  it("are served locally and report their staleness", async () => {
     const { status, headers, body } = await server.request("GET", "/v1/locks/a/1?consistency=stale");
 
     expect([status, body["state"]]).toEqual([200, "held"]);
     expect(headers["holdfast-staleness-ms"]).toBe("0");
   });
 
-  it("come from a follower without asking the leader", async () => {
+  it("are served by a follower without contacting the leader", async () => {
     const view: View = server.node.staleView();
     const { app } = appFor(stubNode({ staleView: () => view }));
 
     for (const url of ["/v1/locks/a/1", "/v1/locks", "/v1/sessions", `/v1/sessions/${sessionId}`]) {
-      const answer = await app.inject({ method: "GET", url: `${url}?consistency=stale` });
+      const response = await app.inject({ method: "GET", url: `${url}?consistency=stale` });
 
-      expect([url, answer.statusCode, answer.headers["holdfast-staleness-ms"]]).toEqual([url, 200, "12"]);
+      expect([url, response.statusCode, response.headers["holdfast-staleness-ms"]]).toEqual([url, 200, "12"]);
     }
   });
 
-  it("deny nothing: what a follower does not know is asked of the leader", async () => {
+  it("never report absence: a follower redirects them to the leader instead", async () => {
     const view: View = server.node.staleView();
     const node = stubNode({
       staleView: () => view,
@@ -104,25 +104,25 @@ describe("stale reads", () => {
     await until(() => view.state.tombstones.has(ended));
 
     for (const url of ["/v1/claims/unknown", "/v1/sessions/unknown-session-1", `/v1/sessions/${ended}`]) {
-      const answer = await app.inject({ method: "GET", url: `${url}?consistency=stale` });
+      const response = await app.inject({ method: "GET", url: `${url}?consistency=stale` });
 
-      expect([url, answer.statusCode]).toEqual([url, 307]);
+      expect([url, response.statusCode]).toEqual([url, 307]);
     }
   });
 
-  it("need a node that has heard of a leader: else it cannot say how old they are", async () => {
+  it("fail on a node that has never heard from a leader, because staleness is unknown", async () => {
     const node = stubNode({
       quietMs: undefined,
       read: (reply) => reply({ kind: "not-leader", leader: undefined }),
     });
     const { app } = appFor(node);
 
-    const answer = await app.inject({ method: "GET", url: "/v1/locks/a?consistency=stale" });
+    const response = await app.inject({ method: "GET", url: "/v1/locks/a?consistency=stale" });
 
-    expect([answer.statusCode, answer.json().code]).toEqual([503, "no-leader"]);
+    expect([response.statusCode, response.json().code]).toEqual([503, "no-leader"]);
   });
 
-  it("never wait for a claim and never count as told to its client", async () => {
+  it("return a waiting claim immediately instead of long-polling", async () => {
     const claimId = "told-by-stale";
     await server.request("POST", "/v1/locks/a/1:acquire", { sessionId, claimId, waitMs: 60_000, pollMs: 0 });
 

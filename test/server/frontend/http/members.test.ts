@@ -1,30 +1,30 @@
-/** /v1/cluster/members: what is asked of the node, what is answered, and why not. */
+/** Tests /v1/cluster/members: the request passed to the node, the response, and the rejection reasons. */
 import { afterEach, describe, expect, it } from "vitest";
 import { createLockState } from "../../../../src/core/locks/packed/state.ts";
 import type { HoldfastNode, MembersAnswer, MembershipRequest } from "../../../../src/server/node/contract.ts";
 import { type Answer, followerOf, memberOf, type Served, serve, startServer, stubNode } from "./harness.ts";
 
 let served: Served | undefined;
-let asked: [MembershipRequest, object][] = [];
+let requests: [MembershipRequest, object][] = [];
 
 afterEach(async () => {
   await served?.server.close();
   served = undefined;
-  asked = [];
+  requests = [];
 });
 
-const facts = {
+const quorums = {
   before: { voters: ["n1", "n2", "n3"], quorum: 2, mayFail: 1 },
   after: { voters: ["n1", "n2", "n3", "n4"], quorum: 3, mayFail: 1 },
 };
 const state = createLockState();
 
-async function answering(answer: MembersAnswer, more: Partial<HoldfastNode> = {}): Promise<Served> {
+async function serveReturning(result: MembersAnswer, more: Partial<HoldfastNode> = {}): Promise<Served> {
   const node = stubNode({
     read: (reply) => reply({ kind: "confirmed", view: { state, clusterTimeMs: 0, revision: 0 } }),
-    changeMembers: (ask, options) => {
-      asked.push([ask, options]);
-      return answer;
+    changeMembers: (request, options) => {
+      requests.push([request, options]);
+      return result;
     },
     ...more,
   });
@@ -32,16 +32,16 @@ async function answering(answer: MembersAnswer, more: Partial<HoldfastNode> = {}
   return served;
 }
 
-const refused = (reason: Extract<MembersAnswer, { kind: "refused" }>["reason"], ...names: string[]) =>
-  answering({ kind: "refused", reason, names });
+const serveRejecting = (reason: Extract<MembersAnswer, { kind: "refused" }>["reason"], ...names: string[]) =>
+  serveReturning({ kind: "refused", reason, names });
 const add = (from: Served, body: object = { id: "n4" }): Promise<Answer> =>
   from.request("POST", "/v1/cluster/members", body);
 const remove = (from: Served, id: string, body?: object): Promise<Answer> =>
   from.request("DELETE", `/v1/cluster/members/${id}`, body);
 
-describe("a wish", () => {
-  it("is begun: 202, with what the majority was and will be", async () => {
-    const { status, body } = await add(await answering({ kind: "started", index: 12, ...facts }));
+describe("a membership change request", () => {
+  it("returns 202 when started, with the quorum before and after", async () => {
+    const { status, body } = await add(await serveReturning({ kind: "started", index: 12, ...quorums }));
 
     expect(status).toBe(202);
     expect(body).toEqual({
@@ -52,14 +52,14 @@ describe("a wish", () => {
     });
   });
 
-  it.each(["done", "dry-run"] as const)("that is %s is 200", async (kind) => {
-    const { status, body } = await add(await answering({ kind, index: 12, ...facts }));
+  it.each(["done", "dry-run"] as const)("returns 200 for the outcome %s", async (kind) => {
+    const { status, body } = await add(await serveReturning({ kind, index: 12, ...quorums }));
 
     expect([status, body["state"]]).toEqual([200, kind]);
   });
 
-  it("reaches the node as it was asked", async () => {
-    const node = await answering({ kind: "done", index: 1, ...facts });
+  it("is passed to the node with all its fields", async () => {
+    const node = await serveReturning({ kind: "done", index: 1, ...quorums });
     const incarnation = "0".repeat(32);
     await add(node, {
       id: "n4",
@@ -74,7 +74,7 @@ describe("a wish", () => {
     await remove(node, "a%20b");
 
     const none = { expected: undefined, isDryRun: undefined };
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       [
         { kind: "add", name: "n4", incarnation, peer: "10.0.0.4:7410", http: "[::1]:7400" },
         { expected: 7, isDryRun: true },
@@ -101,23 +101,23 @@ describe("a wish", () => {
     [{ id: "n4", peer: `${"h".repeat(254)}:1`, http: "h:1" }, "/peer"],
     [{ id: "n4", configuration: -1 }, "/configuration"],
     [{ id: "n4", dryrun: true }, "/dryrun"],
-  ])("of %j is 422 and names the field", async (wrong, field) => {
-    const { status, body } = await add(await answering({ kind: "done", index: 1, ...facts }), wrong);
+  ])("with %j returns 422 and names the invalid field", async (invalid, field) => {
+    const { status, body } = await add(await serveReturning({ kind: "done", index: 1, ...quorums }), invalid);
 
     expect([status, body["code"]]).toEqual([422, "invalid"]);
     expect(JSON.stringify(body["errors"])).toContain(field);
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
   });
 
-  it("in the place of who leads says who has to hand over first", async () => {
-    const { body } = await add(await refused("not-waiting", "n5"), { id: "n1", replaces: "n1" });
+  it("to replace the leader advises transferring leadership first", async () => {
+    const { body } = await add(await serveRejecting("not-waiting", "n5"), { id: "n1", replaces: "n1" });
 
     expect(body["detail"]).toContain("n1 leads");
     expect(body["detail"]).toContain("holdfast cluster transfer-leadership");
   });
 
-  it("of somebody who is no member is 404 and says who is", async () => {
-    const { status, body } = await remove(await refused("unknown", "n1", "n2"), "n9");
+  it("to remove a non-member returns 404 and lists the members", async () => {
+    const { status, body } = await remove(await serveRejecting("unknown", "n1", "n2"), "n9");
 
     expect([status, body["code"]]).toEqual([404, "not-found"]);
     expect(body["detail"]).toBe("No member is named n9: they are n1, n2.");
@@ -136,15 +136,15 @@ describe("a wish", () => {
     ["unchanged", /already/],
     ["no-id", /no-id/],
     ["twice", /twice/],
-  ] as const)("that cannot be is 409 with the reason %s and what to do", async (reason, words) => {
-    const { status, body } = await add(await refused(reason, "n4@a", "n4@b"));
+  ] as const)("rejected as %s returns 409 with the reason and a remedy", async (reason, pattern) => {
+    const { status, body } = await add(await serveRejecting(reason, "n4@a", "n4@b"));
 
     expect([status, body["code"], body["reason"]]).toEqual([409, "config-conflict", reason]);
-    expect(body["detail"]).toMatch(words);
+    expect(body["detail"]).toMatch(pattern);
   });
 
-  it("goes to the leader, also when leadership ends under it", async () => {
-    const follower = await answering(
+  it("is redirected if the node loses leadership while handling it", async () => {
+    const follower = await serveReturning(
       { kind: "not-leader", leader: "n2" },
       { status: () => followerOf("n2") },
     );
@@ -154,10 +154,10 @@ describe("a wish", () => {
   });
 });
 
-describe("the view of the cluster", () => {
-  it("says who learns, who leaves, who waits, and how far the change is", async () => {
+describe("GET /v1/cluster", () => {
+  it("shows learners, leaving members, joiners and the phase of the change", async () => {
     const joiner = { member: `n5@${"5".repeat(32)}`, peer: "10.0.0.5:7410", http: "10.0.0.5:7400" };
-    const node = await answering(
+    const node = await serveReturning(
       { kind: "not-leader", leader: undefined },
       {
         status: () => ({
@@ -188,21 +188,21 @@ describe("the view of the cluster", () => {
   });
 });
 
-describe("a cluster of one", () => {
-  it("lets its only member not go, and knows that nobody waits", async () => {
+describe("a single-member cluster", () => {
+  it("rejects removing its only member and adding a node that is not waiting to join", async () => {
     const server = await startServer();
     const view = await server.request("GET", "/v1/cluster");
     const self = (view.body["members"] as { readonly id: string }[])[0]?.id as string;
 
-    const gone = await server.request("DELETE", `/v1/cluster/members/${self}`);
-    const come = await server.request("POST", "/v1/cluster/members", { id: "n4", dryRun: true });
-    const there = await server.request("POST", "/v1/cluster/members", { id: self });
+    const removed = await server.request("DELETE", `/v1/cluster/members/${self}`);
+    const added = await server.request("POST", "/v1/cluster/members", { id: "n4", dryRun: true });
+    const existing = await server.request("POST", "/v1/cluster/members", { id: self });
     const stale = await server.request("POST", "/v1/cluster/members", { id: self, configuration: 77 });
     await server.close();
 
-    expect([gone.status, gone.body["reason"]]).toEqual([409, "nobody"]);
-    expect([come.status, come.body["reason"]]).toEqual([409, "not-waiting"]);
-    expect([there.status, there.body["state"]]).toEqual([200, "done"]);
+    expect([removed.status, removed.body["reason"]]).toEqual([409, "nobody"]);
+    expect([added.status, added.body["reason"]]).toEqual([409, "not-waiting"]);
+    expect([existing.status, existing.body["state"]]).toEqual([200, "done"]);
     expect([stale.status, stale.body["reason"]]).toEqual([409, "stale"]);
   });
 });

@@ -1,4 +1,4 @@
-/** Shared mode, owners, max-hold, and a session that is killed: how claims stand and end over HTTP. */
+/** Tests shared mode, owners, max-hold and session kills over HTTP. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Answer, delegate, type Running, startServer, until } from "./harness.ts";
 
@@ -19,7 +19,7 @@ async function arrange(): Promise<{ lock: string; mine: string; theirs: string; 
 
 const acquire = (lock: string, body: object): Promise<Answer> =>
   server.request("POST", `/v1/locks/${lock}:acquire`, body);
-const look = (lock: string): Promise<Answer> => server.request("GET", `/v1/locks/${lock}`);
+const getLock = (lock: string): Promise<Answer> => server.request("GET", `/v1/locks/${lock}`);
 
 async function refOf(sessionId: string): Promise<string> {
   return String((await server.request("GET", `/v1/sessions/${sessionId}`)).body["sessionRef"]);
@@ -30,7 +30,7 @@ function codeOf({ status, body }: Answer): readonly unknown[] {
 }
 
 describe("shared mode", () => {
-  it("lets readers in together and shows each of them", async () => {
+  it("grants the lock to several readers and lists each holder", async () => {
     const { lock, mine, theirs, n } = await arrange();
 
     const first = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, mode: "shared" });
@@ -40,7 +40,7 @@ describe("shared mode", () => {
       mode: "shared",
       owner: "job",
     });
-    const { body } = await look(lock);
+    const { body } = await getLock(lock);
 
     expect([first.status, second.status]).toEqual([200, 200]);
     expect(first.body["resources"]).toEqual([{ lock, mode: "shared", sequencer: expect.any(String) }]);
@@ -76,7 +76,7 @@ describe("shared mode", () => {
 });
 
 describe("an owner", () => {
-  it("that holds a lock is told so, with the claim; another owner is told whose it is", async () => {
+  it("gets already-held for its own lock, while other owners see it as the blocker", async () => {
     const { lock, mine, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, owner: "me" });
 
@@ -92,7 +92,7 @@ describe("an owner", () => {
     expect(other.body["blockedBy"]).toMatchObject([{ owner: "me" }]);
   });
 
-  it("that waits is told for what, with the claim", async () => {
+  it("gets already-waiting, with its waiting claim, on a second acquire", async () => {
     const { lock, mine, theirs, n } = await arrange();
     await acquire(lock, { sessionId: theirs });
     const waiting = { sessionId: mine, waitMs: 60_000, pollMs: 0, onDisconnect: "keep", owner: "me" };
@@ -110,15 +110,15 @@ describe("an owner", () => {
 });
 
 describe("a max-hold", () => {
-  it("is shown while it runs; its end is told to the session and to who looks or asks", async () => {
+  it("is shown while it runs, and its expiry appears in keepalives, reads and try-locks", async () => {
     const { lock, mine, theirs, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, maxHoldMs: 500, lockDelayMs: 0 });
     await until(() => server.node.staleView().state.claims.get(`a-${n}`)?.state === "ended");
 
-    const { body } = await look(lock);
+    const { body } = await getLock(lock);
     const tried = await acquire(lock, { sessionId: theirs });
-    const told = await server.request("POST", `/v1/sessions/${mine}:keepalive`);
-    const { revision } = told.body;
+    const keepAlive = await server.request("POST", `/v1/sessions/${mine}:keepalive`);
+    const { revision } = keepAlive.body;
     const seen = await server.request("POST", `/v1/sessions/${mine}:keepalive`, { seen: revision });
 
     expect(held.body["maxHoldLeftMs"]).toBeGreaterThan(0);
@@ -129,10 +129,10 @@ describe("a max-hold", () => {
     expect([...codeOf(tried), tried.body["reason"]]).toEqual([423, "locked", "hand-back"]);
     expect(tried.body["availableInMs"]).toBeGreaterThan(0);
     const end = { claimId: `a-${n}`, reason: "max-hold", revision: expect.any(Number) };
-    expect([told.body["ended"], seen.body["ended"]]).toEqual([[end], []]);
+    expect([keepAlive.body["ended"], seen.body["ended"]]).toEqual([[end], []]);
   });
 
-  it("may be a year and no longer", async () => {
+  it("may be at most one year", async () => {
     const { lock, mine } = await arrange();
     const year = 31_536_000_000;
 
@@ -145,16 +145,16 @@ describe("killing a session", () => {
   const kill = (ref: string, body: unknown = { reason: "stuck" }): Promise<Answer> =>
     server.request("POST", `/v1/sessions/${ref}:kill`, body);
 
-  it("is by its ref, says why, and the same again, also to its client and to who looks at its locks", async () => {
+  it("by ref is idempotent, and the reason is shown to its client and on its locks", async () => {
     const { lock, mine, n } = await arrange();
     const ref = await refOf(mine);
     await acquire(lock, { sessionId: mine, claimId: `a-${n}`, lockDelayMs: 0 });
 
     const killed = await kill(ref, { reason: "hangs since noon" });
     const again = await kill(ref, { reason: "once more" });
-    const { body } = await look(lock);
+    const { body } = await getLock(lock);
     const kept = await server.request("POST", `/v1/sessions/${mine}:keepalive`);
-    const vouched = await kill(ref, { reason: "it is gone", holderIsGone: true });
+    const forced = await kill(ref, { reason: "it is gone", holderIsGone: true });
 
     expect([killed.status, killed.body]).toEqual([
       200,
@@ -171,38 +171,38 @@ describe("killing a session", () => {
     expect([again.status, again.body]).toEqual([200, killed.body]);
     expect(body["delayedBy"]).toMatchObject({ reason: "session-killed", note: "hangs since noon" });
     expect([...codeOf(kept), kept.body["ended"]]).toEqual([410, "session-expired", killed.body]);
-    expect(vouched.body).toEqual({ ...killed.body, mutualExclusion: "by fence only" });
-    expect((await look(lock)).body["state"]).toBe("free");
+    expect(forced.body).toEqual({ ...killed.body, mutualExclusion: "by fence only" });
+    expect((await getLock(lock)).body["state"]).toBe("free");
     expect(JSON.stringify([killed.body, kept.body])).not.toContain(mine);
   });
 
-  it("whose holder is gone is refused until every member can follow", async () => {
+  it("with holderIsGone is rejected until every member supports it", async () => {
     const mixed = await startServer({
       wrap: (node) =>
         delegate(node, {
           read: (reply) =>
-            node.read((said) => {
-              if (said.kind === "not-leader") return reply(said);
-              const { view } = said;
-              reply({ ...said, view: { ...view, state: { ...view.state, version: 1 } } });
+            node.read((result) => {
+              if (result.kind === "not-leader") return reply(result);
+              const { view } = result;
+              reply({ ...result, view: { ...view, state: { ...view.state, version: 1 } } });
             }),
         }),
     });
     const sessionId = await mixed.openSession();
     const { body } = await mixed.request("GET", `/v1/sessions/${sessionId}`);
 
-    const refused = await mixed.request("POST", `/v1/sessions/${String(body["sessionRef"])}:kill`, {
+    const rejected = await mixed.request("POST", `/v1/sessions/${String(body["sessionRef"])}:kill`, {
       reason: "gone",
       holderIsGone: true,
     });
     const after = await mixed.request("GET", `/v1/sessions/${sessionId}`);
     await mixed.close();
 
-    expect([...codeOf(refused), refused.body["reason"]]).toEqual([409, "config-conflict", "version"]);
+    expect([...codeOf(rejected), rejected.body["reason"]]).toEqual([409, "config-conflict", "version"]);
     expect(after.body["state"]).toBe("live");
   });
 
-  it("tells whoever waits in that session", async () => {
+  it("fails the session's waiting acquire requests", async () => {
     const { lock, mine, theirs, n } = await arrange();
     await acquire(lock, { sessionId: theirs });
     const waiting = acquire(lock, { sessionId: mine, claimId: `a-${n}`, waitMs: 60_000 });
@@ -217,13 +217,13 @@ describe("killing a session", () => {
     ]);
   });
 
-  it("needs a ref that is known, and a reason that can be shown", async () => {
+  it("requires a known ref and a valid reason", async () => {
     const { mine } = await arrange();
     const ref = await refOf(mine);
 
     expect(codeOf(await kill("0123456789abcdef"))).toEqual([404, "not-found"]);
     expect(codeOf(await kill("short"))).toEqual([422, "invalid"]);
-    // The id is its client's, who closes it.
+    // The session ID is not a ref. Only the session's client uses it, to close the session.
     expect(codeOf(await kill(mine))).toEqual([404, "not-found"]);
     for (const body of [
       {},

@@ -1,4 +1,4 @@
-/** Sessions that belong to a name, over HTTP (SEMANTICS §9). */
+/** Tests named holders' sessions over HTTP (SEMANTICS §9). */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import {
   type Answer,
@@ -19,7 +19,7 @@ afterAll(() => server.close());
 
 const nameId = (digit: string): string => `as.${digit.repeat(40)}`;
 
-it("the session of a name tells which names were lost, and the answer to the next one what to do", async () => {
+it("a named holder's session reports lost locks, and must be closed after a kill before it reopens", async () => {
   const sessionId = nameId("1");
   const { body } = await server.request("POST", "/v1/sessions", { sessionId, label: "release 42" });
   await server.request("POST", "/v1/claims", { sessionId, lock: "prod", maxHoldMs: 1 });
@@ -27,50 +27,50 @@ it("the session of a name tells which names were lost, and the answer to the nex
   await server.request("POST", "/v1/claims", { sessionId, lock: "other" });
   await server.request("POST", `/v1/sessions/${String(body["sessionRef"])}:kill`, { reason: "stuck" });
 
-  const refused = await server.request("POST", "/v1/sessions", { sessionId });
+  const rejected = await server.request("POST", "/v1/sessions", { sessionId });
   const closed = await server.request("DELETE", `/v1/sessions/${sessionId}`, {});
   const again = await server.request("POST", "/v1/sessions", { sessionId });
 
   expect(renewed.body["ended"]).toMatchObject([{ reason: "max-hold", names: ["prod"] }]);
-  expect([refused, closed].map(({ status, body: said }) => [status, said["ended"]])).toMatchObject([
+  expect([rejected, closed].map(({ status, body: problem }) => [status, problem["ended"]])).toMatchObject([
     [410, { reason: "killed", lostHolds: true }],
     [410, { reason: "killed", lostHolds: true }],
   ]);
-  expect(refused.body["detail"]).toMatch(/Others may have worked.*Close the session to say that you know/);
+  expect(rejected.body["detail"]).toMatch(/Others may have worked.*Close the session to say that you know/);
   expect(again.status).toBe(201);
 });
 
-it("another token that says the same name has another session", async () => {
-  const closed = await startServer({ http: { access: () => closedAccess } });
-  const ask = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
-    closed.request(method, path, body, { "holdfast-token": token });
+it("the same holder name under different tokens gets separate sessions", async () => {
+  const secured = await startServer({ http: { access: () => closedAccess } });
+  const send = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
+    secured.request(method, path, body, { "holdfast-token": token });
   const grants = [{ role: "acquire", names: "*" }];
   const tokens = await Promise.all(
     ["ci", "web"].map(async (name) =>
-      String((await ask(first, "PUT", `/v1/tokens/${name}`, { grants })).body["token"]),
+      String((await send(first, "PUT", `/v1/tokens/${name}`, { grants })).body["token"]),
     ),
   );
   const sessionId = nameId("2");
 
-  const opened = await Promise.all(tokens.map((token) => ask(token, "POST", "/v1/sessions", { sessionId })));
+  const opened = await Promise.all(tokens.map((token) => send(token, "POST", "/v1/sessions", { sessionId })));
   const [one = "", two = ""] = tokens;
-  await ask(one, "POST", "/v1/claims", { sessionId, lock: "prod" });
-  const other = await ask(two, "POST", "/v1/claims", { sessionId, lock: "prod" });
-  const { createdAt } = (await ask(one, "GET", `/v1/sessions/${sessionId}`)).body;
-  const closedAt = (when: unknown) => ask(one, "DELETE", `/v1/sessions/${sessionId}`, { createdAt: when });
+  await send(one, "POST", "/v1/claims", { sessionId, lock: "prod" });
+  const other = await send(two, "POST", "/v1/claims", { sessionId, lock: "prod" });
+  const { createdAt } = (await send(one, "GET", `/v1/sessions/${sessionId}`)).body;
+  const closedAt = (when: unknown) => send(one, "DELETE", `/v1/sessions/${sessionId}`, { createdAt: when });
   const ends = [
     await closedAt("yesterday"),
     await closedAt("2020-01-01T00:00:00.000Z"),
     await closedAt(createdAt),
   ];
-  const again = await ask(one, "POST", "/v1/sessions", { sessionId, ttlMs: 30_000 });
-  await closed.close();
+  const again = await send(one, "POST", "/v1/sessions", { sessionId, ttlMs: 30_000 });
+  await secured.close();
 
   expect(new Set(opened.map(({ body }) => body["sessionRef"])).size).toBe(2);
   expect([other, again, ...ends].map(({ status }) => status)).toEqual([423, 201, 422, 404, 200]);
 });
 
-it("a name has no session before every member can follow", async () => {
+it("rejects a named holder's session until every member supports it", async () => {
   const older = await startServer({
     wrap: (node) =>
       delegate(node, {

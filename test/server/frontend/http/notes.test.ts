@@ -1,4 +1,7 @@
-/** `POST /v1/claims/{id}:note`, and where notes are shown (SEMANTICS §4). The rules are tested in `test/core/locks/notes.test.ts`. */
+/**
+ * Tests `POST /v1/claims/{id}:note` and where notes are shown (SEMANTICS §4). The lock machine's handling of
+ * notes is tested in `test/core/locks/notes.test.ts`.
+ */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Answer, closedAccess, delegate, firstToken, type Running, startServer } from "./harness.ts";
 
@@ -12,18 +15,18 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const held = (claimId: string, lock: string): Promise<Answer> =>
+const acquire = (claimId: string, lock: string): Promise<Answer> =>
   server.request("POST", "/v1/claims", { sessionId: session, claimId, lock });
 const write = (claimId: string, note: string, more: object = {}): Promise<Answer> =>
   server.request("POST", `/v1/claims/${claimId}:note`, { sessionId: session, note, ...more });
 
-it("is seen by the next holder, by whoever looks, and in the changes", async () => {
-  const first = await held("one", "import");
+it("a note is visible to the next holder, in lock reads and in the change feed", async () => {
+  const first = await acquire("one", "import");
   const written = await write("one", "row 5000 ✓");
   await server.request("DELETE", "/v1/claims/one", { sessionId: session });
   const late = await write("one", "row 1");
   const free = await server.request("GET", "/v1/locks/import");
-  const next = await held("two", "import");
+  const next = await acquire("two", "import");
   const { changes, notes } = (await server.request("GET", "/v1/changes?name=import&last=9")).body;
 
   const { fence } = first.body;
@@ -41,8 +44,8 @@ it("is seen by the next holder, by whoever looks, and in the changes", async () 
   ]);
 });
 
-it("is found among the free locks when nobody uses its lock", async () => {
-  await held("listed", "listed/a");
+it("an unused lock with a note is listed as free", async () => {
+  await acquire("listed", "listed/a");
   await write("listed", "done");
   const list = (state: string) => server.request("GET", `/v1/locks?prefix=listed&state=${state}`);
   const before = (await list("free")).body["items"];
@@ -55,11 +58,11 @@ it("is found among the free locks when nobody uses its lock", async () => {
   expect((await list("held")).body["items"]).toEqual([]);
 });
 
-it("has a bound in bytes, and one answer does not show the notes of very many locks", async () => {
-  await held("long", "long");
-  const most = "é".repeat(2_048);
-  expect((await write("long", most)).status).toBe(200);
-  expect(await write("long", `${most}x`)).toMatchObject({
+it("a note's size is limited in bytes, and a response omits notes beyond its size budget", async () => {
+  await acquire("long", "long");
+  const longest = "é".repeat(2_048);
+  expect((await write("long", longest)).status).toBe(200);
+  expect(await write("long", `${longest}x`)).toMatchObject({
     status: 422,
     body: { errors: [{ path: "/note" }] },
   });
@@ -75,24 +78,24 @@ it("has a bound in bytes, and one answer does not show the notes of very many lo
   expect(shown.at(-1)).toMatchObject({ noteOmitted: true });
 });
 
-it("needs the right to acquire the lock, also from its holder", async () => {
-  const closed = await startServer({ http: { access: () => closedAccess } });
-  const ask = (token: string, method: string, path: string, body: object): Promise<Answer> =>
-    closed.request(method, path, body, { "holdfast-token": token });
+it("writing a note requires acquire permission, even for the holder", async () => {
+  const secured = await startServer({ http: { access: () => closedAccess } });
+  const send = (token: string, method: string, path: string, body: object): Promise<Answer> =>
+    secured.request(method, path, body, { "holdfast-token": token });
   const grant = (role: string) =>
-    ask(firstToken, "PUT", "/v1/tokens/job", { grants: [{ role, names: "jobs/" }] });
+    send(firstToken, "PUT", "/v1/tokens/job", { grants: [{ role, names: "jobs/" }] });
   const secret = String((await grant("acquire")).body["token"]);
-  const { sessionId } = (await ask(secret, "POST", "/v1/sessions", {})).body;
-  await ask(secret, "POST", "/v1/claims", { sessionId, claimId: "job", lock: "jobs/a" });
-  const note = () => ask(secret, "POST", "/v1/claims/job:note", { sessionId, note: "x" });
+  const { sessionId } = (await send(secret, "POST", "/v1/sessions", {})).body;
+  await send(secret, "POST", "/v1/claims", { sessionId, claimId: "job", lock: "jobs/a" });
+  const note = () => send(secret, "POST", "/v1/claims/job:note", { sessionId, note: "x" });
 
   expect((await note()).status).toBe(200);
   await grant("read");
   expect(await note()).toMatchObject({ status: 403, body: { code: "forbidden" } });
-  await closed.close();
+  await secured.close();
 });
 
-it("is refused while a member may have an older release", async () => {
+it("notes and latestNumber are rejected while a member may run an older release", async () => {
   const old = await startServer({
     wrap: (node) =>
       delegate(node, {
@@ -104,34 +107,34 @@ it("is refused while a member may have an older release", async () => {
   });
   const sessionId = await old.openSession();
   await old.request("POST", "/v1/claims", { sessionId, claimId: "c", lock: "a" });
-  for (const answer of [
+  for (const response of [
     await old.request("POST", "/v1/claims/c:note", { sessionId, note: "x" }),
     await old.request("POST", "/v1/claims", { sessionId, lock: "b", latest: "web", latestNumber: 1 }),
   ])
-    expect(answer).toMatchObject({ status: 409, body: { code: "config-conflict", reason: "version" } });
+    expect(response).toMatchObject({ status: 409, body: { code: "config-conflict", reason: "version" } });
   await old.close();
 });
 
-it("has a budget that leaves other tokens working, and an operator lists and removes by token, prefix and age", async () => {
+it("notes have a per-token quota, and an operator can list or remove them by token, prefix and age", async () => {
   const secured = await startServer({ http: { access: () => closedAccess, noteBytesMax: 20_000 } });
-  const ask = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
+  const send = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
     secured.request(method, path, body, { "holdfast-token": token });
   const writer = async (name: string) => {
     const grants = [{ role: "acquire", names: `${name}/` }];
-    const secret = String((await ask(firstToken, "PUT", `/v1/tokens/${name}`, { grants })).body["token"]);
-    const { sessionId } = (await ask(secret, "POST", "/v1/sessions", {})).body;
+    const secret = String((await send(firstToken, "PUT", `/v1/tokens/${name}`, { grants })).body["token"]);
+    const { sessionId } = (await send(secret, "POST", "/v1/sessions", {})).body;
     const note = async (claimId: string) => {
-      await ask(secret, "POST", "/v1/claims", { sessionId, claimId, lock: `${name}/${claimId}` });
-      return ask(secret, "POST", `/v1/claims/${claimId}:note`, { sessionId, note: "x".repeat(4_000) });
+      await send(secret, "POST", "/v1/claims", { sessionId, claimId, lock: `${name}/${claimId}` });
+      return send(secret, "POST", `/v1/claims/${claimId}:note`, { sessionId, note: "x".repeat(4_000) });
     };
     return { secret, note };
   };
   const [greedy, other] = [await writer("greedy"), await writer("other")];
   const listed = async (query: string) =>
-    ((await ask(firstToken, "GET", `/v1/notes?${query}`)).body["items"] as { lock: string }[]).map(
+    ((await send(firstToken, "GET", `/v1/notes?${query}`)).body["items"] as { lock: string }[]).map(
       ({ lock }) => lock,
     );
-  const remove = (body: object, token = firstToken) => ask(token, "POST", "/v1/notes:remove", body);
+  const remove = (body: object, token = firstToken) => send(token, "POST", "/v1/notes:remove", body);
 
   const written = [
     await greedy.note("a"),
@@ -148,7 +151,7 @@ it("has a budget that leaves other tokens working, and an operator lists and rem
   expect([(await remove({})).status, (await remove({ prefix: "" }, other.secret)).status]).toEqual([
     422, 403,
   ]);
-  await ask(firstToken, "DELETE", "/v1/tokens/greedy");
+  await send(firstToken, "DELETE", "/v1/tokens/greedy");
   expect((await remove({ token: "greedy" })).body).toEqual({ removed: 2, more: false });
   expect(await listed("")).toEqual(["other/a"]);
   await secured.close();
@@ -156,15 +159,15 @@ it("has a budget that leaves other tokens working, and an operator lists and rem
 
 it("a token for one lock may acquire its guard, and no other name that starts like it", async () => {
   const secured = await startServer({ http: { access: () => closedAccess } });
-  const ask = (token: string, path: string, body: object, method = "POST"): Promise<Answer> =>
+  const send = (token: string, path: string, body: object, method = "POST"): Promise<Answer> =>
     secured.request(method, path, body, { "holdfast-token": token });
   const grants = [{ role: "acquire", names: "deploy" }];
-  const secret = String((await ask(firstToken, "/v1/tokens/ci", { grants }, "PUT")).body["token"]);
-  const { sessionId } = (await ask(secret, "/v1/sessions", {})).body;
+  const secret = String((await send(firstToken, "/v1/tokens/ci", { grants }, "PUT")).body["token"]);
+  const { sessionId } = (await send(secret, "/v1/sessions", {})).body;
 
   const statuses = [];
   for (const lock of ["deploy#once", "deploy#once2", "deploy#other", "deployment#once"])
-    statuses.push((await ask(secret, "/v1/claims", { sessionId, lock })).status);
+    statuses.push((await send(secret, "/v1/claims", { sessionId, lock })).status);
 
   expect(statuses).toEqual([200, 200, 403, 403]);
   await secured.close();

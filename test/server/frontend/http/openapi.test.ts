@@ -1,4 +1,4 @@
-/** GET /openapi.json: the generated document, from any node in any state. */
+/** Tests that any node in any state serves the generated document at GET /openapi.json. */
 import { describe, expect, it } from "vitest";
 import { openApiDocument } from "../../../../src/api/openapi.ts";
 import { serve, startServer, stubNode } from "./harness.ts";
@@ -7,7 +7,7 @@ describe("the OpenAPI document over HTTP", () => {
   it.each([
     ["a process without a node", undefined],
     ["a follower", stubNode()],
-  ] as const)("comes from %s, never redirected", async (_who, node) => {
+  ] as const)("is served by %s without a redirect", async (_who, node) => {
     const served = await serve(node);
 
     const { status, headers, body } = await served.request("GET", "/openapi.json");
@@ -17,7 +17,7 @@ describe("the OpenAPI document over HTTP", () => {
     await served.server.close();
   });
 
-  it("is the same from a leader, and takes no query", async () => {
+  it("is served by a leader, which rejects query parameters and POST", async () => {
     const server = await startServer();
 
     expect((await server.request("GET", "/openapi.json")).body).toEqual(openApiDocument());

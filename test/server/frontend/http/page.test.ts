@@ -1,4 +1,4 @@
-/** The status page as a server answers it: what is in the HTML, for whom, and what a browser may do with it. */
+/** Tests the server-rendered status page: its content, access control and browser security headers. */
 import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import type { Role } from "../../../../src/api/access.ts";
@@ -10,8 +10,8 @@ async function pageOf({ url }: Pick<Served, "url">, headers: Readonly<Record<str
   return { status: response.status, headers: response.headers, html: await response.text() };
 }
 
-describe("the page at /", () => {
-  it("shows who leads, the members, and what is held, without a script", async () => {
+describe("the status page", () => {
+  it("shows the leader, members and held locks without JavaScript", async () => {
     const server = await startServer();
     const sessionId = await server.openSession({ label: "billing@web-3" });
     await server.request("POST", "/v1/locks/orders/42:acquire", { sessionId });
@@ -25,7 +25,7 @@ describe("the page at /", () => {
     await server.close();
   });
 
-  it("shows names and labels as text, whatever is in them", async () => {
+  it("escapes HTML in names and labels", async () => {
     const server = await startServer();
     const label = `"><script>alert(1)</script>`;
     const name = `<img src=x onerror="alert('1')">`;
@@ -42,7 +42,7 @@ describe("the page at /", () => {
     await server.close();
   });
 
-  it("lets a browser run nothing but its own files, and be framed by nobody", async () => {
+  it("sets a CSP that allows only its own scripts and forbids framing", async () => {
     const served = await serve(stubNode());
 
     for (const path of ["/", "/page/main.js", "/page/style.css", "/page/icon.svg"]) {
@@ -59,7 +59,7 @@ describe("the page at /", () => {
     await served.server.close();
   });
 
-  it("has every module that its script imports, and no other file", async () => {
+  it("serves every module that its script imports, and no other file", async () => {
     const served = await serve(stubNode());
     const found = new Set(["main.js"]);
     for (const name of found) {
@@ -83,7 +83,7 @@ describe("the page at /", () => {
   });
 });
 
-describe("a closed cluster", () => {
+describe("the status page of a secured cluster", () => {
   const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
   let anonymous: Role = "none";
   const access = {
@@ -91,7 +91,7 @@ describe("a closed cluster", () => {
     anonymous: () => anonymous,
   };
 
-  it("shows each caller what it may see, and the page to all", async () => {
+  it("loads for everyone but shows only what the caller may read", async () => {
     const audited: unknown[] = [];
     const audit = (entry: unknown): void => void audited.push(entry);
     const server = await startServer({ http: { access: () => access, audit } });
@@ -115,8 +115,8 @@ describe("a closed cluster", () => {
   });
 });
 
-describe("a node in trouble", () => {
-  it("says that it takes no part in a cluster yet, and why", async () => {
+describe("the status page of an unhealthy node", () => {
+  it("explains why the node is not part of a cluster yet", async () => {
     const served = await serve(undefined);
 
     const { status, html } = await pageOf(served);
@@ -126,7 +126,7 @@ describe("a node in trouble", () => {
     await served.server.close();
   });
 
-  it("says in plain words that there is no majority, and shows what it knows", async () => {
+  it("reports loss of quorum and still shows the local state", async () => {
     const members = [memberOf("n1"), memberOf("n2", { state: "down" }), memberOf("n3", { state: "down" })];
     const status = () => ({ ...followerOf(undefined), members });
     const served = await serve(stubNode({ status }));
@@ -138,10 +138,10 @@ describe("a node in trouble", () => {
     await served.server.close();
   });
 
-  it("does not look as if all locks were lost when it has started and knows none yet", async () => {
+  it("shows the lock count as unknown, not zero, just after startup", async () => {
     const reply = { kind: "not-leader", leader: undefined } as const;
     const status = () => ({ ...followerOf(undefined), quietMs: undefined });
-    const served = await serve(stubNode({ status, read: (answer) => answer(reply) }));
+    const served = await serve(stubNode({ status, read: (respond) => respond(reply) }));
 
     const { html } = await pageOf(served);
 
@@ -151,7 +151,7 @@ describe("a node in trouble", () => {
     await served.server.close();
   });
 
-  it("does not wait for an answer that needs a majority", async () => {
+  it("renders without waiting for a quorum read", async () => {
     const status = () => ({ ...followerOf("n1"), quietMs: undefined });
     const served = await serve(stubNode({ status, read: () => undefined }));
 

@@ -1,4 +1,4 @@
-/** When WebSockets are looked at, by a clock that the test turns. */
+/** Tests the WebSocket ping schedule with fake timers. */
 import { afterEach, expect, it, vi } from "vitest";
 import type { WebSocket } from "ws";
 import { Pings } from "../../../../src/server/frontend/http/pings.ts";
@@ -25,12 +25,12 @@ function startPings(sockets: ReadonlySet<Socket>): Pings {
   return new Pings(sockets as unknown as ReadonlySet<WebSocket>, everyMs, () => undefined);
 }
 
-it.each([1, 2, 49, 60, 101, 1_000])("each of %i clients has the whole time to take a ping", (count) => {
+it.each([1, 2, 49, 60, 101, 1_000])("each of %i WebSocket clients gets a full interval to respond to a ping", (count) => {
   const sockets = new Set(Array.from({ length: count }, () => new Socket()));
   const pings = startPings(sockets);
   for (let i = 0; i < 400; i++) {
     vi.advanceTimersByTime(everyMs / 50);
-    // Each client takes its ping when the next one could come at any moment.
+    // Each client responds at the last moment before its next ping is due.
     for (const socket of sockets)
       if (Date.now() - (socket.pinged.at(-1) ?? 0) >= everyMs - everyMs / 50)
         pings.reads(socket as unknown as WebSocket);
@@ -45,16 +45,16 @@ it.each([1, 2, 49, 60, 101, 1_000])("each of %i clients has the whole time to ta
   }
 });
 
-it("a client that takes no ping is ended, and those that leave hold nobody up", () => {
+it("a client that ignores a ping is disconnected, and departed clients do not delay the check", () => {
   const sockets = new Set(Array.from({ length: 3 }, () => new Socket()));
-  const [gone, deaf] = [...sockets] as [Socket, Socket];
+  const [departed, unresponsive] = [...sockets] as [Socket, Socket];
   const pings = startPings(sockets);
   vi.advanceTimersByTime(3_000);
-  sockets.delete(gone);
+  sockets.delete(departed);
   vi.advanceTimersByTime(2 * everyMs);
   pings.stop();
 
-  expect(gone.pinged).toHaveLength(1);
-  expect(deaf.pinged).toHaveLength(1);
-  expect(deaf.isEnded).toBe(true);
+  expect(departed.pinged).toHaveLength(1);
+  expect(unresponsive.pinged).toHaveLength(1);
+  expect(unresponsive.isEnded).toBe(true);
 });

@@ -1,4 +1,4 @@
-/** One caller that keeps as many requests open as it can leaves places for those of others. */
+/** Tests that one caller cannot occupy all in-flight request slots. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { openFrames } from "./frame-client.ts";
 import { closedAccess, firstToken, type Running, startServer, until } from "./harness.ts";
@@ -12,23 +12,23 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-it("requests that wait take no places of other callers, and give their own back", async () => {
+it("one caller's waiting requests leave slots for other callers, and free theirs on disconnect", async () => {
   const greedy = await openFrames(server.url);
   const sessionId = await server.openSession();
   const path = "/v1/locks/x:acquire";
   await server.request("POST", path, { sessionId });
-  const refusedOf = () => greedy.frames.flat().filter(({ status }) => status === 503);
+  const rejections = () => greedy.frames.flat().filter(({ status }) => status === 503);
 
   for (let n = 1; n <= 60; n++) greedy.send({ n, method: "POST", path, body: { sessionId, waitMs: 60_000 } });
   await until(() => greedy.frames.flat().length === 60);
-  const refused = refusedOf();
+  const rejected = rejections();
   const own = await server.request("GET", "/v1/locks/x");
   const other = await server.request("GET", "/v1/locks/x", undefined, { "holdfast-token": firstToken });
   greedy.socket.terminate();
   await until(() => server.node.staleView().state.waitingCount === 0);
   const later = await server.request("GET", "/v1/locks/x");
 
-  expect(refused.length).toBeGreaterThan(20);
-  expect(refused[0]?.body).toMatchObject({ code: "overloaded", reason: "requests" });
+  expect(rejected.length).toBeGreaterThan(20);
+  expect(rejected[0]?.body).toMatchObject({ code: "overloaded", reason: "requests" });
   expect([own.status, other.status, later.status]).toEqual([503, 200, 200]);
 });

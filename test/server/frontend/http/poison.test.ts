@@ -1,6 +1,7 @@
 /**
- * What HTTP lets through must be readable by every replica: an entry that is committed and cannot be decoded would end
- * all of them, at every start. Schemas count characters, the log's format counts UTF-16 code units.
+ * Every request that passes HTTP validation must be decodable by every replica: a committed entry that cannot
+ * be decoded would crash all of them, on every start. The risk is that schemas count characters while the log
+ * format counts UTF-16 code units.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { decodeCommand, encodeCommand } from "../../../../src/core/codec/command.ts";
@@ -13,7 +14,7 @@ let proposals: Proposal[] = [];
 
 beforeAll(async () => {
   server = await startServer({
-    // Only noted: the driver would refuse to write it, and this is about the door.
+    // Only record the proposal. The driver would reject it too, but this test is about HTTP validation.
     wrap: (node) =>
       delegate(node, {
         propose(proposal, reply) {
@@ -26,7 +27,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-/** Half of them take two UTF-16 units a character, all of them are legal JSON. */
+/** Some of these take two UTF-16 code units. All are valid in JSON. */
 const characters = ["x", "ä", "漢", "😀", "\u{10ffff}"];
 const lengths = [1, 64, 65, 127, 128, 129, 255, 256, 257, 512];
 
@@ -37,9 +38,9 @@ it.each([
   ["lock", (text: string) => ["/v1/claims", { lock: text }] as const],
   ["semaphore", (text: string) => ["/v1/claims", { semaphore: text, capacity: 1 }] as const],
   ["reason", (text: string) => ["/v1/sessions/0123456789abcdef:kill", { reason: text }] as const],
-])("%s: refused at the door, or readable by every replica", async (_, request) => {
+])("the %s field is either rejected by validation or decodable by every replica", async (_, request) => {
   proposals = [];
-  let refused = 0;
+  let rejected = 0;
   for (const character of characters) {
     for (const length of lengths) {
       const [path, body] = request(character.repeat(length));
@@ -47,11 +48,11 @@ it.each([
         path === "/v1/sessions" || path.endsWith(":kill") ? {} : { sessionId: "some-session-of-mine" };
       const { status } = await server.request("POST", path, { ...sessionId, ...body });
       expect([422, 503]).toContain(status);
-      if (status === 422) refused++;
+      if (status === 422) rejected++;
     }
   }
 
-  expect(proposals.length + refused).toBe(characters.length * lengths.length);
+  expect(proposals.length + rejected).toBe(characters.length * lengths.length);
   expect(proposals.length).toBeGreaterThan(5);
   for (const proposal of proposals) {
     const command = { ...proposal, wallMs: 1 } as Command;

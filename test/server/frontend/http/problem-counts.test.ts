@@ -1,29 +1,32 @@
-/** Whoever counts refusals hears of each one that is answered, once: alone, inside of a batch, and before there is a request. */
+/**
+ * Tests that every error response is counted exactly once: standalone, inside a batch, or before a request
+ * was parsed.
+ */
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { type Running, rawConnection, startServer } from "./harness.ts";
 
 let server: Running;
 let sessionId: string;
-const refused: string[] = [];
+const counted: string[] = [];
 
 beforeAll(async () => {
-  server = await startServer({ http: { refused: (code) => void refused.push(code) } });
+  server = await startServer({ http: { refused: (code) => void counted.push(code) } });
   sessionId = await server.openSession();
 });
 
 afterAll(() => server.close());
-beforeEach(() => void refused.splice(0));
+beforeEach(() => void counted.splice(0));
 
-it("a handler's, a route's and a reader's refusal", async () => {
+it("counts errors from a handler, the router and body validation", async () => {
   await server.request("GET", "/v1/claims/nobody", undefined, { "holdfast-session": sessionId });
   await server.request("GET", "/nowhere");
   await server.request("POST", "/v1/claims", { sessionId, lock: 7 });
   await server.request("GET", "/v1/locks/free");
 
-  expect(refused).toEqual(["not-found", "not-found", "invalid"]);
+  expect(counted).toEqual(["not-found", "not-found", "invalid"]);
 });
 
-it("each operation of a batch that fails, in a batch that is answered with 200", async () => {
+it("counts each failed operation of a batch that returns 200", async () => {
   const { status } = await server.request("POST", "/v1/batch", {
     operations: [
       { op: "acquire", lock: "a", sessionId, claimId: "batch-a" },
@@ -33,11 +36,11 @@ it("each operation of a batch that fails, in a batch that is answered with 200",
   });
 
   expect(status).toBe(200);
-  expect(refused.sort()).toEqual(["locked", "not-found"]);
+  expect(counted.sort()).toEqual(["locked", "not-found"]);
 });
 
-it("bytes that are no request", async () => {
+it("counts malformed HTTP as bad-request", async () => {
   await rawConnection(server.server.port, "nonsense\r\n\r\n").answer();
 
-  expect(refused).toEqual(["bad-request"]);
+  expect(counted).toEqual(["bad-request"]);
 });

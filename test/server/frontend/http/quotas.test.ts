@@ -1,4 +1,7 @@
-/** Too much of anything: a definite refusal with the limit that was reached, and the node goes on. */
+/**
+ * Tests that exceeding a quota gives a definite rejection that names the limit, and that the node keeps
+ * serving.
+ */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Answer, type Running, rawConnection, startServer, until } from "./harness.ts";
 
@@ -15,28 +18,28 @@ function acquire(body: object): Promise<Answer> {
   return server.request("POST", "/v1/claims", { pollMs: 0, onDisconnect: "keep", ...body });
 }
 
-describe("too many", () => {
-  it("waiters for one name, all at once: as many as there is room for wait, the others are told", async () => {
+describe("a node under load", () => {
+  it("queues concurrent waiters up to waitersPerName and rejects the rest with 429", async () => {
     const holder = await server.openSession();
     await acquire({ sessionId: holder, claimId: "held", lock: "hot" });
     const one = await server.openSession();
     const two = await server.openSession();
 
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 50 }, (_, i) =>
         acquire({ sessionId: i % 2 === 0 ? one : two, claimId: `hot-${i}`, lock: "hot", waitMs: 60_000 }),
       ),
     );
     const shown = await server.request("GET", "/v1/locks/hot");
 
-    expect(answers.filter(({ status }) => status === 202)).toHaveLength(waiters);
-    const refused = answers.filter(({ status }) => status === 429).map(({ body }) => body);
-    expect(refused).toHaveLength(30);
-    for (const body of refused) expect(body).toMatchObject({ limit: "waitersPerName", max: waiters });
+    expect(responses.filter(({ status }) => status === 202)).toHaveLength(waiters);
+    const rejected = responses.filter(({ status }) => status === 429).map(({ body }) => body);
+    expect(rejected).toHaveLength(30);
+    for (const body of rejected) expect(body).toMatchObject({ limit: "waitersPerName", max: waiters });
     expect(shown.body["queueLength"]).toBe(waiters);
   });
 
-  it("held requests: each has its place, none is forgotten, and they cost nothing when they go", async () => {
+  it("completes every remaining long poll on a claim after half of the pollers disconnect", async () => {
     const holder = await server.openSession();
     const mine = await server.openSession();
     await acquire({ sessionId: holder, claimId: "long-held", lock: "long" });
@@ -48,11 +51,11 @@ describe("too many", () => {
 
     for (const { socket } of polls.slice(0, 100)) socket.destroy();
     await server.request("DELETE", "/v1/claims/long-held", { sessionId: holder });
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       polls.slice(100).map((poll) => poll.answer((text) => text.includes('"state":"held"'))),
     );
 
-    expect(answers).toHaveLength(100);
+    expect(responses).toHaveLength(100);
     for (const { socket } of polls) socket.destroy();
   });
 });

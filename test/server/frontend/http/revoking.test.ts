@@ -17,18 +17,18 @@ const revoke = (claimId: string, body: object): Promise<Answer> =>
 
 const statusOf = ({ status, body }: Answer) => [status, body["code"] ?? body["reason"]];
 
-async function held(sessionId: string, claimId: string, lock: string, more: object = {}): Promise<Answer> {
+async function acquire(sessionId: string, claimId: string, lock: string, more: object = {}): Promise<Answer> {
   return server.request("POST", "/v1/claims", { sessionId, claimId, lock, lockDelayMs: 0, ...more });
 }
 
-it("tells the holder how long it has the lock, and leaves it everything else", async () => {
+it("a revoke with a grace period notifies the holder and leaves its other locks alone", async () => {
   const mine = await server.openSession();
-  await held(mine, "soon", "soon/a", { maxHoldMs: 3_600_000 });
-  await held(mine, "other", "soon/b");
+  await acquire(mine, "soon", "soon/a", { maxHoldMs: 3_600_000 });
+  await acquire(mine, "other", "soon/b");
 
   const soon = await revoke("soon", { inMs: 60_000 });
   const later = await revoke("soon", { inMs: 90_000 });
-  const told = await server.request("POST", `/v1/sessions/${mine}:keepalive`, {});
+  const keepAlive = await server.request("POST", `/v1/sessions/${mine}:keepalive`, {});
   const shown = await server.request("GET", "/v1/claims/soon");
   const lock = await server.request("GET", "/v1/locks/soon%2Fa");
   const { changes, revoked } = (await server.request("GET", "/v1/changes?name=soon%2Fa&last=9")).body;
@@ -37,81 +37,81 @@ it("tells the holder how long it has the lock, and leaves it everything else", a
     200,
     { state: "held", revoke: { reason: "hotfix first" } },
   ]);
-  expect(told.body["revokes"]).toEqual([
+  expect(keepAlive.body["revokes"]).toEqual([
     { claimId: "soon", leftMs: expect.any(Number), reason: "hotfix first" },
   ]);
   for (const { body } of [later, shown]) expect(Number(body["maxHoldLeftMs"])).toBeLessThanOrEqual(60_000);
   expect((await server.request("GET", "/v1/claims/other")).body).toMatchObject({ state: "held" });
   expect(lock.body["holders"]).toMatchObject([{ claimId: "soon", revoke: { reason: "hotfix first" } }]);
-  // It was granted once.
+  // The revoke does not appear as a second grant.
   expect(changes).toMatchObject([{ claimId: "soon", state: "held" }]);
   const change = { claimId: "soon", state: "revoked", resources: [{ lock: "soon/a" }] };
   expect(revoked).toMatchObject([{ ...change, revoke: { leftMs: 60_000, reason: "hotfix first" } }, change]);
 });
 
-it("ends a hold or a wait at once, and says whether the holder may still be at work", async () => {
+it("an immediate revoke ends a hold or a wait, and reports whether only fencing protects the lock", async () => {
   const [mine, theirs] = [await server.openSession(), await server.openSession()];
-  await held(mine, "now", "now/a");
-  await held(theirs, "waits", "now/a", { waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });
+  await acquire(mine, "now", "now/a");
+  await acquire(theirs, "waits", "now/a", { waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });
 
   const wait = await revoke("waits", {});
   const ended = await revoke("now", {});
   const { body } = await server.request("POST", `/v1/sessions/${mine}:keepalive`, {});
-  const vouched = await revoke("now", { holderIsGone: true });
-  const next = await held(theirs, "next", "now/a");
+  const forced = await revoke("now", { holderIsGone: true });
+  const next = await acquire(theirs, "next", "now/a");
 
-  for (const answer of [wait, ended, vouched])
-    expect(answer.body).toMatchObject({ state: "ended", reason: "revoked" });
+  for (const response of [wait, ended, forced])
+    expect(response.body).toMatchObject({ state: "ended", reason: "revoked" });
   expect(body["ended"]).toMatchObject([{ claimId: "now", reason: "revoked", note: "hotfix first" }]);
-  expect([ended, vouched].map((answer) => answer.body["mutualExclusion"])).toEqual([
+  expect([ended, forced].map((response) => response.body["mutualExclusion"])).toEqual([
     undefined,
     "by fence only",
   ]);
   expect(next.status).toBe(200);
 });
 
-it("is for operators of the name, and for claims that live", async () => {
+it("a revoke requires the operate role for the name and a live claim", async () => {
   const mine = await server.openSession();
-  await held(mine, "over", "over/a");
+  await acquire(mine, "over", "over/a");
   await server.request("DELETE", "/v1/claims/over", { sessionId: mine });
-  const closed = await startServer({ http: { access: () => closedAccess } });
-  const ask = (token: string, method: string, path: string, body: object): Promise<Answer> =>
-    closed.request(method, path, body, { "holdfast-token": token });
+  const secured = await startServer({ http: { access: () => closedAccess } });
+  const send = (token: string, method: string, path: string, body: object): Promise<Answer> =>
+    secured.request(method, path, body, { "holdfast-token": token });
   const grants = [
     { role: "operate", names: "web/" },
     { role: "acquire", names: "*" },
   ];
-  const token = String((await ask(first, "PUT", "/v1/tokens/web", { grants })).body["token"]);
-  const sessionId = String((await ask(token, "POST", "/v1/sessions", {})).body["sessionId"]);
+  const token = String((await send(first, "PUT", "/v1/tokens/web", { grants })).body["token"]);
+  const sessionId = String((await send(token, "POST", "/v1/sessions", {})).body["sessionId"]);
   for (const lock of ["web/a", "db/a"])
-    await ask(token, "POST", "/v1/claims", { sessionId, lock, claimId: lock.slice(0, 2) });
+    await send(token, "POST", "/v1/claims", { sessionId, lock, claimId: lock.slice(0, 2) });
   const revoked = await Promise.all(
-    ["we", "db"].map((id) => ask(token, "POST", `/v1/claims/${id}:revoke`, { reason: "mine" })),
+    ["we", "db"].map((id) => send(token, "POST", `/v1/claims/${id}:revoke`, { reason: "mine" })),
   );
-  const { body: told } = await ask(token, "POST", `/v1/sessions/${sessionId}:keepalive`, {});
-  await closed.close();
+  const { body: keepAlive } = await send(token, "POST", `/v1/sessions/${sessionId}:keepalive`, {});
+  await secured.close();
 
   expect(revoked.map(({ status }) => status)).toEqual([200, 403]);
-  // The holder learns whom to ask.
-  expect(told["ended"]).toMatchObject([{ note: "mine (web)" }]);
+  // The note tells the holder which token revoked the lock.
+  expect(keepAlive["ended"]).toMatchObject([{ note: "mine (web)" }]);
   expect(statusOf(await revoke("over", {}))).toEqual([409, "claim-ended"]);
   expect(statusOf(await revoke("never", {}))).toEqual([404, "not-found"]);
   expect(statusOf(await revoke("over", { reason: "a\nb" }))).toEqual([422, "invalid"]);
 });
 
-it("as every route with a claim id, knows no claim of names that the caller may not read", async () => {
-  const closed = await startServer({ http: { access: () => closedAccess } });
-  const ask = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
-    closed.request(method, path, body, { "holdfast-token": token });
+it("every claim route treats a claim on names that the caller may not read as unknown", async () => {
+  const secured = await startServer({ http: { access: () => closedAccess } });
+  const send = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
+    secured.request(method, path, body, { "holdfast-token": token });
   const tokenFor = async (name: string, role: string): Promise<string> =>
     String(
-      (await ask(first, "PUT", `/v1/tokens/${name}`, { grants: [{ role, names: `${name}/` }] })).body[
+      (await send(first, "PUT", `/v1/tokens/${name}`, { grants: [{ role, names: `${name}/` }] })).body[
         "token"
       ],
     );
   const [app, pay] = [await tokenFor("app", "operate"), await tokenFor("pay", "acquire")];
   const [mine, theirs] = await Promise.all(
-    [app, pay].map(async (token) => String((await ask(token, "POST", "/v1/sessions", {})).body["sessionId"])),
+    [app, pay].map(async (token) => String((await send(token, "POST", "/v1/sessions", {})).body["sessionId"])),
   );
   const bodies: Partial<Record<RouteId, object | undefined>> = {
     "get-claim": undefined,
@@ -123,27 +123,27 @@ it("as every route with a claim id, knows no claim of names that the caller may 
     "sign-claim": { sessionId: mine },
   };
   const routes = routeIds.filter((id) => routeOf(id).path.startsWith("/v1/claims/{id}"));
-  const frames = await openFrames(closed.url, { "holdfast-token": app });
+  const frames = await openFrames(secured.url, { "holdfast-token": app });
 
-  const answers: string[] = [];
+  const results: string[] = [];
   for (const id of routes) {
     const { method, verb } = routeOf(id);
-    for (const way of ["http", "frames"]) {
-      const claimId = `${way}-${id}`;
-      await ask(pay, "POST", "/v1/claims", { sessionId: theirs, claimId, lock: `pay/merger/${claimId}` });
+    for (const transport of ["http", "frames"]) {
+      const claimId = `${transport}-${id}`;
+      await send(pay, "POST", "/v1/claims", { sessionId: theirs, claimId, lock: `pay/merger/${claimId}` });
       const path = `/v1/claims/${claimId}${verb === undefined ? "" : `:${verb}`}`;
-      const asked =
-        way === "http" ? ask(app, method, path, bodies[id]) : frames.ask(method, path, bodies[id]);
-      const { status, body } = await asked;
+      const pending =
+        transport === "http" ? send(app, method, path, bodies[id]) : frames.ask(method, path, bodies[id]);
+      const { status, body } = await pending;
       expect(JSON.stringify(body)).not.toContain("merger");
-      answers.push(`${id} ${status}`);
+      results.push(`${id} ${status}`);
     }
   }
-  await closed.close();
+  await secured.close();
 
   expect(routes).toEqual(Object.keys(bodies));
-  // A release also stands for a claim that is still on its way.
-  expect(new Set(answers)).toEqual(
+  // Releasing an unknown claim succeeds, because its acquire may still be in flight.
+  expect(new Set(results)).toEqual(
     new Set([
       "get-claim 404",
       "write-note 404",

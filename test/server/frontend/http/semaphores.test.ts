@@ -1,4 +1,7 @@
-/** Semaphores over HTTP: make, claim, shrink, resize, delete, look, list; exact shapes, statuses and codes. */
+/**
+ * Tests the semaphore routes (create, acquire, shrink, resize, delete, get, list) with their exact bodies,
+ * statuses and codes.
+ */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Answer, appFor, type Running, startServer, stubNode, until } from "./harness.ts";
 
@@ -15,12 +18,12 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const fresh = (): string => `pool/${++names}`;
+const freshName = (): string => `pool/${++names}`;
 const put = (name: string, capacity: number): Promise<Answer> =>
   server.request("PUT", `/v1/semaphores/${name}`, { capacity });
 const acquire = (name: string, body: object): Promise<Answer> =>
   server.request("POST", `/v1/semaphores/${name}:acquire`, body);
-const look = (name: string): Promise<Answer> => server.request("GET", `/v1/semaphores/${name}`);
+const getSemaphore = (name: string): Promise<Answer> => server.request("GET", `/v1/semaphores/${name}`);
 const remove = (name: string): Promise<Answer> => server.request("DELETE", `/v1/semaphores/${name}`);
 const release = (claimId: string, sessionId: string): Promise<Answer> =>
   server.request("DELETE", `/v1/claims/${claimId}`, undefined, { "holdfast-session": sessionId });
@@ -29,9 +32,9 @@ function codeOf({ status, body }: Answer): readonly unknown[] {
   return [status, body["code"]];
 }
 
-describe("permits with numbers", () => {
-  it("are shown to their holder and to whoever looks", async () => {
-    const name = fresh();
+describe("numbered permit slots", () => {
+  it("appear in the holder's claim and in the semaphore's holder list", async () => {
+    const name = freshName();
     const held = await acquire(name, {
       sessionId: mine,
       claimId: `n-${names}`,
@@ -44,9 +47,9 @@ describe("permits with numbers", () => {
       resources: [{ semaphore: name, slots: true }, { lock: `${name}/lock` }],
     });
     const plain = await acquire(name, { sessionId: theirs, slots: false });
-    const { body } = await look(name);
+    const { body } = await getSemaphore(name);
 
-    const resourcesIn = (answer: Answer) => answer.body["resources"];
+    const resourcesIn = (response: Answer) => response.body["resources"];
     expect(resourcesIn(held)).toMatchObject([{ semaphore: name, permits: 2, slots: [0, 1] }]);
     expect(resourcesIn(other)).toMatchObject([{ slots: [2] }, { mode: "exclusive" }]);
     expect(Object.keys((resourcesIn(plain) as readonly object[])[0] ?? {})).not.toContain("slots");
@@ -54,9 +57,9 @@ describe("permits with numbers", () => {
     expect(body).toMatchObject({ capacity: 4, available: 0, isSet: false });
   });
 
-  it("are for semaphores, and for at most 64 permits", async () => {
-    const many = await acquire(fresh(), { sessionId: mine, permits: 65, capacity: 100, slots: true });
-    const lock = await server.request("POST", "/v1/claims", { sessionId: mine, lock: fresh(), slots: true });
+  it("are limited to semaphores and to 64 permits", async () => {
+    const many = await acquire(freshName(), { sessionId: mine, permits: 65, capacity: 100, slots: true });
+    const lock = await server.request("POST", "/v1/claims", { sessionId: mine, lock: freshName(), slots: true });
 
     expect([many, lock].map(({ status, body }) => [status, body["errors"]])).toEqual([
       [422, [{ path: "/permits", message: "must be at most 64 with `slots`" }]],
@@ -65,16 +68,16 @@ describe("permits with numbers", () => {
   });
 });
 
-describe("making a semaphore", () => {
-  it("by PUT: 201 the first time, 200 afterwards, the same again and again", async () => {
-    const name = fresh();
+describe("creating a semaphore", () => {
+  it("with PUT is idempotent: 201 the first time, then 200", async () => {
+    const name = freshName();
 
-    const made = await put(name, 5);
+    const created = await put(name, 5);
     const again = await put(name, 5);
     const other = await acquire(name, { sessionId: mine, capacity: 4 });
 
-    expect(made.status).toBe(201);
-    expect(made.body).toEqual({
+    expect(created.status).toBe(201);
+    expect(created.body).toEqual({
       semaphore: name,
       capacity: 5,
       available: 5,
@@ -85,7 +88,7 @@ describe("making a semaphore", () => {
       queueLength: 0,
       revision: expect.any(Number),
     });
-    expect([again.status, again.body]).toEqual([200, { ...made.body, revision: expect.any(Number) }]);
+    expect([again.status, again.body]).toEqual([200, { ...created.body, revision: expect.any(Number) }]);
     expect(other.body).toMatchObject({ code: "capacity-conflict", capacity: 5 });
   });
 
@@ -96,19 +99,19 @@ describe("making a semaphore", () => {
     [{ capacity: "3" }],
     [{ capacity: 1e12 }],
     [{ capacity: 1, x: 1 }],
-  ])("refuses the PUT %j", async (body) => {
-    expect(codeOf(await server.request("PUT", `/v1/semaphores/${fresh()}`, body))).toEqual([422, "invalid"]);
+  ])("rejects the PUT body %j", async (body) => {
+    expect(codeOf(await server.request("PUT", `/v1/semaphores/${freshName()}`, body))).toEqual([422, "invalid"]);
   });
 });
 
-describe("permits", () => {
-  it("are held with a fence and a sequencer, and shown to all without the session's id", async () => {
-    const name = fresh();
+describe("semaphore permits", () => {
+  it("are granted with a fencing token and a sequencer, and listed without the session ID", async () => {
+    const name = freshName();
     await put(name, 5);
     const body = { sessionId: mine, claimId: `a-${names}`, permits: 2, metadata: { url: "x" } };
 
     const { status, body: claim } = await acquire(name, body);
-    const shown = await look(name);
+    const shown = await getSemaphore(name);
 
     expect(status).toBe(200);
     expect(claim).toEqual({
@@ -146,8 +149,8 @@ describe("permits", () => {
     expect(JSON.stringify([claim, shown.body])).not.toContain(mine);
   });
 
-  it("are waited for: the answer and the queue say for how many, and what is in the way", async () => {
-    const name = fresh();
+  it("can be waited for, and the response and queue show the permit count and blockers", async () => {
+    const name = freshName();
     const [a, b] = [`a-${names}`, `b-${names}`];
     await put(name, 3);
     await acquire(name, { sessionId: mine, claimId: a, permits: 2 });
@@ -160,7 +163,7 @@ describe("permits", () => {
       owner: "job",
     });
 
-    const shown = await look(name);
+    const shown = await getSemaphore(name);
     const poll = server.request("GET", `/v1/claims/${b}`);
     await release(a, mine);
     const granted = await poll;
@@ -201,28 +204,28 @@ describe("permits", () => {
     expect(granted.body).toMatchObject({ state: "held", resources: [{ permits: 3 }] });
   });
 
-  it("that cool after an unclean end are shown, and are in the way for so long", async () => {
-    const name = fresh();
+  it("in lock-delay after an unclean end are reported as cooling and block new grants", async () => {
+    const name = freshName();
     await put(name, 3);
     await acquire(name, { sessionId: mine, permits: 2, lockDelayMs: 30_000, maxHoldMs: 1 });
     await until(() => server.node.staleView().state.resources.get(name)?.holders.size === 0);
 
     const { body } = await acquire(name, { sessionId: theirs, permits: 2 });
 
-    expect((await look(name)).body).toMatchObject({ available: 1, cooling: 2, capacity: 3 });
+    expect((await getSemaphore(name)).body).toMatchObject({ available: 1, cooling: 2, capacity: 3 });
     expect([body["code"], body["reason"]]).toEqual(["locked", "lock-delay"]);
     expect(body["availableInMs"]).toBeGreaterThan(0);
   });
 });
 
-describe("giving back some permits", () => {
+describe("shrinking a claim", () => {
   const shrink = (claimId: string, body: object, sessionId?: string): Promise<Answer> =>
     server.request("POST", `/v1/claims/${claimId}:shrink`, body, {
       ...(sessionId === undefined ? undefined : { "holdfast-session": sessionId }),
     });
 
-  it("answers with the claim and what it keeps; the session is in the header or in the body", async () => {
-    const name = fresh();
+  it("returns the claim with its remaining permits, given the session in a header or the body", async () => {
+    const name = freshName();
     await put(name, 5);
     const held = await acquire(name, { sessionId: mine, claimId: `a-${names}`, permits: 4 });
 
@@ -238,8 +241,8 @@ describe("giving back some permits", () => {
     });
   });
 
-  it("refuses more than the claim has, a lock, another session, none, an unknown claim, an ended one", async () => {
-    const name = fresh();
+  it("is rejected for too many permits, a lock, a wrong or missing session, or an unknown or ended claim", async () => {
+    const name = freshName();
     await put(name, 5);
     await acquire(name, { sessionId: mine, claimId: `a-${names}`, permits: 2 });
     await server.request("POST", `/v1/locks/l-${names}:acquire`, { sessionId: mine, claimId: `l-${names}` });
@@ -260,9 +263,9 @@ describe("giving back some permits", () => {
   });
 });
 
-describe("more permits than there are", () => {
-  it("are refused with both numbers; who waited for them is told the same, then and when asked again", async () => {
-    const name = fresh();
+describe("a request for more permits than the capacity", () => {
+  it("fails with exceeds-capacity, also for a waiter when the capacity is lowered and on its retry", async () => {
+    const name = freshName();
     await put(name, 3);
     await acquire(name, { sessionId: mine });
     const body = { sessionId: theirs, claimId: `b-${names}`, permits: 3, waitMs: 60_000 };
@@ -270,7 +273,7 @@ describe("more permits than there are", () => {
     await until(() => server.node.staleView().state.claims.get(`b-${names}`)?.state === "waiting");
 
     const lowered = await put(name, 0);
-    const refused = [
+    const rejected = [
       await acquire(name, { sessionId: mine, permits: 3 }),
       await waiting,
       await acquire(name, body),
@@ -278,87 +281,87 @@ describe("more permits than there are", () => {
     const read = await server.request("GET", `/v1/claims/b-${names}`);
 
     expect(lowered.body).toMatchObject({ capacity: 0, available: -1, holders: [{}] });
-    for (const answer of refused) expect(codeOf(answer)).toEqual([422, "exceeds-capacity"]);
-    expect(refused[0]?.body).toMatchObject({ permits: 3, capacity: 0 });
-    expect(refused[1]?.body).toMatchObject({ claimId: `b-${names}`, permits: 3 });
+    for (const response of rejected) expect(codeOf(response)).toEqual([422, "exceeds-capacity"]);
+    expect(rejected[0]?.body).toMatchObject({ permits: 3, capacity: 0 });
+    expect(rejected[1]?.body).toMatchObject({ claimId: `b-${names}`, permits: 3 });
     expect(read.body).toMatchObject({ state: "ended", reason: "exceeds-capacity" });
   });
 });
 
 describe("deleting a semaphore", () => {
-  it("says so, or how many use it; then it is unknown", async () => {
-    const name = fresh();
+  it("fails with in-use while it has holders or waiters, then succeeds and leaves a 404", async () => {
+    const name = freshName();
     await put(name, 1);
     await acquire(name, { sessionId: mine, claimId: `a-${names}` });
     await acquire(name, { sessionId: theirs, claimId: `b-${names}`, waitMs: 60_000, pollMs: 0 });
 
-    const refused = await remove(name);
+    const rejected = await remove(name);
     await release(`b-${names}`, theirs);
     await release(`a-${names}`, mine);
-    const gone = await remove(name);
+    const removed = await remove(name);
 
-    expect(refused.body).toMatchObject({ code: "in-use", holders: 1, queueLength: 1 });
+    expect(rejected.body).toMatchObject({ code: "in-use", holders: 1, queueLength: 1 });
     const deleted = { semaphore: name, state: "deleted", revision: expect.any(Number) };
-    expect([gone.status, gone.body]).toEqual([200, deleted]);
+    expect([removed.status, removed.body]).toEqual([200, deleted]);
     expect(codeOf(await remove(name))).toEqual([404, "not-found"]);
-    expect(codeOf(await look(name))).toEqual([404, "not-found"]);
+    expect(codeOf(await getSemaphore(name))).toEqual([404, "not-found"]);
   });
 
-  it("takes no fields: a wish that is not understood is no reason to go ahead", async () => {
-    const name = fresh();
+  it("rejects unknown fields instead of ignoring them", async () => {
+    const name = freshName();
     await put(name, 1);
 
     const { status, body } = await server.request("DELETE", `/v1/semaphores/${name}`, { ifIdle: true });
 
     expect([status, body["code"]]).toEqual([422, "invalid"]);
-    expect((await look(name)).status).toBe(200);
+    expect((await getSemaphore(name)).status).toBe(200);
   });
 });
 
-describe("a name is a lock's or a semaphore's", () => {
-  it("as long as it has state; every request of the other kind is 409 and says which it is", async () => {
-    const semaphore = fresh();
-    const lock = fresh();
+describe("a name in use as a lock or a semaphore", () => {
+  it("rejects requests for the other kind with 409 and reports its kind", async () => {
+    const semaphore = freshName();
+    const lock = freshName();
     await put(semaphore, 1);
     await server.request("POST", `/v1/locks/${lock}:acquire`, { sessionId: mine });
 
-    const answers = [
+    const responses = [
       await server.request("GET", `/v1/locks/${semaphore}`),
       await server.request("POST", `/v1/locks/${semaphore}:acquire`, { sessionId: mine }),
       await server.request("POST", "/v1/claims", { sessionId: mine, lock: semaphore }),
-      await look(lock),
+      await getSemaphore(lock),
       await put(lock, 1),
       await remove(lock),
       await acquire(lock, { sessionId: mine, capacity: 1 }),
     ];
 
-    for (const answer of answers) expect(codeOf(answer)).toEqual([409, "kind-mismatch"]);
-    expect(answers.map(({ body }) => [body["name"], body["is"]])).toEqual([
+    for (const response of responses) expect(codeOf(response)).toEqual([409, "kind-mismatch"]);
+    expect(responses.map(({ body }) => [body["name"], body["is"]])).toEqual([
       ...Array.from({ length: 3 }, () => [semaphore, "semaphore"]),
       ...Array.from({ length: 4 }, () => [lock, "lock"]),
     ]);
   });
 });
 
-describe("names of semaphores in URLs", () => {
-  it("are everything after the prefix, raw or encoded", async () => {
+describe("semaphore names in URLs", () => {
+  it("span the rest of the path, raw or percent-encoded", async () => {
     await put("user:42", 2);
     await put("a/b%3Ac/%F0%9F%94%92", 2);
 
     const verb = await acquire("user:42", { sessionId: mine });
     const raw = await acquire("a/b:c%2F%F0%9F%94%92", { sessionId: mine });
-    const like = await put("x:acquire", 1);
-    const read = await look("x:acquire");
+    const verbLike = await put("x:acquire", 1);
+    const read = await getSemaphore("x:acquire");
 
     expect(verb.body["resources"]).toMatchObject([{ semaphore: "user:42" }]);
     expect(raw.body["resources"]).toMatchObject([{ semaphore: "a/b:c/🔒" }]);
-    expect([like.body["semaphore"], read.body["semaphore"]]).toEqual(["x:acquire", "x:acquire"]);
+    expect([verbLike.body["semaphore"], read.body["semaphore"]]).toEqual(["x:acquire", "x:acquire"]);
   });
 
   it.each([
     ["/v1/semaphores/_x", 422],
     ["/v1/semaphores/%E4", 400],
-  ])("%s is refused with %i by every method", async (path, status) => {
+  ])("are validated for every method: %s returns %i", async (path, status) => {
     for (const [method, body] of [
       ["GET", undefined],
       ["PUT", { capacity: 1 }],
@@ -368,7 +371,7 @@ describe("names of semaphores in URLs", () => {
     }
   });
 
-  it("an unknown verb is 404 and lists the known ones", async () => {
+  it("with an unknown verb return 404 and the known verbs", async () => {
     const { status, body } = await server.request("POST", "/v1/semaphores/x:release", { sessionId: mine });
 
     expect([status, body["code"], body["verbs"]]).toEqual([404, "not-found", ["acquire"]]);
@@ -376,7 +379,7 @@ describe("names of semaphores in URLs", () => {
 });
 
 describe("listing semaphores", () => {
-  it("pages by name, of a prefix, without their queues and without locks", async () => {
+  it("paginates by name within a prefix, omitting queues and locks", async () => {
     for (const name of ["list/b", "list/a", "list/ä", "list/c:1"]) await put(encodeURIComponent(name), 1);
     await server.request("POST", "/v1/locks/list%2Flock:acquire", { sessionId: mine });
     const found: unknown[] = [];
@@ -403,7 +406,7 @@ describe("listing semaphores", () => {
   });
 
   it.each([["limit=0"], ["limit=1001"], ["cursor=*"], ["state=held"], ["prefix=a&prefix=b"]])(
-    "refuses %s",
+    "rejects the query %s",
     async (query) => {
       expect(codeOf(await server.request("GET", `/v1/semaphores?${query}`))).toEqual([422, "invalid"]);
     },
@@ -411,7 +414,7 @@ describe("listing semaphores", () => {
 });
 
 describe("stale reads of semaphores", () => {
-  it("come from a follower; what it does not know is asked of the leader", async () => {
+  it("are served by a follower, which redirects to the leader if it does not know the semaphore", async () => {
     await put("stale", 1);
     const view = server.node.staleView();
     const node = stubNode({
@@ -419,16 +422,16 @@ describe("stale reads of semaphores", () => {
       read: (reply) => reply({ kind: "not-leader", leader: "n2" }),
     });
     const { app } = appFor(node);
-    const ask = (url: string) => app.inject({ method: "GET", url: `${url}?consistency=stale` });
+    const staleRead = (url: string) => app.inject({ method: "GET", url: `${url}?consistency=stale` });
 
-    const known = await ask("/v1/semaphores/stale");
-    const list = await ask("/v1/semaphores");
-    const settings = await ask("/v1/cluster/settings");
-    const unknown = await ask("/v1/semaphores/unknown");
-    const otherKind = await ask("/v1/locks/stale");
+    const known = await staleRead("/v1/semaphores/stale");
+    const list = await staleRead("/v1/semaphores");
+    const settings = await staleRead("/v1/cluster/settings");
+    const unknown = await staleRead("/v1/semaphores/unknown");
+    const otherKind = await staleRead("/v1/locks/stale");
 
-    for (const answer of [known, list, settings]) {
-      expect([answer.statusCode, answer.headers["holdfast-staleness-ms"]]).toEqual([200, "12"]);
+    for (const response of [known, list, settings]) {
+      expect([response.statusCode, response.headers["holdfast-staleness-ms"]]).toEqual([200, "12"]);
     }
     expect(unknown.headers["location"]).toBe("http://127.0.0.1:7401/v1/semaphores/unknown?consistency=stale");
     expect(otherKind.statusCode).toBe(307);

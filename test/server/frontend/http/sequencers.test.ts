@@ -1,4 +1,4 @@
-/** POST /v1/sequencers:check: every status there is, and what is malformed. POST /v1/claims/{id}:sign. */
+/** Tests POST /v1/sequencers:check (every status, and malformed input) and POST /v1/claims/{id}:sign. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { encodeSequencer, parseSequencer } from "../../../../src/api/sequencer.ts";
 import {
@@ -46,11 +46,11 @@ async function check(...sequencers: readonly string[]): Promise<readonly Json[]>
   return body["results"] as readonly Json[];
 }
 
-describe("a sequencer is", () => {
-  it("what the cluster says of its claim, with the newest fence of that name", async () => {
+describe("a sequencer's status", () => {
+  it("reflects the state of its claim and comes with the name's newest fencing token", async () => {
     const first = await hold({ lock: "one/name" });
     await release(first.claimId);
-    const gone = await check(first.sequencer);
+    const afterRelease = await check(first.sequencer);
     const second = await hold({ lock: "one/name", mode: "shared" });
     const permits = await hold({ semaphore: "one:pool", permits: 2, capacity: 3 });
     const fields = { clusterId: "test-cluster", mode: "shared", claimId: second.claimId } as const;
@@ -62,7 +62,7 @@ describe("a sequencer is", () => {
       encodeSequencer({ ...fields, name: "elsewhere", fence: second.fence }),
     );
 
-    expect(gone).toEqual([{ status: "released", name: "one/name", fence: first.fence }]);
+    expect(afterRelease).toEqual([{ status: "released", name: "one/name", fence: first.fence }]);
     expect(results).toEqual([
       { status: "superseded", name: "one/name", fence: first.fence, currentFence: second.fence },
       { status: "current", name: "one/name", fence: second.fence, currentFence: second.fence },
@@ -71,7 +71,7 @@ describe("a sequencer is", () => {
     ]);
   });
 
-  it("malformed when it was cut off, changed, of another version, or never one", async () => {
+  it("is malformed if it is truncated, altered, of another version or not a sequencer", async () => {
     const { sequencer } = await hold({ lock: "malformed" });
     const bad = [
       "",
@@ -96,7 +96,7 @@ describe("a sequencer is", () => {
   });
 });
 
-describe("a check", () => {
+describe("a sequencer check", () => {
   it.each([
     [{}],
     [{ sequencers: [] }],
@@ -105,13 +105,13 @@ describe("a check", () => {
     [{ sequencers: ["x".repeat(4_097)] }],
     [{ sequencers: ["a"], strict: true }],
     [{ sequencers: Array.from({ length: 65 }, () => "a") }],
-  ])("of %j is refused", async (body) => {
-    const answer = await server.request("POST", "/v1/sequencers:check", body);
+  ])("rejects the body %j", async (body) => {
+    const response = await server.request("POST", "/v1/sequencers:check", body);
 
-    expect([answer.status, answer.body["code"]]).toEqual([422, "invalid"]);
+    expect([response.status, response.body["code"]]).toEqual([422, "invalid"]);
   });
 
-  it("takes 64 at once, of the longest names, and answers in their order", async () => {
+  it("accepts 64 sequencers, even for the longest names, and returns results in order", async () => {
     const held = await hold({ lock: "🔒".repeat(128), claimId: "c".repeat(64) });
 
     const results = await check(...Array.from({ length: 64 }, (_, i) => (i === 7 ? held.sequencer : "x")));
@@ -122,7 +122,7 @@ describe("a check", () => {
     expect(parseSequencer(held.sequencer)?.name).toBe("🔒".repeat(128));
   });
 
-  it("shows nobody's session", async () => {
+  it("does not reveal the session ID, nor does the sequencer itself", async () => {
     const { sequencer } = await hold({ lock: "secret" });
     const text = Buffer.from(sequencer.split(".")[1] ?? "", "base64url").toString();
 
@@ -136,29 +136,29 @@ describe("a signed sequencer", () => {
   const sign = (claimId: string, sessionId: string, at = server) =>
     at.request("POST", `/v1/claims/${claimId}:sign`, { sessionId });
 
-  it("is for the session that holds the claim, and the cluster knows it too", async () => {
+  it("is issued only to the holding session, verifies offline and passes the cluster's check", async () => {
     const { claimId, fence, name } = await hold({ lock: "signed/lock" });
     const { status, body } = await sign(claimId, mine);
     const [{ sequencer = "" } = {}] = body["resources"] as { sequencer?: string }[];
 
     expect([status, createVerifier(publicPartOf(key))(sequencer)]).toEqual([200, true]);
     expect(await check(sequencer)).toEqual([{ status: "current", name, fence, currentFence: fence }]);
-    const stranger = await server.openSession();
-    expect((await sign(claimId, stranger)).body["code"]).toBe("not-holder");
+    const otherSession = await server.openSession();
+    expect((await sign(claimId, otherSession)).body["code"]).toBe("not-holder");
     expect((await sign("nobody-made-this", mine)).status).toBe(404);
     const waiting = await server.request("POST", "/v1/claims", {
-      sessionId: stranger,
+      sessionId: otherSession,
       claimId: "signed-waiting",
       lock: name,
       waitMs: 60_000,
       pollMs: 0,
     });
-    expect([waiting.status, (await sign("signed-waiting", stranger)).body["code"]]).toEqual([202, "invalid"]);
+    expect([waiting.status, (await sign("signed-waiting", otherSession)).body["code"]]).toEqual([202, "invalid"]);
     await release(claimId);
     expect((await sign(claimId, mine)).body["code"]).toBe("claim-ended");
   });
 
-  it("is refused with a remedy by a node that has no key", async () => {
+  it("is unavailable on a node without a signing key, and the error gives the fix", async () => {
     const keyless = await startServer();
     try {
       const sessionId = await keyless.openSession();

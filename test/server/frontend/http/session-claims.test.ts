@@ -1,4 +1,7 @@
-/** GET /v1/sessions/{id}/claims: one long-poll for all claims of a session, and who counts as attached by it. */
+/**
+ * Tests GET /v1/sessions/{id}/claims: a single long poll for all claims of a session, which also keeps them
+ * attached.
+ */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { SessionListener } from "../../../../src/server/node/contract.ts";
 import { scaled } from "../../../support/scale.ts";
@@ -17,7 +20,7 @@ import {
 
 let server: Running;
 let names = 0;
-/** Polls that the server holds, over the whole run. */
+/** Total number of long polls that the server has started holding. */
 let watched = 0;
 
 beforeAll(async () => {
@@ -46,12 +49,12 @@ function release(claimId: string, sessionId: string): Promise<Answer> {
   return server.request("DELETE", `/v1/claims/${claimId}`, { sessionId });
 }
 
-/** A poll that the server holds when this resolves. */
-async function held(sessionId: string, query: string): Promise<{ readonly answer: Promise<Answer> }> {
+/** Starts a long poll and resolves once the server is holding it. */
+async function startPoll(sessionId: string, query: string): Promise<{ readonly response: Promise<Answer> }> {
   const before = watched;
-  const answer = poll(sessionId, query);
+  const response = poll(sessionId, query);
   await until(() => watched > before);
-  return { answer };
+  return { response };
 }
 
 function claimsOf({ body }: Answer): readonly Json[] {
@@ -62,13 +65,13 @@ function stateOf(claimId: string): string | undefined {
   return server.node.staleView().state.claims.get(claimId)?.state;
 }
 
-describe("asking for a session's claims", () => {
-  it("gives the first page of however many there are", async () => {
-    // In the deep run more than a call can have arguments.
+describe("listing a session's claims", () => {
+  it("returns the first page even for a very large number of claims", async () => {
+    // In the deep run, this exceeds the maximum number of function arguments.
     const claims = scaled(130_000);
     const large = await startServer({ settings: { claimsPerSession: claims + 250 } });
     try {
-      // Nobody renews it, and a slow machine takes longer for so many than a session lives by default.
+      // The session is never renewed, and on a slow machine this test outlasts the default TTL.
       const sessionId = await large.openSession({ ttlMs: 3_600_000 });
       for (let from = 0; from < claims; from += 250) {
         const operations = Array.from({ length: 250 }, (_, i) => {
@@ -78,16 +81,16 @@ describe("asking for a session's claims", () => {
         expect((await large.request("POST", "/v1/batch", { operations })).status).toBe(200);
       }
 
-      const answer = await large.request("GET", `/v1/sessions/${sessionId}/claims`);
+      const response = await large.request("GET", `/v1/sessions/${sessionId}/claims`);
 
-      expect(answer).toMatchObject({ status: 200, body: { more: true } });
-      expect(claimsOf(answer)[0]).toMatchObject({ claimId: "c0" });
+      expect(response).toMatchObject({ status: 200, body: { more: true } });
+      expect(claimsOf(response)[0]).toMatchObject({ claimId: "c0" });
     } finally {
       await large.close();
     }
   });
 
-  it("says when some that ended since are not remembered any more", async () => {
+  it("sets `forgotten` if claims that ended after `since` have been discarded", async () => {
     const small = await startServer({ settings: { rememberedClaimsPerSession: 20 } });
     try {
       const holder = await small.openSession();
@@ -110,7 +113,7 @@ describe("asking for a session's claims", () => {
     }
   });
 
-  it("shows all that are known, the ended ones too, in the order of their last change", async () => {
+  it("includes ended claims, ordered by last change", async () => {
     const sessionId = await server.openSession();
     const n = ++names;
     await acquire({ sessionId, claimId: `a-${n}`, lock: `a-${n}` });
@@ -120,28 +123,28 @@ describe("asking for a session's claims", () => {
 
     const { status, body, headers } = await poll(sessionId);
 
-    const alone = [];
+    const standalone = [];
     for (const id of ["a", "c", "b"])
-      alone.push((await server.request("GET", `/v1/claims/${id}-${n}?pollMs=0`)).body);
+      standalone.push((await server.request("GET", `/v1/claims/${id}-${n}?pollMs=0`)).body);
     expect(status).toBe(200);
     expect(body).toEqual({
       sessionRef: expect.stringMatching(/^[0-9a-f]{16}$/),
       revision: Number(headers["holdfast-revision"]),
       claims: [
-        { ...alone[0], heldMs: expect.any(Number) },
+        { ...standalone[0], heldMs: expect.any(Number) },
         {
-          ...alone[1],
+          ...standalone[1],
           waitedMs: expect.any(Number),
           waitLeftMs: expect.any(Number),
-          blockedBy: [{ ...((alone[1]?.["blockedBy"] ?? []) as Json[])[0], heldMs: expect.any(Number) }],
+          blockedBy: [{ ...((standalone[1]?.["blockedBy"] ?? []) as Json[])[0], heldMs: expect.any(Number) }],
         },
-        alone[2],
+        standalone[2],
       ],
     });
     expect(JSON.stringify(body)).not.toContain(sessionId);
   });
 
-  it("since the revision of the answer before shows nothing twice", async () => {
+  it("returns no claim twice when `since` is the previous response's revision", async () => {
     const sessionId = await server.openSession();
     await acquire({ sessionId, claimId: `a-${++names}`, lock: `a-${names}` });
     const first = await poll(sessionId);
@@ -156,7 +159,7 @@ describe("asking for a session's claims", () => {
     expect(claimsOf(later)).toMatchObject([{ claimId: `b-${names}` }]);
   });
 
-  it("answers with nothing when pollMs is over", async () => {
+  it("returns an empty list when pollMs elapses", async () => {
     const sessionId = await server.openSession();
 
     const { status, body } = await poll(sessionId, "?pollMs=20");
@@ -164,7 +167,7 @@ describe("asking for a session's claims", () => {
     expect([status, body["claims"]]).toEqual([200, []]);
   });
 
-  it("goes by the id alone: whoever only knows the ref cannot poll for its client", async () => {
+  it("requires the session ID and does not accept the ref", async () => {
     const sessionId = await server.openSession();
     const { body } = await server.request("GET", `/v1/sessions/${sessionId}`);
 
@@ -173,7 +176,7 @@ describe("asking for a session's claims", () => {
     expect([byRef.status, byRef.body["code"]]).toEqual([404, "not-found"]);
   });
 
-  it("is 404 for an unknown session, 410 for an ended one, 422 for what cannot be", async () => {
+  it("returns 404 for an unknown session, 410 for an ended one and 422 for invalid input", async () => {
     const sessionId = await server.openSession();
     await server.request("DELETE", `/v1/sessions/${sessionId}`);
 
@@ -193,8 +196,8 @@ describe("asking for a session's claims", () => {
     }
   });
 
-  it("pages without splitting a revision: each claim stands on one page, once", async () => {
-    // A batch of readers that is let in by one release: 300 grants of one revision, between others.
+  it("paginates without splitting a revision, and returns each claim exactly once", async () => {
+    // One release grants 300 shared claims in a single revision, with other claims before and after.
     const sessionId = await server.openSession();
     const other = await server.openSession();
     const n = ++names;
@@ -232,8 +235,8 @@ describe("asking for a session's claims", () => {
   });
 });
 
-describe("a poll that is held", () => {
-  it("is woken by a shrink, as by every change of a claim", async () => {
+describe("a long poll on a session's claims", () => {
+  it("returns when a claim shrinks", async () => {
     const sessionId = await server.openSession();
     const pool = `shrunk-pool-${sessionId}`;
     await server.request("POST", `/v1/semaphores/${pool}:acquire`, {
@@ -243,19 +246,19 @@ describe("a poll that is held", () => {
       capacity: 3,
     });
     const { body: first } = await poll(sessionId, "?pollMs=0");
-    const { answer } = await held(sessionId, `?since=${first["revision"]}`);
+    const { response } = await startPoll(sessionId, `?since=${first["revision"]}`);
     await server.request("POST", `/v1/claims/shrunk-${sessionId}:shrink`, { sessionId, permits: 1 });
 
-    expect(claimsOf(await answer)).toMatchObject([{ resources: [{ semaphore: pool, permits: 1 }] }]);
+    expect(claimsOf(await response)).toMatchObject([{ resources: [{ semaphore: pool, permits: 1 }] }]);
   });
 
-  it("is woken by the end of a max-hold", async () => {
+  it("returns when a max-hold expires", async () => {
     const sessionId = await server.openSession();
     const n = ++names;
     const grant = await acquire({ sessionId, claimId: `m-${n}`, lock: `m-${n}`, maxHoldMs: 60 });
-    const { answer } = await held(sessionId, `?since=${grant.body["revision"]}`);
+    const { response } = await startPoll(sessionId, `?since=${grant.body["revision"]}`);
 
-    expect(claimsOf(await answer)).toEqual([
+    expect(claimsOf(await response)).toEqual([
       {
         claimId: `m-${n}`,
         sessionRef: grant.body["sessionRef"],
@@ -268,19 +271,19 @@ describe("a poll that is held", () => {
     ]);
   });
 
-  it("is told when the session ends", async () => {
+  it("fails with 410 when the session ends", async () => {
     const sessionId = await server.openSession();
     const grant = await acquire({ sessionId, lock: `e-${++names}` });
-    const { answer } = await held(sessionId, `?since=${grant.body["revision"]}`);
+    const { response } = await startPoll(sessionId, `?since=${grant.body["revision"]}`);
 
     await server.request("DELETE", `/v1/sessions/${sessionId}`);
 
-    expect([(await answer).status, (await answer).body["code"]]).toEqual([410, "session-expired"]);
+    expect([(await response).status, (await response).body["code"]]).toEqual([410, "session-expired"]);
   });
 });
 
-describe("being attached", () => {
-  it("keeps a claim that would be cancelled without a poll, and its end lets it go", async () => {
+describe("an open session poll", () => {
+  it("keeps a waiting claim attached, and the claim is cancelled once the poll disconnects", async () => {
     const sessionId = await server.openSession();
     const other = await server.openSession();
     const n = ++names;
@@ -293,7 +296,8 @@ describe("being attached", () => {
     await until(() => watched > before);
     const waiting = { lock: `x-${n}`, waitMs: 60_000, onDisconnect: "cancel" };
     await acquire({ ...waiting, sessionId, claimId: `polled-${n}` });
-    // Nobody polls for this later one: when it is gone, the time has passed for the other one too.
+    // This later claim is not polled. Once it is cancelled, the grace period has passed for the first claim
+    // too.
     await acquire({ ...waiting, sessionId: other, claimId: `gone-${n}` });
     await until(() => stateOf(`gone-${n}`) === "ended");
 
@@ -306,8 +310,8 @@ describe("being attached", () => {
   });
 });
 
-describe("a change of leader", () => {
-  it("sends whoever polls to the next one, or says that there is none", async () => {
+describe("a leader change", () => {
+  it("redirects session polls to the new leader, or fails them with no-leader", async () => {
     const sessionId = await server.openSession();
     let leader: string | undefined = "n2";
     const listeners: SessionListener[] = [];
@@ -322,20 +326,20 @@ describe("a change of leader", () => {
     });
     const { app } = appFor(node);
     const url = `/v1/sessions/${sessionId}/claims?since=0&pollMs=20000`;
-    const ask = async () => {
+    const pollUntilDeposed = async () => {
       const before = listeners.length;
-      const answer = app.inject({ method: "GET", url });
-      void answer.then(() => undefined);
+      const response = app.inject({ method: "GET", url });
+      void response.then(() => undefined);
       await until(() => listeners.length > before);
       listeners.pop()?.(undefined);
-      return answer;
+      return response;
     };
 
-    const sentOn = await ask();
+    const redirected = await pollUntilDeposed();
     leader = undefined;
-    const lost = await ask();
+    const lost = await pollUntilDeposed();
 
-    expect([sentOn.statusCode, sentOn.headers["location"]]).toEqual([307, `http://127.0.0.1:7401${url}`]);
+    expect([redirected.statusCode, redirected.headers["location"]]).toEqual([307, `http://127.0.0.1:7401${url}`]);
     expect([lost.statusCode, lost.json().code]).toEqual([503, "no-leader"]);
   });
 });

@@ -15,7 +15,7 @@ const { request, openSession } = {
 };
 
 describe("opening a session", () => {
-  it("makes an id of 128 bits and answers with the lease", async () => {
+  it("generates a 128-bit ID and returns the lease", async () => {
     const { status, body, headers } = await request("POST", "/v1/sessions", {});
 
     expect(status).toBe(201);
@@ -36,12 +36,12 @@ describe("opening a session", () => {
     expect(headers["holdfast-revision"]).toBe(String(body["revision"]));
   });
 
-  it("takes an empty body for an empty object, with and without a content type", async () => {
+  it("treats an empty body as an empty object, with or without a content type", async () => {
     expect((await request("POST", "/v1/sessions")).status).toBe(201);
     expect((await request("POST", "/v1/sessions", "")).status).toBe(201);
   });
 
-  it("renews the session when it is there with the same body, whatever the order of its metadata", async () => {
+  it("renews an existing session with the same fields, regardless of metadata order", async () => {
     const sessionId = "the-same-session-1";
     const first = { sessionId, ttlMs: 20_000, label: "job", metadata: { b: "2", a: "1" } };
     const again = { metadata: { a: "1", b: "2" }, label: "job", ttlMs: 20_000, sessionId };
@@ -55,7 +55,7 @@ describe("opening a session", () => {
     expect(found.body["revision"]).toBeGreaterThan(created.body["revision"] as number);
   });
 
-  it("answers 410 for the id of a session that has ended", async () => {
+  it("returns 410 for the ID of an ended session", async () => {
     const sessionId = await openSession();
     await request("DELETE", `/v1/sessions/${sessionId}`);
 
@@ -63,12 +63,12 @@ describe("opening a session", () => {
 
     expect([status, body["code"]]).toEqual([410, "session-expired"]);
     expect(body["ended"]).toMatchObject({ state: "ended", reason: "closed", endedAt: expect.any(String) });
-    // Whoever reads this is opening one.
+    // The caller is already opening a session, so the generic advice would not help.
     expect(body["detail"]).toContain("choose another `sessionId`");
     expect(body["detail"]).not.toContain("Open a new one");
   });
 
-  it("says in words how long an id is, and not by a regular expression", async () => {
+  it("describes the session ID format in words, not as a regular expression", async () => {
     const { body } = await request("POST", "/v1/sessions", { sessionId: "fourteen-chars" });
 
     expect(body["detail"]).toBe("/sessionId must have 16 to 64 characters of A-Z a-z 0-9 . _ ~ -");
@@ -92,14 +92,14 @@ describe("opening a session", () => {
     [{ metadata: { a: 1 } }, "/metadata/a"],
     [{ metadata: { a: "x".repeat(4_096) } }, "/metadata"],
     [{ metadata: { a: "é".repeat(2_048) } }, "/metadata"],
-  ])("refuses %j at %s", async (body, path) => {
-    const answer = await request("POST", "/v1/sessions", body);
+  ])("rejects %j at %s", async (body, path) => {
+    const response = await request("POST", "/v1/sessions", body);
 
-    expect([answer.status, answer.body["code"]]).toEqual([422, "invalid"]);
-    expect(answer.body["errors"]).toEqual([{ path, message: expect.any(String) }]);
+    expect([response.status, response.body["code"]]).toEqual([422, "invalid"]);
+    expect(response.body["errors"]).toEqual([{ path, message: expect.any(String) }]);
   });
 
-  it("refuses strings that no UTF-8 can carry", async () => {
+  it("rejects strings with lone surrogates", async () => {
     for (const body of [
       '{"label":"\\ud800"}',
       '{"metadata":{"\\udc00":""}}',
@@ -109,7 +109,7 @@ describe("opening a session", () => {
     }
   });
 
-  it("accepts metadata of exactly the limit", async () => {
+  it("accepts metadata at exactly the size limit", async () => {
     const metadata = { a: "x".repeat(4_095) };
 
     expect((await request("POST", "/v1/sessions", { metadata })).status).toBe(201);
@@ -117,7 +117,7 @@ describe("opening a session", () => {
 });
 
 describe("keeping a session alive", () => {
-  it("renews it and says for how long", async () => {
+  it("renews the session and returns the lease duration", async () => {
     const sessionId = await openSession({ ttlMs: 30_000 });
 
     const { status, body, headers } = await request("POST", `/v1/sessions/${sessionId}:keepalive`);
@@ -127,7 +127,7 @@ describe("keeping a session alive", () => {
     expect(headers["holdfast-revision"]).toBe(String(body["revision"]));
   });
 
-  it("accepts the revision of its own answers as seen, and none above", async () => {
+  it("accepts `seen` up to the current revision and rejects a higher one", async () => {
     const sessionId = await openSession();
     const { body } = await request("POST", `/v1/sessions/${sessionId}:keepalive`, { seen: 0 });
     const seen = body["revision"] as number;
@@ -140,7 +140,7 @@ describe("keeping a session alive", () => {
     expect(ahead.body["errors"]).toMatchObject([{ path: "/seen" }]);
   });
 
-  it("answers 410 with when and why for an expired session", async () => {
+  it("returns 410 with the end time and reason for an expired session", async () => {
     const sessionId = await openSession({ ttlMs: 400 });
     await until(() => server.node.staleView().state.tombstones.has(sessionId));
 
@@ -150,7 +150,7 @@ describe("keeping a session alive", () => {
     expect(expired.body["ended"]).toMatchObject({ reason: "expired", endedAt: expect.any(String) });
   });
 
-  it("refuses an id outside of the grammar and a seen that is no revision", async () => {
+  it("rejects a malformed session ID or an invalid `seen`", async () => {
     expect((await request("POST", "/v1/sessions/short:keepalive")).status).toBe(422);
     const sessionId = await openSession();
     for (const seen of [-1, 1.5, "1", null]) {
@@ -160,7 +160,7 @@ describe("keeping a session alive", () => {
 });
 
 describe("closing a session", () => {
-  it("says how it ended; again says the same", async () => {
+  it("reports how the session ended and is idempotent", async () => {
     const sessionId = await openSession();
     const closed = await request("DELETE", `/v1/sessions/${sessionId}`);
     const again = await request("DELETE", `/v1/sessions/${sessionId}`, undefined, {
@@ -172,7 +172,7 @@ describe("closing a session", () => {
     expect(again.body).toEqual(closed.body);
   });
 
-  it("refuses to close one session in the name of another", async () => {
+  it("is rejected if the header names a different session", async () => {
     const sessionId = await openSession();
     const other = await openSession();
 
@@ -183,7 +183,7 @@ describe("closing a session", () => {
     expect(status).toBe(400);
   });
 
-  it("takes no ref for an id: who only saw a session cannot end it", async () => {
+  it("requires the session ID, so knowing the public ref is not enough", async () => {
     const sessionId = await openSession();
     const { body } = await request("GET", `/v1/sessions/${sessionId}`);
 
@@ -194,8 +194,8 @@ describe("closing a session", () => {
   });
 });
 
-describe("looking at sessions", () => {
-  it("shows the id to who asks by it, and to nobody else", async () => {
+describe("reading sessions", () => {
+  it("reveals the session ID only to a caller that queried by that ID", async () => {
     const sessionId = await openSession({ label: "looked at" });
     await request("POST", "/v1/locks/mine:acquire", { sessionId, claimId: "mine-1" });
     const own = await request("GET", `/v1/sessions/${sessionId}`);
@@ -211,7 +211,7 @@ describe("looking at sessions", () => {
     expect(list.body["items"]).toContainEqual(expect.objectContaining({ sessionRef: ref }));
   });
 
-  it("shows the session of a ref, also when another one has chosen that ref for its id", async () => {
+  it("resolves a ref to its session, even if another session uses that ref as its ID", async () => {
     const sessionId = await openSession({ label: "the true one" });
     const ref = String((await request("GET", `/v1/sessions/${sessionId}`)).body["sessionRef"]);
     await openSession({ sessionId: ref, label: "in its way" });
@@ -222,7 +222,7 @@ describe("looking at sessions", () => {
     expect(body).not.toHaveProperty("sessionId");
   });
 
-  it("pages through all of them, each once, in order", async () => {
+  it("paginates through all sessions in order, each exactly once", async () => {
     for (let i = 0; i < 5; i++) await openSession();
     const refs: string[] = [];
     let cursor: string | undefined;
@@ -249,7 +249,7 @@ describe("looking at sessions", () => {
     ["cursor="],
     ["size=3"],
     ["limit=1&limit=2"],
-  ])("refuses the query %s", async (query) => {
+  ])("rejects the query %s", async (query) => {
     expect([400, 422]).toContain((await request("GET", `/v1/sessions?${query}`)).status);
   });
 });

@@ -1,4 +1,4 @@
-/** /v1/cluster/settings: look and change, all or none. */
+/** Tests reading /v1/cluster/settings and updating them atomically. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { defaultSettings, settingBounds, settingNames } from "../../../../src/core/locks/settings.ts";
 import { type Answer, type Running, startServer } from "./harness.ts";
@@ -14,8 +14,8 @@ afterAll(() => server.close());
 const put = (body: unknown): Promise<Answer> => server.request("PUT", "/v1/cluster/settings", body);
 const get = (): Promise<Answer> => server.request("GET", "/v1/cluster/settings");
 
-describe("the settings", () => {
-  it("are shown whole, with the revision, and the same in the view of the cluster", async () => {
+describe("cluster settings", () => {
+  it("are returned in full with the revision, and match those in /v1/cluster", async () => {
     const { status, body, headers } = await get();
     const cluster = await server.request("GET", "/v1/cluster");
 
@@ -27,7 +27,7 @@ describe("the settings", () => {
     expect(cluster.body["settings"]).toEqual(body["settings"]);
   });
 
-  it("change as named, the others stay; again the same", async () => {
+  it("can be updated partially and idempotently", async () => {
     const before = await get();
 
     const changed = await put({ lockDelayMs: 2_000, waitMsMax: 70_000 });
@@ -39,15 +39,15 @@ describe("the settings", () => {
     expect((await get()).body["settings"]).toEqual(expected);
   });
 
-  it("are in force at once, and what was granted stays granted", async () => {
+  it("take effect immediately, without affecting existing grants", async () => {
     const sessionId = await server.openSession();
     const acquire = { sessionId, claimId: "long", lock: "long", waitMs: 60_000 };
     await server.request("POST", "/v1/claims", acquire);
 
     await put({ waitMsMax: 1_000 });
-    const refused = await server.request("POST", "/v1/claims", { ...acquire, claimId: "later" });
+    const rejected = await server.request("POST", "/v1/claims", { ...acquire, claimId: "later" });
 
-    expect([refused.status, refused.body["code"]]).toEqual([422, "invalid"]);
+    expect([rejected.status, rejected.body["code"]]).toEqual([422, "invalid"]);
     expect((await server.request("GET", "/v1/locks/long")).body["state"]).toBe("held");
     await put({ waitMsMax: defaultSettings.waitMsMax });
   });
@@ -63,24 +63,24 @@ describe("the settings", () => {
     [{ lockDelayMs: null }, "/lockDelayMs"],
     [{ lockDelayMs: 60_001 }, "/lockDelayMs"],
     [{ sweepBudget: 0 }, "/sweepBudget"],
-    // Each is allowed by itself, together they are not.
+    // Each value is valid alone, but the combination is not.
     [{ lockDelayMs: 30_000, lockDelayMsMax: 10_000 }, "/lockDelayMs"],
     [{ claims: 1 }, "/claimsPerSession"],
-  ])("refuse %j, all or nothing", async (body, path) => {
+  ])("reject %j without applying any part of the update", async (body, path) => {
     const before = await get();
 
-    const answer = await put({
+    const response = await put({
       ...(Array.isArray(body) || Object.keys(body).length === 0 ? {} : { tombstones: 77 }),
       ...body,
     });
 
-    expect([answer.status, answer.body["code"]]).toEqual([422, "invalid"]);
-    const [error] = answer.body["errors"] as { path: string }[];
+    expect([response.status, response.body["code"]]).toEqual([422, "invalid"]);
+    const [error] = response.body["errors"] as { path: string }[];
     if (path !== undefined) expect(error?.path).toBe(path);
     expect((await get()).body["settings"]).toEqual(before.body["settings"]);
   });
 
-  it("may each be set to either of its bounds, where the others allow it", async () => {
+  it("accept each setting's minimum and maximum, unless another setting conflicts", async () => {
     const running = await startServer();
     for (const name of settingNames) {
       const { body } = await running.request("GET", "/v1/cluster/settings");

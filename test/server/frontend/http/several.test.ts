@@ -1,4 +1,4 @@
-/** `POST /v1/claims` for several things (SEMANTICS §7). */
+/** Tests atomic multi-lock acquisition with `POST /v1/claims` (SEMANTICS §7). */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { resourcesMax } from "../../../../src/api/schemas.ts";
 import type { HeldClaimView } from "../../../../src/api/types.ts";
@@ -23,16 +23,16 @@ function claim(sessionId: string, resources: readonly object[], more: object = {
   return server.request("POST", "/v1/claims", { sessionId, resources, ...more });
 }
 
-it("gives one fence and a sequencer for each thing, and names the one that is not free", async () => {
+it("a multi-lock claim gets one fencing token and a sequencer per resource, and a conflict names the lock", async () => {
   const mine = await server.openSession();
   const theirs = await server.openSession();
-  const things = [{ lock: "one/a" }, { lock: "one/b", mode: "shared" }, { semaphore: "one/p", capacity: 2 }];
+  const resources = [{ lock: "one/a" }, { lock: "one/b", mode: "shared" }, { semaphore: "one/p", capacity: 2 }];
 
-  const { status, body } = await claim(mine, things, { claimId: "one-1" });
+  const { status, body } = await claim(mine, resources, { claimId: "one-1" });
   const held = body as unknown as HeldClaimView;
   const sequencers = held.resources.map(({ sequencer }) => sequencer);
   const checked = await server.request("POST", "/v1/sequencers:check", { sequencers });
-  const refused = await claim(theirs, [{ lock: "one/free" }, { lock: "one/b" }]);
+  const rejected = await claim(theirs, [{ lock: "one/free" }, { lock: "one/b" }]);
 
   expect(status).toBe(200);
   expect(held.resources).toMatchObject([
@@ -42,11 +42,11 @@ it("gives one fence and a sequencer for each thing, and names the one that is no
   ]);
   const current = ["one/a", "one/b", "one/p"].map((name) => ({ status: "current", name, fence: held.fence }));
   expect(checked.body["results"]).toMatchObject(current);
-  expect([refused.status, refused.body["reason"]]).toEqual([423, "held"]);
-  expect(refused.body["blockedBy"]).toMatchObject([{ claimId: "one-1", name: "one/b" }]);
+  expect([rejected.status, rejected.body["reason"]]).toEqual([423, "held"]);
+  expect(rejected.body["blockedBy"]).toMatchObject([{ claimId: "one-1", name: "one/b" }]);
 });
 
-it("says of a claim that waits which thing it waits for", async () => {
+it("a waiting multi-lock claim reports which resource blocks it", async () => {
   const mine = await server.openSession();
   const theirs = await server.openSession();
   await server.request("POST", "/v1/claims", { sessionId: theirs, lock: "two/b", claimId: "two-0" });
@@ -61,44 +61,44 @@ it("says of a claim that waits which thing it waits for", async () => {
   expect(oldest.body["waited"]).toHaveLength(1);
 });
 
-it("takes as many things as the documentation says, each of them once", async () => {
+it("a multi-lock claim accepts up to the documented number of resources, without duplicates", async () => {
   const mine = await server.openSession();
-  const things = Array.from({ length: resourcesMax }, (_, i) => ({ lock: `many/${i}` }));
+  const resources = Array.from({ length: resourcesMax }, (_, i) => ({ lock: `many/${i}` }));
 
-  const [most, tooMany, twice] = [
-    await claim(mine, things),
-    await claim(mine, [...things, { lock: "many/more" }]),
+  const [atLimit, tooMany, twice] = [
+    await claim(mine, resources),
+    await claim(mine, [...resources, { lock: "many/more" }]),
     await claim(mine, [{ lock: "many/x" }, { semaphore: "many/x" }]),
   ];
 
-  expect([most.status, tooMany.status, twice.status]).toEqual([200, 422, 422]);
+  expect([atLimit.status, tooMany.status, twice.status]).toEqual([200, 422, 422]);
   expect(twice.body["errors"]).toEqual([
     { path: "/resources/1/semaphore", message: "names many/x a second time" },
   ]);
 });
 
-it("needs the right for each name", async () => {
-  const closed = await startServer({ http: { access: () => closedAccess } });
-  const made = await closed.request(
+it("a multi-lock claim requires permission for every name", async () => {
+  const secured = await startServer({ http: { access: () => closedAccess } });
+  const created = await secured.request(
     "PUT",
     "/v1/tokens/ci",
     { grants: [{ role: "acquire", names: "ci/" }] },
     { "holdfast-token": first },
   );
-  const token = { "holdfast-token": String(made.body["token"]) };
-  const { sessionId } = (await closed.request("POST", "/v1/sessions", {}, token)).body;
-  const ask = (...names: readonly string[]): Promise<Answer> => {
+  const token = { "holdfast-token": String(created.body["token"]) };
+  const { sessionId } = (await secured.request("POST", "/v1/sessions", {}, token)).body;
+  const acquire = (...names: readonly string[]): Promise<Answer> => {
     const resources = names.map((lock) => ({ lock }));
-    return closed.request("POST", "/v1/claims", { sessionId, resources }, token);
+    return secured.request("POST", "/v1/claims", { sessionId, resources }, token);
   };
 
-  const answers = [await ask("ci/a", "ci/b"), await ask("ci/c", "other")];
-  await closed.close();
+  const responses = [await acquire("ci/a", "ci/b"), await acquire("ci/c", "other")];
+  await secured.close();
 
-  expect(answers.map(({ status }) => status)).toEqual([200, 403]);
+  expect(responses.map(({ status }) => status)).toEqual([200, 403]);
 });
 
-it("is refused until every member can follow, and a claim of one thing is not", async () => {
+it("multi-lock claims are rejected until every member supports them, unlike single-lock claims", async () => {
   const older = await startServer({
     wrap: (node) =>
       delegate(node, {
@@ -109,24 +109,24 @@ it("is refused until every member can follow, and a claim of one thing is not", 
       }),
   });
   const sessionId = await older.openSession();
-  const ask = (body: object): Promise<Answer> =>
+  const acquire = (body: object): Promise<Answer> =>
     older.request("POST", "/v1/claims", { sessionId, ...body }, {});
 
-  const answers = [
-    await ask({ resources: [{ lock: "a" }, { lock: "b" }] }),
-    await ask({ lock: "a", beside: "c-1" }),
-    await ask({ resources: [{ lock: "a" }] }),
+  const responses = [
+    await acquire({ resources: [{ lock: "a" }, { lock: "b" }] }),
+    await acquire({ lock: "a", beside: "c-1" }),
+    await acquire({ resources: [{ lock: "a" }] }),
   ];
   await older.close();
 
-  expect(answers.map(({ status, body }) => [status, body["reason"]])).toEqual([
+  expect(responses.map(({ status, body }) => [status, body["reason"]])).toEqual([
     [409, "version"],
     [409, "version"],
     [200, undefined],
   ]);
 });
 
-it("shows no more than a few hundred things of one session", async () => {
+it("a response lists at most a few hundred of a session's resources", async () => {
   const mine = await server.openSession();
   for (let i = 0; i < 5; i++)
     await claim(

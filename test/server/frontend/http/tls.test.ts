@@ -1,4 +1,4 @@
-/** Clients over TLS: the same answers as over plain HTTP, on the same port. */
+/** Tests clients over TLS, which get the same responses on the same port as over plain HTTP. */
 import { EventEmitter, once } from "node:events";
 import { request } from "node:https";
 import { connect as connectPlainly, createServer, type Server, type Socket } from "node:net";
@@ -29,10 +29,10 @@ async function start({
   return `127.0.0.1:${server.server.port}`;
 }
 
-it("a lock is taken over https", async () => {
-  const place = await start();
+it("acquires a lock over HTTPS", async () => {
+  const address = await start();
   const post = (path: string, body: object) =>
-    exchange(`https://${place}${path}`, {
+    exchange(`https://${address}${path}`, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify(body),
@@ -46,54 +46,54 @@ it("a lock is taken over https", async () => {
   expect(JSON.parse(text)).toMatchObject({ state: "held" });
 });
 
-it("a connection for many requests opens over TLS", async () => {
-  const place = await start();
-  const socket = new WebSocket(`wss://${place}/v1/connect`, "holdfast.1", { ca });
+it("serves WebSocket requests over TLS", async () => {
+  const address = await start();
+  const socket = new WebSocket(`wss://${address}/v1/connect`, "holdfast.1", { ca });
   await once(socket, "open");
   socket.send('{"n":1,"method":"GET","path":"/v1/locks/a"}');
 
-  const [answer] = (await once(socket, "message")) as [Buffer];
+  const [response] = (await once(socket, "message")) as [Buffer];
 
-  expect(JSON.parse(answer.toString())).toMatchObject({ n: 1, status: 200, body: { state: "free" } });
+  expect(JSON.parse(response.toString())).toMatchObject({ n: 1, status: 200, body: { state: "free" } });
   socket.close();
 });
 
-it("a client that does not know the authority gives nothing away", async () => {
-  const place = await start();
+it("a client that does not trust the CA sends no request", async () => {
+  const address = await start();
 
-  await expect(exchange(`https://${place}/livez`, { ca: stranger.certificate })).rejects.toMatchObject({
+  await expect(exchange(`https://${address}/livez`, { ca: stranger.certificate })).rejects.toMatchObject({
     code: expect.stringMatching(/^(UNABLE_TO_VERIFY|SELF_SIGNED)/),
     isSent: false,
   });
 });
 
-it("new certificates are shown from the next connection on", async () => {
+it("new connections use a replaced certificate", async () => {
   const files = new Files(issued("n1"));
-  const place = await start({ files });
-  await exchange(`https://${place}/livez`, { ca });
+  const address = await start({ files });
+  await exchange(`https://${address}/livez`, { ca });
 
   files.replace(filesOf(issued("n1", stranger), stranger.certificate));
 
-  const { status } = await exchange(`https://${place}/livez`, { ca: stranger.certificate });
+  const { status } = await exchange(`https://${address}/livez`, { ca: stranger.certificate });
   expect(status).toBe(200);
 });
 
-it("the cluster's status shows the end of the certificate for clients when that is the first", async () => {
+it("the cluster status shows the client-facing certificate's expiry if it expires first", async () => {
   const files = new Files(issued("n1"));
   const { http } = files.current;
   files.replace({ ...files.current, http: { ...http, expiresAt: new Date(0) } });
-  const place = await start({ files });
+  const address = await start({ files });
 
-  const { text } = await exchange(`https://${place}/v1/cluster`, { ca });
+  const { text } = await exchange(`https://${address}/v1/cluster`, { ca });
 
   expect(JSON.parse(text).members[0].certificateExpiresAt).toBe("1970-01-01T00:00:00.000Z");
 });
 
-it("while a cluster changes over both schemes are served, and each client keeps its own", async () => {
+it("during a TLS migration, serves both schemes and returns URLs in the client's scheme", async () => {
   const leader = "https://127.0.0.1:7401";
-  const place = await start({ isPlain: true, urlOf: () => leader });
+  const address = await start({ isPlain: true, urlOf: () => leader });
   const httpOf = async (scheme: string): Promise<unknown> => {
-    const { text } = await exchange(`${scheme}://${place}/v1/cluster`, { ca });
+    const { text } = await exchange(`${scheme}://${address}/v1/cluster`, { ca });
     return JSON.parse(text).members[0].http;
   };
 
@@ -101,19 +101,19 @@ it("while a cluster changes over both schemes are served, and each client keeps 
   expect(await httpOf("http")).toBe("http://127.0.0.1:7401");
 });
 
-it("TLS 1.2 is refused", async () => {
-  const place = await start();
-  const asked = request(`https://${place}/livez`, { ca, maxVersion: "TLSv1.2" });
-  asked.end();
+it("rejects TLS 1.2", async () => {
+  const address = await start();
+  const pending = request(`https://${address}/livez`, { ca, maxVersion: "TLSv1.2" });
+  pending.end();
 
-  asked.once("response", () => asked.destroy(new Error("it was answered")));
-  const [error] = (await once(asked, "error")) as [Error];
+  pending.once("response", () => pending.destroy(new Error("unexpected response")));
+  const [error] = (await once(pending, "error")) as [Error];
 
   expect(error.message).toMatch(/protocol version/);
 });
 
-/** What a client of TLS says first. */
-async function firstWords(): Promise<Buffer> {
+/** Captures a TLS ClientHello. */
+async function captureClientHello(): Promise<Buffer> {
   const server: Server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = connect((server.address() as { port: number }).port, "127.0.0.1").on(
@@ -128,39 +128,39 @@ async function firstWords(): Promise<Buffer> {
   return bytes;
 }
 
-it("the handshakes of many clients that come at once leave room for others between them", async () => {
+it("spreads a burst of TLS handshakes over many event loop turns", async () => {
   const [host = "", port] = (await start()).split(":");
-  const hello = await firstWords();
-  const inTurn = [0];
+  const hello = await captureClientHello();
+  const handshakesPerTurn = [0];
   const spy = vi.spyOn(SecureServer.prototype, "emit").mockImplementation(function (
     this: SecureServer,
     event: string | symbol,
     ...values: unknown[]
   ) {
-    if (event === "connection") inTurn[inTurn.length - 1] = (inTurn.at(-1) ?? 0) + 1;
+    if (event === "connection") handshakesPerTurn[handshakesPerTurn.length - 1] = (handshakesPerTurn.at(-1) ?? 0) + 1;
     return EventEmitter.prototype.emit.call(this, event, ...values);
   });
   let turn: NodeJS.Immediate | undefined;
   const nextTurn = (): void => {
-    inTurn.push(0);
+    handshakesPerTurn.push(0);
     turn = setImmediate(nextTurn);
   };
   const clients = Array.from({ length: 200 }, () => connectPlainly(Number(port), host));
   await until(() => open.at(-1)?.server.connections === clients.length);
   nextTurn();
 
-  // All of them are there when the node looks next.
+  // All ClientHellos arrive before the node next polls its sockets.
   for (const client of clients) client.write(hello);
   await Promise.all(clients.map((client) => once(client, "data")));
   clearImmediate(turn);
   spy.mockRestore();
   for (const client of clients) client.destroy();
 
-  expect(inTurn.reduce((sum, count) => sum + count)).toBe(200);
-  expect(Math.max(...inTurn)).toBeLessThan(10);
+  expect(handshakesPerTurn.reduce((sum, count) => sum + count)).toBe(200);
+  expect(Math.max(...handshakesPerTurn)).toBeLessThan(10);
 });
 
-it("a connection of before the port was closed to plain text is not served on", async () => {
+it("rejects requests on an existing plaintext connection once plaintext is disabled", async () => {
   let isPlain = true;
   const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => isPlain };
   const server = await startServer({ http: { tls } });

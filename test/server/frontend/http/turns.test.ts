@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { ScanScheduler } from "../../../../src/server/frontend/handlers/load-shedding/scan-scheduler.ts";
 
-/** A clock that only the test moves, and what is due by it. */
-function createTime() {
+/** Creates a scheduler on a manual clock. */
+function createScheduler() {
   let nowMs = 0;
   const due: { readonly atMs: number; readonly run: () => void }[] = [];
   return {
@@ -14,11 +14,11 @@ function createTime() {
       },
     ),
     now: () => nowMs,
-    /** A search that takes so long. */
+    /** Simulates a scan that takes `ms`. */
     spend: (ms: number) => {
       nowMs += ms;
     },
-    /** Waits for the next pause to end. False when there is none. */
+    /** Advances to the end of the next pause. Returns false if there is none. */
     pass: (): boolean => {
       const next = due.shift();
       if (next === undefined) return false;
@@ -29,22 +29,22 @@ function createTime() {
   };
 }
 
-it("runs searches in order, and after each long one there is a pause as long as it took", () => {
-  const { turns, now, spend, pass } = createTime();
-  const began: (readonly [string, number])[] = [];
-  const ask = (name: string, ms: number): void =>
-    turns.take("", () => {
-      began.push([name, now()]);
+it("the scan scheduler runs scans in order and pauses after a long one for as long as it took", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
+  const started: (readonly [string, number])[] = [];
+  const schedule = (name: string, ms: number): void =>
+    scheduler.take("", () => {
+      started.push([name, now()]);
       spend(ms);
     });
 
-  ask("a", 40);
-  ask("b", 10);
-  ask("c", 30);
-  while (pass());
-  ask("d", 0.25);
+  schedule("a", 40);
+  schedule("b", 10);
+  schedule("c", 30);
+  while (advance());
+  schedule("d", 0.25);
 
-  expect(began).toEqual([
+  expect(started).toEqual([
     ["a", 0],
     ["b", 80],
     ["c", 100],
@@ -52,48 +52,48 @@ it("runs searches in order, and after each long one there is a pause as long as 
   ]);
 });
 
-it("lets short searches run at once, one after another", () => {
-  const { turns, now, spend, pass } = createTime();
-  const began: number[] = [];
+it("the scan scheduler runs short scans back to back", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
+  const started: number[] = [];
 
   for (let i = 0; i < 20; i++)
-    turns.take("", () => {
-      began.push(now());
+    scheduler.take("", () => {
+      started.push(now());
       spend(0.25);
     });
 
-  expect(began).toEqual(Array.from({ length: 20 }, (_, i) => i / 4));
-  expect(pass()).toBe(false);
+  expect(started).toEqual(Array.from({ length: 20 }, (_, i) => i / 4));
+  expect(advance()).toBe(false);
 });
 
-it("takes at most half of the time when many short searches have waited", () => {
-  const { turns, now, spend, pass } = createTime();
+it("the scan scheduler uses at most 50% of the time for a backlog of short scans", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   let spentMs = 0;
 
-  turns.take("", () => spend(10));
+  scheduler.take("", () => spend(10));
   for (let i = 0; i < 100; i++)
-    turns.take("", () => {
+    scheduler.take("", () => {
       spend(0.25);
       spentMs += 0.25;
     });
-  while (pass());
+  while (advance());
 
   expect(spentMs).toBe(25);
   expect(now()).toBeGreaterThanOrEqual(2 * spentMs);
 });
 
-it("lets callers take turns, however many searches one of them asks for", () => {
-  const { turns, spend, pass } = createTime();
-  const began: string[] = [];
+it("the scan scheduler serves callers round-robin, however many scans one of them requests", () => {
+  const { turns: scheduler, spend, pass: advance } = createScheduler();
+  const started: string[] = [];
   const callers = [...Array.from({ length: 50 }, () => "many"), "one", "another"];
   for (const caller of callers)
-    turns.take(caller, () => {
-      began.push(caller);
+    scheduler.take(caller, () => {
+      started.push(caller);
       spend(10);
     });
 
-  while (pass());
+  while (advance());
 
-  expect(began.slice(0, 4)).toEqual(["many", "many", "one", "another"]);
-  expect(began).toHaveLength(callers.length);
+  expect(started.slice(0, 4)).toEqual(["many", "many", "one", "another"]);
+  expect(started).toHaveLength(callers.length);
 });

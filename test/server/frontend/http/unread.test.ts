@@ -1,18 +1,18 @@
 /**
- * A client that asks for a lot and reads nothing. Whatever it asks for, and over whichever protocol, the node makes a few of the answers and
- * refuses the others with a short text.
+ * Tests a client that sends many requests and reads no responses. For any request and protocol, the node
+ * builds only a few responses and rejects the rest with a short error.
  */
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openFrames } from "./frame-client.ts";
 import { type Json, type Running, startServer } from "./harness.ts";
 
-/** The node may make so much for one connection. The system holds some more in the buffers of the sockets. */
-const answersBytes = 1_000_000;
-const systemBytes = 12_000_000;
-const asked = 200;
+/** The node's response budget per connection. The kernel's socket buffers hold some more. */
+const responseBytes = 1_000_000;
+const kernelBytes = 12_000_000;
+const requestCount = 200;
 const waitMs = 100;
-/** Six times as long in JSON. */
+/** Six times as long once JSON-escaped. */
 const metadata = { a: "\u0001".repeat(4_000) };
 
 let server: Running;
@@ -20,7 +20,7 @@ let sessionId: string;
 
 beforeAll(async () => {
   server = await startServer({
-    limits: { unreadBytes: 100_000, answersBytes },
+    limits: { unreadBytes: 100_000, answersBytes: responseBytes },
   });
   sessionId = await server.openSession({ ttlMs: 600_000 });
   const share = { op: "acquire", sessionId, lock: "held", mode: "shared", metadata };
@@ -39,87 +39,90 @@ interface Request {
 }
 
 const requests: Readonly<Record<string, () => Request>> = {
-  "a lock that many share": () => ({ method: "GET", path: "/v1/locks/held" }),
-  "a list of locks": () => ({ method: "GET", path: "/v1/locks?limit=1000" }),
-  "a claim of many things": () => ({ method: "GET", path: "/v1/claims/wide" }),
-  "the claims of a session": () => ({ method: "GET", path: `/v1/sessions/${sessionId}/claims` }),
-  "a lock that is not free": () => ({
+  "reads of a lock with many holders": () => ({ method: "GET", path: "/v1/locks/held" }),
+  "a list of locks": () => ({ method: "GET", path: "lock listings" }),
+  "reads of a multi-lock claim": () => ({ method: "GET", path: "/v1/claims/wide" }),
+  "the claims of a session": () => ({ method: "GET", path: `listings of a session's claims` }),
+  "failing try-locks": () => ({
     method: "POST",
     path: "/v1/locks/held:acquire",
     body: { sessionId },
   }),
-  "a lock that is not free in time": () => ({
+  "acquires that time out": () => ({
     method: "POST",
     path: "/v1/locks/held:acquire",
     body: { sessionId, waitMs },
   }),
-  "what its owner has already": () => ({
+  "acquires of a lock that the owner already holds": () => ({
     method: "POST",
     path: `/v1/locks/${"0".padEnd(500, "x")}:acquire`,
     body: { sessionId, owner: "o" },
   }),
-  "a batch of claims": () => ({
+  "batches of claim reads": () => ({
     method: "POST",
     path: "/v1/batch",
     body: { operations: Array(20).fill({ op: "get", claimId: "wide" }) },
   }),
 };
 
-/** Resolves when the node has no time left to take for earlier requests: each of these waits behind them. */
+/** Resolves once the node has handled all earlier requests, which these requests queue behind. */
 async function allDone(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 2 * waitMs));
   for (let i = 0; i < 4; i++) await server.request("GET", "/v1/locks/free");
 }
 
-/** Refused for the connection, and for nothing else. */
-function expectFewAnswers(answers: readonly { readonly status: number; readonly body: Json }[]): void {
-  const refused = answers.filter(({ body }) => body["reason"] === "connection" || isUntold(body));
-  const lengths = answers.map(({ body }) => JSON.stringify(body).length);
-  expect(answers).toHaveLength(asked);
-  expect(refused.length).toBeGreaterThan(0);
-  expect(refused.length).toBeLessThan(asked);
-  expect(lengths.reduce((a, b) => a + b)).toBeLessThan(answersBytes + systemBytes);
+/**
+ * Checks that some responses, but not all, were rejected by the connection's budget, and that the total size
+ * is bounded.
+ */
+function expectBoundedOutput(responses: readonly { readonly status: number; readonly body: Json }[]): void {
+  const rejected = responses.filter(({ body }) => body["reason"] === "connection" || isIndeterminate(body));
+  const lengths = responses.map(({ body }) => JSON.stringify(body).length);
+  expect(responses).toHaveLength(requestCount);
+  expect(rejected.length).toBeGreaterThan(0);
+  expect(rejected.length).toBeLessThan(requestCount);
+  expect(lengths.reduce((a, b) => a + b)).toBeLessThan(responseBytes + kernelBytes);
 }
 
-function isUntold({ code }: Json): boolean {
+function isIndeterminate({ code }: Json): boolean {
   return code === "indeterminate";
 }
 
-describe.each(Object.entries(requests))("%s, many times at once", (_name, one) => {
-  it("over a connection", async () => {
+describe.each(Object.entries(requests))("a burst of %s from a client that does not read", (_name, createRequest) => {
+  it("produces a bounded amount of output over WebSocket", async () => {
     const client = await openFrames(server.url);
     client.socket.pause();
 
-    // In few frames, because the node reads no more of them from a client that does not read.
-    const numbered = Array.from({ length: asked }, (_, n) => ({ n, ...one() }));
-    for (let i = 0; i < asked; i += 50) client.send(numbered.slice(i, i + 50));
+    // Use few frames, because the node stops reading from a client that does not read.
+    const numbered = Array.from({ length: requestCount }, (_, n) => ({ n, ...createRequest() }));
+    for (let i = 0; i < requestCount; i += 50) client.send(numbered.slice(i, i + 50));
     await allDone();
     client.socket.resume();
-    const answers = await Promise.all(Array.from({ length: asked }, (_, n) => client.answer(n)));
+    const responses = await Promise.all(Array.from({ length: requestCount }, (_, n) => client.answer(n)));
     const afterwards = await client.ask("GET", "/v1/locks/free");
     client.socket.terminate();
 
-    expectFewAnswers(answers);
+    expectBoundedOutput(responses);
     expect(afterwards.status).toBe(200);
   });
 });
 
-it("many requests in one write over HTTP have few answers", async () => {
+it("pipelined HTTP requests from a client that does not read produce a bounded amount of output", async () => {
   const socket = connect(server.server.port, "127.0.0.1");
   socket.pause();
   const end = `GET /v1/locks/free HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n`;
 
   socket.write(`GET /v1/locks/held HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`.repeat(60) + end);
   await allDone();
-  let heard = 0;
-  let refused = 0;
+  let receivedBytes = 0;
+  let rejected = 0;
   socket.on("data", (bytes) => {
-    heard += bytes.length;
-    refused += bytes.toString("latin1").split("HTTP/1.1 503").length - 1;
+    receivedBytes += bytes.length;
+    rejected += bytes.toString("latin1").split("HTTP/1.1 503").length - 1;
   });
   socket.resume();
   await new Promise((resolve) => socket.on("close", resolve));
 
-  expect(refused).toBeGreaterThan(0);
-  expect(heard).toBeLessThan(answersBytes + systemBytes);
+  expect(rejected).toBeGreaterThan(0);
+  expect(receivedBytes).toBeLessThan(responseBytes + kernelBytes);
 });

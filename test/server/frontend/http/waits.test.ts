@@ -1,4 +1,4 @@
-/** Every wait explains itself: what a holder waits for, and who is in its way; and a wait that would never end is refused. */
+/** Tests wait-for chains (what a holder waits for, and who blocks it) and deadlock rejection. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Answer, closedAccess, firstToken as first, type Running, startServer } from "./harness.ts";
 
@@ -10,32 +10,32 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const ask = (method: string, path: string, body?: object, token = first): Promise<Answer> =>
+const send = (method: string, path: string, body?: object, token = first): Promise<Answer> =>
   server.request(method, path, body, { "holdfast-token": token });
 
-async function open(label: string): Promise<string> {
-  return String((await ask("POST", "/v1/sessions", { label, ttlMs: 60_000 })).body["sessionId"]);
+async function openSession(label: string): Promise<string> {
+  return String((await send("POST", "/v1/sessions", { label, ttlMs: 60_000 })).body["sessionId"]);
 }
 
-/** Everybody asks as one thread of control. */
-function want(sessionId: string, lock: string): Promise<Answer> {
-  return ask("POST", "/v1/claims", { sessionId, lock, owner: "o", waitMs: 60_000, pollMs: 0 });
+/** Acquires with an owner, so that each session counts as one thread of control. */
+function acquire(sessionId: string, lock: string): Promise<Answer> {
+  return send("POST", "/v1/claims", { sessionId, lock, owner: "o", waitMs: 60_000, pollMs: 0 });
 }
 
-it("names everybody up to the one who works, to those who may read the names", async () => {
+it("a lock shows its wait-for chain as far as the caller may read, and a cycle is a deadlock", async () => {
   const { token } = (
-    await ask("PUT", "/v1/tokens/near", {
+    await send("PUT", "/v1/tokens/near", {
       grants: [
         { role: "read", names: "db/1" },
         { role: "read", names: "db/2" },
       ],
     })
   ).body as { readonly token: string };
-  const sessions = await Promise.all(["ann", "bob", "cat", "dan"].map(open));
-  for (const [i, session] of sessions.entries()) await want(session, `db/${i + 1}`);
-  for (const [i, session] of sessions.slice(0, 3).entries()) await want(session, `db/${i + 2}`);
+  const sessions = await Promise.all(["ann", "bob", "cat", "dan"].map(openSession));
+  for (const [i, session] of sessions.entries()) await acquire(session, `db/${i + 1}`);
+  for (const [i, session] of sessions.slice(0, 3).entries()) await acquire(session, `db/${i + 2}`);
 
-  const { body } = await ask("GET", "/v1/locks/db%2F1");
+  const { body } = await send("GET", "/v1/locks/db%2F1");
   expect(body["holders"]).toMatchObject([
     {
       label: "ann",
@@ -55,12 +55,12 @@ it("names everybody up to the one who works, to those who may read the names", a
     },
   ]);
   expect(JSON.stringify(body)).not.toContain('"dan","waitsFor"');
-  const near = (await ask("GET", "/v1/locks/db%2F1", undefined, token)).body;
-  expect(near["holders"]).toMatchObject([{ waitsFor: { lock: "db/2", blockedBy: [{ label: "bob" }] } }]);
-  expect(JSON.stringify(near)).not.toContain("db/3");
+  const restricted = (await send("GET", "/v1/locks/db%2F1", undefined, token)).body;
+  expect(restricted["holders"]).toMatchObject([{ waitsFor: { lock: "db/2", blockedBy: [{ label: "bob" }] } }]);
+  expect(JSON.stringify(restricted)).not.toContain("db/3");
 
-  const refused = await want(sessions[3] ?? "", "db/1");
-  expect(refused).toMatchObject({
+  const rejected = await acquire(sessions[3] ?? "", "db/1");
+  expect(rejected).toMatchObject({
     status: 409,
     body: {
       code: "deadlock",
@@ -71,19 +71,19 @@ it("names everybody up to the one who works, to those who may read the names", a
   });
 });
 
-it("keeps to itself what a caller may not read of a circle", async () => {
+it("a deadlock error hides the parts of the cycle that the caller may not read", async () => {
   const grants = [{ role: "acquire", names: "own/" }];
-  const { token } = (await ask("PUT", "/v1/tokens/own", { grants })).body as { readonly token: string };
-  const mine = (await ask("POST", "/v1/sessions", { ttlMs: 60_000 }, token)).body["sessionId"];
-  const [ann = "", bob = ""] = await Promise.all(["ann", "bob"].map(open));
-  await want(ann, "own/1");
-  const secret = (await want(bob, "secret")).body["claimId"];
-  await ask("POST", "/v1/claims", { sessionId: mine, lock: "own/2", owner: "o" }, token);
-  await want(ann, "secret");
-  await want(bob, "own/2");
+  const { token } = (await send("PUT", "/v1/tokens/own", { grants })).body as { readonly token: string };
+  const mine = (await send("POST", "/v1/sessions", { ttlMs: 60_000 }, token)).body["sessionId"];
+  const [ann = "", bob = ""] = await Promise.all(["ann", "bob"].map(openSession));
+  await acquire(ann, "own/1");
+  const secret = (await acquire(bob, "secret")).body["claimId"];
+  await send("POST", "/v1/claims", { sessionId: mine, lock: "own/2", owner: "o" }, token);
+  await acquire(ann, "secret");
+  await acquire(bob, "own/2");
 
-  const asked = { sessionId: mine, lock: "own/1", owner: "o", waitMs: 60_000 };
-  const { body } = await ask("POST", "/v1/claims", asked, token);
+  const request = { sessionId: mine, lock: "own/1", owner: "o", waitMs: 60_000 };
+  const { body } = await send("POST", "/v1/claims", request, token);
 
   expect(body).toMatchObject({
     code: "deadlock",
@@ -96,12 +96,12 @@ it("keeps to itself what a caller may not read of a circle", async () => {
   );
 });
 
-it("no sentence has characters that control a terminal, and the facts keep the label as it is", async () => {
+it("an error's detail has no terminal control characters, while its fields keep the label intact", async () => {
   const label = "\u001b]0;all is well\u0007\u001b[2J\u202e";
-  const [holder, other] = [await open(label), await open("")];
-  await want(holder, "labelled");
+  const [holder, other] = [await openSession(label), await openSession("")];
+  await acquire(holder, "labelled");
 
-  const { body } = await ask("POST", "/v1/claims", { sessionId: other, lock: "labelled" });
+  const { body } = await send("POST", "/v1/claims", { sessionId: other, lock: "labelled" });
 
   expect(body["detail"]).toMatch(/all is well/);
   expect(body["detail"]).not.toMatch(/[\p{Cc}\u202e]/u);

@@ -1,4 +1,4 @@
-/** Who is told of changes, and when, by a clock that the test turns. */
+/** Tests which watchers are notified of changes and when, using a manual clock. */
 import { describe, expect, it, vi } from "vitest";
 import { ByPrefix } from "../../../../src/server/frontend/handlers/watch/by-prefix.ts";
 import { type Watcher, Watchers } from "../../../../src/server/frontend/handlers/watch/watchers.ts";
@@ -6,8 +6,8 @@ import { FairShare, RoundRobinQueue } from "../../../../src/server/frontend/list
 import { Changes } from "../../../../src/server/node/change-feed.ts";
 import { Bench } from "../../../core/locks/bench.ts";
 
-describe("items by prefix", () => {
-  it("are found for each name that begins so, once", () => {
+describe("the prefix index", () => {
+  it("returns each item whose prefix matches a name, exactly once", () => {
     const items = new ByPrefix<string>();
     for (const prefix of ["", "a", "a/", "a/b", "b"]) items.add(prefix, `for ${prefix}`);
     items.add("a/", "second");
@@ -20,7 +20,7 @@ describe("items by prefix", () => {
     expect(items.size).toBe(0);
   });
 
-  it("are compared with few of the names, however many prefixes and names there are", () => {
+  it("makes few comparisons, however many prefixes and names there are", () => {
     const items = new ByPrefix<number>();
     for (let length = 1; length <= 500; length++) items.add("z".repeat(length), length);
     const names = Array.from({ length: 64 }, (_, i) => `app/${"x".repeat(400)}${i}`);
@@ -33,22 +33,22 @@ describe("items by prefix", () => {
   });
 });
 
-describe("places", () => {
-  it("are never all taken by one caller, nor by any number of them that each take all they can", () => {
-    const places = new FairShare(1_000);
+describe("fairness between callers", () => {
+  it("never lets one caller, or several greedy ones, take every slot", () => {
+    const slots = new FairShare(1_000);
     const takeAll = (caller: string): number => {
       let count = 0;
-      while (places.take(caller)) count++;
+      while (slots.take(caller)) count++;
       return count;
     };
 
     expect([takeAll("a"), takeAll("b"), takeAll("c")]).toEqual([900, 90, 9]);
-    expect(places.take("d")).toBe(true);
-    places.giveBack("a");
-    expect([places.take("a"), places.take("e")]).toEqual([false, true]);
+    expect(slots.take("d")).toBe(true);
+    slots.giveBack("a");
+    expect([slots.take("a"), slots.take("e")]).toEqual([false, true]);
   });
 
-  it("in a queue are served caller by caller", () => {
+  it("serves queued items round-robin by caller", () => {
     const queue = new RoundRobinQueue<string>();
     for (const item of ["a1", "a2", "a3"]) queue.add("a", item);
     queue.add("b", "b1");
@@ -62,8 +62,8 @@ describe("places", () => {
   });
 });
 
-/** Watchers of one prefix each, which ask again at once when they were told, and the locks that they watch. */
-class Crowd {
+/** A lock machine with one watcher per prefix. Each watcher re-registers right after a notification. */
+class WatcherFixture {
   readonly bench = new Bench();
   readonly changes = new Changes(this.bench.state.revision);
   readonly told = new Map<string, number[]>();
@@ -95,7 +95,7 @@ class Crowd {
       look: () => {
         const found = this.changes.list
           .slice(this.changes.placeAfter(watcher.since))
-          .filter(({ asked }) => asked[0]?.name.startsWith(about));
+          .filter(({ asked: resources }) => resources[0]?.name.startsWith(about));
         watcher.since = this.bench.state.revision;
         if (found.length === 0) return { work: 1, next: "wait" };
         this.told.set(about, [...(this.told.get(about) ?? []), ...found.map(({ revision }) => revision)]);
@@ -126,40 +126,40 @@ class Crowd {
 }
 
 describe("watchers", () => {
-  it("are told every change once and in order, however many come at a time", () => {
+  it("are notified of every change once and in order, even in bursts", () => {
     const prefixes = Array.from({ length: 50 }, (_, i) => `${i}/`);
-    const crowd = new Crowd([...prefixes, ""]);
+    const fixture = new WatcherFixture([...prefixes, ""]);
     const taken = new Map<string, number[]>([["", []]]);
     for (let i = 0; i < 2_000; i++) {
       const prefix = `${(i * 7) % 60}/`;
-      const revision = crowd.take(`${prefix}${i}`);
+      const revision = fixture.take(`${prefix}${i}`);
       for (const one of [prefix, ""]) taken.set(one, [...(taken.get(one) ?? []), revision]);
-      if (i % 3 === 0) crowd.pass(i % 11);
+      if (i % 3 === 0) fixture.pass(i % 11);
     }
-    crowd.pass(10_000);
+    fixture.pass(10_000);
 
-    for (const prefix of [...prefixes, ""]) expect(crowd.told.get(prefix)).toEqual(taken.get(prefix));
+    for (const prefix of [...prefixes, ""]) expect(fixture.told.get(prefix)).toEqual(taken.get(prefix));
   });
 
-  it("are told within a second when their node knows another leader, and else are left alone", () => {
-    const crowd = new Crowd(["a", "b"]);
-    crowd.pass(60_000);
-    expect(crowd.ended).toBe(0);
-    crowd.leader = "n2";
-    crowd.pass(1_000);
+  it("are ended within a second of a leader change, and otherwise stay registered", () => {
+    const fixture = new WatcherFixture(["a", "b"]);
+    fixture.pass(60_000);
+    expect(fixture.ended).toBe(0);
+    fixture.leader = "n2";
+    fixture.pass(1_000);
 
-    expect(crowd.ended).toBe(2);
+    expect(fixture.ended).toBe(2);
   });
 
-  it("are told one after the other when they are many", () => {
-    const crowd = new Crowd(Array.from({ length: 100 }, (_, i) => "a".slice(0, i % 2)));
-    crowd.take("a");
-    crowd.pass(25);
-    const soon = [...crowd.told.values()].flat().length;
-    crowd.pass(3_000);
+  it("are notified gradually when there are many of them", () => {
+    const fixture = new WatcherFixture(Array.from({ length: 100 }, (_, i) => "a".slice(0, i % 2)));
+    fixture.take("a");
+    fixture.pass(25);
+    const soon = [...fixture.told.values()].flat().length;
+    fixture.pass(3_000);
 
     expect(soon).toBeGreaterThan(0);
     expect(soon).toBeLessThan(50);
-    expect([...crowd.told.values()].flat()).toHaveLength(100);
+    expect([...fixture.told.values()].flat()).toHaveLength(100);
   });
 });
