@@ -1,5 +1,5 @@
-// Takes and gives back a lock again and again, beside one that it keeps, and says at the end how that went.
-// Its own process: the one that makes the other requests is busy.
+// Holds one lock while repeatedly acquiring and releasing another, then prints the results. Runs as a
+// separate process because the test process is busy generating load.
 import { createHoldfast } from "../../../../lib/index.js";
 
 const forMs = Number(process.argv[2]);

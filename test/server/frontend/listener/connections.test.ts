@@ -1,4 +1,4 @@
-/** How long a connection keeps its place, and how much memory clients may take, whatever protocol they speak. */
+/** Tests connection timeouts and client memory limits, across protocols. */
 import { connect as connectSecurely } from "node:tls";
 import { afterEach, expect, it } from "vitest";
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
@@ -22,68 +22,68 @@ async function start(options: Parameters<typeof startDoors>[0]): Promise<Doors> 
 }
 
 function client(server: Doors, text: string): Said {
-  const said = say(dial(server), text);
-  clients.push(said);
-  return said;
+  const connection = say(dial(server), text);
+  clients.push(connection);
+  return connection;
 }
 
 const login = encoded("AUTH", token);
 
-it("a client that does the same for too long is over, and one that gets on with it is not", () => {
-  const patience = new ProgressTimeout({ ...defaultLimits, requestMs: 10, keepAliveMs: 100 });
+it("the progress timeout expires for a stalled client but not for one that makes progress", () => {
+  const timeout = new ProgressTimeout({ ...defaultLimits, requestMs: 10, keepAliveMs: 100 });
   const activity = { kind: "asking", progress: 1, keptBytes: 0 } as const;
 
-  const isOver = [
-    patience.isOver(activity, 0),
-    patience.isOver(activity, 9),
-    patience.isOver({ ...activity, progress: 2 }, 11),
-    patience.isOver({ ...activity, kind: "idle" }, 30),
-    patience.isOver({ ...activity, kind: "idle" }, 129),
-    patience.isOver({ ...activity, kind: "idle" }, 130),
-    patience.isOver({ ...activity, kind: "at-ease" }, 1_000),
-    patience.isOver({ ...activity, kind: "at-ease" }, 1_000_000),
+  const expired = [
+    timeout.isOver(activity, 0),
+    timeout.isOver(activity, 9),
+    timeout.isOver({ ...activity, progress: 2 }, 11),
+    timeout.isOver({ ...activity, kind: "idle" }, 30),
+    timeout.isOver({ ...activity, kind: "idle" }, 129),
+    timeout.isOver({ ...activity, kind: "idle" }, 130),
+    timeout.isOver({ ...activity, kind: "at-ease" }, 1_000),
+    timeout.isOver({ ...activity, kind: "at-ease" }, 1_000_000),
   ];
 
-  expect(isOver).toEqual([false, false, false, false, false, true, false, false]);
+  expect(expired).toEqual([false, false, false, false, false, true, false, false]);
 });
 
-it("a client that begins a request and does not end it is disconnected", async () => {
+it("a client that never completes its request is disconnected", async () => {
   const server = await start({ limits: { requestMs: 200, headersMs: 200 } });
-  const patient = client(server, login);
+  const idle = client(server, login);
 
-  const begun = ["*", "*2\r\n$4\r\nPI", `${login}*3\r\n$3\r\nSET`, "GET /livez HTTP/1.1\r\nHo"].map((text) =>
+  const incomplete = ["*", "*2\r\n$4\r\nPI", `${login}*3\r\n$3\r\nSET`, "GET /livez HTTP/1.1\r\nHo"].map((text) =>
     client(server, text),
   );
 
-  await until(() => begun.every(({ isClosed }) => isClosed));
-  expect(patient.isClosed).toBe(false);
+  await until(() => incomplete.every(({ isClosed }) => isClosed));
+  expect(idle.isClosed).toBe(false);
 });
 
-it("a client without a token may not stay for ever, and one with a token may", async () => {
+it("an idle unauthenticated Redis client is disconnected, but an authenticated one is not", async () => {
   const server = await start({ limits: { keepAliveMs: 300 } });
 
-  const stranger = client(server, encoded("PING"));
-  const known = client(server, login + encoded("PING"));
+  const anonymous = client(server, encoded("PING"));
+  const authenticated = client(server, login + encoded("PING"));
 
-  await until(() => stranger.isClosed);
-  expect(stranger.text()).toBe("+PONG\r\n");
-  expect([known.text(), known.isClosed]).toEqual(["+OK\r\n+PONG\r\n", false]);
+  await until(() => anonymous.isClosed);
+  expect(anonymous.text()).toBe("+PONG\r\n");
+  expect([authenticated.text(), authenticated.isClosed]).toEqual(["+OK\r\n+PONG\r\n", false]);
 });
 
-it("a client that does not read its answers is disconnected, also after it was told to go", async () => {
+it("a Redis client that does not read its replies is disconnected", async () => {
   const server = await start({ limits: { stalledMs: 300 } });
   const text = encoded("ECHO", "x".repeat(60_000)).repeat(200);
-  const deaf = client(server, login + text);
-  deaf.socket.pause();
+  const paused = client(server, login + text);
+  paused.socket.pause();
 
   await until(() => server.served[0]?.destroyed === true);
 
-  deaf.socket.resume();
-  await until(() => deaf.isClosed);
-  expect(deaf.text().length).toBeLessThan(200 * 60_000);
+  paused.socket.resume();
+  await until(() => paused.isClosed);
+  expect(paused.text().length).toBeLessThan(200 * 60_000);
 });
 
-it("of all clients, the one that takes most of the memory is disconnected when it is too much", async () => {
+it("the client that uses the most memory is disconnected when the total exceeds the limit", async () => {
   const server = await start({ limits: { keptBytes: 500_000 } });
   const small = client(server, login + encoded("MULTI") + encoded("SET", "a", "v".repeat(1_000)));
 
@@ -93,7 +93,7 @@ it("of all clients, the one that takes most of the memory is disconnected when i
   expect(small.isClosed).toBe(false);
 });
 
-it("when a node takes only TLS from now on, no client without it is served on", async () => {
+it("existing plaintext Redis clients are disconnected once the node requires TLS", async () => {
   let isPlain = true;
   const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => isPlain };
   const server = await start({ http: { tls } });
@@ -113,15 +113,15 @@ it("when a node takes only TLS from now on, no client without it is served on", 
   expect(plain.text()).not.toContain("+PONG\r\n+PONG");
 });
 
-it("a Redis client for which there is no room is told so as Redis does it", async () => {
+it("a Redis client over the connection limit gets the same error as from Redis", async () => {
   const server = await start({ http: { connections: 1 } });
-  const inside = client(server, login + encoded("PING"));
-  await until(() => inside.text() === "+OK\r\n+PONG\r\n");
+  const admitted = client(server, login + encoded("PING"));
+  await until(() => admitted.text() === "+OK\r\n+PONG\r\n");
 
-  const refused = client(server, login);
-  await until(() => refused.isClosed);
-  inside.socket.write(encoded("PING"));
+  const rejected = client(server, login);
+  await until(() => rejected.isClosed);
+  admitted.socket.write(encoded("PING"));
 
-  await until(() => inside.text() === "+OK\r\n+PONG\r\n+PONG\r\n");
-  expect(refused.text()).toBe("-ERR max number of clients reached\r\n");
+  await until(() => admitted.text() === "+OK\r\n+PONG\r\n+PONG\r\n");
+  expect(rejected.text()).toBe("-ERR max number of clients reached\r\n");
 });

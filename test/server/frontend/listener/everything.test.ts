@@ -1,6 +1,7 @@
 /**
- * Every door gets random requests of every size, from callers with every kind of token and without one, at three nodes with a small heap. No node
- * ends, and the locks of another client go on meanwhile. `DOOR_SEED` replays the requests.
+ * Sends random requests of every size over every protocol, with every kind of token and with none, to three
+ * nodes with a small heap. No node may crash, and a bystander client must keep making progress. Set
+ * `DOOR_SEED` to replay the requests.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
@@ -20,7 +21,7 @@ const seed = Number(process.env["DOOR_SEED"] ?? 1);
 const attackMs = scaled(120_000);
 const security = "security: { anonymous: admin, open: true }";
 
-/** So much is sent over one connection of frames at most. */
+/** Maximum number of bytes sent over one WebSocket connection. */
 const frameBytesMax = 4_000_000;
 
 let cluster: Cluster;
@@ -39,8 +40,8 @@ beforeAll(async () => {
   for (const [name, grant] of Object.entries(grants)) {
     const file = join(cluster.place, `${name}.token`);
     const expires = name === "late" ? ["--expires", "1s"] : [];
-    const words = ["token", "set", name, grant, ...expires, "--to", file, "--endpoint", cluster.urls.join()];
-    expect(await run(words)).toMatchObject({ code: 0 });
+    const args = ["token", "set", name, grant, ...expires, "--to", file, "--endpoint", cluster.urls.join()];
+    expect(await run(args)).toMatchObject({ code: 0 });
     tokens.set(name, readFileSync(file, "utf8").trim());
   }
   const yaml = readFileSync(cluster.configPath, "utf8");
@@ -51,12 +52,12 @@ beforeAll(async () => {
 afterAll(() => cluster.destroy());
 
 function startBystander(): Promise<Ran> {
-  const program = join(root, "test/server/frontend/listener/bystander.mjs");
+  const script = join(root, "test/server/frontend/listener/bystander.mjs");
   const environment = {
     HOLDFAST_ENDPOINTS: cluster.urls.join(),
     HOLDFAST_TOKEN: tokens.get("other") as string,
   };
-  return startFile(process.execPath, [program, String(attackMs)], { environment }).ended;
+  return startFile(process.execPath, [script, String(attackMs)], { environment }).ended;
 }
 
 interface Attack {
@@ -73,10 +74,11 @@ function overHttp({ random, url, token, sessions }: Attack): Promise<void> {
     ...(token === undefined ? {} : { "holdfast-token": token }),
   };
   return new Promise((resolve) => {
-    // Without an agent: when a node answers before it has read all, Node.js keeps the connection, and nobody handles the error of the write.
+    // No agent: if a node responds before it has read the whole request, Node.js pools the connection and the
+    // write error goes unhandled.
     const options = { method, headers, timeout: 1_000, agent: false };
-    const sent = request(new URL(path, url), options, (answer) => {
-      answer.resume().on("close", resolve);
+    const sent = request(new URL(path, url), options, (response) => {
+      response.resume().on("close", resolve);
     });
     sent.on("timeout", () => sent.destroy()).on("error", () => resolve());
     sent.on("close", resolve);
@@ -86,8 +88,8 @@ function overHttp({ random, url, token, sessions }: Attack): Promise<void> {
   });
 }
 
-/** Many requests in one write, the first of which waits, so that the answers to the others cannot leave. */
-async function overOneWrite({ url, token = "", sessions }: Attack): Promise<void> {
+/** Pipelines many requests behind one that blocks, so that their responses pile up on the node. */
+async function overPipelinedHttp({ url, token = "", sessions }: Attack): Promise<void> {
   const socket = connect(Number(url.port), url.hostname);
   socket.on("error", () => undefined).resume();
   const headers = `Host: 127.0.0.1\r\nHoldfast-Token: ${token}\r\nContent-Type: application/json\r\n`;
@@ -100,14 +102,14 @@ async function overOneWrite({ url, token = "", sessions }: Attack): Promise<void
   socket.destroy();
 }
 
-/** Some of these clients send the same request again and again, and some do not read the answers. */
+/** Some of these clients repeat one request, and some do not read the responses. */
 async function overFrames({ random, url, token, sessions }: Attack): Promise<void> {
   const headers = token === undefined ? {} : { "holdfast-token": token };
   const socket = new WebSocket(new URL("/v1/connect", url).href.replace("http", "ws"), { headers });
   socket.on("error", () => undefined);
   await new Promise((resolve) => socket.on("open", resolve).on("close", resolve));
-  const isDeaf = random.between(0, 1) === 0;
-  if (isDeaf) socket.pause();
+  const isPaused = random.between(0, 1) === 0;
+  if (isPaused) socket.pause();
   const count = random.pick([1, 10, 200]);
   const first = requestOf(random, sessions);
   const isSame = random.between(0, 1) === 0;
@@ -117,7 +119,7 @@ async function overFrames({ random, url, token, sessions }: Attack): Promise<voi
     sentBytes += frame.length;
     socket.send(frame);
   }
-  await pause(isDeaf ? 1_000 : 200);
+  await pause(isPaused ? 1_000 : 200);
   socket.terminate();
 }
 
@@ -135,7 +137,7 @@ async function overRedis({ random, url, token }: Attack): Promise<void> {
   socket.destroy();
 }
 
-/** The metrics of one of the nodes. */
+/** Scrapes one node's metrics. */
 async function metricsOf(
   url: string,
 ): Promise<{ readonly turnMs: number; readonly cpuMs: number; readonly heapBytes: number }> {
@@ -150,35 +152,35 @@ async function metricsOf(
   };
 }
 
-it("no client can end a node, or keep others from their locks", async () => {
+it("no client can crash a node or starve other clients of their locks", async () => {
   const bystander = startBystander();
   const untilMs = performance.now() + attackMs;
   let attacks = 0;
-  const attackers = [overHttp, overHttp, overOneWrite, overFrames, overRedis, overRedis].flatMap(
-    (attack, door) =>
+  const attackers = [overHttp, overHttp, overPipelinedHttp, overFrames, overRedis, overRedis].flatMap(
+    (attack, protocol) =>
       [...tokens].map(async ([name, token], i) => {
-        const random = createPrng(seed, `${door} ${name}`);
+        const random = createPrng(seed, `${protocol} ${name}`);
         const sessions = Array.from({ length: 5 }, (_, n) => `session-of-${name}-${n}-here`);
         while (performance.now() < untilMs) {
-          await attack({ random, url: new URL(cluster.urls[(i + door) % 3] as string), token, sessions });
+          await attack({ random, url: new URL(cluster.urls[(i + protocol) % 3] as string), token, sessions });
           attacks++;
         }
       }),
   );
   await Promise.all(attackers);
-  const lastWords = cluster.nodes
+  const crashOutput = cluster.nodes
     .filter(({ isRunning }) => !isRunning)
     .map(({ stderr }) => stderr.slice(-2_000));
-  expect(lastWords).toEqual([]);
+  expect(crashOutput).toEqual([]);
   const metrics = await Promise.all(cluster.urls.map(metricsOf));
   const { code, stdout, stderr } = await bystander;
 
   const turns = metrics.map(({ turnMs }) => Math.round(turnMs));
   const cpuMs = metrics.reduce((sum, each) => sum + each.cpuMs, 0);
   const heaps = metrics.map(({ heapBytes }) => Math.round(heapBytes / 1e6));
-  const cost = `${Math.round(cpuMs / (sentBytes / 1e6))} ms of the nodes for each MB that was sent`;
+  const cost = `${Math.round(cpuMs / (sentBytes / 1e6))} ms of node CPU time per MB sent`;
   console.log(
-    `every door, seed ${seed}: ${attacks} attacks, longest turns ${turns} ms, heaps ${heaps} MB, ${cost}; ${stdout.trim()}`,
+    `all protocols, seed ${seed}: ${attacks} attacks, longest turns ${turns} ms, heaps ${heaps} MB, ${cost}; ${stdout.trim()}`,
   );
   expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
   const { locks, lost } = JSON.parse(stdout) as { readonly locks: number; readonly lost?: string };

@@ -1,4 +1,7 @@
-/** A bug that a request runs into ends this request, or its connection, on every door, and never the process. */
+/**
+ * Tests that a bug hit by a request fails only that request or its connection, on every protocol, and never
+ * crashes the process.
+ */
 import { afterEach, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { until } from "../http/harness.ts";
@@ -10,7 +13,7 @@ afterEach(async () => {
   for (const server of open.splice(0)) await server.close();
 });
 
-it("what throws while an answer is written does not end the process, and is reported", async () => {
+it("an exception while writing a response is reported and does not crash the process", async () => {
   const errors: unknown[] = [];
   const bug = new Error("a bug in the audit");
   const server = await startDoors({
@@ -25,13 +28,13 @@ it("what throws while an answer is written does not end the process, and is repo
 
   const redis = say(dial(server), encoded("GET", "a"));
   const frames = new WebSocket(`${server.url}/v1/connect`, { headers: { "holdfast-token": token } });
-  const answers: string[] = [];
-  frames.on("message", (bytes) => answers.push(String(bytes)));
+  const responses: string[] = [];
+  frames.on("message", (bytes) => responses.push(String(bytes)));
   frames.on("open", () => frames.send('{"n":1,"method":"GET","path":"/v1/tokens"}'));
   const plain = await fetch(`${server.url}/v1/tokens`, { headers: { "holdfast-token": token } });
 
   expect(plain.status).toBe(200);
-  await until(() => redis.isClosed && answers.length === 1);
+  await until(() => redis.isClosed && responses.length === 1);
   frames.close();
   const after = say(dial(server), encoded("AUTH", token) + encoded("SET", "a", "b"));
   await until(() => after.text() === "+OK\r\n+OK\r\n");

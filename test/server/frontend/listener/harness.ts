@@ -1,4 +1,4 @@
-/** A node of one member with all doors on one port: HTTP, frames and Redis, closed to callers without a token. */
+/** Starts a single-member cluster that serves HTTP, WebSocket and Redis on one port and requires a token. */
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
@@ -11,7 +11,7 @@ import { optionsFor, type Running, startServer } from "../http/harness.ts";
 export const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
 
 export interface Doors extends Running {
-  /** The node's ends of the connections of Redis clients, the newest last. */
+  /** The server-side sockets of Redis clients, newest last. */
   readonly served: readonly Socket[];
 }
 
@@ -22,7 +22,7 @@ export async function startDoors({
 }: {
   readonly limits?: Partial<ListenerLimits>;
   readonly http?: Partial<HttpServerOptions>;
-  /** The hash of the first token, as the node knows it at the moment. */
+  /** Maps the admin token's hash to the one that the node currently accepts. */
   readonly adminHash?: (hash: string) => string | undefined;
 } = {}): Promise<Doors> {
   const hash = createHash("sha256").update(token).digest("hex");
@@ -35,41 +35,41 @@ export async function startDoors({
     node: () => member.running?.node,
     urlOf: () => member.running?.url,
   };
-  const door = new RedisServer(redisOptions(clients, () => undefined));
+  const redis = new RedisServer(redisOptions(clients, () => undefined));
   const others = {
-    noRoom: door.noRoom,
-    takes: (firstBytes: Buffer) => door.takes(firstBytes),
-    close: () => door.close(),
+    noRoom: redis.noRoom,
+    takes: (firstBytes: Buffer) => redis.takes(firstBytes),
+    close: () => redis.close(),
     serve(socket: Socket) {
       served.push(socket);
-      return door.serve(socket);
+      return redis.serve(socket);
     },
   };
   member.running = await startServer({ limits, http: { ...more, others } });
   return { ...member.running, served };
 }
 
-/** The bytes of a Redis request. */
-export function encoded(...words: readonly string[]): string {
-  return [`*${words.length}`, ...words.flatMap((word) => [`$${word.length}`, word]), ""].join("\r\n");
+/** Encodes a Redis request. */
+export function encoded(...args: readonly string[]): string {
+  return [`*${args.length}`, ...args.flatMap((arg) => [`$${arg.length}`, arg]), ""].join("\r\n");
 }
 
 export interface Said {
   readonly socket: Socket;
-  /** Everything that the node has said. */
+  /** Returns everything received from the node so far. */
   text(): string;
   readonly isClosed: boolean;
 }
 
 export function say(socket: Socket, text: string): Said {
-  let said = "";
+  let received = "";
   let isClosed = false;
   socket.on("error", () => undefined).on("close", () => (isClosed = true));
-  socket.on("data", (bytes) => (said += bytes.toString("latin1")));
+  socket.on("data", (bytes) => (received += bytes.toString("latin1")));
   socket.write(text, "latin1");
   return {
     socket,
-    text: () => said,
+    text: () => received,
     get isClosed() {
       return isClosed;
     },

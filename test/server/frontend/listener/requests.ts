@@ -1,16 +1,19 @@
-/** Random requests of every size for each door: some that the node can do, and some that nobody should send. The same for the same seed. */
+/**
+ * Generates random requests of every size for each protocol, both valid and invalid. Deterministic for a
+ * given seed.
+ */
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import type { Prng } from "../../../../src/base/prng.ts";
 import { encoded } from "./harness.ts";
 
-/** The names for which the tokens of this test have rights. */
+/** The name prefix that this test's tokens have permissions for. */
 export const prefix = "app/";
 
 const sizes = [0, 1, 8, 40, 500, 4_000, 4_000, 16_000, 64_000, 300_000, 2_000_000];
 
-function textOf(random: Prng, most = Number.POSITIVE_INFINITY): string {
-  const size = Math.min(most, random.pick(sizes));
+function randomString(random: Prng, max = Number.POSITIVE_INFINITY): string {
+  const size = Math.min(max, random.pick(sizes));
   return random.pick(["v", "\x01", "\u00e9", "\ud83d\ude00", "%", "\n"]).repeat(size).slice(0, size);
 }
 
@@ -19,7 +22,7 @@ function nameOf(random: Prng): string {
     () => `${prefix}${random.between(0, 20 - 1)}`,
     () => `${prefix}${random.between(0, 100_000 - 1)}`,
     () => `other/${random.between(0, 20 - 1)}`,
-    () => textOf(random, 5_000),
+    () => randomString(random, 5_000),
   ])();
 }
 
@@ -29,7 +32,10 @@ export interface Asked {
   readonly body: object | undefined;
 }
 
-/** For HTTP and for frames. `sessions`: ids of sessions that the caller may have opened. */
+/**
+ * Generates a request for HTTP or WebSocket. `sessions` are the IDs of sessions that the caller may have
+ * opened.
+ */
 export function requestOf(random: Prng, sessions: readonly string[]): Asked {
   const usual = [
     "open-session",
@@ -69,9 +75,9 @@ function bodyOf(random: Prng, sessions: readonly string[]): object {
     ...random.pick([{}, {}, { claimId: `c-${random.between(0, 1_000 - 1)}` }]),
     ...random.pick([{ mode: "shared" }, { mode: "exclusive" }, {}]),
     ...random.pick([{ waitMs: 60_000, pollMs: 0 }, { waitMs: 60_000 }, {}]),
-    metadata: { note: textOf(random, random.pick([4_000, 4_000, 70_000])) },
+    metadata: { note: randomString(random, random.pick([4_000, 4_000, 70_000])) },
   });
-  const several = (): object => {
+  const manyResources = (): object => {
     const length = random.pick([1, 8, 64]);
     return {
       resources: Array.from({ length }, (_, i) => ({
@@ -81,14 +87,14 @@ function bodyOf(random: Prng, sessions: readonly string[]): object {
     };
   };
   const one = random.pick([
-    () => ({ ...acquire(), ...several(), ...random.pick([{}, { owner: "one" }, { latest: "newest" }]) }),
-    () => ({ ...acquire(), ...several() }),
-    () => ({ sessionId: random.pick(sessions), ttlMs: 86_400_000, label: textOf(random, 300) }),
+    () => ({ ...acquire(), ...manyResources(), ...random.pick([{}, { owner: "one" }, { latest: "newest" }]) }),
+    () => ({ ...acquire(), ...manyResources() }),
+    () => ({ sessionId: random.pick(sessions), ttlMs: 86_400_000, label: randomString(random, 300) }),
     acquire,
     acquire,
-    () => ({ text: textOf(random) }),
+    () => ({ text: randomString(random) }),
     () => ({
-      reason: textOf(random),
+      reason: randomString(random),
       permits: random.between(0, 100 - 1),
       capacity: random.between(0, 1_000 - 1),
     }),
@@ -114,23 +120,23 @@ const loops = [
 const commands =
   "SET GET DEL INCR EXPIRE ZADD ZREM WATCH MULTI EXEC EVAL EVAL EVAL ECHO SCRIPT HELLO CLIENT MIX PING";
 
-/** For Redis: one request, or many in one write. */
+/** Generates one Redis request, or many pipelined in one write. */
 export function bytesOf(random: Prng): string {
   const key = `${prefix}${random.between(0, 50 - 1)}`;
   const name = random.pick(commands.split(" "));
-  const value = textOf(random, 60_000);
-  const words = random.pick([
+  const value = randomString(random, 60_000);
+  const args = random.pick([
     () => [name, key, value],
     () => ["SET", key, value, "PX", "60000"],
-    () => ["AUTH", textOf(random, 60)],
+    () => ["AUTH", randomString(random, 60)],
     () => ["EVAL", random.pick(loops), "1", key, value, value],
-    () => ["SCRIPT", "LOAD", `return 1 --${textOf(random, 60_000).replaceAll("\n", "-")}`],
+    () => ["SCRIPT", "LOAD", `return 1 --${randomString(random, 60_000).replaceAll("\n", "-")}`],
     () => [
       name,
       ...Array.from({ length: random.pick([0, 3, 1_000]) }, () => `${prefix}${random.between(0, 1_000 - 1)}`),
     ],
   ])();
-  const request = encoded(...words.map((word) => Buffer.from(word).toString("latin1")));
+  const request = encoded(...args.map((arg) => Buffer.from(arg).toString("latin1")));
   const times = random.pick([1, 1, 1, 20, 500, 5_000]);
   const many = request.repeat(Math.max(1, Math.min(times, Math.floor(2_000_000 / request.length))));
   const all = random.between(0, 4) === 0 ? encoded("MULTI") + many + encoded("EXEC") : many;

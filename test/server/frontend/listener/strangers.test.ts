@@ -1,4 +1,4 @@
-/** What a client without rights, or with more patience than others, can learn and keep. */
+/** Tests what an unauthenticated or abusive client can learn, and which resources it can tie up. */
 import { EventEmitter, once } from "node:events";
 import type { Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
@@ -11,7 +11,7 @@ import { openFrames } from "../http/frame-client.ts";
 import { serve, until } from "../http/harness.ts";
 import { type Doors, dial, encoded, type Said, say, startDoors, token } from "./harness.ts";
 
-/** It could be a token, and is none here. */
+/** Well-formed, but unknown to this cluster. */
 const otherToken = tokenOf(new Uint8Array(tokenBytes).fill(8));
 
 const open: { close(): Promise<void> }[] = [];
@@ -26,7 +26,7 @@ async function start(options: Parameters<typeof startDoors>[0]): Promise<Doors> 
   return server;
 }
 
-it("a node that starts names no member to a stranger", async () => {
+it("a starting node does not reveal member names to unauthenticated callers", async () => {
   const access = { adminHash: () => undefined, anonymous: () => "none" as const };
   const starting = (): string => "waiting for secret-node-2";
   const { server, url } = await serve(undefined, { http: { access: () => access, starting } });
@@ -34,33 +34,33 @@ it("a node that starts names no member to a stranger", async () => {
 
   const headers = { "holdfast-token": token };
   const paths = ["/", "/livez", "/readyz", "/v1/locks/a", "/v1/cluster", "/metrics"];
-  const answers = await Promise.all(
+  const bodies = await Promise.all(
     paths
       .flatMap((path) => [fetch(url + path), fetch(url + path, { headers })])
-      .map(async (asked) => (await asked).text()),
+      .map(async (pending) => (await pending).text()),
   );
 
-  expect(answers.join("\n")).toContain("takes no part in a cluster yet");
-  expect(answers.join("\n")).not.toContain("secret-node-2");
+  expect(bodies.join("\n")).toContain("takes no part in a cluster yet");
+  expect(bodies.join("\n")).not.toContain("secret-node-2");
 });
 
-it("answers behind an unanswered request count, and the client that piles them up is disconnected", async () => {
+it("a client is disconnected when responses queued behind a pending request exceed the memory limit", async () => {
   const server = await start({ limits: { keptBytes: 500_000 } });
   const request = (line: string, body = ""): string =>
     `${line} HTTP/1.1\r\nHost: 127.0.0.1\r\nHoldfast-Token: ${token}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
-  const ask = (path: string, body: object) => server.request("POST", path, body, { "holdfast-token": token });
-  await ask("/v1/sessions", { sessionId: "session-of-the-holder" });
-  await ask("/v1/locks/a:acquire", { sessionId: "session-of-the-holder" });
+  const post = (path: string, body: object) => server.request("POST", path, body, { "holdfast-token": token });
+  await post("/v1/sessions", { sessionId: "session-of-the-holder" });
+  await post("/v1/locks/a:acquire", { sessionId: "session-of-the-holder" });
 
   const waiting = request("POST /v1/locks/a:acquire", '{"sessionId":"session-of-the-holder","waitMs":60000}');
-  // Their answers exceed `keptBytes`, but not `answersBytes`, from which on this client would get refusals.
+  // These responses exceed `keptBytes`, but not the response budget beyond which requests are rejected.
   const client = say(dial(server), waiting + request("GET /openapi.json").repeat(5));
 
   await until(() => client.isClosed);
   expect(client.text()).toBe("");
 });
 
-it("a made-up token brings no large body", async () => {
+it("a malformed or unknown token cannot be used to send a large body", async () => {
   const server = await start({});
 
   const { status, body } = await server.request(
@@ -71,7 +71,7 @@ it("a made-up token brings no large body", async () => {
       "holdfast-token": `${token.slice(0, -1)}a`,
     },
   );
-  const made = await server.request(
+  const unknown = await server.request(
     "POST",
     "/v1/batch",
     { operations: [], text: "x".repeat(50_000) },
@@ -81,10 +81,10 @@ it("a made-up token brings no large body", async () => {
   );
 
   expect([status, body["reason"]]).toEqual([401, "malformed"]);
-  expect([made.status, made.body["code"]]).toEqual([503, "no-leader"]);
+  expect([unknown.status, unknown.body["code"]]).toEqual([503, "no-leader"]);
 });
 
-it("the connection of a token that is not valid any more is closed at the next ping", async () => {
+it("a WebSocket whose token has become invalid is closed at the next ping", async () => {
   let isValid = true;
   const adminHash = (hash: string) => (isValid ? hash : undefined);
   const server = await start({ limits: { pingMs: 50 }, adminHash });
@@ -97,7 +97,7 @@ it("the connection of a token that is not valid any more is closed at the next p
   expect(code).toBe(1008);
 });
 
-/** A connection of which the test says how much was read. */
+/** A socket whose `bytesRead` the test controls. */
 class FakeSocket extends EventEmitter {
   bytesRead = 0;
   isClosed = false;
@@ -108,10 +108,10 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-it("of the clients without a right, the one that is idle longest is closed when there are too many", () => {
-  const places = new ConnectionSlots(2);
+it("the longest-idle unauthenticated connection is closed when there are too many", () => {
+  const slots = new ConnectionSlots(2);
   const sockets = Array.from({ length: 2 + 256 }, () => new FakeSocket());
-  for (const socket of sockets) places.add(socket as unknown as Socket);
+  for (const socket of sockets) slots.add(socket as unknown as Socket);
   const [client, busy, idle, next, silent] = sockets as [
     FakeSocket,
     FakeSocket,
@@ -123,9 +123,9 @@ it("of the clients without a right, the one that is idle longest is closed when 
   noteRequestOf(client, true);
   busy.bytesRead = 10;
   noteRequestOf(busy, false);
-  // It was asked again who it is, and has sent nothing.
+  // Re-authenticating without new bytes does not count as activity.
   noteRequestOf(idle, false);
-  for (let i = 0; i < 2; i++) places.add(new FakeSocket() as unknown as Socket);
+  for (let i = 0; i < 2; i++) slots.add(new FakeSocket() as unknown as Socket);
 
   expect([client, busy, idle, next, silent].map(({ isClosed }) => isClosed)).toEqual([
     false,
@@ -134,16 +134,16 @@ it("of the clients without a right, the one that is idle longest is closed when 
     true,
     false,
   ]);
-  expect(places.open).toBe(2 + 256);
+  expect(slots.open).toBe(2 + 256);
 });
 
-it("a client with a token finds a place and keeps it, whatever comes from those without", async () => {
+it("an authenticated client gets and keeps a connection slot during a flood of unauthenticated ones", async () => {
   const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => true };
   const server = await start({ http: { tls, connections: 3 } });
   const securely = { port: server.server.port, host: "127.0.0.1", ca: authority.certificate };
   const health = "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
   const hello = Buffer.from("16030100", "hex").toString("latin1");
-  const ways = [
+  const connectors = [
     () => say(dial(server), ""),
     () => say(dial(server), health),
     () => say(dial(server), "GET /v1/locks/a HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"),
@@ -151,22 +151,22 @@ it("a client with a token finds a place and keeps it, whatever comes from those 
     () => say(dial(server), hello),
     () => say(connectSecurely(securely), health),
   ];
-  const crowd = (): Said[] => Array.from({ length: 264 }, (_, i) => (ways[i % ways.length] as () => Said)());
+  const flood = (): Said[] => Array.from({ length: 264 }, (_, i) => (connectors[i % connectors.length] as () => Said)());
 
-  const strangers = crowd();
-  await until(() => strangers.filter(({ text }) => text() !== "").length > 150);
-  const ask = `GET /v1/whoami HTTP/1.1\r\nHost: 127.0.0.1\r\nHoldfast-Token: ${token}\r\n\r\n`;
-  const http = say(connectSecurely(securely), ask);
+  const unauthenticated = flood();
+  await until(() => unauthenticated.filter(({ text }) => text() !== "").length > 150);
+  const whoami = `GET /v1/whoami HTTP/1.1\r\nHost: 127.0.0.1\r\nHoldfast-Token: ${token}\r\n\r\n`;
+  const http = say(connectSecurely(securely), whoami);
   const redis = say(dial(server), encoded("AUTH", token));
   const frames = await openFrames(server.url, { "holdfast-token": token });
   await until(() => http.text().includes("admin") && redis.text() === "+OK\r\n");
-  const more = [...crowd(), ...crowd()];
-  await until(() => strangers.every(({ isClosed }) => isClosed));
-  const late = say(dial(server), ask);
+  const more = [...flood(), ...flood()];
+  await until(() => unauthenticated.every(({ isClosed }) => isClosed));
+  const late = say(dial(server), whoami);
   await until(() => late.isClosed);
 
   expect([http.isClosed, redis.isClosed, frames.closed()]).toEqual([false, false, undefined]);
   expect(late.text()).toMatch(/^HTTP\/1.1 503 [^]*"max":3/);
-  for (const { socket } of [...strangers, ...more, http, redis]) socket.destroy();
+  for (const { socket } of [...unauthenticated, ...more, http, redis]) socket.destroy();
   frames.socket.terminate();
 });
