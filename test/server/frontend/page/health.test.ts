@@ -1,4 +1,4 @@
-/** What the page says of the members: first whether anybody gets a lock. */
+/** Tests the status page's health summary, which reports first whether locks can be granted. */
 import { describe, expect, it } from "vitest";
 import type { ClusterView, MemberView } from "../../../../src/api/types.ts";
 import { healthOf } from "../../../../src/server/frontend/page/health.ts";
@@ -28,8 +28,8 @@ function clusterOf(
 const [n1, n2, n3] = [memberOf("n1"), memberOf("n2"), memberOf("n3")];
 const down = { state: "down" } as const;
 
-describe("the state of the members in words", () => {
-  it("is good when all are there", () => {
+describe("the cluster health summary", () => {
+  it("is good when all members are reachable", () => {
     expect(healthOf(clusterOf("n1", [n1, n2, n3]))).toEqual({
       level: "good",
       title: "All 3 members are there, and n1 leads.",
@@ -38,7 +38,7 @@ describe("the state of the members in words", () => {
     expect(healthOf(clusterOf("n1", [n1], 1)).title).toBe("n1 is the only member, and leads.");
   });
 
-  it("says how many more may fail", () => {
+  it("reports how many more members can fail", () => {
     const one = healthOf(clusterOf("n1", [n1, memberOf("n2", down), n3]));
     const five = healthOf(clusterOf("n1", [n1, memberOf("n2", down), n3, memberOf("n4"), memberOf("n5")], 3));
 
@@ -50,7 +50,7 @@ describe("the state of the members in words", () => {
     expect(five.advice[0]).toContain("1 more may fail");
   });
 
-  it("is bad without a majority, also while the old leader does not know yet", () => {
+  it("is bad without a quorum, even before the old leader steps down", () => {
     const members = [n1, memberOf("n2", down), memberOf("n3", down)];
 
     for (const leader of [undefined, "n1"]) {
@@ -65,22 +65,22 @@ describe("the state of the members in words", () => {
     }
   });
 
-  it("tells an election from a lost majority", () => {
+  it("distinguishes an election from a lost quorum", () => {
     expect(healthOf(clusterOf(undefined, [n1, n2, memberOf("n3", down)])).level).toBe("weak");
   });
 
-  it("does not count learners", () => {
+  it("ignores learners", () => {
     const learner = memberOf("n4", { ...down, role: "learner" });
 
     expect(healthOf(clusterOf("n1", [n1, n2, n3, learner], 2, "catching-up")).level).toBe("good");
   });
 
-  describe("while a member is replaced", () => {
+  describe("while a member is being replaced", () => {
     const learner = memberOf("n4", { role: "learner" });
     const leaving = memberOf("n3", { leaving: true });
     const gone = memberOf("n3", { ...down, leaving: true });
 
-    it("counts the vote of the one that leaves", () => {
+    it("counts the leaving member's vote", () => {
       const members = [n1, memberOf("n2", down), leaving, learner];
 
       expect(healthOf(clusterOf("n1", members, 2, "catching-up")).title).toBe(
@@ -88,7 +88,7 @@ describe("the state of the members in words", () => {
       );
     });
 
-    it("misses the one that leaves, and does not ask to start it again", () => {
+    it("reports an unreachable leaving member without advising a restart", () => {
       const { level, title, advice } = healthOf(clusterOf("n1", [n1, n2, gone, learner], 2, "catching-up"));
 
       expect([level, title]).toEqual([
@@ -100,7 +100,7 @@ describe("the state of the members in words", () => {
       ]);
     });
 
-    it("promises no majority of the old members, which the view does not name", () => {
+    it("does not claim a quorum in the joint phase, because the old configuration is not visible", () => {
       const joined = memberOf("n4");
 
       expect(healthOf(clusterOf("n1", [n1, n2, leaving, joined], 2, "joint")).level).toBe("good");
@@ -115,7 +115,7 @@ describe("the state of the members in words", () => {
       }
     });
 
-    it("is bad when the new members have no majority", () => {
+    it("is bad when the new configuration has no quorum", () => {
       const members = [n1, memberOf("n2", down), leaving, memberOf("n4", down)];
 
       expect(healthOf(clusterOf("n1", members, 2, "joint")).advice[0]).toBe(

@@ -8,7 +8,7 @@ const session = {
   claims: [{ heldMs: 100 }, { waitedMs: 7, waitLeftMs: 9_000 }],
 };
 
-it("times go on while nobody writes, and none of them below nothing", () => {
+it("the status page extrapolates durations between updates and clamps them at zero", () => {
   expect(later(session, 5_000, "all")).toEqual({
     expiresInMs: 0,
     ttlMs: 9_000,
@@ -17,12 +17,12 @@ it("times go on while nobody writes, and none of them below nothing", () => {
   });
 });
 
-it("without a leader no lease runs out", () => {
+it("the status page does not count down leases without a leader", () => {
   const claims = [{ heldMs: 5_100 }, { waitLeftMs: 9_000 }];
   expect(later(session, 5_000, "nothing")).toMatchObject({ expiresInMs: 3_000, claims });
 });
 
-it("no lease runs out that its client may have renewed", () => {
+it("the status page does not count down a lease that its client may have renewed", () => {
   const claims = [{ heldMs: 5_100 }, { waitLeftMs: 4_000 }];
   expect(later(session, 5_000, "no leases")).toMatchObject({ expiresInMs: 3_000, claims });
 });

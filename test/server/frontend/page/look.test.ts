@@ -1,4 +1,4 @@
-/** What the page says when the API does not show what somebody looks for. */
+/** Tests what the status page shows when the API does not return the requested item. */
 import { describe, expect, it } from "vitest";
 import { type Ask, loadPageData } from "../../../../src/server/frontend/page/load.ts";
 import type { PageLocation } from "../../../../src/server/frontend/page/location.ts";
@@ -8,62 +8,62 @@ const session: PageLocation = { kind: "session", ref: "0123456789abcdef" };
 const lock: PageLocation = { kind: "lock", name: "a" };
 const semaphore: PageLocation = { kind: "semaphore", name: "a" };
 
-/** The sentence for somebody who may read these names, when the API answers so. */
-async function whyNothing(
-  place: PageLocation,
+/** Returns the message shown to a caller that may read `names`, given this API response. */
+async function missingMessage(
+  location: PageLocation,
   status: number,
   body?: { readonly code: string; readonly detail: string },
   names = "*",
 ): Promise<string | undefined> {
-  const ask: Ask = async (path) => {
+  const request: Ask = async (path) => {
     if (path === "v1/whoami") return { status: 200, body: { grants: [{ role: "read", names }] } };
     if (path === "v1/cluster") return { status: 200, body: { leader: "n2", members: [leader] } };
     return { status, body };
   };
-  const { found } = await loadPageData(ask, place);
+  const { found } = await loadPageData(request, location);
   return found.kind === "nothing" ? found.why : undefined;
 }
 
-describe("what is not shown", () => {
-  it("is gone when the API says so", async () => {
+describe("an item that the status page cannot load", () => {
+  it("is reported as gone if the API confirms that it does not exist", async () => {
     const unknown = { code: "not-found", detail: "No such thing." };
 
-    expect(await whyNothing(session, 404, unknown)).toBe("This session has ended.");
-    expect(await whyNothing(session, 410, { code: "session-expired", detail: "Gone." })).toBe(
+    expect(await missingMessage(session, 404, unknown)).toBe("This session has ended.");
+    expect(await missingMessage(session, 410, { code: "session-expired", detail: "Gone." })).toBe(
       "This session has ended.",
     );
-    expect(await whyNothing(semaphore, 404, unknown)).toBe("No semaphore has this name now.");
-    expect(await whyNothing(lock, 409, { code: "kind-mismatch", detail: "a is a semaphore." })).toBe(
+    expect(await missingMessage(semaphore, 404, unknown)).toBe("No semaphore has this name now.");
+    expect(await missingMessage(lock, 409, { code: "kind-mismatch", detail: "a is a semaphore." })).toBe(
       "No lock has this name now.",
     );
   });
 
-  it("is not known after any other answer, which is passed on", async () => {
-    for (const place of [session, lock, semaphore]) {
-      expect(await whyNothing(place, 503, { code: "no-leader", detail: "No node leads." })).toBe(
+  it("is reported as unknown after any other error, with the error's detail", async () => {
+    for (const location of [session, lock, semaphore]) {
+      expect(await missingMessage(location, 503, { code: "no-leader", detail: "No node leads." })).toBe(
         "This is not known here. No node leads.",
       );
-      expect(await whyNothing(place, 403, { code: "forbidden", detail: "The token lacks a role." })).toBe(
+      expect(await missingMessage(location, 403, { code: "forbidden", detail: "The token lacks a role." })).toBe(
         "This is not known here. The token lacks a role.",
       );
-      expect(await whyNothing(place, 307)).toBe(
+      expect(await missingMessage(location, 307)).toBe(
         "This is not known here. Only the leader knows this: look at http://n2:7400.",
       );
     }
   });
 
-  it("may be a session that lives, for somebody who may not see it", async () => {
+  it("is not reported as an ended session if the caller may not read sessions", async () => {
     const unknown = { code: "not-found", detail: "No session has this id." };
 
-    expect(await whyNothing(session, 404, unknown, "a/*")).toBe(
+    expect(await missingMessage(session, 404, unknown, "a/*")).toBe(
       "Sessions are shown to those who may read all names.",
     );
   });
 });
 
-it("does not say that nothing happened to a lock when the node cannot tell", async () => {
+it("the status page distinguishes an unavailable lock history from an empty one", async () => {
   const item = { lock: "a", state: "free", holders: [], queue: [], queueLength: 0, revision: 1 };
-  const seen = async (changes: Awaited<ReturnType<Ask>>): Promise<unknown> => {
+  const loadChanges = async (changes: Awaited<ReturnType<Ask>>): Promise<unknown> => {
     const { found } = await loadPageData(async (path) => {
       if (path === "v1/whoami") return { status: 200, body: { grants: [{ role: "read", names: "*" }] } };
       if (path === "v1/cluster") return { status: 200, body: { members: [] } };
@@ -72,11 +72,11 @@ it("does not say that nothing happened to a lock when the node cannot tell", asy
     return found.kind === "name" ? found.changes : found.kind;
   };
 
-  expect(await seen({ status: 503, body: { code: "no-leader", detail: "No node leads." } })).toBeUndefined();
-  expect(await seen({ status: 200, body: { revision: 1, changes: [] } })).toEqual([]);
+  expect(await loadChanges({ status: 503, body: { code: "no-leader", detail: "No node leads." } })).toBeUndefined();
+  expect(await loadChanges({ status: 200, body: { revision: 1, changes: [] } })).toEqual([]);
 });
 
-it("shows the newest change first, also of those with one revision", async () => {
+it("the status page lists changes newest first, even within one revision", async () => {
   const item = { lock: "a", state: "free", holders: [], queue: [], queueLength: 0, revision: 9 };
   const changes = [
     { revision: 7, claimId: "first", state: "held" },

@@ -1,4 +1,4 @@
-/** How the page counts what the API shows only a part of. */
+/** Tests the status page's views, including how they count lists that the API truncates. */
 import { expect, it } from "vitest";
 import type { ClusterView, HolderView, LockView, NotedView, SessionView } from "../../../../src/api/types.ts";
 import type { PageLocation } from "../../../../src/server/frontend/page/location.ts";
@@ -17,9 +17,9 @@ const cluster: ClusterView = {
   counts: { sessions: 1_234, claimsHeld: 0, claimsWaiting: 0, locks: 0, semaphores: 0, logBytes: 0 },
 };
 
-/** What somebody reads, without the tags. */
-function textOf(place: PageLocation, found: Found, more: { readonly leader?: undefined } = {}): string {
-  const seen = { place, cluster: { ...cluster, ...more } as ClusterView, isReader: true, found };
+/** Renders the page and strips the tags. */
+function textOf(location: PageLocation, found: Found, more: { readonly leader?: undefined } = {}): string {
+  const seen = { place: location, cluster: { ...cluster, ...more } as ClusterView, isReader: true, found };
   return htmlOf(part("body", {}, pageOf({ seen, at: "" }))).replace(/<[^>]*>/g, "");
 }
 
@@ -31,19 +31,19 @@ function sharedBy(count: number): LockView {
   return { lock: "a", state: "held", mode: "shared", holders, queueLength: 0, revision: 1 };
 }
 
-it("names no exact number of holders when there may be more than are shown", () => {
+it("the status page gives no exact holder count when the list may be truncated", () => {
   const found = (count: number): string =>
     textOf({ kind: "find", text: "a" }, { kind: "names", items: [sharedBy(count)], isAll: true });
-  const alone = (count: number): string =>
+  const detail = (count: number): string =>
     textOf({ kind: "lock", name: "a" }, { kind: "name", item: sharedBy(count) });
 
   expect(found(99)).toContain("session 0000000000000000 and 98 more");
   expect(found(100)).toContain("session 0000000000000000 and others, 100 or more in all");
-  expect(alone(99)).not.toContain("or more");
-  expect(alone(100)).toContain("Held by 100 or more, the first 100");
+  expect(detail(99)).not.toContain("or more");
+  expect(detail(100)).toContain("Held by 100 or more, the first 100");
 });
 
-it("says which sessions it shows when those are not all", () => {
+it("the status page marks a truncated session list", () => {
   const session = {
     sessionRef: "0000000000000000",
     label: "",
@@ -56,7 +56,7 @@ it("says which sessions it shows when those are not all", () => {
   ).toContain("Sessions, the first 1 of 1,234 by ref");
 });
 
-it("says when a list of the longest is not whole, and how to begin where nothing is held", () => {
+it("the status page marks a truncated longest-held list, and shows a hint when nothing is held", () => {
   const textWith = (held: readonly LockView[]): string =>
     textOf({ kind: "overview" }, { kind: "overview", held, waited: [], sessions: [] });
 
@@ -65,7 +65,7 @@ it("says when a list of the longest is not whole, and how to begin where nothing
   expect(textWith([])).toContain("holdfast run demo -- sleep 60");
 });
 
-it("lists what is closed after a lost holder, and nothing when there is none", () => {
+it("the status page lists locks in lock-delay, and hides the section when there are none", () => {
   const lock: LockView = {
     lock: "job",
     state: "delayed",
@@ -81,8 +81,8 @@ it("lists what is closed after a lost holder, and nothing when there is none", (
   expect(textWith([])).not.toContain("Closed after");
 });
 
-it("takes no job that ended well for a lost holder", () => {
-  const closedBy = (reason: string): LockView => ({
+it("the status page does not report a minimum hold after a clean release as a lost holder", () => {
+  const delayedLock = (reason: string): LockView => ({
     lock: `after-${reason}`,
     state: "delayed",
     holders: [],
@@ -92,11 +92,11 @@ it("takes no job that ended well for a lost holder", () => {
     revision: 1,
   });
   const overview = (...reasons: readonly string[]): string => {
-    const closed = reasons.map(closedBy);
+    const closed = reasons.map(delayedLock);
     return textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], closed, sessions: [] });
   };
-  const alone = (reason: string): string =>
-    textOf({ kind: "lock", name: "a" }, { kind: "name", item: closedBy(reason) });
+  const detail = (reason: string): string =>
+    textOf({ kind: "lock", name: "a" }, { kind: "name", item: delayedLock(reason) });
 
   expect(overview("released", "session-closed")).not.toContain("Closed after");
   expect(overview("released", "session-expired")).toMatch(
@@ -104,11 +104,11 @@ it("takes no job that ended well for a lost holder", () => {
   );
   expect(overview("released", "session-expired")).not.toContain("after-released");
   for (const reason of ["released", "session-closed"])
-    expect(alone(reason)).toContain("closed for 57 s more, as annU+202E asked (--at-least)");
-  expect(alone("session-expired")).toContain("opens in 57 s: its last holder may still believe in it");
+    expect(detail(reason)).toContain("closed for 57 s more, as annU+202E asked (--at-least)");
+  expect(detail("session-expired")).toContain("opens in 57 s: its last holder may still believe in it");
 });
 
-it("counts down no lease without a leader", () => {
+it("the status page shows no lease countdown without a leader", () => {
   const session = {
     sessionRef: "0000000000000000",
     label: "",
@@ -117,17 +117,17 @@ it("counts down no lease without a leader", () => {
     createdAt: "",
     metadata: {},
   } as SessionView;
-  const texts = (more: { readonly leader?: undefined }): readonly string[] => [
+  const pages = (more: { readonly leader?: undefined }): readonly string[] => [
     textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], sessions: [session] }, more),
     textOf({ kind: "session", ref: session.sessionRef }, { kind: "session", session }, more),
   ];
 
-  for (const text of texts({})) expect(text).toMatch(/14 s ?of 15 s/);
-  for (const text of texts({ leader: undefined }))
+  for (const text of pages({})) expect(text).toMatch(/14 s ?of 15 s/);
+  for (const text of pages({ leader: undefined }))
     expect(text).toMatch(/– ?of 15 s, cannot be renewed without a leader/);
 });
 
-it("shows the note of a lock as text, and who wrote it", () => {
+it("the status page shows a lock's note, escaped, and its author", () => {
   const item: LockView = {
     lock: "job",
     state: "free",

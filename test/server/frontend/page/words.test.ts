@@ -17,11 +17,11 @@ it.each([
   [hour + 30 * minute + 59 * second, "1 h 30 min"],
   [26 * hour, "1 d 2 h"],
   [400 * 24 * hour, "400 d"],
-])("%d milliseconds are %s", (ms, text) => {
+])("formats %d ms as %s", (ms, text) => {
   expect(duration(ms)).toBe(text);
 });
 
-it("counts in words", () => {
+it("formats counts and lists in English", () => {
   expect([counted(1, "lock"), counted(0, "lock"), counted(1_234_567, "entry", "entries")]).toEqual([
     "1 lock",
     "0 locks",
@@ -41,12 +41,12 @@ it.each<PageLocation>([
   { kind: "lock", name: "a/b:c#d?e=f&g %41 🔒 <b>\n" },
   { kind: "semaphore", name: "db" },
   { kind: "session", ref: "0123456789abcdef" },
-])("the hash of a URL keeps %j", (place) => {
-  expect(placeOf(hashOf(place))).toEqual(place);
+])("the location %j round-trips through the URL hash", (location) => {
+  expect(placeOf(hashOf(location))).toEqual(location);
 });
 
 it.each(["", "#", "#lock=", "#lock=%E0%A4", "#session=../../metrics", "#other=a"])(
-  "the hash %j, which nobody was given, shows the overview",
+  "the empty or invalid URL hash %j shows the overview",
   (hash) => {
     expect(placeOf(hash)).toEqual({ kind: "overview" });
   },
