@@ -11,14 +11,14 @@ const recorded = JSON.parse(
   readFileSync(new URL("recorded/commands.json", import.meta.url), "utf8"),
 ) as Readonly<Record<string, readonly string[]>>;
 
-it.each(recordedSeeds)("commands say what Redis said to them: sequence %i", (seed) => {
+it.each(recordedSeeds)("replies match those recorded from real Redis: sequence %i", (seed) => {
   const space = new MemoryKeys();
-  const said = sequenceOf(seed).map((words) => comparable(encodeReply(execute(space, words), 2)));
+  const replies = sequenceOf(seed).map((args) => comparable(encodeReply(execute(space, args), 2)));
 
-  expect(said).toEqual(recorded[seed]);
+  expect(replies).toEqual(recorded[seed]);
 });
 
-describe("a name that is in use over HTTP", () => {
+describe("a Redis key whose name is in use over HTTP", () => {
   const names: Readonly<Record<string, Entry>> = {
     held: { kind: "locked", value: "c_1", leftMs: 9_000 },
     awaited: { kind: "locked", value: "", leftMs: 700 },
@@ -31,13 +31,13 @@ describe("a name that is in use over HTTP", () => {
     free: (key) => void changed.push(key),
     wallMs: () => 0,
   };
-  const say = (text: string): unknown => {
+  const send = (text: string): unknown => {
     const reply = execute(space, text.split(" "));
     return reply instanceof ErrorReply ? reply.text.split(" ")[0] : reply;
   };
 
-  it("is seen as held, and not taken, changed or freed", () => {
-    expect([say("SET held x NX PX 5"), say("GET held"), say("EXISTS held"), say("PTTL held")]).toEqual([
+  it("appears held and cannot be set, changed or deleted", () => {
+    expect([send("SET held x NX PX 5"), send("GET held"), send("EXISTS held"), send("PTTL held")]).toEqual([
       null,
       "c_1",
       1,
@@ -51,28 +51,28 @@ describe("a name that is in use over HTTP", () => {
       "INCR held",
       "ZADD held 1 m",
     ])
-      expect([change, say(change)]).toEqual([change, "LOCKED"]);
-    expect([say("DELEX held IFEQ x"), say("SET held x IFEQ x PX 5")]).toEqual([0, null]);
-    // Free, but others are before it: who takes several names must find out before the first is taken.
-    expect([say("SET awaited x NX PX 5"), say("EXISTS awaited"), say("PTTL awaited")]).toEqual([
+      expect([change, send(change)]).toEqual([change, "LOCKED"]);
+    expect([send("DELEX held IFEQ x"), send("SET held x IFEQ x PX 5")]).toEqual([0, null]);
+    // Free but with waiters. A script that takes several keys must detect this before it takes the first.
+    expect([send("SET awaited x NX PX 5"), send("EXISTS awaited"), send("PTTL awaited")]).toEqual([
       null,
       1,
       700,
     ]);
-    expect([say("SET pool x NX"), say("GET pool")]).toEqual(["WRONGTYPE", "WRONGTYPE"]);
+    expect([send("SET pool x NX"), send("GET pool")]).toEqual(["WRONGTYPE", "WRONGTYPE"]);
     expect(changed).toEqual([]);
   });
 
-  it("is no hindrance to other names", () => {
+  it("does not affect other keys", () => {
     expect(execute(space, ["SET", "free", "x", "NX", "PX", "5"])).toBe(ok);
     expect(changed).toEqual(["free"]);
   });
 });
 
-it("a key is changed or freed only if it has the value that is named", () => {
+it("conditional SET and DELEX apply only if the value comparison holds", () => {
   const space = new MemoryKeys();
-  const say = (text: string): string => encodeReply(execute(space, text.split(" ")), 2).trimEnd();
-  const said = [
+  const send = (text: string): string => encodeReply(execute(space, text.split(" ")), 2).trimEnd();
+  const cases = [
     ["SET k me IFEQ me", "$-1"],
     ["SET k me IFNE me PX 9000", "+OK"],
     ["SET k me IFNE me", "$-1"],
@@ -93,10 +93,10 @@ it("a key is changed or freed only if it has the value that is named", () => {
     ["ZADD k 1 m", ":1"],
     ["DELEX k IFEQ m", "-WRONGTYPE Operation against a key holding the wrong kind of value"],
   ] as const;
-  for (const [text, reply] of said) expect([text, say(text)]).toEqual([text, reply]);
+  for (const [text, reply] of cases) expect([text, send(text)]).toEqual([text, reply]);
 });
 
-it("a key that is not there has no lease to be kept", () => {
+it("a key created by KEEPTTL, INCR or ZADD has no expiry", () => {
   const leases: unknown[] = [];
   const space: KeySpace = {
     look: () => ({ kind: "free" }),
@@ -109,22 +109,22 @@ it("a key that is not there has no lease to be kept", () => {
   expect(leases).toEqual(["none", "none", "none"]);
 });
 
-it("a lease that no snapshot could hold is refused", () => {
+it("rejects an expiry too large to store in a snapshot", () => {
   const space = new MemoryKeys();
-  const say = (text: string): string => encodeReply(execute(space, text.split(" ")), 2);
-  say("SET k v");
+  const send = (text: string): string => encodeReply(execute(space, text.split(" ")), 2);
+  send("SET k v");
 
   for (const text of ["SET k v PX", "SET k v EX", "PEXPIRE k", "EXPIRE k", "EXPIREAT k"])
-    expect(say(`${text} ${Number.MAX_SAFE_INTEGER}`), text).toBe("-ERR invalid expire time\r\n");
-  expect(say("PTTL k")).toBe(":-1\r\n");
+    expect(send(`${text} ${Number.MAX_SAFE_INTEGER}`), text).toBe("-ERR invalid expire time\r\n");
+  expect(send("PTTL k")).toBe(":-1\r\n");
 });
 
-it("a lock of Symfony lasts as long as the highest time in its sorted set", () => {
+it("a Symfony lock expires at the highest score in its sorted set", () => {
   const space = new MemoryKeys();
   const call = {
     keys: ["a"],
     args: ["mine"],
-    execute: (words: readonly string[]) => execute(space, words),
+    execute: (args: readonly string[]) => execute(space, args),
     work: () => undefined,
   };
   const script = compileScript(`
@@ -138,32 +138,32 @@ it("a lock of Symfony lasts as long as the highest time in its sorted set", () =
   expect(runScript(script, call)).toBe(9_000);
 });
 
-it("scripts of the usual kind lock, extend and release", () => {
+it("typical multi-key Lua scripts acquire and release locks", () => {
   const space = new MemoryKeys();
   const run = (source: string, keys: readonly string[], args: readonly string[]): unknown =>
     runScript(compileScript(source), {
       keys,
       args,
-      execute: (words) => execute(space, words),
+      execute: (args) => execute(space, args),
       work: () => undefined,
     });
-  const take = `
+  const acquire = `
     for i, key in ipairs(KEYS) do
       if redis.call("exists", key) == 1 then return 0 end
     end
     for i, key in ipairs(KEYS) do redis.call("set", key, ARGV[1], "PX", ARGV[2]) end
     return #KEYS`;
-  const giveBack = `
+  const release = `
     local count = 0
     for i, key in ipairs(KEYS) do
       if redis.call("get", key) == ARGV[1] then count = count + redis.pcall("del", key) end
     end
     return count`;
 
-  expect(run(take, ["a", "b"], ["mine", "5000"])).toBe(2);
-  expect(run(take, ["b", "c"], ["other", "5000"])).toBe(0);
-  expect(run(giveBack, ["a", "b"], ["other"])).toBe(0);
-  expect(run(giveBack, ["a", "b"], ["mine"])).toBe(2);
+  expect(run(acquire, ["a", "b"], ["mine", "5000"])).toBe(2);
+  expect(run(acquire, ["b", "c"], ["other", "5000"])).toBe(0);
+  expect(run(release, ["a", "b"], ["other"])).toBe(0);
+  expect(run(release, ["a", "b"], ["mine"])).toBe(2);
   expect(run("return redis.call('HSET', KEYS[1], 'f', 1)", ["a"], [])).toEqual(
     new ErrorReply("ERR unknown command 'HSET': Holdfast keeps locks, not data"),
   );

@@ -1,4 +1,7 @@
-/** One connection of a client, with keys in memory. Requests that are decided together are answered when all of a write have been read. */
+/**
+ * Tests one Redis client connection against in-memory keys. Requests in one write are evaluated together, and
+ * their replies are sent once all have been read.
+ */
 import { expect, it } from "vitest";
 import type { Caller } from "../../../../src/api/access.ts";
 import { Connection } from "../../../../src/server/frontend/redis/connection.ts";
@@ -7,25 +10,25 @@ import { Scripts } from "../../../../src/server/frontend/redis/scripts.ts";
 import { Space } from "../../../../src/server/frontend/redis/space.ts";
 import type { View } from "../../../../src/server/node/contract.ts";
 
-const everything: Caller = { name: "app", grants: [{ role: "admin", names: "*" }] };
+const admin: Caller = { name: "app", grants: [{ role: "admin", names: "*" }] };
 
 /**
- * Gives a function that sends lines in one write, a request each, and gives what was answered. One that begins with `*` is sent as it is.
- * With `tokens` a client has to have one of them.
+ * Returns a function that sends one request per line in a single write and returns the replies. A line that
+ * starts with `*` is sent verbatim. If `tokens` is given, the client must authenticate with one of them.
  */
 function connect(
   tokens?: readonly string[],
-  known: Caller = everything,
+  known: Caller = admin,
   unread: (keptBytes: number) => number = () => 0,
   refused: (what: string) => void = () => undefined,
 ): (...lines: readonly string[]) => string {
   const state = { resources: new Map(), settings: { metadataBytes: 4_096 } };
   const space = new Space({ state, clusterTimeMs: 0 } as unknown as View, 0);
-  const asked: KeysRequest[] = [];
-  let said = "";
+  const queued: KeysRequest[] = [];
+  let output = "";
   const connection: Connection = new Connection(
     {
-      keys: { ask: (request) => void asked.push(request) } as Keys,
+      keys: { ask: (request) => void queued.push(request) } as Keys,
       scripts: new Scripts(() => undefined),
       identify(token) {
         const isKnown = tokens === undefined || (token !== undefined && tokens.includes(token));
@@ -42,28 +45,28 @@ function connect(
       denied: () => undefined,
     },
     (text) => {
-      said += text;
+      output += text;
     },
     () => {
-      said += "closed";
+      output += "closed";
     },
   );
   return (...lines) => {
-    said = "";
-    const texts = lines.map((line) => {
-      const words = line.split(" ");
-      const encoded = [`*${words.length}`, ...words.flatMap((word) => [`$${word.length}`, word]), ""];
+    output = "";
+    const requests = lines.map((line) => {
+      const args = line.split(" ");
+      const encoded = [`*${args.length}`, ...args.flatMap((arg) => [`$${arg.length}`, arg]), ""];
       return line.startsWith("*") ? line : encoded.join("\r\n");
     });
-    connection.take(Buffer.from(texts.join(""), "latin1"));
-    const decided = asked.splice(0);
-    for (const { decide, answer } of decided) answer(decide(space));
+    connection.take(Buffer.from(requests.join(""), "latin1"));
+    const decided = queued.splice(0);
+    for (const { decide, answer: reply } of decided) reply(decide(space));
     for (const { flush } of decided) flush();
-    return said;
+    return output;
   };
 }
 
-it("a key that cannot be looked at is refused to WATCH and FENCE too", () => {
+it("WATCH and FENCE also reject invalid keys, and WATCH requires authentication", () => {
   const long = "k".repeat(600);
 
   expect(connect()(`WATCH ${long}`)).toMatch(/^-ERR the name of a key/);
@@ -71,7 +74,7 @@ it("a key that cannot be looked at is refused to WATCH and FENCE too", () => {
   expect(connect(["secret"])("WATCH k")).toMatch(/^-NOAUTH/);
 });
 
-it("a request has the rights of its place, whatever comes behind it", () => {
+it("a pipelined command uses the permissions in effect at its position", () => {
   const send = connect(["secret"]);
 
   expect(send("GET k", "AUTH secret", "SET k v", "RESET", "GET k")).toMatch(
@@ -81,7 +84,7 @@ it("a request has the rights of its place, whatever comes behind it", () => {
   expect(send("AUTH wrong", "GET k")).toMatch(/^-WRONGPASS .*\r\n-NOAUTH .*\r\n$/);
 });
 
-it("a transaction has no commands that change what the others in it mean", () => {
+it("a transaction rejects commands that change the connection's state", () => {
   const send = connect();
   const changes = ["SELECT 3", "UNWATCH", "HELLO 3", "AUTH x", "WATCH k", "MULTI", "FENCE k v"];
 
@@ -94,7 +97,7 @@ it("a transaction has no commands that change what the others in it mean", () =>
   expect(send("EXISTS k", "SET k v", "EXISTS k")).toBe(":0\r\n+OK\r\n:1\r\n");
 });
 
-it("a client can listen to a sentinel, and to nothing else", () => {
+it("a client can subscribe only to Sentinel channels", () => {
   const send = connect();
 
   expect(send("SUBSCRIBE +switch-master")).toBe("*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n");
@@ -106,7 +109,7 @@ it("a client can listen to a sentinel, and to nothing else", () => {
   expect(send("SUBSCRIBE messages")).toMatch(/^-ERR unknown command/);
 });
 
-it("a client is refused what would have to have an effect", () => {
+it("accepts no-op CLIENT subcommands and rejects those it would have to implement", () => {
   const send = connect();
 
   for (const effect of ["TRACKING ON", "REPLY OFF", "LIST", "INFO", "KILL 1", "PAUSE 5", "NONSENSE"])
@@ -114,13 +117,13 @@ it("a client is refused what would have to have an effect", () => {
       effect,
       expect.stringMatching(/^-ERR unknown subcommand/),
     ]);
-  for (const none of ["SETINFO LIB-NAME x", "NO-EVICT on", "NO-TOUCH on", "TRACKING OFF"])
-    expect([none, send(`CLIENT ${none}`)]).toEqual([none, "+OK\r\n"]);
+  for (const noOp of ["SETINFO LIB-NAME x", "NO-EVICT on", "NO-TOUCH on", "TRACKING OFF"])
+    expect([noOp, send(`CLIENT ${noOp}`)]).toEqual([noOp, "+OK\r\n"]);
   expect(send("CLIENT GETNAME", "CLIENT SETNAME me", "CLIENT GETNAME")).toBe("$-1\r\n+OK\r\n$2\r\nme\r\n");
   expect(send("HELLO 2 SETNAME other", "CLIENT GETNAME")).toMatch(/\$5\r\nother\r\n$/);
 });
 
-it("scores are numbers in version 3, and texts in version 2 and in scripts", () => {
+it("scores are doubles in RESP3, and strings in RESP2 and in scripts", () => {
   const send = connect();
   const ranking = "ZREVRANGE z 0 -1 WITHSCORES";
   send("ZADD z 1.5 a inf b");
@@ -135,32 +138,32 @@ it("scores are numbers in version 3, and texts in version 2 and in scripts", () 
   expect(send("EVAL return(redis.call('ZSCORE',KEYS[1],'a')) 1 z")).toBe("$3\r\n1.5\r\n");
 });
 
-it("each node knows the others as sentinels", () => {
+it("each node reports the other nodes as sentinels", () => {
   const send = connect();
 
   expect(send("SENTINEL sentinels holdfast")).toContain("7401");
   expect(send("SENTINEL masters")).toMatch(/num-other-sentinels\r\n\$1\r\n1\r\n/);
 });
 
-it("a transaction with a command that is unknown or lacks words is not done at all, as in Redis", () => {
+it("an unknown command or wrong arity aborts the whole transaction, as in Redis", () => {
   const send = connect();
 
-  for (const impossible of ["HSET k field v", "GET", "SET k"]) {
-    expect([impossible, send("MULTI", "SET k v", impossible, "EXEC", "EXISTS k")]).toEqual([
-      impossible,
+  for (const invalid of ["HSET k field v", "GET", "SET k"]) {
+    expect([invalid, send("MULTI", "SET k v", invalid, "EXEC", "EXISTS k")]).toEqual([
+      invalid,
       expect.stringMatching(/^\+OK\r\n\+QUEUED\r\n-ERR .*\r\n-EXECABORT .*\r\n:0\r\n$/),
     ]);
   }
 });
 
-it("what was asked before bytes that are no request is answered, and nothing behind them", () => {
+it("replies to commands before a protocol error and ignores those after it", () => {
   const send = connect();
 
   expect(send("SET k v", "*1\r\nGET\r\n", "GET k")).toMatch(/^\+OK\r\n-ERR Protocol error: .*\r\nclosed$/);
   expect(send("GET k")).toBe("");
 });
 
-it("a key is watched from its WATCH to the next EXEC, also when all come in one write", () => {
+it("a key is watched from WATCH to the next EXEC, even within one write", () => {
   const send = connect();
   const change = ["MULTI", "INCR k", "EXEC"];
 
@@ -170,9 +173,9 @@ it("a key is watched from its WATCH to the next EXEC, also when all come in one 
   expect(send("WATCH k", "UNWATCH", "INCR k", ...change)).toMatch(/\*1\r\n:5\r\n$/);
 });
 
-it("a client without a token can greet and find the leader, and nothing else that it says is looked at", () => {
+it("an unauthenticated client can only handshake and discover the leader", () => {
   const send = connect(["secret"]);
-  const refused = [
+  const rejected = [
     "GET k",
     "SET k v",
     "EVAL return(1) 0",
@@ -183,7 +186,7 @@ it("a client without a token can greet and find the leader, and nothing else tha
     "FENCE k v",
   ];
 
-  for (const line of [...refused, "ECHO text", "SELECT 3", "CONFIG GET", "TIME", "NONSENSE"])
+  for (const line of [...rejected, "ECHO text", "SELECT 3", "CONFIG GET", "TIME", "NONSENSE"])
     expect([line, send(line)]).toEqual([line, expect.stringMatching(/^-NOAUTH [^\r]*\r\n$/)]);
   for (const line of [
     "PING",
@@ -197,7 +200,7 @@ it("a client without a token can greet and find the leader, and nothing else tha
   expect(send("AUTH secret", "SET k v", "GET k")).toBe("+OK\r\n+OK\r\n$1\r\nv\r\n");
 });
 
-it("a client without a token is disconnected for a large request, and one with a token is not", () => {
+it("a large request disconnects an unauthenticated client but not an authenticated one", () => {
   const large = `SET k ${"v".repeat(4_000)}`;
 
   expect(connect(["secret"])(large)).toMatch(/^-NOAUTH .*\r\nclosed$/);
@@ -205,8 +208,8 @@ it("a client without a token is disconnected for a large request, and one with a
   expect(connect(["secret"])(`PING${" word".repeat(20)}`)).toMatch(/^-NOAUTH .*\r\nclosed$/);
 });
 
-it("an expired token renews and gives back a key whose value it names, and does nothing else", () => {
-  const caller = { ...everything, expiresWallMs: Infinity };
+it("an expired token can only renew and release a key whose value it supplies", () => {
+  const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   const ifOwn = (change: string): string =>
     `EVAL return(redis.call('get',KEYS[1])==ARGV[1]and(redis.call(${change}))) 1 k`;
@@ -214,9 +217,9 @@ it("an expired token renews and gives back a key whose value it names, and does 
 
   caller.expiresWallMs = 1;
 
-  const refused = ["GET k", "SET k new XX", "DEL k", "PEXPIRE k 9", "SET other mine", "INCR k"];
+  const rejected = ["GET k", "SET k new XX", "DEL k", "PEXPIRE k 9", "SET other mine", "INCR k"];
   for (const line of [
-    ...refused,
+    ...rejected,
     "ZADD set 3 new",
     "ZREM set new",
     "WATCH k",
@@ -229,21 +232,21 @@ it("an expired token renews and gives back a key whose value it names, and does 
   expect(send("UNWATCH", "MULTI", "ZADD set 5 mine", "ZREM set mine", "EXEC")).toMatch(/:0\r\n:1\r\n$/);
 });
 
-it("a transaction has a limit in bytes, and a connection one for the keys that it watches", () => {
+it("limits a transaction's size and the number of keys that a connection watches", () => {
   const send = connect();
   const part = `SET k ${"v".repeat(4_000)}`;
 
-  const answers = send("MULTI", ...Array.from({ length: 300 }, () => part), "EXEC");
+  const replies = send("MULTI", ...Array.from({ length: 300 }, () => part), "EXEC");
 
-  expect(answers).toMatch(/-ERR a transaction has at most 1048576 bytes\r\n/);
-  expect(answers).toMatch(/-EXECABORT [^\r]*\r\n$/);
+  expect(replies).toMatch(/-ERR a transaction has at most 1048576 bytes\r\n/);
+  expect(replies).toMatch(/-EXECABORT [^\r]*\r\n$/);
   const keys = Array.from({ length: 1_100 }, (_, i) => `WATCH k${i}`);
   expect(send(...keys, "MULTI", "SET k v", "EXEC")).toMatch(
     /-ERR a connection watches at most 1024 keys\r\n\+OK\r\n\+QUEUED\r\n\$-1\r\n$/,
   );
 });
 
-it("a client without a token may not ask for much at once", () => {
+it("an unauthenticated client is disconnected for pipelining too many commands", () => {
   const send = connect(["secret"]);
 
   expect(send(...Array.from({ length: 100 }, () => "AUTH wrong"))).toMatch(
@@ -251,7 +254,7 @@ it("a client without a token may not ask for much at once", () => {
   );
 });
 
-it("a sorted set can be watched too", () => {
+it("WATCH detects changes to a sorted set", () => {
   const send = connect();
   send("ZADD z 1 a");
 
@@ -260,8 +263,8 @@ it("a sorted set can be watched too", () => {
   expect(send("SUBSCRIBE")).toMatch(/^-ERR/);
 });
 
-it("an expired token names a value only where values stand", () => {
-  const caller = { ...everything, expiresWallMs: Infinity };
+it("an expired token proves ownership only with arguments in value position", () => {
+  const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   send("AUTH secret", "SET k 1");
 
@@ -270,7 +273,7 @@ it("an expired token names a value only where values stand", () => {
   expect(send("EVAL return(redis.call('del',KEYS[1])) 1 k")).toMatch(/^-NOPERM/);
 });
 
-it("scripts in one transaction have the limit of one request", () => {
+it("scripts in one transaction share a single request's work limit", () => {
   const send = connect();
   const loop = "EVAL for/**/i=1,6000/**/do/**/end 0".replaceAll("/**/", "\t");
 
@@ -280,7 +283,7 @@ it("scripts in one transaction have the limit of one request", () => {
   expect(send(loop, loop)).toBe("$-1\r\n$-1\r\n");
 });
 
-it("a refusal cannot contain another reply, whatever the key is called", () => {
+it("a crafted key cannot inject a reply into an error message", () => {
   const send = connect(["secret"], { name: "app", grants: [{ role: "acquire", names: "app/" }] });
   const key = Buffer.from("\u010d\u010a+OK\u010d\u010a").toString("latin1");
 
@@ -288,12 +291,12 @@ it("a refusal cannot contain another reply, whatever the key is called", () => {
 });
 
 const script = "local s='x' for i=1,15 do s=s..s end local t={} for i=1,16 do t[i]=s end return t";
-/** Its answer has half a megabyte. */
+/** Its reply is 0.5 MB. */
 const evaluate = `*3\r\n$4\r\nEVAL\r\n$${script.length}\r\n${script}\r\n$1\r\n0\r\n`;
 
-it("a client that does not read its answers gets no more of them, and nothing is done for it", () => {
+it("a client that does not read its replies gets TRYAGAIN, and its commands are not executed", () => {
   let unread = 0;
-  const send = connect(undefined, everything, () => unread);
+  const send = connect(undefined, admin, () => unread);
 
   const together = send(...Array<string>(10).fill(evaluate), "SET k v", "GET k");
   unread = 1_000_000;
@@ -306,20 +309,20 @@ it("a client that does not read its answers gets no more of them, and nothing is
   expect(send("GET k")).toBe("$-1\r\n");
 });
 
-it("the answers of one transaction have a limit", () => {
+it("the total reply size of a transaction is limited", () => {
   const send = connect();
   send("MULTI", ...Array<string>(10).fill(evaluate), "SET k v");
 
-  const answer = send("EXEC");
+  const reply = send("EXEC");
 
-  expect(answer.length).toBeLessThan(2_000_000);
-  expect(answer).toMatch(/-ERR done, but [^\r]*\r\n$/);
+  expect(reply.length).toBeLessThan(2_000_000);
+  expect(reply).toMatch(/-ERR done, but [^\r]*\r\n$/);
   expect(send("GET k")).toBe("$1\r\nv\r\n");
 });
 
-it("answers that wait for an earlier one count as memory of their client", () => {
+it("replies queued behind a pending one count toward the client's memory", () => {
   let kept = 0;
-  const send = connect(undefined, everything, (keptBytes) => {
+  const send = connect(undefined, admin, (keptBytes) => {
     kept = keptBytes;
     return 0;
   });
@@ -329,9 +332,9 @@ it("answers that wait for an earlier one count as memory of their client", () =>
   expect(kept).toBeGreaterThan(200_000);
 });
 
-it("a client that asks for notices of maintenance is refused without a word in the log", () => {
+it("rejects CLIENT MAINT_NOTIFICATIONS without logging it", () => {
   const refused: string[] = [];
-  const send = connect(undefined, everything, undefined, (what) => void refused.push(what));
+  const send = connect(undefined, admin, undefined, (what) => void refused.push(what));
 
   expect(send("CLIENT MAINT_NOTIFICATIONS ON", "CLIENT LIST")).toMatch(/^-ERR [^\r]*\r\n-ERR [^\r]*\r\n$/);
   expect(refused).toEqual(["CLIENT LIST"]);

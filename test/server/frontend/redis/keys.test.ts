@@ -1,4 +1,7 @@
-/** Requests of Redis clients are decided together, on a real member: each has its own answer, whatever becomes of the others. */
+/**
+ * Tests batching of Redis commands on a real member. Each command gets its own reply, regardless of the
+ * others' outcomes.
+ */
 import { afterEach, describe, expect, it } from "vitest";
 import type { Settings } from "../../../../src/core/locks/settings.ts";
 import { execute } from "../../../../src/server/frontend/redis/commands.ts";
@@ -13,7 +16,7 @@ afterEach(() => {
   for (const member of members.splice(0)) member.stop();
 });
 
-const everything = { database: 0, caller: { grants: [{ role: "admin", names: "*" }] }, values: [] } as const;
+const adminContext = { database: 0, caller: { grants: [{ role: "admin", names: "*" }] }, values: [] } as const;
 
 async function start(
   settings: Partial<Settings> = {},
@@ -33,52 +36,52 @@ async function start(
     failed: (error) => failures.push(error),
   });
   const decide = (
-    run: (...words: readonly string[]) => Reply,
-    words: readonly string[] = [],
+    run: (...args: readonly string[]) => Reply,
+    args: readonly string[] = [],
     bytes = 1,
     caller = "",
   ) =>
-    new Promise<Reply | undefined>((answer) => {
+    new Promise<Reply | undefined>((resolve) => {
       keys.ask({
         caller,
         bytes,
         decide: (space) => {
-          space.begin(everything);
-          return words.length > 0 ? execute(space, words) : run();
+          space.begin(adminContext);
+          return args.length > 0 ? execute(space, args) : run();
         },
-        answer,
+        answer: resolve,
         flush: () => undefined,
         drop: () => undefined,
       });
     });
-  const say = (text: string) => decide(() => null, text.split(" "));
-  const ask = (bytes: number, text: string, caller?: string) =>
+  const send = (text: string) => decide(() => null, text.split(" "));
+  const sendSized = (bytes: number, text: string, caller?: string) =>
     decide(() => null, text.split(" "), bytes, caller);
-  return { node: member.node, failures, decide, say, ask };
+  return { node: member.node, failures, decide, say: send, ask: sendSized };
 }
 
 const firstWord = (reply: Reply | undefined): unknown =>
   reply instanceof ErrorReply ? reply.text.split(" ")[0] : reply;
 
-describe("requests that come together", () => {
-  it("see what those before them have changed, and cost one entry", async () => {
-    const { node, say } = await start();
+describe("batched Redis commands", () => {
+  it("see the effects of earlier commands and share one log entry", async () => {
+    const { node, say: send } = await start();
     const before = node.staleView().revision;
 
     const replies = await Promise.all(
-      ["SET a 1 NX", "SET a 2 NX", "INCR a", "DEL a", "GET a", "SET a 3"].map(say),
+      ["SET a 1 NX", "SET a 2 NX", "INCR a", "DEL a", "GET a", "SET a 3"].map(send),
     );
 
     expect(replies).toEqual([ok, null, 2, 1, null, ok]);
     expect(node.staleView().revision).toBe(before + 1);
   });
 
-  it("and change nothing cost none", async () => {
-    const { node, say } = await start();
-    await say("SET a 1");
+  it("write no log entry if they change nothing", async () => {
+    const { node, say: send } = await start();
+    await send("SET a 1");
     const before = node.staleView().revision;
 
-    expect(await Promise.all(["GET a", "SET a 2 NX", "EXISTS a b", "DEL b"].map(say))).toEqual([
+    expect(await Promise.all(["GET a", "SET a 2 NX", "EXISTS a b", "DEL b"].map(send))).toEqual([
       "1",
       null,
       1,
@@ -87,20 +90,20 @@ describe("requests that come together", () => {
     expect(node.staleView().revision).toBe(before);
   });
 
-  it("are each refused or done, where the cluster may hold no more", async () => {
-    const { node, say } = await start({ claims: 20 });
-    const asked = Array.from({ length: 50 }, (_, i) => `SET k${i} 1 NX`);
+  it("succeed or fail individually at the cluster's claim limit", async () => {
+    const { node, say: send } = await start({ claims: 20 });
+    const commands = Array.from({ length: 50 }, (_, i) => `SET k${i} 1 NX`);
 
-    const replies = (await Promise.all(asked.map(say))).map(firstWord);
+    const replies = (await Promise.all(commands.map(send))).map(firstWord);
 
     expect(replies.filter((reply) => reply === ok)).toHaveLength(20);
     expect(replies.filter((reply) => reply === "TRYAGAIN")).toHaveLength(30);
     expect(node.staleView().state.heldCount).toBe(20);
-    expect(await Promise.all(["DEL k0", "SET new 1 NX"].map(say))).toEqual([1, ok]);
+    expect(await Promise.all(["DEL k0", "SET new 1 NX"].map(send))).toEqual([1, ok]);
   });
 
-  it("are decided again when HTTP was faster, and none of them twice", async () => {
-    const { node, say } = await start();
+  it("are re-evaluated after losing a race with HTTP, and never applied twice", async () => {
+    const { node, say: send } = await start();
     node.propose(
       {
         kind: "open-session",
@@ -116,12 +119,12 @@ describe("requests that come together", () => {
     let taken = 0;
     for (let i = 0; i < 200; i++) {
       const name = `race${i}`;
-      const replies = Promise.all([say("INCR count"), say(`SET ${name} 1 NX`)]);
+      const replies = Promise.all([send("INCR count"), send(`SET ${name} 1 NX`)]);
       const resources = [{ kind: "lock", name, mode: "exclusive" }] as const;
       const terms = { lockDelayMs: undefined, maxHoldMs: undefined, minHoldMs: undefined, owner: undefined };
       const claim = { sessionId: "a-session-of-http", claimId: name, resources, waitMs: 0 };
       const held = await new Promise((resolve) => {
-        // Before or after the keys, as it comes.
+        // Alternate between proposing before and after the Redis commands.
         const propose = () =>
           node.propose(
             { kind: "acquire", ...claim, ...terms, metadata: [], cancelOnDisconnect: false },
@@ -136,21 +139,21 @@ describe("requests that come together", () => {
       expect([i, held === "held"]).toEqual([i, set !== ok]);
     }
 
-    expect(await say("GET count")).toBe("200");
+    expect(await send("GET count")).toBe("200");
     expect(taken).toBeGreaterThan(0);
     expect(taken).toBeLessThan(200);
   });
 
-  it("have a bug to themselves", async () => {
-    const { failures, decide, say } = await start();
+  it("are unaffected by an internal error in one of them", async () => {
+    const { failures, decide, say: send } = await start();
     const bug = new TypeError("a bug");
 
     const replies = await Promise.all([
-      say("SET a 1"),
+      send("SET a 1"),
       decide(() => {
         throw bug;
       }),
-      say("GET a"),
+      send("GET a"),
     ]);
 
     expect(replies.map(firstWord)).toEqual([ok, "ERR", "1"]);
@@ -158,50 +161,50 @@ describe("requests that come together", () => {
   });
 });
 
-describe("nobody is told anything", () => {
-  it("when it is unknown what became of the entry", async () => {
-    const { say } = await start({}, { propose: (_, reply) => reply({ kind: "indeterminate" }) });
+describe("a Redis command gets no reply", () => {
+  it("when the outcome of its log entry is unknown", async () => {
+    const { say: send } = await start({}, { propose: (_, reply) => reply({ kind: "indeterminate" }) });
 
-    expect(await say("SET a 1")).toBeUndefined();
+    expect(await send("SET a 1")).toBeUndefined();
   });
 
-  it("when this node cannot know any more what others have written", async () => {
-    const { say } = await start({}, { read: (reply) => reply({ kind: "not-leader", leader: undefined }) });
+  it("when the node cannot confirm that its state is current", async () => {
+    const { say: send } = await start({}, { read: (reply) => reply({ kind: "not-leader", leader: undefined }) });
 
-    expect(await say("GET a")).toBeUndefined();
+    expect(await send("GET a")).toBeUndefined();
   });
 });
 
-it("requests that find no room in memory are refused at once, and the others are answered", async () => {
-  const { ask } = await start();
+it("Redis commands over the memory budget are rejected immediately, and the rest succeed", async () => {
+  const { ask: sendSized } = await start();
 
-  const replies = await Promise.all(Array.from({ length: 10 }, (_, i) => ask(20_000, `SET k${i} v`)));
+  const replies = await Promise.all(Array.from({ length: 10 }, (_, i) => sendSized(20_000, `SET k${i} v`)));
 
   expect(replies.map(firstWord)).toEqual([ok, ok, ...Array.from({ length: 8 }, () => "TRYAGAIN")]);
-  expect(await ask(20_000, "GET k1")).toBe("v");
+  expect(await sendSized(20_000, "GET k1")).toBe("v");
 });
 
-it("a caller waits for its turn, and not for all that another one has asked for", async () => {
+it("Redis commands are served round-robin by caller", async () => {
   let now = 0;
-  // Each request takes so long that the next ones are decided later.
-  const { ask } = await start({}, {}, () => (now += 20));
-  const answered: string[] = [];
-  const note = (text: string, caller: string) => ask(1, text, caller).then(() => answered.push(text));
+  // Each command takes long enough that the following ones are deferred to a later batch.
+  const { ask: sendSized } = await start({}, {}, () => (now += 20));
+  const completed: string[] = [];
+  const track = (text: string, caller: string) => sendSized(1, text, caller).then(() => completed.push(text));
 
   await Promise.all([
-    ...Array.from({ length: 50 }, (_, i) => note(`SET busy${i} v`, "busy")),
-    note("SET a v", "other"),
-    note("SET b v", "other"),
+    ...Array.from({ length: 50 }, (_, i) => track(`SET busy${i} v`, "busy")),
+    track("SET a v", "other"),
+    track("SET b v", "other"),
   ]);
 
-  expect(answered.slice(0, 5)).toEqual(["SET busy0 v", "SET a v", "SET busy1 v", "SET b v", "SET busy2 v"]);
+  expect(completed.slice(0, 5)).toEqual(["SET busy0 v", "SET a v", "SET busy1 v", "SET b v", "SET busy2 v"]);
 });
 
-it("a caller that has asked for too much leaves room for others", async () => {
-  const { ask } = await start();
+it("one Redis caller cannot use up the whole memory budget", async () => {
+  const { ask: sendSized } = await start();
 
-  const busy = Array.from({ length: 100 }, (_, i) => ask(1_000, `SET k${i} v`, "busy"));
-  const other = ask(1_000, "SET other v", "other");
+  const busy = Array.from({ length: 100 }, (_, i) => sendSized(1_000, `SET k${i} v`, "busy"));
+  const other = sendSized(1_000, "SET other v", "other");
 
   expect((await Promise.all(busy)).filter((reply) => reply !== ok).length).toBeGreaterThan(50);
   expect(await other).toBe(ok);

@@ -16,17 +16,17 @@ const recorded = JSON.parse(
 ) as Readonly<Record<string, string>>;
 
 const execute = (): never => {
-  throw new Error("these scripts run no command");
+  throw new Error("unexpected Redis command");
 };
 
-function answerOf(source: string): string {
+function replyOf(source: string): string {
   const space = new Space({} as View, 0);
   const work = (steps: number): void => space.work(steps);
   return encodeReply(runScript(compileScript(source), { keys, args, execute, work }), 2);
 }
 
-/** Redis has these, and no lock script needs them. */
-const refused = [
+/** Valid in Redis but unsupported here, because no lock script needs them. */
+const unsupported = [
   "return tostring == nil",
   "return 7 % 3 + -7 % 3 * 10",
   "local pair = {name = 'n', 5} return {pair.name, pair['name'], pair[1]}",
@@ -35,8 +35,8 @@ const refused = [
   'return "tab\\there"',
 ];
 
-it.each(snippets.filter((source) => !refused.includes(source)))("%s", (source) => {
-  expect(answerOf(source)).toBe(recorded[source]);
+it.each(snippets.filter((source) => !unsupported.includes(source)))("matches the reply recorded from Redis for the script %s", (source) => {
+  expect(replyOf(source)).toBe(recorded[source]);
 });
 
 it.each([
@@ -62,43 +62,43 @@ it.each([
   ["return 'open", "''' is not understood here"],
   [`return ${"(".repeat(200)}1${")".repeat(200)}`, "it is nested too deeply"],
   [`return ${"KEYS[".repeat(200)}1${"]".repeat(200)}`, "it is nested too deeply"],
-])("%s is refused by name", (source, why) => {
+])("rejects the script %s and names the unsupported construct", (source, why) => {
   expect(() => compileScript(source)).toThrow(new CompileFault(why));
 });
 
-it("a script that does what has no meaning is answered with an error, and so is one that takes too long", () => {
-  expect(answerOf("return nil + 1")).toBe("-ERR attempt to perform arithmetic on a nil value\r\n");
-  expect(answerOf("return {} .. 'x'")).toBe("-ERR attempt to concatenate a table value\r\n");
-  expect(answerOf("return 1 < 'x'")).toBe("-ERR attempt to compare number with string\r\n");
+it("a script returns an error for a type error or when it exceeds the work limit", () => {
+  expect(replyOf("return nil + 1")).toBe("-ERR attempt to perform arithmetic on a nil value\r\n");
+  expect(replyOf("return {} .. 'x'")).toBe("-ERR attempt to concatenate a table value\r\n");
+  expect(replyOf("return 1 < 'x'")).toBe("-ERR attempt to compare number with string\r\n");
   const tooLong = "-ERR one request has at most 10000 calls and rounds of loops, or fewer long ones\r\n";
-  expect(answerOf("for i = 1, 200 do for j = 1, 200 do end end")).toBe(tooLong);
-  expect(answerOf(`local a = 0 for i = 1, 200 do ${"a = a + 1 ".repeat(2_000)} end`)).toBe(tooLong);
-  expect(answerOf("local a = {1} for i = 1, 5000 do a = {i, unpack(a)} end")).toBe(tooLong);
-  expect(answerOf("for i = 1, 6000 do tonumber(i) end")).toBe(tooLong);
+  expect(replyOf("for i = 1, 200 do for j = 1, 200 do end end")).toBe(tooLong);
+  expect(replyOf(`local a = 0 for i = 1, 200 do ${"a = a + 1 ".repeat(2_000)} end`)).toBe(tooLong);
+  expect(replyOf("local a = {1} for i = 1, 5000 do a = {i, unpack(a)} end")).toBe(tooLong);
+  expect(replyOf("for i = 1, 6000 do tonumber(i) end")).toBe(tooLong);
   const double = "local text = 'x' for i = 1, 15 do text = text .. text end";
-  expect(answerOf(`${double} for i = 1, 9000 do local other = text .. i end`)).toBe(tooLong);
-  expect(answerOf(`${double} for i = 1, 9000 do if text == KEYS[1] then return end end`)).toBe(tooLong);
+  expect(replyOf(`${double} for i = 1, 9000 do local other = text .. i end`)).toBe(tooLong);
+  expect(replyOf(`${double} for i = 1, 9000 do if text == KEYS[1] then return end end`)).toBe(tooLong);
 });
 
-it("a comment may have several lines, and a text its own quotes", () => {
-  expect(answerOf("--[[ a long\n one ]] return 'it\\'s \\\"so\\\"'")).toBe('$9\r\nit\'s "so"\r\n');
+it("a script may contain multi-line comments and escaped quotes", () => {
+  expect(replyOf("--[[ a long\n one ]] return 'it\\'s \\\"so\\\"'")).toBe('$9\r\nit\'s "so"\r\n');
 });
 
-it("a script cannot overflow the stack or fill the memory", () => {
-  expect(answerOf(`return 1${" + 1".repeat(10_000)}`)).toBe(":10001\r\n");
-  expect(answerOf("local list = {} list[1] = list list[2] = list return list")).toBe(
+it("a script cannot overflow the stack or exhaust memory", () => {
+  expect(replyOf(`return 1${" + 1".repeat(10_000)}`)).toBe(":10001\r\n");
+  expect(replyOf("local list = {} list[1] = list list[2] = list return list")).toBe(
     "-ERR the answer has more than 2000 values\r\n",
   );
-  expect(answerOf("local text = 'x' for i = 1, 100 do text = text .. text end")).toBe(
+  expect(replyOf("local text = 'x' for i = 1, 100 do text = text .. text end")).toBe(
     "-ERR a text is too long\r\n",
   );
   const long = "local text = 'x' for i = 1, 16 do text = text .. text end";
-  expect(answerOf(`${long} local list = {} for i = 1, 200 do list[i] = text end return list`)).toBe(
+  expect(replyOf(`${long} local list = {} for i = 1, 200 do list[i] = text end return list`)).toBe(
     "-ERR the answer has more than 1048576 bytes\r\n",
   );
 });
 
-it("whatever the text is, it is compiled or refused", () => {
+it("compiling any token sequence either succeeds or throws a compile error", () => {
   const parts = [
     "return",
     "local",
@@ -120,9 +120,9 @@ it("whatever the text is, it is compiled or refused", () => {
     ",",
   ];
   check(
-    fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 25 }), (words) => {
+    fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 25 }), (tokens) => {
       try {
-        compileScript(words.join(" "));
+        compileScript(tokens.join(" "));
       } catch (error) {
         expect(error).toBeInstanceOf(CompileFault);
       }
@@ -132,15 +132,15 @@ it("whatever the text is, it is compiled or refused", () => {
   );
 });
 
-it("the texts of known scripts have a limit together, and the oldest is forgotten first", () => {
-  const refused: string[] = [];
-  const scripts = new Scripts((_sha, why) => refused.push(why));
-  const textOf = (i: number): string => `return ${i} --${"-".repeat(16_000)}`;
+it("the script cache has a total size limit and evicts the oldest script first", () => {
+  const rejected: string[] = [];
+  const scripts = new Scripts((_sha, why) => rejected.push(why));
+  const sourceOf = (i: number): string => `return ${i} --${"-".repeat(16_000)}`;
 
-  const known = Array.from({ length: 40 }, (_, i) => scripts.load(textOf(i)).sha);
+  const known = Array.from({ length: 40 }, (_, i) => scripts.load(sourceOf(i)).sha);
 
   const isKnown = known.map((sha) => !(scripts.find(sha) instanceof ErrorReply));
   expect(isKnown).toEqual(known.map((_, i) => i >= 24));
-  expect(scripts.load(textOf(1) + textOf(2)).script).toBeInstanceOf(ErrorReply);
-  expect(refused).toEqual(["it has more than 16384 bytes"]);
+  expect(scripts.load(sourceOf(1) + sourceOf(2)).script).toBeInstanceOf(ErrorReply);
+  expect(rejected).toEqual(["it has more than 16384 bytes"]);
 });

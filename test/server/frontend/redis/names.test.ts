@@ -20,12 +20,12 @@ it.each([
   ["a\nb", "a%0Ab"],
   ["\n\u0308", "%0A%CC%88"],
   ["", "%"],
-])("the key %j is the lock %j", (key, name) => {
+])("the Redis key %j maps to the lock %j", (key, name) => {
   expect(lockNameOf(latin(key), 0)).toBe(name);
   expect(lockNameOf(latin(key), 3)).toBe(`db3/${name}`);
 });
 
-it("bytes that are no text are written as bytes", () => {
+it("percent-encodes key bytes that are not valid UTF-8", () => {
   expect(lockNameOf("\x85\xff", 0)).toBe("%85%FF");
   expect(lockNameOf(latin("\x85"), 0)).toBe("%C2%85");
 });
@@ -34,14 +34,14 @@ it.each([
   ["job ", "job%20"],
   ["  a / b", "%20 a%20/%20b"],
   ["\u00a0a b", "%C2%A0a b"],
-])("the key %j is stored as %j, which trimming does not change", (key, name) => {
+])("the key %j is stored as %j, which is stable under trimming", (key, name) => {
   const bench = new Bench();
   bench.raise();
 
   expect(storedNameOf(lockNameOf(latin(key), 0), bench.state)).toBe(name);
 });
 
-it("a key that was stored with its whitespace keeps that lock until it is gone", () => {
+it("a key stored with raw whitespace before an upgrade keeps that lock name until it expires", () => {
   const bench = new Bench();
   const stored = () => storedNameOf("job ", bench.state);
   const before = stored();
@@ -55,7 +55,7 @@ it("a key that was stored with its whitespace keeps that lock until it is gone",
   expect([before, during, stored()]).toEqual(["job ", "job ", "job%20"]);
 });
 
-it("every key has a lock, and no two have the same", () => {
+it("every Redis key maps to a distinct valid lock name", () => {
   const bench = new Bench();
   bench.raise();
   const byte = fc.oneof(

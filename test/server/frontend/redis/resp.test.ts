@@ -10,16 +10,16 @@ import {
 import { check } from "../../../support/prop.ts";
 
 function bytesOf(requests: readonly (readonly string[])[]): Buffer {
-  const texts = requests.map(
-    (words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`,
+  const encoded = requests.map(
+    (args) => `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`,
   );
-  return Buffer.from(texts.join(""), "latin1");
+  return Buffer.from(encoded.join(""), "latin1");
 }
 
 const anyBytes = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).toString("latin1"));
 
-describe("requests", () => {
-  it("come out as they were sent, in whatever pieces they arrive", () => {
+describe("the RESP request reader", () => {
+  it("parses requests correctly however they are split into chunks", () => {
     check(
       fc.property(
         fc.array(fc.array(anyBytes, { minLength: 1, maxLength: 5 }), { maxLength: 5 }),
@@ -41,7 +41,7 @@ describe("requests", () => {
     );
   });
 
-  it("of a proxy's health check may be lines", () => {
+  it("accepts the inline commands of proxy health checks", () => {
     const reader = new RequestReader();
 
     const seen = ["PI", "NG\r\n", "info replication\r\n", "*1\r\n$4\r\nPING\r\nQUIT\r\n"].map((text) => [
@@ -51,7 +51,7 @@ describe("requests", () => {
     expect(seen).toEqual([[], [["PING"]], [["info", "replication"]], [["PING"], ["QUIT"]]]);
   });
 
-  it("that are none, or too large, end the reading, whatever the bytes are", () => {
+  it("throws only protocol errors for malformed or oversized input", () => {
     const read = (text: string): unknown => [...new RequestReader().take(Buffer.from(text, "latin1"))];
     for (const text of [
       "SET k v\r\n",
@@ -78,18 +78,18 @@ describe("requests", () => {
     );
   });
 
-  it("of which one is long are read in time that grows with its length", () => {
+  it("reads a large request in small chunks in linear time", () => {
     const bytes = bytesOf([Array.from({ length: 16 }, () => "x".repeat(requestLimits.wordBytes - 100))]);
     const reader = new RequestReader();
-    let whole = 0;
+    let parsed = 0;
     for (let at = 0; at < bytes.length; at += 1_400)
-      whole += [...reader.take(bytes.subarray(at, at + 1_400))].length;
+      parsed += [...reader.take(bytes.subarray(at, at + 1_400))].length;
 
-    expect(whole).toBe(1);
+    expect(parsed).toBe(1);
   });
 });
 
-it("replies are written for either version, and no text in them begins another one", () => {
+it("encodes replies as RESP2 or RESP3, and prevents reply injection through error messages", () => {
   const reply: Reply = [ok, "a", 5, null, new ErrorReply("ERR a\r\n+OK"), new Map([["k", "v"]])];
 
   expect(encodeReply(reply, 2)).toBe(

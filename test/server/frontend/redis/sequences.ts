@@ -1,4 +1,7 @@
-/** Random commands on a few keys, the same for the same seed; and the keys of one client in memory, whose time stands still. */
+/**
+ * Generates seeded random Redis commands on a few keys, and provides an in-memory key space with a frozen
+ * clock.
+ */
 import { createPrng } from "../../../../src/base/prng.ts";
 import type { Entry, KeySpace, Value } from "../../../../src/server/frontend/redis/commands.ts";
 
@@ -6,10 +9,10 @@ const keys = ["a", "b", "c"];
 const numbers = ["0", "1", "-3", "07", "12x", "100", "123456789"];
 
 export const sequenceLength = 150;
-/** Their answers are in `recorded/commands.json`. */
+/** Redis's replies for these seeds are in `recorded/commands.json`. */
 export const recordedSeeds: readonly number[] = [1, 2, 3];
 
-/** Clients tell errors apart by the first word. */
+/** Reduces an error to its first word, which is what clients match on. */
 export function comparable(reply: string): string {
   return reply.startsWith("-") ? reply.slice(0, reply.indexOf(" ")) : reply;
 }
@@ -18,7 +21,7 @@ export function sequenceOf(seed: number, length = sequenceLength): readonly (rea
   const random = createPrng(seed, "redis");
   const key = (): string => random.pick(keys);
   const value = (): string => random.pick(["x", "y", "", "5", "a\r\nb"]);
-  // Leases are long and whole, so that the time that passes meanwhile does not show.
+  // Expiries are long and in whole seconds, so that elapsed time does not affect the replies.
   const seconds = (): string => random.pick(["100", "2000", "100", "0", "-1", "1.5"]);
   const score = (): string => random.pick(["1", "2.5", "-7", "inf", "x", "2", "-inf"]);
   const member = (): string => random.pick(["m", "n", "o"]);

@@ -1,4 +1,7 @@
-/** Scripts without commands: what they come to is the language's own doing. `recorded/scripts.json` has the answers of Redis 7.0 to them. */
+/**
+ * Scripts that call no Redis commands, so they test only Lua semantics. `recorded/scripts.json` holds Redis
+ * 7.0's replies to them.
+ */
 export const snippets: readonly string[] = [
   "return 1",
   "return 3.99",
