@@ -1,12 +1,15 @@
-/** What applied entries did, counted from the outcomes and changes of the real machine. */
+/** Tests the metrics derived from applied entries, using the real lock machine's outcomes and changes. */
 import { describe, expect, it } from "vitest";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import { AppliedCounts, type Place } from "../../../src/server/metrics/applied.ts";
 import { Distribution } from "../../../src/server/metrics/distribution.ts";
 import { Bench } from "../../core/locks/bench.ts";
 
-/** A machine whose entries are counted as they apply, all in term 1 unless the test says otherwise. */
-class Counted {
+/**
+ * A lock machine whose entries are counted as they are applied. Entries are in term 1 unless the test sets
+ * `term`.
+ */
+class CountedMachine {
   readonly bench = new Bench({ electionTimeoutMaxMs: 500 });
   readonly waits = new Distribution([1, 10]);
   readonly holds = new Distribution([1, 10]);
@@ -24,7 +27,7 @@ class Counted {
     return outcome;
   }
 
-  /** Time passes and nothing is logged: the next entry brings it. */
+  /** Advances time without writing an entry. The next entry carries the new time. */
   later(ms: number): void {
     this.bench.time += ms;
   }
@@ -43,7 +46,7 @@ function valuesOf(counts: ReadonlyMap<string, number>): Readonly<Record<string, 
   return Object.fromEntries([...counts].filter(([, count]) => count > 0));
 }
 
-/** Of both histograms: how many, and the sum. */
+/** Returns a histogram's count and sum. */
 function totalsOf(distribution: Distribution): readonly number[] {
   const samples = distribution.samples("x");
   return ["x_count", "x_sum"].map(
@@ -51,9 +54,9 @@ function totalsOf(distribution: Distribution): readonly number[] {
   );
 }
 
-describe("sessions", () => {
-  it("do not count when they hold the keys of Redis clients", () => {
-    const counted = new Counted();
+describe("session metrics", () => {
+  it("exclude the internal sessions that hold Redis keys", () => {
+    const counted = new CountedMachine();
     counted.run((bench) =>
       bench.do({
         kind: "change-keys",
@@ -66,8 +69,8 @@ describe("sessions", () => {
     expect(valuesOf(counted.counts.granted)).toEqual({ exclusive: 1 });
   });
 
-  it("are counted as they open and as they end: closed, killed, and expired with nothing to show for it", () => {
-    const counted = new Counted();
+  it("count opens, closes, kills and expiries, even of sessions without claims", () => {
+    const counted = new CountedMachine();
     for (const id of ["closes", "is-killed", "expires", "lives"])
       counted.run((bench) => bench.open(id, { ttlMs: id === "expires" ? 2_000 : 60_000 }));
 
@@ -79,8 +82,8 @@ describe("sessions", () => {
     expect(valuesOf(counted.counts.sessionsEnded)).toEqual({ closed: 1, killed: 1, expired: 1 });
   });
 
-  it("opened, closed and killed again change nothing; one that expires while another one is closed is an expiry", () => {
-    const counted = new Counted();
+  it("ignore repeated commands, and count an expiry during another session's close as an expiry", () => {
+    const counted = new CountedMachine();
     counted.run((bench) => bench.open("s"));
     counted.run((bench) => bench.open("s"));
     counted.run((bench) => bench.open("short", { ttlMs: 2_000 }));
@@ -94,9 +97,9 @@ describe("sessions", () => {
   });
 });
 
-describe("claims", () => {
-  it("wait and are held as long as cluster time says, and end for one reason each", () => {
-    const counted = new Counted();
+describe("claim metrics", () => {
+  it("measure waits and holds in cluster time, and count each end under one reason", () => {
+    const counted = new CountedMachine();
     for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
     counted.run((bench) => bench.acquire("s", "c1"));
     counted.run((bench) => bench.acquire("t", "c2", { waitMs: 30_000 }));
@@ -112,13 +115,13 @@ describe("claims", () => {
     expect(valuesOf(counted.counts.granted)).toEqual({ exclusive: 2, shared: 1 });
     expect(valuesOf(counted.counts.waitsEnded)).toEqual({ refused: 1, "wait-timeout": 1 });
     expect(valuesOf(counted.counts.holdsEnded)).toEqual({ released: 1, "max-hold": 1, "session-closed": 1 });
-    // 0, 0 and 5 s; the max-hold is dated at its deadline, 3 s, although the entry came a second later.
+    // Waits of 0, 0 and 5 s. The max-hold ends at its 3 s deadline, although its entry came a second later.
     expect(totalsOf(counted.waits)).toEqual([3, 5]);
     expect(totalsOf(counted.holds)).toEqual([3, 5 + 3 + 8]);
   });
 
-  it("that give back permits are not granted again, not even by the entry that granted them", () => {
-    const counted = new Counted();
+  it("do not count a shrink as another grant, even in the entry that granted the claim", () => {
+    const counted = new CountedMachine();
     counted.run((bench) => bench.open("s", { ttlMs: 2_000, lockDelayMs: 0 }));
     counted.run((bench) => bench.open("t", { ttlMs: 60_000 }));
     const two = { semaphore: "sem", permits: 2, capacity: 2 };
@@ -136,9 +139,9 @@ describe("claims", () => {
   });
 });
 
-describe("a log that was found at the start", () => {
-  it("is not counted, but what it leaves is known", () => {
-    const counted = new Counted();
+describe("log replay at startup", () => {
+  it("is not counted in metrics, but later ends of its sessions and holds are", () => {
+    const counted = new CountedMachine();
     counted.counts.noteStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
     counted.run((bench) => bench.open("s", { ttlMs: 2_000 }));
     counted.run((bench) => bench.acquire("s", "c1"));
@@ -154,8 +157,8 @@ describe("a log that was found at the start", () => {
     expect(valuesOf(counted.counts.sessionsEnded)).toEqual({ expired: 1 });
   });
 
-  it("counts where a later leader replaced it", () => {
-    const counted = new Counted();
+  it("does not suppress metrics for entries that a later leader overwrote", () => {
+    const counted = new CountedMachine();
     counted.counts.noteStart({ index: counted.bench.state.revision + 100, term: 1 }, 0);
     counted.term = 2;
 
@@ -165,9 +168,9 @@ describe("a log that was found at the start", () => {
   });
 });
 
-describe("the state of another member", () => {
-  it("takes the place of what was applied: what it skipped is not taken for ends", () => {
-    const counted = new Counted();
+describe("installing a snapshot", () => {
+  it("does not count the skipped entries as session ends", () => {
+    const counted = new CountedMachine();
     for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
     counted.bench.close("s");
     counted.bench.close("t");
@@ -179,8 +182,8 @@ describe("the state of another member", () => {
   });
 });
 
-describe("a distribution", () => {
-  it("counts a value that is a bound below it, and what is above all of them in +Inf alone", () => {
+describe("a histogram", () => {
+  it("has inclusive upper bounds, and counts larger values only in +Inf", () => {
     const distribution = new Distribution([0.5, 2]);
     for (const value of [0, 0.5, 0.6, 2, 100]) distribution.observe(value);
 

@@ -1,4 +1,7 @@
-/** The dashboard and the alerts of docs/grafana ask for what a node publishes, say what for, and lead to pages that exist. */
+/**
+ * Tests that the dashboard and alerts in docs/grafana query only published metrics, have descriptions, and
+ * link to existing pages.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
@@ -7,12 +10,12 @@ import { validateRequest } from "./promql.ts";
 
 const root = new URL("../../../", import.meta.url);
 
-function textOf(path: string): string {
+function readFile(path: string): string {
   return readFileSync(new URL(path, root), "utf8");
 }
 
-describe("what an expression is held to", () => {
-  it("lets pass what there is", () => {
+describe("the PromQL checker", () => {
+  it("accepts expressions on published metrics", () => {
     for (const expr of [
       "sum(holdfast_raft_is_serving)",
       'max by (reason) (rate(holdfast_holds_ended_total{job="$job"}[$__rate_interval]))',
@@ -23,26 +26,26 @@ describe("what an expression is held to", () => {
       expect(validateRequest(expr), expr).toEqual([]);
   });
 
-  it("refuses names, labels, codes and functions that are made up, and a sum of what all nodes count alike", () => {
-    for (const [expr, fault] of [
-      ["sum(holdfast_raft_is_dreaming)", "holdfast_raft_is_dreaming is no metric"],
-      ["rate(holdfast_raft_term_bucket[5m])", "holdfast_raft_term_bucket is no metric"],
-      // A histogram is three series, and none of them has its bare name.
-      ["holdfast_claim_wait_seconds", "holdfast_claim_wait_seconds is no metric"],
-      ["holdfast_toString", "holdfast_toString is no metric"],
+  it("rejects unknown metrics, labels, codes and functions, and sums of replicated counters", () => {
+    for (const [expr, error] of [
+      ["sum(holdfast_raft_is_dreaming)", "holdfast_raft_is_dreaming is not a known metric"],
+      ["rate(holdfast_raft_term_bucket[5m])", "holdfast_raft_term_bucket is not a known metric"],
+      // A histogram is published as three series, none of which has the bare name.
+      ["holdfast_claim_wait_seconds", "holdfast_claim_wait_seconds is not a known metric"],
+      ["holdfast_toString", "holdfast_toString is not a known metric"],
       ['holdfast_claims{sort="held"}', "holdfast_claims has no label sort"],
-      ["max by (mood) (holdfast_claims)", "nothing here has the label mood"],
-      ["sum by (le) (holdfast_storage_write_seconds_count)", "nothing here has the label le"],
-      ['holdfast_http_problems_total{code="grumpy"}', "grumpy is no code of a refusal"],
-      ["guess(holdfast_claims)", "guess is no function that is known here"],
-      ["max(holdfast_claims", "its parentheses do not match"],
+      ["max by (mood) (holdfast_claims)", "no metric in the expression has the label mood"],
+      ["sum by (le) (holdfast_storage_write_seconds_count)", "no metric in the expression has the label le"],
+      ['holdfast_http_problems_total{code="grumpy"}', "grumpy is not a known error code"],
+      ["guess(holdfast_claims)", "guess is not a known function"],
+      ["max(holdfast_claims", "unbalanced parentheses"],
       [
         "sum(rate(holdfast_claims_granted_total[5m]))",
-        "every node counts this alike: take the max, not the sum",
+        "every node counts the same events: use max, not sum",
       ],
-      ["1 + 1", "it asks for nothing of ours"],
+      ["1 + 1", "the expression uses no Holdfast metric"],
     ] as const)
-      expect(validateRequest(expr), expr).toContain(fault);
+      expect(validateRequest(expr), expr).toContain(error);
   });
 });
 
@@ -61,7 +64,7 @@ interface Panel {
 }
 
 describe("docs/grafana/holdfast.json", () => {
-  const dashboard = JSON.parse(textOf("docs/grafana/holdfast.json")) as {
+  const dashboard = JSON.parse(readFile("docs/grafana/holdfast.json")) as {
     readonly id: null;
     readonly uid?: string;
     readonly schemaVersion: number;
@@ -71,7 +74,7 @@ describe("docs/grafana/holdfast.json", () => {
   const { panels } = dashboard;
   const anySource = { type: "prometheus", uid: "${datasource}" };
 
-  it("belongs to no instance: its data source is a variable, and it has no id", () => {
+  it("is portable: its data source is a variable and it has no ID", () => {
     expect(dashboard.id).toBeNull();
     expect(dashboard.uid).toBeUndefined();
     expect(dashboard.schemaVersion).toBe(39);
@@ -85,7 +88,7 @@ describe("docs/grafana/holdfast.json", () => {
     }
   });
 
-  it("has panels with ids of their own, each with a title and what it is for, none over another", () => {
+  it("has non-overlapping panels with unique IDs, titles and descriptions", () => {
     expect(new Set(panels.map(({ id }) => id)).size).toBe(panels.length);
     for (const { title = "", description = "" } of panels) {
       expect(title).toMatch(/^[A-Z]/);
@@ -100,12 +103,12 @@ describe("docs/grafana/holdfast.json", () => {
 
   for (const { title = "", type, targets = [] } of panels) {
     if (type === "row") continue;
-    it(`asks for what there is: ${title}`, () => {
+    it(`queries only published metrics in the panel ${title}`, () => {
       expect(targets.length).toBeGreaterThan(0);
       expect(new Set(targets.map(({ refId }) => refId)).size).toBe(targets.length);
       for (const { expr } of targets) {
         expect(validateRequest(expr), expr).toEqual([]);
-        // One cluster at a time.
+        // Every series must be filtered to the selected cluster.
         expect(expr.match(/holdfast_\w+/g)?.length).toBe(expr.match(/job="\$job"/g)?.length);
       }
     });
@@ -119,7 +122,7 @@ interface Rule {
   readonly annotations: { readonly summary: string; readonly runbook: string };
 }
 
-/** As GitHub makes them of headings. */
+/** Returns the heading anchors as GitHub generates them. */
 function anchorsOf(page: string): readonly string[] {
   return [...page.matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
     heading
@@ -130,38 +133,38 @@ function anchorsOf(page: string): readonly string[] {
 }
 
 describe("docs/grafana/alerts.yaml", () => {
-  const file = parse(textOf("docs/grafana/alerts.yaml")) as {
+  const file = parse(readFile("docs/grafana/alerts.yaml")) as {
     readonly groups: readonly { readonly rules: readonly Rule[] }[];
   };
   const rules = file.groups.flatMap((group) => group.rules);
 
-  it("has rules with names of their own", () => {
+  it("has uniquely named rules", () => {
     expect(rules.length).toBeGreaterThanOrEqual(8);
     expect(new Set(rules.map(({ alert }) => alert)).size).toBe(rules.length);
   });
 
   for (const { alert, expr, labels, annotations } of rules) {
-    it(`${alert} asks for what there is, says what it means, and where to read on`, () => {
+    it(`${alert} queries published metrics and has a summary and a valid runbook link`, () => {
       expect(alert).toMatch(/^Holdfast[A-Z]\w+$/);
       expect(validateRequest(expr), expr).toEqual([]);
       expect(["critical", "warning", "info"]).toContain(labels.severity);
       expect(annotations.summary).toMatch(/^\{\{ \$labels\.(job|instance) \}\}: .{20,}\.$/);
       const [path = "", anchor = ""] = annotations.runbook.split("#");
       expect(existsSync(new URL(path, root)), path).toBe(true);
-      expect(anchorsOf(textOf(path))).toContain(anchor);
+      expect(anchorsOf(readFile(path))).toContain(anchor);
     });
   }
 
   it("has the rules that docs/METRICS.md lists", () => {
-    const listed = [...textOf("docs/METRICS.md").matchAll(/^\| `(Holdfast\w+)` \|/gm)].map(
+    const listed = [...readFile("docs/METRICS.md").matchAll(/^\| `(Holdfast\w+)` \|/gm)].map(
       ([, name]) => name,
     );
 
     expect(listed).toEqual(rules.map(({ alert }) => alert));
   });
 
-  /** An alert on an increase is silent about the event that a series comes with. */
-  it("counts increases only of what a node publishes from its start", async () => {
+  /** `increase()` misses the event that creates a series, so each series must exist from startup. */
+  it("takes rates only of series that a node publishes from startup", async () => {
     const metrics = createMetrics({ version: "1.2.3", look: () => undefined });
     const published = (await metrics.text()).split("\n");
     metrics.close();

@@ -1,4 +1,4 @@
-/** The catalogue, the page and what is published are one; and what is counted is counted right. */
+/** Tests that the catalog, the docs page and the published metrics agree, and that the values are correct. */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
@@ -13,13 +13,13 @@ afterEach(() => {
   for (const metrics of open.splice(0)) metrics.close();
 });
 
-function metricsOf(look: () => Gauges | undefined = () => undefined): Metrics {
-  const metrics = createMetrics({ version: "1.2.3", look });
+function metricsOf(readGauges: () => Gauges | undefined = () => undefined): Metrics {
+  const metrics = createMetrics({ version: "1.2.3", look: readGauges });
   open.push(metrics);
   return metrics;
 }
 
-function sightOf(members: Gauges["status"]["members"], role: "leader" | "follower" = "leader"): Gauges {
+function gaugesOf(members: Gauges["status"]["members"], role: "leader" | "follower" = "leader"): Gauges {
   return {
     status: {
       name: "n1",
@@ -57,7 +57,7 @@ function sightOf(members: Gauges["status"]["members"], role: "leader" | "followe
   };
 }
 
-/** `name{labels}` to value. */
+/** Returns a map from `name{labels}` to value. */
 async function samplesOf(metrics: Metrics): Promise<ReadonlyMap<string, number>> {
   const lines = (await metrics.text()).split("\n").filter((line) => line !== "" && !line.startsWith("#"));
   return new Map(
@@ -68,23 +68,23 @@ async function samplesOf(metrics: Metrics): Promise<ReadonlyMap<string, number>>
   );
 }
 
-/** By its own name, or as one of the series that a histogram is. */
+/** Returns true for a catalog name or one of a histogram's series. */
 function isPublished(name: string): boolean {
-  const whole = name.replace(/_(bucket|sum|count)$/, "") as keyof typeof catalogue;
-  return name in catalogue || (catalogue[whole] as MetricEntry | undefined)?.kind === "histogram";
+  const baseName = name.replace(/_(bucket|sum|count)$/, "") as keyof typeof catalogue;
+  return name in catalogue || (catalogue[baseName] as MetricEntry | undefined)?.kind === "histogram";
 }
 
-describe("the catalogue", () => {
+describe("the metrics catalog", () => {
   const entries = Object.entries(catalogue) as [string, MetricEntry][];
 
-  it("is what is published, kind by kind, and nothing else", async () => {
+  it("matches the published metrics and their types exactly", async () => {
     const text = await metricsOf().text();
 
     const kinds = [...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, kind]) => `${name} ${kind}`);
     expect(kinds.sort()).toEqual(entries.map(([name, { kind }]) => `${metricPrefix}${name} ${kind}`).sort());
   });
 
-  it("names counters, units and labels as Prometheus wants them", () => {
+  it("follows the Prometheus naming conventions for counters, units and labels", () => {
     for (const [name, { kind, labels = [], buckets }] of entries) {
       expect(name).toMatch(/^[a-z][a-z_]*$/);
       expect(name.endsWith("_total"), name).toBe(kind === "counter");
@@ -94,7 +94,7 @@ describe("the catalogue", () => {
     }
   });
 
-  it("is the list at the end of docs/METRICS.md", () => {
+  it("matches the list at the end of docs/METRICS.md", () => {
     const names = entries.map(([name, { labels = [] }]) => {
       const named = labels.length === 0 ? "" : `{${labels.join(",")}}`;
       return `${metricPrefix}${name}${named}\n`;
@@ -111,7 +111,7 @@ describe("the catalogue", () => {
     expect(list.exec(readFileSync(page, "utf8"))?.[2]).toBe(names.join(""));
   });
 
-  it("has every name that the page mentions", () => {
+  it("contains every metric that the docs page mentions", () => {
     const names = readFileSync(page, "utf8").match(/holdfast_[a-z_]+/g) ?? [];
 
     expect(names.length).toBeGreaterThan(50);
@@ -119,8 +119,8 @@ describe("the catalogue", () => {
   });
 });
 
-describe("what is counted", () => {
-  it("durable steps, answers, late ticks and events", async () => {
+describe("published metrics", () => {
+  it("count writes, responses, late ticks and Raft events", async () => {
     const metrics = metricsOf();
     metrics.noteWrite(3, 4);
     metrics.noteWrite(0, 30);
@@ -138,7 +138,7 @@ describe("what is counted", () => {
     metrics.noteEvent({ kind: "install", snapshot: 70, lost: 3 });
     metrics.noteEvent({ kind: "snapshot-begun", index: 60, entries: 10 });
 
-    // Twice: a scrape changes nothing.
+    // Scrape twice, to check that a scrape does not reset anything.
     await metrics.text();
     const samples = await samplesOf(metrics);
 
@@ -170,7 +170,7 @@ describe("what is counted", () => {
     expect(samples.get(`holdfast_build_info{version="1.2.3",node="${process.version}"}`)).toBe(1);
   });
 
-  it("a stall of the event loop is told to everybody who scrapes, not to the first one alone", async () => {
+  it("report an event loop stall to every scraper, not only the first", async () => {
     const metrics = metricsOf();
     for (const lateMs of [0, 1, 200, 2]) metrics.noteTick({ lateMs, isLate: false });
 
@@ -182,21 +182,21 @@ describe("what is counted", () => {
     expect(second).toBeCloseTo(0.2);
   });
 
-  it("what is looked at: the node, its state, and its peers as long as they are members", async () => {
-    const onItsWay = { inflightAppends: 2, inflightBytes: 700, roundTripMs: 1.5 };
-    let sight: Gauges | undefined = sightOf([
+  it("include gauges for the node, its state and its current peers only", async () => {
+    const inFlight = { inflightAppends: 2, inflightBytes: 700, roundTripMs: 1.5 };
+    let gauges: Gauges | undefined = gaugesOf([
       memberOf("n1", { role: "leader", state: "up", matchIndex: 100, lastContactMs: 0 }),
-      memberOf("n2", { role: "follower", state: "up", matchIndex: 97, lastContactMs: 50, ...onItsWay }),
+      memberOf("n2", { role: "follower", state: "up", matchIndex: 97, lastContactMs: 50, ...inFlight }),
       memberOf("n3", { role: "follower", state: "down", matchIndex: undefined, lastContactMs: undefined }),
     ]);
-    const metrics = metricsOf(() => sight);
+    const metrics = metricsOf(() => gauges);
 
-    const led = await samplesOf(metrics);
-    sight = sightOf(
+    const asLeader = await samplesOf(metrics);
+    gauges = gaugesOf(
       [memberOf("n2", { role: "leader", state: "up", matchIndex: 3, lastContactMs: 50 })],
       "follower",
     );
-    const followed = await samplesOf(metrics);
+    const asFollower = await samplesOf(metrics);
 
     const expected = {
       holdfast_raft_term: 7,
@@ -219,15 +219,15 @@ describe("what is counted", () => {
       holdfast_longest_wait_seconds: 1.5,
       holdfast_watchers: 8,
     };
-    for (const [name, value] of Object.entries(expected)) expect(led.get(name), name).toBe(value);
-    expect([...led.keys()].filter((name) => name.includes('member="n1"'))).toEqual([]);
-    expect(followed.get("holdfast_raft_is_leader")).toBe(0);
-    expect([...followed.keys()].filter((name) => name.includes('member="n3"'))).toEqual([]);
-    expect(followed.has('holdfast_raft_peer_lag_entries{member="n2"}')).toBe(false);
+    for (const [name, value] of Object.entries(expected)) expect(asLeader.get(name), name).toBe(value);
+    expect([...asLeader.keys()].filter((name) => name.includes('member="n1"'))).toEqual([]);
+    expect(asFollower.get("holdfast_raft_is_leader")).toBe(0);
+    expect([...asFollower.keys()].filter((name) => name.includes('member="n3"'))).toEqual([]);
+    expect(asFollower.has('holdfast_raft_peer_lag_entries{member="n2"}')).toBe(false);
   });
 
-  it("has nothing of what the node does not know, not even a 0", async () => {
-    const { status, ...rest } = sightOf([], "follower");
+  it("omit a value that the node does not know instead of reporting 0", async () => {
+    const { status, ...rest } = gaugesOf([], "follower");
 
     const samples = await samplesOf(
       metricsOf(() => ({ ...rest, status: { ...status, quietMs: undefined } })),
