@@ -1,11 +1,14 @@
 import { expect, it } from "vitest";
 import { type Presence, patienceMs, ReachabilityLog } from "../../../src/server/node/reachability-log.ts";
 
-/** What is told while things are so for a time, looked at once a second. */
+/**
+ * Returns a function that holds a cluster state for `ms`, checking once per second, and returns the lines
+ * logged.
+ */
 function watch() {
   let nowMs = 0;
   const lines: string[] = [];
-  const absence = new ReachabilityLog({
+  const reachability = new ReachabilityLog({
     say: (level, event, { member, unreachable }) =>
       lines.push(`${level} ${event} ${String(member ?? unreachable)}`),
     monotonicMs: () => nowMs,
@@ -15,26 +18,26 @@ function watch() {
       name,
       state: down.includes(name) ? "down" : "up",
     }));
-    for (const untilMs = nowMs + ms; nowMs < untilMs; nowMs += 1_000) absence.check({ members, leader });
+    for (const untilMs = nowMs + ms; nowMs < untilMs; nowMs += 1_000) reachability.check({ members, leader });
     return lines.splice(0);
   };
 }
 
-it("a member that stays away is told of once, and when it is back", () => {
+it("logs an unreachable member once, and again when it returns", () => {
   const during = watch();
 
   expect(during(["n2"], "n1", 10 * patienceMs)).toEqual(["warn member-unreachable n2"]);
   expect(during([], "n1", patienceMs)).toEqual(["info member-reachable n2"]);
 });
 
-it("a restart and an election are told of by nobody here", () => {
+it("does not log a brief restart or election", () => {
   const during = watch();
 
   expect(during(["n2"], undefined, patienceMs - 1_000)).toEqual([]);
   expect(during([], "n1", 10 * patienceMs)).toEqual([]);
 });
 
-it("a cluster without a majority says so, and who is missing", () => {
+it("logs the loss of quorum and the unreachable members", () => {
   const during = watch();
 
   expect(during(["n2", "n3"], undefined, 10 * patienceMs)).toEqual([
@@ -44,7 +47,7 @@ it("a cluster without a majority says so, and who is missing", () => {
   ]);
 });
 
-it("a member that was removed while it was away does not come back", () => {
+it("does not log a member as reachable when it was removed while down", () => {
   const during = watch();
   during(["n3"], "n1", 2 * patienceMs);
 

@@ -1,4 +1,7 @@
-/** Members that come to different states by the same entries: who notices, and who has to end. */
+/**
+ * Tests divergence detection when members reach different states from the same entries: who notices, and who
+ * must stop.
+ */
 import { describe, expect, it } from "vitest";
 import type { Tally } from "../../../src/core/codec/message.ts";
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
@@ -8,23 +11,23 @@ import { Lone } from "./harness.ts";
 
 const three = createConfiguration(["n1", "n2", "n3"]);
 
-/** What n1 comes to from `from` to `to`, when nothing happens but that time passes. */
-function applied(agreement: DivergenceCheck, from: number, to: number, fence = 0): Tally | undefined {
+/** Applies no-op entries `from` through `to` and returns the last tally produced. */
+function applied(check: DivergenceCheck, from: number, to: number, fence = 0): Tally | undefined {
   const state = { ...createLockState(), fence };
   let last: Tally | undefined;
   for (let index = from; index <= to; index++)
-    last = agreement.noteApplied(index, { kind: "done" }, [], state) ?? last;
+    last = check.noteApplied(index, { kind: "done" }, [], state) ?? last;
   return last;
 }
 
-const other = (tally: Tally | undefined, by = 1): Tally => ({
+const differing = (tally: Tally | undefined, by = 1): Tally => ({
   kind: "tally",
   index: tally?.index ?? spanEntries,
   hash: (tally?.hash ?? 0) + by,
 });
 
-describe("the tallies of a span", () => {
-  it("are equal where all is equal, and differ by a single fence", () => {
+describe("the divergence check", () => {
+  it("gives equal hashes for equal states, and different ones if a single fencing token differs", () => {
     const [a, b, c] = [new DivergenceCheck("n1"), new DivergenceCheck("n2"), new DivergenceCheck("n3")];
 
     const tallies = [a, b].map((one) => applied(one, 1, spanEntries));
@@ -34,7 +37,7 @@ describe("the tallies of a span", () => {
     expect(applied(c, 1, spanEntries, 1)?.hash).not.toBe(tallies[0]?.hash);
   });
 
-  it("are of whole spans only: who starts or installs in the middle of one says nothing of it", () => {
+  it("skips a span in which the node started or installed a snapshot", () => {
     const started = new DivergenceCheck("n1");
     const installed = new DivergenceCheck("n1");
     applied(installed, 1, 10);
@@ -45,15 +48,15 @@ describe("the tallies of a span", () => {
     expect(applied(installed, spanEntries + 1, 2 * spanEntries)?.index).toBe(2 * spanEntries);
   });
 
-  it("speak against whom a majority speaks against, whoever spoke first", () => {
+  it("marks this node as diverged if a quorum disagrees, in either order of arrival", () => {
     for (const isFirst of [true, false]) {
-      const agreement = new DivergenceCheck("n1");
-      const right = other(applied(new DivergenceCheck("n2"), 1, spanEntries));
-      if (isFirst) applied(agreement, 1, spanEntries);
-      for (const member of ["n2", "n3"]) agreement.noteTold(member, right);
-      if (!isFirst) applied(agreement, 1, spanEntries);
+      const check = new DivergenceCheck("n1");
+      const right = differing(applied(new DivergenceCheck("n2"), 1, spanEntries));
+      if (isFirst) applied(check, 1, spanEntries);
+      for (const member of ["n2", "n3"]) check.noteTold(member, right);
+      if (!isFirst) applied(check, 1, spanEntries);
 
-      const judgement = agreement.judge(spanEntries, three);
+      const judgement = check.judge(spanEntries, three);
 
       expect(judgement).toEqual({
         kind: "disagreement",
@@ -64,77 +67,77 @@ describe("the tallies of a span", () => {
     }
   });
 
-  it("one against one proves nothing, nor do two that differ from each other too", () => {
-    const agreement = new DivergenceCheck("n1");
-    const own = applied(agreement, 1, spanEntries);
+  it("does not mark this node as diverged for one dissenter, or two that also differ from each other", () => {
+    const check = new DivergenceCheck("n1");
+    const own = applied(check, 1, spanEntries);
 
-    agreement.noteTold("n2", other(own));
-    expect(agreement.judge(spanEntries, three)).toMatchObject({ members: ["n2"], isAstray: false });
+    check.noteTold("n2", differing(own));
+    expect(check.judge(spanEntries, three)).toMatchObject({ members: ["n2"], isAstray: false });
 
-    agreement.noteTold("n3", other(own, 2));
-    expect(agreement.judge(spanEntries, three)).toMatchObject({ members: ["n2", "n3"], isAstray: false });
+    check.noteTold("n3", differing(own, 2));
+    expect(check.judge(spanEntries, three)).toMatchObject({ members: ["n2", "n3"], isAstray: false });
   });
 
-  it("the one that is wrong speaks against nobody who has a majority with him", () => {
-    const agreement = new DivergenceCheck("n1");
-    const own = applied(agreement, 1, spanEntries);
-    agreement.noteTold("n2", other(own));
-    agreement.noteTold("n3", other(own, 0));
+  it("does not mark this node as diverged if a quorum agrees with it", () => {
+    const check = new DivergenceCheck("n1");
+    const own = applied(check, 1, spanEntries);
+    check.noteTold("n2", differing(own));
+    check.noteTold("n3", differing(own, 0));
 
-    expect(agreement.judge(spanEntries, three)).toMatchObject({ members: ["n2"], isAstray: false });
+    expect(check.judge(spanEntries, three)).toMatchObject({ members: ["n2"], isAstray: false });
   });
 
-  it("while members change, a majority of both halves is needed", () => {
+  it("requires a quorum of both configurations during a membership change", () => {
     const joint = jointOf(createConfiguration(["n1", "n2", "n3"]), ["n1", "n4", "n5"]);
-    const agreement = new DivergenceCheck("n1");
-    const wrong = other(applied(agreement, 1, spanEntries));
-    for (const member of ["n2", "n3", "n4"]) agreement.noteTold(member, wrong);
-    expect(agreement.judge(spanEntries, joint)).toMatchObject({ isAstray: false });
+    const check = new DivergenceCheck("n1");
+    const wrong = differing(applied(check, 1, spanEntries));
+    for (const member of ["n2", "n3", "n4"]) check.noteTold(member, wrong);
+    expect(check.judge(spanEntries, joint)).toMatchObject({ isAstray: false });
 
-    agreement.noteTold("n5", wrong);
+    check.noteTold("n5", wrong);
 
-    expect(agreement.judge(spanEntries, joint)).toMatchObject({ isAstray: true });
+    expect(check.judge(spanEntries, joint)).toMatchObject({ isAstray: true });
   });
 
-  it("who is behind by many spans is compared again once it has caught up; who went says nothing", () => {
-    const agreement = new DivergenceCheck("n1");
+  it("compares a lagging member again once it catches up, and ignores removed members", () => {
+    const check = new DivergenceCheck("n1");
     for (let span = 1; span <= 20; span++)
-      agreement.noteTold("n2", { kind: "tally", index: span * spanEntries, hash: 1 });
-    applied(agreement, 1, spanEntries);
-    expect(agreement.judge(spanEntries, three)).toBeUndefined();
+      check.noteTold("n2", { kind: "tally", index: span * spanEntries, hash: 1 });
+    applied(check, 1, spanEntries);
+    expect(check.judge(spanEntries, three)).toBeUndefined();
 
-    applied(agreement, 19 * spanEntries + 1, 20 * spanEntries);
-    expect(agreement.judge(20 * spanEntries, three)).toMatchObject({ members: ["n2"] });
+    applied(check, 19 * spanEntries + 1, 20 * spanEntries);
+    expect(check.judge(20 * spanEntries, three)).toMatchObject({ members: ["n2"] });
 
-    agreement.keepOnly((member) => member !== "n2");
-    expect(agreement.judge(20 * spanEntries, three)).toBeUndefined();
+    check.keepOnly((member) => member !== "n2");
+    expect(check.judge(20 * spanEntries, three)).toBeUndefined();
   });
 });
 
 describe("a leader", () => {
-  const founders = ["n1@1", "n2@1", "n3@1"];
+  const initialMembers = ["n1@1", "n2@1", "n3@1"];
 
-  /** Serves, and has applied all but the last entry of the first span. */
-  function nearlyThere(): Lone {
-    const lone = new Lone({ founders, queuedProposals: 1_000 }).winAlone();
-    while (lone.node.status().appliedIndex < spanEntries - 1) {
-      lone.open(`s${lone.node.status().appliedIndex}`);
-      lone.commit();
+  /** Returns a serving leader that has applied all but the last entry of the first span. */
+  function leaderBeforeSpanEnd(): Lone {
+    const fixture = new Lone({ founders: initialMembers, queuedProposals: 1_000 }).winAlone();
+    while (fixture.node.status().appliedIndex < spanEntries - 1) {
+      fixture.open(`s${fixture.node.status().appliedIndex}`);
+      fixture.commit();
     }
-    return lone;
+    return fixture;
   }
 
-  it("tells everybody what a span came to", () => {
-    const lone = nearlyThere();
-    lone.open("last");
-    lone.settle();
+  it("sends each span's hash to all peers", () => {
+    const fixture = leaderBeforeSpanEnd();
+    fixture.open("last");
+    fixture.settle();
     const sent: unknown[] = [];
     for (let i = 0; i < 5; i++) {
-      for (const { to, message } of lone.sent.splice(0)) {
+      for (const { to, message } of fixture.sent.splice(0)) {
         if (message.kind === "tally") sent.push([to, message.index]);
-        if (to === "n2@1") lone.answerForN2(message);
+        if (to === "n2@1") fixture.answerForN2(message);
       }
-      lone.settle();
+      fixture.settle();
     }
 
     expect(sent).toEqual([
@@ -143,36 +146,36 @@ describe("a leader", () => {
     ]);
   });
 
-  it("that comes to something else than a majority ends, and answers nothing of that any more", () => {
-    const lone = nearlyThere();
+  it("that diverges from a quorum stops without responding to pending requests", () => {
+    const fixture = leaderBeforeSpanEnd();
     const tally = { kind: "tally", index: spanEntries, hash: 1 } as const;
-    lone.node.message("n2@1", tally);
-    lone.node.message("n3@1", tally);
-    expect(lone.astrayAt).toBeUndefined();
+    fixture.node.message("n2@1", tally);
+    fixture.node.message("n3@1", tally);
+    expect(fixture.astrayAt).toBeUndefined();
 
-    const last = lone.open("last");
+    const last = fixture.open("last");
     let isRead = false;
-    lone.node.read(() => {
+    fixture.node.read(() => {
       isRead = true;
     });
-    lone.commit();
+    fixture.commit();
 
-    expect(lone.astrayAt).toBe(spanEntries);
+    expect(fixture.astrayAt).toBe(spanEntries);
     expect(last.reply).toBeUndefined();
     expect(isRead).toBe(false);
-    expect(lone.traced.at(-1)).toMatchObject({ kind: "disagreement", isAstray: true });
+    expect(fixture.traced.at(-1)).toMatchObject({ kind: "disagreement", isAstray: true });
   });
 
-  it("hears the tallies of members only, and goes on while one alone says something else", () => {
-    const lone = nearlyThere();
+  it("ignores hashes from non-members and keeps running if only one member disagrees", () => {
+    const fixture = leaderBeforeSpanEnd();
     const tally = { kind: "tally", index: spanEntries, hash: 1 } as const;
-    for (const stranger of ["n8@1", "n9@1", "n2@1"]) lone.node.message(stranger, tally);
+    for (const sender of ["n8@1", "n9@1", "n2@1"]) fixture.node.message(sender, tally);
 
-    const last = lone.open("last");
-    lone.commit();
+    const last = fixture.open("last");
+    fixture.commit();
 
-    expect(lone.astrayAt).toBeUndefined();
+    expect(fixture.astrayAt).toBeUndefined();
     expect(last.reply).toMatchObject({ kind: "applied" });
-    expect(lone.traced.at(-1)).toMatchObject({ kind: "disagreement", members: ["n2@1"], isAstray: false });
+    expect(fixture.traced.at(-1)).toMatchObject({ kind: "disagreement", members: ["n2@1"], isAstray: false });
   });
 });

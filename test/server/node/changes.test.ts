@@ -1,15 +1,15 @@
-/** The newest changes of claims, as one node keeps them. */
+/** Tests a node's in-memory history of recent claim changes. */
 import { describe, expect, it } from "vitest";
 import { type Change, Changes } from "../../../src/server/node/change-feed.ts";
 import { type AcquireOptions, Bench } from "../../core/locks/bench.ts";
 
-const roomy = { count: 1_000, bytes: 1_000_000 };
+const largeBounds = { count: 1_000, bytes: 1_000_000 };
 
-/** A machine whose changes are kept. */
-class Kept extends Bench {
+/** A lock machine that records its changes. */
+class RecordingMachine extends Bench {
   readonly kept: Changes;
 
-  constructor(bounds = roomy) {
+  constructor(bounds = largeBounds) {
     super();
     this.raise();
     this.kept = new Changes(this.state.revision, bounds);
@@ -38,129 +38,129 @@ const revisionsIn = (list: readonly Change[]): readonly number[] => [
   ...new Set(list.map(({ revision }) => revision)),
 ];
 
-describe("the list of changes", () => {
-  it("tells who waits, who holds and why it ended, and not what lasted no moment", () => {
-    const kept = new Kept();
-    kept.take("first");
-    kept.take("try");
-    kept.take("second", { waitMs: 5_000 });
-    kept.time += 300;
-    kept.give("first");
-    kept.time += 200;
-    kept.run(() => kept.kill("s"));
+describe("the change history", () => {
+  it("records waits, grants and end reasons, but not failed try-locks", () => {
+    const machine = new RecordingMachine();
+    machine.take("first");
+    machine.take("try");
+    machine.take("second", { waitMs: 5_000 });
+    machine.time += 300;
+    machine.give("first");
+    machine.time += 200;
+    machine.run(() => machine.kill("s"));
 
-    expect(kept.told).toEqual([
+    expect(machine.told).toEqual([
       "first held",
       "second waiting",
       "first released",
       "second held",
       "second session-killed",
     ]);
-    expect(kept.kept.list.slice(-2)).toMatchObject([
+    expect(machine.kept.list.slice(-2)).toMatchObject([
       { lastedMs: 300, label: "ann", asked: [{ name: "a" }], note: undefined },
-      { lastedMs: 200, note: "a test", revision: kept.state.revision, wallMs: kept.state.wallMs },
+      { lastedMs: 200, note: "a test", revision: machine.state.revision, wallMs: machine.state.wallMs },
     ]);
   });
 
-  it("tells what a claim had at that time, whatever became of it", () => {
-    const kept = new Kept();
-    kept.take("c", { semaphore: "pool", permits: 3, capacity: 3 });
-    kept.run(() => kept.shrink("s", "c", 1));
-    kept.give("c");
+  it("records a claim's permits as of each change", () => {
+    const machine = new RecordingMachine();
+    machine.take("c", { semaphore: "pool", permits: 3, capacity: 3 });
+    machine.run(() => machine.shrink("s", "c", 1));
+    machine.give("c");
 
-    expect(kept.kept.list.map(({ state, permits }) => [state, permits])).toEqual([
+    expect(machine.kept.list.map(({ state, permits }) => [state, permits])).toEqual([
       ["held", 3],
       ["held", 1],
       ["ended", undefined],
     ]);
   });
 
-  it("tells of a Redis client's lock when it is taken and freed, not when it is renewed", () => {
-    const kept = new Kept();
-    const set = (fate: "new" | "changed" | "freed"): void =>
-      kept.run(() => {
-        const seen = kept.state.resources.get("k")?.revision ?? 0;
-        const keys = [{ name: "k", seen, fate, value: [], leaseMs: 9_000 } as const];
-        expect(kept.do({ kind: "change-keys", keys }).kind).toBe("keys-changed");
+  it("records when a Redis key is set and freed, but not when it is renewed", () => {
+    const machine = new RecordingMachine();
+    const set = (change: "new" | "changed" | "freed"): void =>
+      machine.run(() => {
+        const seen = machine.state.resources.get("k")?.revision ?? 0;
+        const keys = [{ name: "k", seen, fate: change, value: [], leaseMs: 9_000 } as const];
+        expect(machine.do({ kind: "change-keys", keys }).kind).toBe("keys-changed");
       });
     set("new");
     set("changed");
     set("freed");
 
-    expect(kept.kept.list.map(({ state }) => state)).toEqual(["held", "ended"]);
+    expect(machine.kept.list.map(({ state }) => state)).toEqual(["held", "ended"]);
   });
 
-  it("keeps the newest within its bounds, and knows from where on it is complete", () => {
-    const kept = new Kept({ count: 100, bytes: 1_000_000 });
-    const begin = kept.kept.completeAfter;
+  it("keeps the newest changes within its bounds and tracks the revision after which it is complete", () => {
+    const machine = new RecordingMachine({ count: 100, bytes: 1_000_000 });
+    const begin = machine.kept.completeAfter;
     const all: number[] = [];
     for (let i = 0; i < 500; i++) {
-      kept.take(`c${i}`);
-      kept.give(`c${i}`);
-      all.push(kept.state.revision - 1, kept.state.revision);
-      const { list, completeAfter } = kept.kept;
+      machine.take(`c${i}`);
+      machine.give(`c${i}`);
+      all.push(machine.state.revision - 1, machine.state.revision);
+      const { list, completeAfter } = machine.kept;
       expect(list.length).toBeLessThanOrEqual(100);
       expect(revisionsIn(list)).toEqual(all.filter((revision) => revision > completeAfter));
     }
-    expect(kept.kept.list.length).toBeGreaterThan(90);
-    expect(kept.kept.completeAfter).toBeGreaterThan(begin);
+    expect(machine.kept.list.length).toBeGreaterThan(90);
+    expect(machine.kept.completeAfter).toBeGreaterThan(begin);
   });
 
-  it("counts the texts of users too", () => {
-    const kept = new Kept({ count: 100_000, bytes: 200_000 });
-    for (let i = 0; i < 300; i++) kept.take(`c${i}`, { lock: `${i}`.padEnd(500, "n") });
+  it("counts user-supplied strings toward its size limit", () => {
+    const machine = new RecordingMachine({ count: 100_000, bytes: 200_000 });
+    for (let i = 0; i < 300; i++) machine.take(`c${i}`, { lock: `${i}`.padEnd(500, "n") });
 
-    expect(kept.kept.list.length).toBeLessThan(200);
-    expect(kept.kept.list.length).toBeGreaterThan(100);
+    expect(machine.kept.list.length).toBeLessThan(200);
+    expect(machine.kept.list.length).toBeGreaterThan(100);
   });
 
-  it("forgets a revision as a whole", () => {
-    const kept = new Kept({ count: 40, bytes: 1_000_000 });
+  it("evicts whole revisions", () => {
+    const machine = new RecordingMachine({ count: 40, bytes: 1_000_000 });
     const holders = Array.from({ length: 60 }, (_, i) => `s${i}`);
     for (const holder of holders) {
-      kept.open(holder);
+      machine.open(holder);
       for (let i = 0; i < 4; i++)
-        kept.run(() => kept.acquire(holder, `${holder}.${i}`, { lock: `${holder}.${i}` }));
-      kept.run(() => kept.close(holder));
-      const { list } = kept.kept;
+        machine.run(() => machine.acquire(holder, `${holder}.${i}`, { lock: `${holder}.${i}` }));
+      machine.run(() => machine.close(holder));
+      const { list } = machine.kept;
       const ends = new Map<number, number>();
       for (const { revision, state } of list)
         if (state === "ended") ends.set(revision, (ends.get(revision) ?? 0) + 1);
       expect(new Set(ends.values())).toEqual(new Set([4]));
-      expect(list[0]?.revision).toBeGreaterThan(kept.kept.completeAfter);
+      expect(list[0]?.revision).toBeGreaterThan(machine.kept.completeAfter);
     }
   });
 
-  it("keeps nothing of an entry that changes more than one answer should have", () => {
-    const kept = new Kept({ count: 40, bytes: 1_000_000 });
-    for (let i = 0; i < 12; i++) kept.take(`c${i}`, { lock: `${i}` });
-    kept.run(() => kept.close("s"));
+  it("drops an entry that has more changes than fit in one response", () => {
+    const machine = new RecordingMachine({ count: 40, bytes: 1_000_000 });
+    for (let i = 0; i < 12; i++) machine.take(`c${i}`, { lock: `${i}` });
+    machine.run(() => machine.close("s"));
 
-    expect(kept.kept.list).toEqual([]);
-    expect(kept.kept.completeAfter).toBe(kept.state.revision);
+    expect(machine.kept.list).toEqual([]);
+    expect(machine.kept.completeAfter).toBe(machine.state.revision);
   });
 
   it("finds the first change after any revision", () => {
-    const kept = new Kept();
-    for (let i = 0; i < 20; i++) kept.take(`c${i}`, { lock: `${i}` });
-    for (let revision = 0; revision <= kept.state.revision + 1; revision++) {
-      const expected = kept.kept.list.filter((change) => change.revision <= revision).length;
-      expect(kept.kept.placeAfter(revision)).toBe(expected);
+    const machine = new RecordingMachine();
+    for (let i = 0; i < 20; i++) machine.take(`c${i}`, { lock: `${i}` });
+    for (let revision = 0; revision <= machine.state.revision + 1; revision++) {
+      const expected = machine.kept.list.filter((change) => change.revision <= revision).length;
+      expect(machine.kept.placeAfter(revision)).toBe(expected);
     }
   });
 
-  it("calls once, when something has changed or all is forgotten", () => {
-    const kept = new Kept();
+  it("calls a listener once, on the next change or when it is cleared", () => {
+    const machine = new RecordingMachine();
     let calls = 0;
-    const listen = (): void => kept.kept.onNext(() => calls++);
+    const listen = (): void => machine.kept.onNext(() => calls++);
     listen();
-    kept.run(() => kept.keep("s"));
+    machine.run(() => machine.keep("s"));
     expect(calls).toBe(0);
-    kept.take("a");
-    kept.give("a");
+    machine.take("a");
+    machine.give("a");
     expect(calls).toBe(1);
     listen();
-    kept.kept.forgetAll(99);
+    machine.kept.forgetAll(99);
     expect(calls).toBe(2);
   });
 });

@@ -1,4 +1,7 @@
-/** The driver's own rules: batches, time, answers, bounds. Consensus and locks have their own tests. */
+/**
+ * Tests the node driver: batching, time, responses and limits. Raft and the lock machine have their own
+ * tests.
+ */
 import { describe, expect, it } from "vitest";
 import { NewerVersionError } from "../../../src/core/locks/machine.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
@@ -13,44 +16,44 @@ import { Lone, tickMs } from "./harness.ts";
 
 const three = { founders: ["n1@1", "n2@1", "n3@1"] };
 
-describe("founding", () => {
-  it("the first leader proposes the settings once, after the empty entry of its term", () => {
-    const lone = new Lone().lead();
+describe("cluster bootstrap", () => {
+  it("the first leader proposes the settings once, after its term's no-op entry", () => {
+    const fixture = new Lone().lead();
 
-    expect(lone.kinds()).toEqual(["noop", "found"]);
-    expect(lone.node.staleView().state.fence).toBe(1_700_000_000 * 2 ** 20);
+    expect(fixture.kinds()).toEqual(["noop", "found"]);
+    expect(fixture.node.staleView().state.fence).toBe(1_700_000_000 * 2 ** 20);
   });
 
-  it("commands that came before it wait for it", () => {
-    const lone = new Lone();
-    while (lone.node.status().role !== "leader") {
-      lone.pass(tickMs);
-      lone.isDiskSlow = lone.node.status().role === "leader";
+  it("commands that arrive earlier wait for the bootstrap entry", () => {
+    const fixture = new Lone();
+    while (fixture.node.status().role !== "leader") {
+      fixture.pass(tickMs);
+      fixture.isDiskSlow = fixture.node.status().role === "leader";
     }
-    const opened = lone.open("s");
-    lone.quicken();
+    const opened = fixture.open("s");
+    fixture.quicken();
 
-    expect(lone.kinds()).toEqual(["noop", "found", "open-session"]);
+    expect(fixture.kinds()).toEqual(["noop", "found", "open-session"]);
     expect(opened.reply).toMatchObject({ kind: "applied", outcome: { kind: "session" } });
   });
 });
 
-describe("a cluster that begins with a backup", () => {
-  it("is founded once more before it takes a command: its settings stay, its fences rise with the clock", () => {
+describe("a cluster restored from a backup", () => {
+  it("bootstraps again before any command, keeping its settings and raising fencing tokens by the clock", () => {
     const old = new Lone({ settings: { lockDelayMs: 77 } }).lead();
     const state = old.node.staleView().state as LockState;
     Object.assign(state, { clusterId: "the old one", fence: 5 });
     const last = { index: state.revision, term: 1, time: state.now, chain: 1 };
     const configuration = { index: 0, configuration: createConfiguration(["n1@1"]) };
-    const lone = new Lone({ start: { state, snapshot: last, configuration, damaged: [] } });
-    while (lone.node.status().role !== "leader") lone.pass(tickMs);
+    const fixture = new Lone({ start: { state, snapshot: last, configuration, damaged: [] } });
+    while (fixture.node.status().role !== "leader") fixture.pass(tickMs);
 
-    const opened = lone.open("s");
-    lone.settle();
+    const opened = fixture.open("s");
+    fixture.settle();
 
-    expect(lone.kinds()).toEqual(["noop", "found", "open-session"]);
+    expect(fixture.kinds()).toEqual(["noop", "found", "open-session"]);
     expect(opened.reply).toMatchObject({ kind: "applied" });
-    expect(lone.node.staleView().state).toMatchObject({
+    expect(fixture.node.staleView().state).toMatchObject({
       clusterId: "lone",
       fence: 1_700_000_000 * 2 ** 20,
       settings: { lockDelayMs: 77 },
@@ -58,44 +61,44 @@ describe("a cluster that begins with a backup", () => {
   });
 });
 
-describe("batches", () => {
-  it("what came while a write ran goes into the next one, under one stamp taken when it closes", () => {
-    const lone = new Lone().lead();
-    lone.isDiskSlow = true;
-    lone.open("s");
-    lone.settle();
-    for (const id of ["t", "u", "v"]) lone.open(id);
-    lone.pass(200);
-    lone.quicken();
+describe("proposal batching", () => {
+  it("proposals that arrive during a write join the next batch and share its timestamp", () => {
+    const fixture = new Lone().lead();
+    fixture.isDiskSlow = true;
+    fixture.open("s");
+    fixture.settle();
+    for (const id of ["t", "u", "v"]) fixture.open(id);
+    fixture.pass(200);
+    fixture.quicken();
 
-    const times = lone.applied.filter(({ kind }) => kind === "open-session").map(({ entry }) => entry.time);
+    const times = fixture.applied.filter(({ kind }) => kind === "open-session").map(({ entry }) => entry.time);
     const [first = 0, second = 0] = times;
     expect(times).toEqual([first, second, second, second]);
     expect(second - first).toBeGreaterThanOrEqual(200);
   });
 
-  it("keepalives wait for company, at most until the next tick, and share an entry", () => {
-    const lone = new Lone().lead();
-    lone.open("s");
-    lone.open("t");
-    lone.settle();
-    const before = lone.applied.length;
-    const renewals = [lone.keepAlive("s"), lone.keepAlive("t")];
-    // A turn for another reason, between two ticks, does not hurry them.
-    lone.node.read(() => undefined);
-    lone.settle();
-    expect(lone.applied.length).toBe(before);
+  it("keepalives are delayed until the next tick at most, and share an entry", () => {
+    const fixture = new Lone().lead();
+    fixture.open("s");
+    fixture.open("t");
+    fixture.settle();
+    const before = fixture.applied.length;
+    const renewals = [fixture.keepAlive("s"), fixture.keepAlive("t")];
+    // An unrelated turn between two ticks does not flush them.
+    fixture.node.read(() => undefined);
+    fixture.settle();
+    expect(fixture.applied.length).toBe(before);
 
-    lone.pass(tickMs);
+    fixture.pass(tickMs);
 
-    expect(lone.kinds().slice(before)).toEqual(["keep-alive"]);
+    expect(fixture.kinds().slice(before)).toEqual(["keep-alive"]);
     for (const { reply } of renewals) expect(reply).toMatchObject({ outcome: { kind: "renewed" } });
   });
 
-  it("many renewals share an entry every fifth tick, and who knows of an end does not wait that long", () => {
-    const lone = new Lone().lead();
-    for (const id of ["s", "t", "u"]) lone.open(id);
-    lone.propose({
+  it("frequent renewals share one entry every fifth tick, unless a session has an unreported end", () => {
+    const fixture = new Lone().lead();
+    for (const id of ["s", "t", "u"]) fixture.open(id);
+    fixture.propose({
       kind: "acquire",
       sessionId: "u",
       claimId: "c",
@@ -108,106 +111,106 @@ describe("batches", () => {
       metadata: [],
       cancelOnDisconnect: true,
     });
-    lone.settle();
-    const renewals = (): number => lone.kinds().filter((kind) => kind === "keep-alive").length;
-    lone.keepAlive("s");
-    lone.pass(tickMs);
+    fixture.settle();
+    const renewals = (): number => fixture.kinds().filter((kind) => kind === "keep-alive").length;
+    fixture.keepAlive("s");
+    fixture.pass(tickMs);
     expect(renewals()).toBe(1);
 
     for (let tick = 0; tick < 20; tick++) {
-      lone.keepAlive("s");
-      lone.keepAlive("t");
-      lone.pass(tickMs);
+      fixture.keepAlive("s");
+      fixture.keepAlive("t");
+      fixture.pass(tickMs);
     }
     expect(renewals()).toBe(5);
 
-    expect(lone.node.staleView().state.sessions.get("u")?.unseenEnds).toHaveLength(1);
-    lone.keepAlive("u");
-    lone.pass(tickMs);
+    expect(fixture.node.staleView().state.sessions.get("u")?.unseenEnds).toHaveLength(1);
+    fixture.keepAlive("u");
+    fixture.pass(tickMs);
     expect(renewals()).toBe(6);
   });
 
-  it("a keepalive goes in front of the entry that it travels with", () => {
-    const lone = new Lone().lead();
-    lone.open("s");
-    lone.settle();
-    const before = lone.applied.length;
-    lone.keepAlive("s");
-    lone.acquire("s", "c");
-    lone.settle();
+  it("a pending keepalive precedes the command that it is batched with", () => {
+    const fixture = new Lone().lead();
+    fixture.open("s");
+    fixture.settle();
+    const before = fixture.applied.length;
+    fixture.keepAlive("s");
+    fixture.acquire("s", "c");
+    fixture.settle();
 
-    expect(lone.kinds().slice(before)).toEqual(["keep-alive", "acquire"]);
+    expect(fixture.kinds().slice(before)).toEqual(["keep-alive", "acquire"]);
   });
 });
 
-describe("time", () => {
-  it("an idle cluster writes nothing", () => {
-    const lone = new Lone().lead();
+describe("cluster time", () => {
+  it("is not logged in an idle cluster", () => {
+    const fixture = new Lone().lead();
 
-    lone.pass(120_000);
+    fixture.pass(120_000);
 
-    expect(lone.kinds()).toEqual(["noop", "found"]);
+    expect(fixture.kinds()).toEqual(["noop", "found"]);
   });
 
-  it("while a session lives it is logged every quarter of its ttl, and the session ends when it is due", () => {
-    const lone = new Lone().lead();
-    lone.open("s", 8_000);
-    lone.settle();
-    lone.pass(8_100);
+  it("is logged every quarter TTL while a session lives, and the session expires on time", () => {
+    const fixture = new Lone().lead();
+    fixture.open("s", 8_000);
+    fixture.settle();
+    fixture.pass(8_100);
 
-    expect(lone.sessions()).toBe(0);
-    const logged = lone.kinds().filter((kind) => kind === "advance-time").length;
+    expect(fixture.sessions()).toBe(0);
+    const logged = fixture.kinds().filter((kind) => kind === "advance-time").length;
     expect(logged).toBeGreaterThanOrEqual(4);
     expect(logged).toBeLessThanOrEqual(6);
   });
 
-  it("a long stall of the process counts as two ticks: nobody expires by it", () => {
-    const lone = new Lone().lead();
-    lone.open("s");
-    lone.settle();
-    lone.monotonicMs += 3_600_000;
-    lone.pass(1_000);
+  it("advances only two ticks during a long process stall, so no session expires", () => {
+    const fixture = new Lone().lead();
+    fixture.open("s");
+    fixture.settle();
+    fixture.monotonicMs += 3_600_000;
+    fixture.pass(1_000);
 
-    expect(lone.sessions()).toBe(1);
-    expect(lone.node.staleView().clusterTimeMs).toBeLessThan(3_000);
+    expect(fixture.sessions()).toBe(1);
+    expect(fixture.node.staleView().clusterTimeMs).toBeLessThan(3_000);
   });
 });
 
-describe("answers", () => {
-  it("a proposal is answered when it applied, not when it was appended", () => {
-    const lone = new Lone().lead();
-    lone.isDiskSlow = true;
-    const opened = lone.open("s");
-    lone.settle();
+describe("driver responses", () => {
+  it("a proposal completes when it is applied, not when it is appended", () => {
+    const fixture = new Lone().lead();
+    fixture.isDiskSlow = true;
+    const opened = fixture.open("s");
+    fixture.settle();
     expect(opened.reply).toBeUndefined();
 
-    lone.finishWrite();
+    fixture.finishWrite();
 
     expect(opened.reply).toMatchObject({ kind: "applied" });
   });
 
-  it("while nobody leads nothing is proposed or read, and the answer says so", () => {
-    const lone = new Lone(three);
-    lone.pass(500);
+  it("proposals and reads fail with not-leader when there is no leader", () => {
+    const fixture = new Lone(three);
+    fixture.pass(500);
     const replies: unknown[] = [];
-    lone.node.read((reply) => replies.push(reply));
+    fixture.node.read((reply) => replies.push(reply));
 
-    expect([lone.open("s").reply, lone.keepAlive("s").reply, ...replies]).toEqual(
+    expect([fixture.open("s").reply, fixture.keepAlive("s").reply, ...replies]).toEqual(
       Array(3).fill({ kind: "not-leader", leader: undefined }),
     );
   });
 
-  it("leadership lost: what was appended is unknown, what was only queued never happened", () => {
-    const lone = new Lone(three).winAlone();
-    lone.isDiskSlow = true;
-    const appended = lone.open("s");
-    lone.settle();
-    const queued = lone.open("t");
-    const renewal = lone.keepAlive("s");
+  it("on losing leadership, appended proposals are indeterminate and queued ones get not-leader", () => {
+    const fixture = new Lone(three).winAlone();
+    fixture.isDiskSlow = true;
+    const appended = fixture.open("s");
+    fixture.settle();
+    const queued = fixture.open("t");
+    const renewal = fixture.keepAlive("s");
     const reads: unknown[] = [];
-    lone.node.read((reply) => reads.push(reply));
+    fixture.node.read((reply) => reads.push(reply));
 
-    lone.depose();
+    fixture.depose();
 
     expect(appended.reply).toEqual({ kind: "indeterminate" });
     for (const reply of [queued.reply, renewal.reply, ...reads]) {
@@ -215,68 +218,71 @@ describe("answers", () => {
     }
   });
 
-  it("a read shows what was applied before it", () => {
-    const lone = new Lone().lead();
-    lone.open("s");
-    lone.settle();
+  it("a read sees everything applied before it", () => {
+    const fixture = new Lone().lead();
+    fixture.open("s");
+    fixture.settle();
     const seen: number[] = [];
-    lone.node.read((reply) => seen.push(reply.kind === "confirmed" ? reply.view.state.sessions.size : -1));
-    lone.settle();
+    fixture.node.read((reply) => seen.push(reply.kind === "confirmed" ? reply.view.state.sessions.size : -1));
+    fixture.settle();
 
     expect(seen).toEqual([1]);
   });
 
-  it("a disk error ends everything: the host is told, nothing is answered", () => {
-    const lone = new Lone().lead();
-    lone.isDiskSlow = true;
-    const opened = lone.open("s");
-    lone.settle();
-    lone.finishWrite(new Error("EIO"));
-    lone.pass(1_000);
+  it("a disk error stops the node, notifies the host and completes no request", () => {
+    const fixture = new Lone().lead();
+    fixture.isDiskSlow = true;
+    const opened = fixture.open("s");
+    fixture.settle();
+    fixture.finishWrite(new Error("EIO"));
+    fixture.pass(1_000);
 
-    expect(lone.failure?.message).toBe("EIO");
+    expect(fixture.failure?.message).toBe("EIO");
     expect(opened.reply).toBeUndefined();
   });
 });
 
-/** A repetition of the acquire reaches this leader, and its connection is gone by then. */
-function repeatAndGo(lone: Lone): void {
-  lone.acquire("s", "c");
-  lone.commit();
-  lone.node.abandon("c");
-  lone.commit();
+/** Simulates a retried acquire that reaches this leader after its connection has closed. */
+function retryAndDisconnect(fixture: Lone): void {
+  fixture.acquire("s", "c");
+  fixture.commit();
+  fixture.node.abandon("c");
+  fixture.commit();
 }
 
-/** `s` waits with `waits` for what it holds; whoever is gone for a second is cancelled. */
-function queueing(): Lone {
-  const lone = new Lone({ settings: { disconnectGraceMs: 1_000 } }).lead();
-  lone.open("s", 600_000);
-  lone.acquire("s", "holder");
-  lone.acquire("s", "waits", 600_000);
-  lone.settle();
-  return lone;
+/**
+ * Sets up session `s` with the claim `waits` queued behind its own hold. The disconnect grace period is one
+ * second.
+ */
+function leaderWithWaiter(): Lone {
+  const fixture = new Lone({ settings: { disconnectGraceMs: 1_000 } }).lead();
+  fixture.open("s", 600_000);
+  fixture.acquire("s", "holder");
+  fixture.acquire("s", "waits", 600_000);
+  fixture.settle();
+  return fixture;
 }
 
-describe("clients that go away", () => {
-  it("a waiting claim is cancelled, but not while another request is attached to it", () => {
-    const lone = new Lone().lead();
-    lone.contend();
-    const detach = lone.node.watchClaim("d", () => undefined);
-    lone.node.abandon("d");
-    lone.settle();
-    expect(lone.claimState("d")).toBe("waiting");
+describe("client disconnects", () => {
+  it("a waiting claim is cancelled only when no other request is attached to it", () => {
+    const fixture = new Lone().lead();
+    fixture.contend();
+    const detach = fixture.node.watchClaim("d", () => undefined);
+    fixture.node.abandon("d");
+    fixture.settle();
+    expect(fixture.claimState("d")).toBe("waiting");
 
     detach();
-    lone.node.abandon("d");
-    lone.settle();
+    fixture.node.abandon("d");
+    fixture.settle();
 
-    expect(lone.claimState("d")).toBe("ended");
+    expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("a grant that is given back is named by no other answer either: not as held already, not as shrunk", () => {
-    const lone = new Lone().lead();
-    lone.open("s", 60_000);
-    lone.settle();
+  it("an abandoned grant is not revealed by an already-held or shrink response", () => {
+    const fixture = new Lone().lead();
+    fixture.open("s", 60_000);
+    fixture.settle();
     const claim = (claimId: string, semaphore: boolean) => ({
       kind: "acquire" as const,
       sessionId: "s",
@@ -294,149 +300,150 @@ describe("clients that go away", () => {
       metadata: [],
       cancelOnDisconnect: true,
     });
-    // The client asks, its connection breaks, it asks again by another one: all before the first was applied.
-    lone.node.propose(claim("c1", false), () => lone.node.abandon("c1"));
-    const again = lone.propose(claim("c2", false));
-    lone.settle();
-    lone.node.propose(claim("p1", true), () => lone.node.abandon("p1"));
-    const shrunk = lone.propose({ kind: "shrink", sessionId: "s", claimId: "p1", permits: 1 });
-    lone.settle();
+    // The client sends a request, loses its connection and sends another, all before the first is applied.
+    fixture.node.propose(claim("c1", false), () => fixture.node.abandon("c1"));
+    const again = fixture.propose(claim("c2", false));
+    fixture.settle();
+    fixture.node.propose(claim("p1", true), () => fixture.node.abandon("p1"));
+    const shrunk = fixture.propose({ kind: "shrink", sessionId: "s", claimId: "p1", permits: 1 });
+    fixture.settle();
 
     expect(again.reply).toEqual({ kind: "indeterminate" });
     expect(shrunk.reply).toMatchObject({ kind: "applied", outcome: { kind: "claim-ended" } });
-    expect(lone.propose(claim("c3", false))).toBeDefined();
-    lone.settle();
-    expect(lone.node.staleView().state.claims.get("c3")?.state).toBe("held");
+    expect(fixture.propose(claim("c3", false))).toBeDefined();
+    fixture.settle();
+    expect(fixture.node.staleView().state.claims.get("c3")?.state).toBe("held");
   });
 
-  it("a grant that nobody heard of is given back, and named in no answer before", () => {
-    const lone = new Lone().lead();
-    lone.contend();
-    // The release is on its way to disk when d's client goes; a retry of d comes while the cancels are under way.
-    lone.isDiskSlow = true;
-    lone.release("s", "c");
-    lone.settle();
-    lone.node.abandon("d");
-    const retry = lone.acquire("s", "d", 6_000);
-    lone.quicken();
+  it("an undelivered grant is released, and no response reveals it in the meantime", () => {
+    const fixture = new Lone().lead();
+    fixture.contend();
+    // d's client disconnects while the release is being written. A retry of d arrives while the cancellation
+    // is in flight.
+    fixture.isDiskSlow = true;
+    fixture.release("s", "c");
+    fixture.settle();
+    fixture.node.abandon("d");
+    const retry = fixture.acquire("s", "d", 6_000);
+    fixture.quicken();
 
-    expect(lone.claimState("d")).toBe("ended");
+    expect(fixture.claimState("d")).toBe("ended");
     expect(retry.reply).toMatchObject({ kind: "applied", outcome: { kind: "claim-ended" } });
   });
 
-  it("a grant that an answer has named stays", () => {
-    const lone = new Lone().lead();
-    lone.contend();
-    lone.node.noteAnswered("c");
+  it("a grant that a response has already reported is kept", () => {
+    const fixture = new Lone().lead();
+    fixture.contend();
+    fixture.node.noteAnswered("c");
 
-    lone.node.abandon("c");
-    lone.settle();
+    fixture.node.abandon("c");
+    fixture.settle();
 
-    expect(lone.claimState("c")).toBe("held");
+    expect(fixture.claimState("c")).toBe("held");
   });
 
-  it("a grant of an older term stays: another leader may have answered it", () => {
-    const lone = new Lone(three).winAlone();
-    lone.open("s", 60_000);
-    lone.acquire("s", "c");
-    lone.commit();
-    lone.node.noteAnswered("c");
-    lone.depose();
-    lone.winAlone();
-    repeatAndGo(lone);
+  it("a grant from an earlier term is kept, because another leader may have reported it", () => {
+    const fixture = new Lone(three).winAlone();
+    fixture.open("s", 60_000);
+    fixture.acquire("s", "c");
+    fixture.commit();
+    fixture.node.noteAnswered("c");
+    fixture.depose();
+    fixture.winAlone();
+    retryAndDisconnect(fixture);
 
-    expect(lone.claimState("c")).toBe("held");
+    expect(fixture.claimState("c")).toBe("held");
   });
 
-  it("so does one that this leader finds in its log, committed or not, when it begins", () => {
-    const lone = new Lone(three).winAlone();
-    lone.open("s", 60_000);
-    lone.commit();
-    lone.acquire("s", "c");
-    lone.settle();
-    lone.depose();
-    expect(lone.claimState("c")).toBe(undefined);
-    lone.winAlone();
-    repeatAndGo(lone);
+  it("a grant that was still uncommitted in the log when the leader took over is kept", () => {
+    const fixture = new Lone(three).winAlone();
+    fixture.open("s", 60_000);
+    fixture.commit();
+    fixture.acquire("s", "c");
+    fixture.settle();
+    fixture.depose();
+    expect(fixture.claimState("c")).toBe(undefined);
+    fixture.winAlone();
+    retryAndDisconnect(fixture);
 
-    expect(lone.claimState("c")).toBe("held");
+    expect(fixture.claimState("c")).toBe("held");
   });
 
-  it("a retry of a grant that is given back is told so, however much is decided before that", () => {
-    const lone = new Lone({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead();
-    lone.open("s", 60_000_000);
-    lone.settle();
-    lone.isDiskSlow = true;
-    lone.acquire("s", "c", 0, () => lone.node.abandon("c"));
-    lone.settle();
-    const retry = lone.acquire("s", "c");
-    // A hold that is left alone for so long is packed: the answer must not look at its old record.
+  it("a retry of an abandoned grant gets claim-ended, however many entries apply in between", () => {
+    const fixture = new Lone({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead();
+    fixture.open("s", 60_000_000);
+    fixture.settle();
+    fixture.isDiskSlow = true;
+    fixture.acquire("s", "c", 0, () => fixture.node.abandon("c"));
+    fixture.settle();
+    const retry = fixture.acquire("s", "c");
+    // A hold that stays untouched this long is packed, so the response must not read its old record.
     for (let i = 0; i < 12_000; i++)
-      lone.node.propose({ kind: "release", sessionId: "s", claimId: `x${i}` }, () => undefined);
-    lone.quicken();
-    lone.settle();
+      fixture.node.propose({ kind: "release", sessionId: "s", claimId: `x${i}` }, () => undefined);
+    fixture.quicken();
+    fixture.settle();
 
-    expect(lone.claimState("c")).toBe("ended");
+    expect(fixture.claimState("c")).toBe("ended");
     expect(retry.reply).toMatchObject({ kind: "applied", outcome: { kind: "claim-ended" } });
   });
 
-  it("one claim that is polled all the time does not keep the others alive", () => {
-    const lone = new Lone().lead();
-    lone.open("s", 600_000);
-    lone.acquire("s", "holder");
-    for (const id of ["polled", "gone"]) lone.acquire("s", id, 600_000);
-    lone.settle();
-    for (const id of ["polled", "gone"]) lone.node.noteAnswered(id);
+  it("polling one claim does not keep other claims alive", () => {
+    const fixture = new Lone().lead();
+    fixture.open("s", 600_000);
+    fixture.acquire("s", "holder");
+    for (const id of ["polled", "gone"]) fixture.acquire("s", id, 600_000);
+    fixture.settle();
+    for (const id of ["polled", "gone"]) fixture.node.noteAnswered(id);
     for (let i = 0; i < 4; i++) {
-      lone.pass(5_000);
-      lone.node.noteAnswered("polled");
+      fixture.pass(5_000);
+      fixture.node.noteAnswered("polled");
     }
 
-    expect([lone.claimState("polled"), lone.claimState("gone")]).toEqual(["waiting", "ended"]);
+    expect([fixture.claimState("polled"), fixture.claimState("gone")]).toEqual(["waiting", "ended"]);
   });
 
-  it("a claim is not cancelled while a request for it is on its way, and its time begins when that one ends", () => {
-    const lone = queueing();
-    lone.node.noteAnswered("waits");
-    lone.pass(900);
-    const leave = lone.node.attend("s", "waits");
-    lone.pass(5_000);
+  it("a claim is kept while a request for it is in flight, and the grace period starts afterwards", () => {
+    const fixture = leaderWithWaiter();
+    fixture.node.noteAnswered("waits");
+    fixture.pass(900);
+    const leave = fixture.node.attend("s", "waits");
+    fixture.pass(5_000);
     leave();
-    lone.pass(900);
-    expect(lone.claimState("waits")).toBe("waiting");
+    fixture.pass(900);
+    expect(fixture.claimState("waits")).toBe("waiting");
 
-    lone.pass(200);
+    fixture.pass(200);
 
-    expect(lone.claimState("waits")).toBe("ended");
+    expect(fixture.claimState("waits")).toBe("ended");
   });
 
-  it("a claim that lost its request while another one was under way is given up when that one ends", () => {
-    const lone = queueing();
-    const leave = lone.node.attend("s", "waits");
-    lone.node.abandon("waits");
-    lone.pass(2_000);
-    expect(lone.claimState("waits")).toBe("waiting");
+  it("a claim abandoned while another request is in flight is cancelled after that request ends", () => {
+    const fixture = leaderWithWaiter();
+    const leave = fixture.node.attend("s", "waits");
+    fixture.node.abandon("waits");
+    fixture.pass(2_000);
+    expect(fixture.claimState("waits")).toBe("waiting");
 
     leave();
-    lone.pass(1_200);
+    fixture.pass(1_200);
 
-    expect(lone.claimState("waits")).toBe("ended");
+    expect(fixture.claimState("waits")).toBe("ended");
   });
 
-  it("nobody but its own session keeps a claim by asking for it", () => {
-    const lone = queueing();
-    lone.node.noteAnswered("waits");
-    lone.node.attend("stranger", "waits");
-    lone.pass(1_200);
+  it("a request from another session does not keep a claim alive", () => {
+    const fixture = leaderWithWaiter();
+    fixture.node.noteAnswered("waits");
+    fixture.node.attend("stranger", "waits");
+    fixture.pass(1_200);
 
-    expect(lone.claimState("waits")).toBe("ended");
+    expect(fixture.claimState("waits")).toBe("ended");
   });
 
-  it("impatient clients keep nobody's read waiting", () => {
-    const lone = new Lone({ queuedProposals: 10_000 }).lead();
-    lone.open("s", 600_000);
-    lone.settle();
-    let answered = 0;
+  it("a stream of abandoned acquires does not starve reads", () => {
+    const fixture = new Lone({ queuedProposals: 10_000 }).lead();
+    fixture.open("s", 600_000);
+    fixture.settle();
+    let readsDone = 0;
     const hangUp = (i: number): void => {
       const acquire = { kind: "acquire", sessionId: "s", claimId: `c${i}`, waitMs: 0 } as const;
       const resources = [{ kind: "lock", name: `l${i}`, mode: "exclusive" }] as const;
@@ -448,57 +455,57 @@ describe("clients that go away", () => {
         metadata: [],
         cancelOnDisconnect: true,
       };
-      lone.node.propose({ ...acquire, resources, ...rest }, () => lone.node.abandon(`c${i}`));
+      fixture.node.propose({ ...acquire, resources, ...rest }, () => fixture.node.abandon(`c${i}`));
     };
-    lone.isDiskSlow = true;
+    fixture.isDiskSlow = true;
     for (let i = 0; i < 50; i++) {
       hangUp(i);
-      if (i === 5) lone.node.read(() => answered++);
-      lone.finishWrite();
-      lone.settle();
+      if (i === 5) fixture.node.read(() => readsDone++);
+      fixture.finishWrite();
+      fixture.settle();
     }
-    expect(answered).toBe(1);
+    expect(readsDone).toBe(1);
 
-    lone.quicken();
-    lone.pass(200);
-    expect(lone.node.staleView().state.heldCount).toBe(0);
+    fixture.quicken();
+    fixture.pass(200);
+    expect(fixture.node.staleView().state.heldCount).toBe(0);
   });
 
-  it("a claim answered as waiting and polled no more is cancelled after its time", () => {
-    const lone = new Lone({ settings: { disconnectGraceMs: 1_000 } }).lead();
-    lone.contend(60_000);
-    lone.node.noteAnswered("d");
-    lone.pass(900);
-    const detach = lone.node.watchClaim("d", () => undefined);
-    lone.pass(2_000);
+  it("a waiting claim that is no longer polled is cancelled after the grace period", () => {
+    const fixture = new Lone({ settings: { disconnectGraceMs: 1_000 } }).lead();
+    fixture.contend(60_000);
+    fixture.node.noteAnswered("d");
+    fixture.pass(900);
+    const detach = fixture.node.watchClaim("d", () => undefined);
+    fixture.pass(2_000);
     detach();
-    lone.node.noteAnswered("d");
-    lone.pass(900);
-    expect(lone.claimState("d")).toBe("waiting");
-    lone.pass(200);
+    fixture.node.noteAnswered("d");
+    fixture.pass(900);
+    expect(fixture.claimState("d")).toBe("waiting");
+    fixture.pass(200);
 
-    expect(lone.claimState("d")).toBe("ended");
+    expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("watchers hear of a grant once, and of the end of leadership", () => {
-    const lone = new Lone().lead();
-    lone.contend();
-    const heard: (string | undefined)[] = [];
-    lone.node.watchClaim("d", (claim) => heard.push(claim?.state));
-    lone.release("s", "c");
-    lone.settle();
-    lone.pass(1_000);
-    expect(heard).toEqual(["held"]);
+  it("claim watchers are notified once of a grant, and of the loss of leadership", () => {
+    const fixture = new Lone().lead();
+    fixture.contend();
+    const notified: (string | undefined)[] = [];
+    fixture.node.watchClaim("d", (claim) => notified.push(claim?.state));
+    fixture.release("s", "c");
+    fixture.settle();
+    fixture.pass(1_000);
+    expect(notified).toEqual(["held"]);
 
     const deposed = new Lone(three).winAlone();
-    deposed.node.watchClaim("x", (claim) => heard.push(claim?.state));
+    deposed.node.watchClaim("x", (claim) => notified.push(claim?.state));
     deposed.depose();
 
-    expect(heard).toEqual(["held", undefined]);
+    expect(notified).toEqual(["held", undefined]);
   });
 });
 
-describe("the version of the lock machine", () => {
+describe("the lock machine version", () => {
   const peer = (name: string, knownVersion: number | undefined): PeerStatus => {
     return {
       name,
@@ -510,8 +517,8 @@ describe("the version of the lock machine", () => {
     };
   };
 
-  it("goes on when all who count know the next one, as far as all of them know it", () => {
-    const lone = new Lone({ ...three, knownVersion: 4 }).winAlone();
+  it("rises to the highest version that all members support", () => {
+    const fixture = new Lone({ ...three, knownVersion: 4 }).winAlone();
     const versions: number[] = [];
     for (const peers of [
       [],
@@ -522,29 +529,29 @@ describe("the version of the lock machine", () => {
       [peer("n2", 3), peer("n3", 4)],
       [peer("n2", 9), peer("n3", 9)],
     ]) {
-      lone.peers = peers;
-      lone.pass(tickMs);
-      lone.commit();
-      versions.push(lone.node.staleView().state.version);
+      fixture.peers = peers;
+      fixture.pass(tickMs);
+      fixture.commit();
+      versions.push(fixture.node.staleView().state.version);
     }
 
     expect(versions).toEqual([1, 1, 1, 1, 3, 3, 4]);
-    expect(lone.kinds().filter((kind) => kind === "raise-version")).toHaveLength(2);
-    expect(lone.traced.filter(({ kind }) => kind === "version")).toMatchObject([
+    expect(fixture.kinds().filter((kind) => kind === "raise-version")).toHaveLength(2);
+    expect(fixture.traced.filter(({ kind }) => kind === "version")).toMatchObject([
       { version: 3 },
       { version: 4 },
     ]);
   });
 
-  it("costs a cluster whose members know no other one not a single entry", () => {
-    const lone = new Lone().lead();
+  it("writes no log entry if no member supports a newer version", () => {
+    const fixture = new Lone().lead();
 
-    lone.pass(5_000);
+    fixture.pass(5_000);
 
-    expect(lone.kinds()).not.toContain("raise-version");
+    expect(fixture.kinds()).not.toContain("raise-version");
   });
 
-  it("that this build does not know ends it before it applies anything by it", () => {
+  it("stops a node that does not support it before the node applies any entry under it", () => {
     const newer = new Lone({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const entries = newer.applied.map(({ entry }) => entry);
@@ -556,7 +563,7 @@ describe("the version of the lock machine", () => {
     expect(older.node.staleView().state.revision).toBe(entries.length - 1);
   });
 
-  it("that those who are left go on to is nothing to a member that was removed before, and hears of both at once", () => {
+  it("is ignored by an older member that receives its own removal and the later raise together", () => {
     const newer = new Lone({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const log = newer.applied.map(({ entry }) => entry);
@@ -570,8 +577,8 @@ describe("the version of the lock machine", () => {
     const older = new Lone(three);
 
     const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0, leaderCommit: index + 1 };
-    const said = { term: raise.term, echo: { round: 0, sentTick: 0 } };
-    older.node.message("n2@1", { kind: "append", ...said, ...previous, entries });
+    const common = { term: raise.term, echo: { round: 0, sentTick: 0 } };
+    older.node.message("n2@1", { kind: "append", ...common, ...previous, entries });
     older.settle();
 
     expect(older.isRemoved).toBe(true);
@@ -579,7 +586,7 @@ describe("the version of the lock machine", () => {
   });
 });
 
-describe("a member whose connection stands", () => {
+describe("a connected but silent member", () => {
   const connected = (name: string, lastContactMs: number): PeerStatus => ({
     name,
     member: `${name}@1`,
@@ -590,35 +597,35 @@ describe("a member whose connection stands", () => {
   });
   const states = ({ node }: Lone): readonly string[] => node.status().members.map(({ state }) => state);
 
-  it("is down for its leader once it has answered nothing for some seconds", () => {
-    const lone = new Lone(three).winAlone();
-    lone.peers = [connected("n2", 0), connected("n3", 0)];
-    /** `names` answer all heartbeats of that time. */
+  it("is reported down by the leader after several seconds without a heartbeat response", () => {
+    const fixture = new Lone(three).winAlone();
+    fixture.peers = [connected("n2", 0), connected("n3", 0)];
+    /** Advances time by `ms`. Only the members in `names` respond to heartbeats. */
     const passWith = (ms: number, ...names: readonly string[]): void => {
       for (let passedMs = 0; passedMs < ms; passedMs += tickMs) {
-        lone.pass(tickMs);
-        for (const { to, message } of lone.sent.splice(0)) {
+        fixture.pass(tickMs);
+        for (const { to, message } of fixture.sent.splice(0)) {
           if (message.kind !== "heartbeat" || !names.includes(to)) continue;
-          lone.node.message(to, { kind: "heartbeat-response", term: message.term, echo: message.echo });
+          fixture.node.message(to, { kind: "heartbeat-response", term: message.term, echo: message.echo });
         }
       }
     };
     passWith(1_000, "n2@1", "n3@1");
 
     passWith(patienceMs / 2, "n2@1");
-    const soon = states(lone);
+    const soon = states(fixture);
     passWith(patienceMs / 2, "n2@1");
-    const late = states(lone);
+    const late = states(fixture);
     passWith(1_000, "n2@1", "n3@1");
 
-    expect([soon, late, states(lone)]).toEqual([
+    expect([soon, late, states(fixture)]).toEqual([
       ["up", "up", "up"],
       ["up", "up", "down"],
       ["up", "up", "up"],
     ]);
   });
 
-  it("is down for others once nothing has come from it for as long", () => {
+  it("is reported down by followers after the same time without any message", () => {
     const follower = new Lone(three);
     follower.peers = [connected("n2", patienceMs - 1), connected("n3", patienceMs)];
 
@@ -636,40 +643,40 @@ describe("a removed member", () => {
     revision: 0,
   });
 
-  /** A tick passes, and n2 and n3 answer everything that they are sent. */
-  function passAnswered(lone: Lone): void {
-    lone.pass(tickMs);
-    for (const { to, message } of lone.sent.splice(0)) {
+  /** Advances one tick, with n2 and n3 responding to every message. */
+  function tickWithResponses(fixture: Lone): void {
+    fixture.pass(tickMs);
+    for (const { to, message } of fixture.sent.splice(0)) {
       if (message.kind === "heartbeat")
-        lone.node.message(to, { kind: "heartbeat-response", term: message.term, echo: message.echo });
+        fixture.node.message(to, { kind: "heartbeat-response", term: message.term, echo: message.echo });
       if (message.kind !== "append") continue;
       const result = { kind: "matched", matchIndex: message.prevLogIndex + message.entries.length } as const;
-      lone.node.message(to, { kind: "append-response", term: message.term, result, echo: message.echo });
+      fixture.node.message(to, { kind: "append-response", term: message.term, result, echo: message.echo });
     }
-    lone.settle();
+    fixture.settle();
   }
 
-  it("sends clients to another one, also when it was handing over at that moment", () => {
-    const lone = new Lone(three).winAlone();
-    lone.peers = [up("n2"), up("n3")];
-    const { node } = lone;
-    for (let i = 0; i < 20; i++) passAnswered(lone);
+  it("redirects clients to another member, even if it was removed during a leadership transfer", () => {
+    const fixture = new Lone(three).winAlone();
+    fixture.peers = [up("n2"), up("n3")];
+    const { node } = fixture;
+    for (let i = 0; i < 20; i++) tickWithResponses(fixture);
     expect(node.wish(["n2@1", "n3@1"], node.members().index)).toMatchObject({ kind: "accepted" });
     let handedOver: unknown;
-    for (let i = 0; i < 100 && !lone.isRemoved; i++) {
+    for (let i = 0; i < 100 && !fixture.isRemoved; i++) {
       const { voters, outgoing } = node.members().configuration;
       if (outgoing.length === 0 && !voters.includes("n1@1")) handedOver ??= node.transferLeadership("n2");
-      passAnswered(lone);
+      tickWithResponses(fixture);
     }
 
     expect(handedOver).toMatchObject({ kind: "started" });
-    expect(lone.open("s").reply).toEqual({ kind: "not-leader", leader: "n2" });
+    expect(fixture.open("s").reply).toEqual({ kind: "not-leader", leader: "n2" });
     expect(node.status().isRemoved).toBe(true);
   });
 });
 
 describe("a long log", () => {
-  it("is applied in shares, with ticks and messages in between", () => {
+  it("is applied in bounded chunks, interleaved with ticks and messages", () => {
     const first = new Lone().lead();
     first.open("s", 60_000);
     for (let i = 0; i < 5_000; i++) {
@@ -678,38 +685,39 @@ describe("a long log", () => {
     }
     first.settle();
     const again = new Lone({ entries: first.applied.map(({ entry }) => entry) });
-    const shares: number[] = [];
-    again.eachTurn = () => shares.push(again.applied.length);
+    const appliedCounts: number[] = [];
+    again.eachTurn = () => appliedCounts.push(again.applied.length);
     again.lead();
 
     expect(again.node.staleView().revision).toBeGreaterThan(5_000);
-    const steps = shares.map((count, i) => count - (shares[i - 1] ?? 0));
-    // A finished write and a tick may each do a share between two deferred turns.
+    const steps = appliedCounts.map((count, i) => count - (appliedCounts[i - 1] ?? 0));
+    // A completed write and a tick may each apply a chunk between two deferred turns.
     expect(Math.max(...steps)).toBeLessThanOrEqual(1_500);
   });
 
-  it("is left where it stands when a snapshot of more than the rest of it is installed", () => {
+  it("stops being applied when a snapshot beyond its end is installed", () => {
     const log = logOf(4_100);
     const { term, time, chain } = log[4_099] as Entry;
     const last = { index: 4_100, term, time, chain };
     const configuration = { index: 0, configuration: createConfiguration(three.founders) };
     const now = (step: () => void): void => step();
     const folder = new MemoryFolder();
-    const take = (from: number, give: (some: readonly Entry[]) => void): void => give(log.slice(from - 1));
+    const source = (from: number, deliver: (some: readonly Entry[]) => void): void => deliver(log.slice(from - 1));
     makeSnapshot(
       folder.open({ later: now }),
       { base: 0, header: { clusterId: "lone", configuration, last } },
-      take,
+      source,
       () => undefined,
     );
     const follower = new Lone({ ...three, snapshotFiles: new MemoryFolder().open({ later: now }) });
-    const said = { term, echo: { round: 0, sentTick: 0 } };
+    const common = { term, echo: { round: 0, sentTick: 0 } };
     const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0, leaderCommit: 4_000 };
     const entries = log.slice(0, 4_000);
-    follower.node.message("n2@1", { kind: "append", ...said, ...previous, entries });
-    follower.node.message("n2@1", { kind: "snapshot-offer", ...said, last });
+    follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries });
+    follower.node.message("n2@1", { kind: "snapshot-offer", ...common, last });
 
-    // A tick is a turn of the log, and so is the end of a write; those that are deferred do not come before the last part.
+    // A tick and a completed write each apply a chunk. Deferred turns do not run until the last snapshot part
+    // has arrived.
     follower.node.tick();
     follower.finishWrite();
     const bytes = folder.whole(4_100) as Uint8Array;
@@ -724,43 +732,43 @@ describe("a long log", () => {
   });
 });
 
-/** So many committed entries of a single member. */
+/** Returns `count` committed entries from a single-member cluster. */
 function logOf(count: number): readonly Entry[] {
-  const lone = new Lone().lead();
-  lone.open("s", 60_000);
-  while (lone.applied.length < count) {
-    for (let i = 0; i < 50; i++) lone.release("s", `c${lone.applied.length}-${i}`);
-    lone.settle();
+  const fixture = new Lone().lead();
+  fixture.open("s", 60_000);
+  while (fixture.applied.length < count) {
+    for (let i = 0; i < 50; i++) fixture.release("s", `c${fixture.applied.length}-${i}`);
+    fixture.settle();
   }
-  return lone.applied.slice(0, count).map(({ entry }) => entry);
+  return fixture.applied.slice(0, count).map(({ entry }) => entry);
 }
 
-describe("what a follower misses", () => {
+describe("a follower's count of missing entries", () => {
   const log = logOf(30);
   const { term } = log[29] as Entry;
-  const said = { term, echo: { round: 0, sentTick: 0 } };
+  const common = { term, echo: { round: 0, sentTick: 0 } };
   const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0 };
   const missing = ({ node }: Lone): number => node.status().missing;
 
-  it("is all that others had applied when they connected, though its leader speaks of nothing that it lacks", () => {
+  it("includes what peers had applied when they connected, even before the leader reports it", () => {
     const follower = new Lone(three);
-    const facts = { connected: true, lastContactMs: 0, knownVersion: 1 };
-    follower.peers = [{ name: "n2", member: "n2@1", ...facts, revision: 25 }];
+    const fields = { connected: true, lastContactMs: 0, knownVersion: 1 };
+    follower.peers = [{ name: "n2", member: "n2@1", ...fields, revision: 25 }];
 
     const before = missing(follower);
-    follower.node.message("n2@1", { kind: "heartbeat", leaderCommit: 0, ...said });
+    follower.node.message("n2@1", { kind: "heartbeat", leaderCommit: 0, ...common });
     follower.commit();
-    const heard = missing(follower);
-    follower.node.message("n2@1", { kind: "append", ...said, ...previous, entries: log, leaderCommit: 30 });
+    const notified = missing(follower);
+    follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit: 30 });
     follower.commit();
 
-    expect([before, heard, missing(follower)]).toEqual([25, 25, 0]);
+    expect([before, notified, missing(follower)]).toEqual([25, 25, 0]);
   });
 
-  it("is what its leader committed meanwhile, but for what comes in a moment", () => {
+  it("includes what the leader has committed since, except for a small backlog in flight", () => {
     const follower = new Lone(three);
     const committed = (leaderCommit: number): number => {
-      follower.node.message("n2@1", { kind: "append", ...said, ...previous, entries: log, leaderCommit });
+      follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit });
       follower.commit();
       return missing(follower);
     };
@@ -771,14 +779,14 @@ describe("what a follower misses", () => {
   it("excludes entries that are committed and still being written", () => {
     const follower = new Lone(three);
 
-    follower.node.message("n2@1", { kind: "append", ...said, ...previous, entries: log, leaderCommit: 30 });
+    follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit: 30 });
 
     expect(follower.node.status()).toMatchObject({ commitIndex: 30, appliedIndex: 0, missing: 0 });
   });
 
   it("includes even a small lag once it has lasted for two seconds", () => {
     const follower = new Lone(three);
-    const append = { kind: "append", ...said, ...previous, entries: log, leaderCommit: 33 } as const;
+    const append = { kind: "append", ...common, ...previous, entries: log, leaderCommit: 33 } as const;
     const after = (ms: number): number => {
       for (let passed = 0; passed < ms; passed += tickMs) {
         follower.node.message("n2@1", append);
@@ -791,12 +799,12 @@ describe("what a follower misses", () => {
     expect([after(1_000), after(1_000)]).toEqual([0, 3]);
   });
 
-  it("is all that the snapshot covers which it is offered", () => {
+  it("includes everything that an offered snapshot covers", () => {
     const now = (step: () => void): void => step();
     const follower = new Lone({ ...three, snapshotFiles: new MemoryFolder().open({ later: now }) });
     const last = { index: 40, term, time: 0, chain: 7 };
 
-    follower.node.message("n2@1", { kind: "snapshot-offer", ...said, last });
+    follower.node.message("n2@1", { kind: "snapshot-offer", ...common, last });
     follower.settle();
 
     expect(follower.node.status()).toMatchObject({
@@ -806,8 +814,8 @@ describe("what a follower misses", () => {
   });
 });
 
-describe("a member that joins", () => {
-  it("makes no snapshot before its log says who counts: that has to stand in it", () => {
+describe("a joining member", () => {
+  it("takes no snapshot until its log has a configuration, which the snapshot must contain", () => {
     const log = logOf(60);
     const [first, last] = [log[0] as Entry, log[59] as Entry];
     const joiner = new Lone({ founders: [], snapshotEveryBytes: 500 });
@@ -843,48 +851,48 @@ describe("a member that joins", () => {
   });
 });
 
-describe("what this node says of itself", () => {
-  it("a word of a deposed leader does not make it fresh", () => {
-    const lone = new Lone(three);
-    lone.depose();
-    lone.monotonicMs += 60_000;
-    lone.node.message("n3@1", {
+describe("a node's view of the leader", () => {
+  it("is not refreshed by a heartbeat from a deposed leader", () => {
+    const fixture = new Lone(three);
+    fixture.depose();
+    fixture.monotonicMs += 60_000;
+    fixture.node.message("n3@1", {
       kind: "heartbeat",
       term: 3,
       leaderCommit: 0,
       echo: { round: 0, sentTick: 0 },
     });
 
-    expect(lone.node.status().quietMs).toBeGreaterThanOrEqual(60_000);
+    expect(fixture.node.status().quietMs).toBeGreaterThanOrEqual(60_000);
   });
 
-  it("a leader whose process is gone is nobody to send anybody to", () => {
-    const lone = new Lone(three);
-    lone.depose();
-    expect(lone.node.status().leader).toBe("n2");
-    lone.node.leaderLost("n2@1");
+  it("is cleared when the leader's process has exited", () => {
+    const fixture = new Lone(three);
+    fixture.depose();
+    expect(fixture.node.status().leader).toBe("n2");
+    fixture.node.leaderLost("n2@1");
 
-    expect(lone.node.status().leader).toBeUndefined();
+    expect(fixture.node.status().leader).toBeUndefined();
   });
 
-  it("follows a leader that its own configuration does not name yet (E16)", () => {
-    const lone = new Lone(three);
+  it("accepts a leader that is not yet in the node's own configuration (E16)", () => {
+    const fixture = new Lone(three);
     const echo = { round: 0, sentTick: 0 };
-    lone.node.message("n4@1", { kind: "heartbeat", term: 3, leaderCommit: 0, echo });
-    lone.settle();
+    fixture.node.message("n4@1", { kind: "heartbeat", term: 3, leaderCommit: 0, echo });
+    fixture.settle();
 
-    expect(lone.node.status()).toMatchObject({ term: 3, leader: "n4" });
+    expect(fixture.node.status()).toMatchObject({ term: 3, leader: "n4" });
   });
 });
 
-describe("bounds", () => {
-  it("what no replica could read is never written, and the rest of its batch is", () => {
-    const lone = new Lone().lead();
-    lone.isDiskSlow = true;
-    lone.open("first");
-    lone.settle();
-    const before = lone.open("s");
-    const poison = lone.propose({
+describe("driver limits", () => {
+  it("a command that replicas could not decode is rejected, and the rest of its batch is written", () => {
+    const fixture = new Lone().lead();
+    fixture.isDiskSlow = true;
+    fixture.open("first");
+    fixture.settle();
+    const before = fixture.open("s");
+    const poison = fixture.propose({
       kind: "acquire",
       sessionId: "s",
       claimId: "c",
@@ -897,16 +905,16 @@ describe("bounds", () => {
       metadata: [],
       cancelOnDisconnect: true,
     });
-    const after = lone.open("t");
-    lone.quicken();
+    const after = fixture.open("t");
+    fixture.quicken();
 
     expect(poison.reply).toEqual({ kind: "unwritable" });
     expect([before.reply?.kind, after.reply?.kind]).toEqual(["applied", "applied"]);
-    expect(lone.sessions()).toBe(3);
+    expect(fixture.sessions()).toBe(3);
   });
 
-  it("a command that is larger than any member must receive is never written", () => {
-    const lone = new Lone().lead();
+  it("a command larger than the peer message limit is never written", () => {
+    const fixture = new Lone().lead();
     const key = { seen: 0, fate: "new", leaseMs: undefined } as const;
     const keysOf = (count: number) =>
       Array.from({ length: count }, (_, i) => ({
@@ -915,172 +923,173 @@ describe("bounds", () => {
         value: [["value", "v".repeat(4_000)]] as const,
       }));
 
-    const large = lone.propose({ kind: "change-keys", keys: keysOf(400) });
-    const small = lone.propose({ kind: "change-keys", keys: keysOf(300) });
-    lone.settle();
+    const large = fixture.propose({ kind: "change-keys", keys: keysOf(400) });
+    const small = fixture.propose({ kind: "change-keys", keys: keysOf(300) });
+    fixture.settle();
 
     expect(large.reply).toEqual({ kind: "unwritable" });
     expect(small.reply).toMatchObject({ kind: "applied", outcome: { kind: "keys-changed" } });
   });
 
-  it("a full queue refuses, and what it refused never happened", () => {
-    const lone = new Lone({ queuedProposals: 2 }).lead();
-    lone.isDiskSlow = true;
-    lone.open("s");
-    lone.settle();
-    lone.open("t");
-    lone.open("u");
+  it("a full proposal queue rejects proposals, which then have no effect", () => {
+    const fixture = new Lone({ queuedProposals: 2 }).lead();
+    fixture.isDiskSlow = true;
+    fixture.open("s");
+    fixture.settle();
+    fixture.open("t");
+    fixture.open("u");
 
-    expect(lone.open("v").reply).toEqual({ kind: "overloaded", reason: "queue" });
-    lone.quicken();
-    expect(lone.sessions()).toBe(3);
+    expect(fixture.open("v").reply).toEqual({ kind: "overloaded", reason: "queue" });
+    fixture.quicken();
+    expect(fixture.sessions()).toBe(3);
   });
 
-  it("no more notes are accepted than there is memory for, and what has none goes on", () => {
-    const lone = new Lone({ texts: 1_000 }).lead();
-    lone.isDiskSlow = true;
+  it("labels and metadata over the memory budget are rejected, while requests without them succeed", () => {
+    const fixture = new Lone({ texts: 1_000 }).lead();
+    fixture.isDiskSlow = true;
     const session = { kind: "open-session", sessionRef: "", ttlMs: 60_000, lockDelayMs: undefined } as const;
     const openWith = (sessionId: string, length: number) =>
-      lone.propose({ ...session, sessionId, sessionRef: sessionId, label: "x".repeat(length), metadata: [] });
+      fixture.propose({ ...session, sessionId, sessionRef: sessionId, label: "x".repeat(length), metadata: [] });
 
     const first = openWith("s", 600);
     const second = openWith("t", 600);
     const small = openWith("u", 0);
-    lone.quicken();
+    fixture.quicken();
     const third = openWith("v", 600);
-    lone.propose({ kind: "close-session", sessionId: "s" });
-    lone.quicken();
+    fixture.propose({ kind: "close-session", sessionId: "s" });
+    fixture.quicken();
     const fourth = openWith("w", 600);
-    lone.quicken();
+    fixture.quicken();
 
     const kinds = [first, second, small, third, fourth].map(({ reply }) => reply?.kind);
     expect(kinds).toEqual(["applied", "overloaded", "applied", "overloaded", "applied"]);
     expect(second.reply).toEqual({ kind: "overloaded", reason: "notes" });
   });
 
-  it("no more claims are accepted than there is memory for, until others end", () => {
-    const lone = new Lone({ claimBytes: 1_200 }).lead();
-    lone.open("s");
-    const first = [lone.acquire("s", "held"), lone.acquire("s", "waits", 60_000)];
-    lone.settle();
-    const refused = lone.acquire("s", "third");
-    lone.release("s", "held");
-    lone.settle();
-    const later = lone.acquire("s", "fourth");
-    lone.settle();
+  it("claims over the memory budget are rejected until other claims end", () => {
+    const fixture = new Lone({ claimBytes: 1_200 }).lead();
+    fixture.open("s");
+    const first = [fixture.acquire("s", "held"), fixture.acquire("s", "waits", 60_000)];
+    fixture.settle();
+    const rejected = fixture.acquire("s", "third");
+    fixture.release("s", "held");
+    fixture.settle();
+    const later = fixture.acquire("s", "fourth");
+    fixture.settle();
 
     expect(first.map(({ reply }) => reply?.kind)).toEqual(["applied", "applied"]);
-    expect(refused.reply).toEqual({ kind: "overloaded", reason: "claims" });
+    expect(rejected.reply).toEqual({ kind: "overloaded", reason: "claims" });
     expect(later.reply).toMatchObject({ kind: "applied" });
   });
 
-  it("a full log refuses new claims and sessions; releases, keepalives and time pass", () => {
-    const lone = new Lone({ logBytes: 1_000 }).lead();
-    lone.contend();
-    lone.logBytes = 1_000;
+  it("a full log rejects new claims and sessions but accepts releases, keepalives and time entries", () => {
+    const fixture = new Lone({ logBytes: 1_000 }).lead();
+    fixture.contend();
+    fixture.logBytes = 1_000;
 
-    expect(lone.open("t").reply).toEqual({ kind: "overloaded", reason: "log-full" });
-    expect(lone.acquire("s", "e").reply).toEqual({ kind: "overloaded", reason: "log-full" });
-    const released = lone.release("s", "c");
-    const renewed = lone.keepAlive("s");
-    lone.pass(100);
+    expect(fixture.open("t").reply).toEqual({ kind: "overloaded", reason: "log-full" });
+    expect(fixture.acquire("s", "e").reply).toEqual({ kind: "overloaded", reason: "log-full" });
+    const released = fixture.release("s", "c");
+    const renewed = fixture.keepAlive("s");
+    fixture.pass(100);
     for (const { reply } of [released, renewed]) expect(reply).toMatchObject({ kind: "applied" });
-    lone.pass(7_000);
-    expect(lone.sessions()).toBe(0);
+    fixture.pass(7_000);
+    expect(fixture.sessions()).toBe(0);
   });
 
-  it.each(["kill-session", "kill-gone-session"] as const)("a full log takes %s", (kind) => {
-    const lone = new Lone({ logBytes: 1_000 }).lead();
-    lone.contend();
-    lone.logBytes = 1_000;
+  it.each(["kill-session", "kill-gone-session"] as const)("a full log accepts %s", (kind) => {
+    const fixture = new Lone({ logBytes: 1_000 }).lead();
+    fixture.contend();
+    fixture.logBytes = 1_000;
 
-    const killed = lone.propose({ kind, sessionRef: "ref-s".padEnd(16, "0"), note: "gone" });
-    lone.settle();
+    const killed = fixture.propose({ kind, sessionRef: "ref-s".padEnd(16, "0"), note: "gone" });
+    fixture.settle();
 
     expect(killed.reply).toMatchObject({ kind: "applied" });
-    expect(lone.sessions()).toBe(0);
+    expect(fixture.sessions()).toBe(0);
   });
 
-  it("an exhausted log takes nothing, and the cluster's time stands still: nobody expires for want of room", () => {
-    const lone = new Lone({ logBytes: 1_000 }).lead();
-    lone.contend();
-    lone.logBytes = 1_100;
-    const before = lone.applied.length;
+  it("an exhausted log accepts nothing and pauses cluster time, so no session expires", () => {
+    const fixture = new Lone({ logBytes: 1_000 }).lead();
+    fixture.contend();
+    fixture.logBytes = 1_100;
+    const before = fixture.applied.length;
 
-    expect(lone.keepAlive("s").reply).toEqual({ kind: "overloaded", reason: "log-full" });
-    expect(lone.release("s", "c").reply).toEqual({ kind: "overloaded", reason: "log-full" });
-    // Nor what the leader itself would propose: a claim whose request hung up.
-    lone.node.abandon("d");
-    lone.pass(60_000);
+    expect(fixture.keepAlive("s").reply).toEqual({ kind: "overloaded", reason: "log-full" });
+    expect(fixture.release("s", "c").reply).toEqual({ kind: "overloaded", reason: "log-full" });
+    // The leader's own proposals are held back too, such as cancelling an abandoned claim.
+    fixture.node.abandon("d");
+    fixture.pass(60_000);
 
-    expect(lone.applied.length).toBe(before);
-    expect(lone.sessions()).toBe(1);
+    expect(fixture.applied.length).toBe(before);
+    expect(fixture.sessions()).toBe(1);
 
-    // With room again all that waited goes on.
-    lone.logBytes = 0;
-    lone.pass(tickMs);
-    expect(lone.claimState("d")).toBe("ended");
+    // Once there is space again, the deferred work proceeds.
+    fixture.logBytes = 0;
+    fixture.pass(tickMs);
+    expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("a full log frees itself: by a snapshot of little, and when there is nothing to make one of, by an entry that says nothing", () => {
+  it("a full log recovers by taking an early snapshot, after a no-op entry if nothing is new", () => {
     const steps: (() => void)[] = [];
     const files = new MemoryFolder().open({ later: (step) => steps.push(step) });
-    const lone = new Lone({ logBytes: 1_000, snapshotFiles: files }).lead();
-    lone.contend();
-    lone.logBytes = 1_100;
+    const fixture = new Lone({ logBytes: 1_000, snapshotFiles: files }).lead();
+    fixture.contend();
+    fixture.logBytes = 1_100;
     const pass = (ms: number): void => {
       for (let passed = 0; passed < ms; passed += tickMs) {
         while (steps.length > 0) steps.shift()?.();
-        if (compactions().length > 1) lone.logBytes = 0;
-        lone.pass(tickMs);
+        if (compactions().length > 1) fixture.logBytes = 0;
+        fixture.pass(tickMs);
       }
     };
     const compactions = (): readonly number[] =>
-      lone.traced.flatMap((event) => (event.kind === "compact" ? [event.boundary] : []));
-    const { lastIndex } = lone.node.status();
+      fixture.traced.flatMap((event) => (event.kind === "compact" ? [event.boundary] : []));
+    const { lastIndex } = fixture.node.status();
 
     pass(2_000);
 
-    // The first one is of what was there; what is kept before it is the beginning of the log.
+    // The first snapshot covers the existing entries. Compaction lags by one snapshot, so it still keeps the
+    // whole log.
     expect(compactions()).toEqual([0, lastIndex]);
-    const [before, after] = lone.applied.slice(lastIndex - 1);
+    const [before, after] = fixture.applied.slice(lastIndex - 1);
     expect(after?.kind).toBe("advance-time");
     expect(after?.entry.time).toBe(before?.entry.time);
   });
 
-  it("more at once than may wait for a majority, or than one turn takes, goes into the log in shares", () => {
-    const lone = new Lone({ queuedProposals: 10_000, raft: { uncommittedEntriesMax: 50 } }).lead();
-    lone.contend(60_000);
+  it("a burst beyond the uncommitted-entry or per-turn limit is appended in chunks", () => {
+    const fixture = new Lone({ queuedProposals: 10_000, raft: { uncommittedEntriesMax: 50 } }).lead();
+    fixture.contend(60_000);
     const boxes = Array.from({ length: 5_000 }, (_, i) =>
-      lone.propose({ kind: "cancel", claimId: `none-${i}`, fence: undefined }),
+      fixture.propose({ kind: "cancel", claimId: `none-${i}`, fence: undefined }),
     );
-    const later = lone.open("t");
-    const renewed = lone.keepAlive("s");
-    lone.pass(200);
+    const later = fixture.open("t");
+    const renewed = fixture.keepAlive("s");
+    fixture.pass(200);
 
     for (const { reply } of [...boxes, later, renewed]) expect(reply?.kind).toBe("applied");
   });
 
-  it("a follower that fetches holds back what the log gives up only while that is under half of its limit", () => {
+  it("a follower that fetches a snapshot delays compaction only while the log is under half its limit", () => {
     const boundaries = (logBytes: number): readonly number[] => {
       const folder = new MemoryFolder();
       const files = folder.open({ later: (step) => steps.push(step) });
       const steps: (() => void)[] = [];
-      const founders = ["n1@1", "n2@1", "n3@1"];
-      const lone = new Lone({ founders, snapshotFiles: files, snapshotEveryBytes: 800, logBytes: 100_000 });
-      lone.winAlone();
-      lone.logBytes = logBytes;
-      lone.open("s", 60_000);
+      const initialMembers = ["n1@1", "n2@1", "n3@1"];
+      const fixture = new Lone({ founders: initialMembers, snapshotFiles: files, snapshotEveryBytes: 800, logBytes: 100_000 });
+      fixture.winAlone();
+      fixture.logBytes = logBytes;
+      fixture.open("s", 60_000);
       for (let i = 0; i < 150; i++) {
-        lone.release("s", `c-${i}`);
-        lone.commit();
-        lone.pass(tickMs);
-        // n3 lives, answers, and lacks the beginning of the log.
-        for (const { to, message } of lone.sent.splice(0)) {
-          if (to === "n2@1") lone.answerForN2(message);
+        fixture.release("s", `c-${i}`);
+        fixture.commit();
+        fixture.pass(tickMs);
+        // n3 is up and responds, but lacks the beginning of the log.
+        for (const { to, message } of fixture.sent.splice(0)) {
+          if (to === "n2@1") fixture.answerForN2(message);
           if (to !== "n3@1" || !("echo" in message)) continue;
           const { term, echo } = message;
-          lone.node.message("n3@1", { kind: "heartbeat-response", term, echo });
+          fixture.node.message("n3@1", { kind: "heartbeat-response", term, echo });
           if (message.kind !== "append") continue;
           const result = {
             kind: "mismatch",
@@ -1088,13 +1097,13 @@ describe("bounds", () => {
             hintIndex: 0,
             hintTerm: 0,
           } as const;
-          lone.node.message("n3@1", { kind: "append-response", term, result, echo });
+          fixture.node.message("n3@1", { kind: "append-response", term, result, echo });
         }
         while (steps.length > 0) steps.shift()?.();
-        lone.settle();
+        fixture.settle();
       }
-      expect(lone.traced.filter(({ kind }) => kind === "offer").length).toBeGreaterThan(0);
-      return lone.traced.flatMap((event) => (event.kind === "compact" ? [event.boundary] : []));
+      expect(fixture.traced.filter(({ kind }) => kind === "offer").length).toBeGreaterThan(0);
+      return fixture.traced.flatMap((event) => (event.kind === "compact" ? [event.boundary] : []));
     };
 
     const pinned = boundaries(0);

@@ -1,4 +1,4 @@
-/** One driver alone in its cluster, on a disk and a clock that the test moves by hand. */
+/** Runs a single node driver with a disk and a clock that the test controls. */
 import { decodeCommand } from "../../../src/core/codec/command.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
 import type { KeepAliveOutcome, Outcome } from "../../../src/core/locks/outcomes.ts";
@@ -16,20 +16,20 @@ import { noSnapshots } from "./no-snapshots.ts";
 
 export const tickMs = 50;
 
-interface Box<T> {
+interface ReplyBox<T> {
   reply: T | undefined;
 }
 
-interface LoneOptions extends Partial<NodeLimits> {
+interface DriverFixtureOptions extends Partial<NodeLimits> {
   readonly settings?: Partial<Settings>;
   readonly founders?: readonly string[];
-  /** What its disk held at the start; all of one term. */
+  /** The log on disk at startup. All entries are from one term. */
   readonly entries?: readonly Entry[];
   readonly snapshotFiles?: SnapshotFiles;
-  /** What it begins with, instead of nothing. */
+  /** The initial state, if it is not empty. */
   readonly start?: StartState;
   readonly raft?: Partial<RaftConfig>;
-  /** Of the lock machine; default 1: it has nothing to raise. */
+  /** The highest supported lock machine version. Defaults to 1, so that the node never raises the version. */
   readonly knownVersion?: number;
 }
 
@@ -37,20 +37,20 @@ const self = "n1@1";
 
 export class Lone {
   readonly node: NodeDriver;
-  /** Entries that applied, with their commands' kinds. */
+  /** Applied entries, with their command kinds. */
   readonly applied: { readonly entry: Entry; readonly kind: string }[] = [];
   readonly sent: { readonly to: string; readonly message: PeerMessage }[] = [];
   readonly traced: NodeEvent[] = [];
   monotonicMs = 1_000_000;
   failure: Error | undefined;
-  /** The entry by which it came to something else than a majority. */
+  /** The index at which the node's state diverged from a quorum's. */
   astrayAt: number | undefined;
   isRemoved = false;
   logBytes = 0;
   isDiskSlow = false;
   /** Called after each deferred turn. */
   eachTurn: () => unknown = () => undefined;
-  /** What its connections say of the others. */
+  /** The peer status that the transport reports. */
   peers: readonly PeerStatus[] = [];
   #write: ((error: Error | undefined) => void) | undefined;
   #turns: (() => void)[] = [];
@@ -64,7 +64,7 @@ export class Lone {
     settings = {},
     knownVersion = 1,
     ...limits
-  }: LoneOptions = {}) {
+  }: DriverFixtureOptions = {}) {
     const bytes = (): number => this.logBytes;
     this.node = createTestNode({
       raft: { ...raft, self },
@@ -121,7 +121,7 @@ export class Lone {
     });
   }
 
-  /** Runs deferred turns, and the disk unless it is slow, until nothing is left to do. */
+  /** Runs deferred turns and, unless the disk is slow, completes writes until nothing is pending. */
   settle(): void {
     for (let i = 0; i < 1_000; i++) {
       const turns = this.#turns;
@@ -134,7 +134,7 @@ export class Lone {
       if (isWriting) this.finishWrite();
       if (turns.length === 0 && !isWriting) return;
     }
-    throw new Error("the node does not come to rest");
+    throw new Error("the node did not settle");
   }
 
   finishWrite(error?: Error): void {
@@ -143,14 +143,14 @@ export class Lone {
     done?.(error);
   }
 
-  /** The disk is quick again, and everything that waited for it happens. */
+  /** Makes the disk fast again and completes everything that was waiting for it. */
   quicken(): void {
     this.isDiskSlow = false;
     this.finishWrite();
     this.settle();
   }
 
-  /** Real time passes, tick by tick. */
+  /** Advances monotonic time tick by tick. */
   pass(ms: number): void {
     for (let passed = 0; passed < ms; passed += tickMs) {
       this.monotonicMs += tickMs;
@@ -161,18 +161,18 @@ export class Lone {
 
   lead(): this {
     for (let i = 0; i < 100 && !this.node.status().isServing; i++) this.pass(tickMs);
-    if (!this.node.status().isServing) throw new Error("it does not lead");
+    if (!this.node.status().isServing) throw new Error("the node did not become leader");
     return this;
   }
 
-  /** Makes n1 of three win and serve, by answering for n2. */
+  /** Makes n1 the serving leader of three members by responding on behalf of n2. */
   winAlone(): this {
     for (let i = 0; i < 300 && !this.node.status().isServing; i++) {
       this.pass(tickMs);
       for (const { to, message } of this.sent.splice(0)) if (to === "n2@1") this.answerForN2(message);
       this.settle();
     }
-    if (!this.node.status().isServing) throw new Error("it does not lead");
+    if (!this.node.status().isServing) throw new Error("the node did not become leader");
     return this;
   }
 
@@ -190,7 +190,7 @@ export class Lone {
     }
   }
 
-  /** n2 acknowledges whatever it is sent, until nothing is left to commit. */
+  /** Acknowledges all messages on behalf of n2 until nothing is left to commit. */
   commit(): void {
     for (let i = 0; i < 10; i++) {
       this.settle();
@@ -199,7 +199,7 @@ export class Lone {
     this.settle();
   }
 
-  /** Another member leads a higher term. */
+  /** Deposes the node with a heartbeat from n2 in a higher term. */
   depose(): void {
     const echo = { round: 0, sentTick: 0 };
     const term = this.node.status().term + 98;
@@ -211,25 +211,25 @@ export class Lone {
     return this.applied.map(({ kind }) => kind);
   }
 
-  propose(proposal: Parameters<NodeDriver["propose"]>[0], answered?: () => void): Box<Reply<Outcome>> {
-    const box: Box<Reply<Outcome>> = { reply: undefined };
+  propose(proposal: Parameters<NodeDriver["propose"]>[0], onReply?: () => void): ReplyBox<Reply<Outcome>> {
+    const box: ReplyBox<Reply<Outcome>> = { reply: undefined };
     this.node.propose(proposal, (reply) => {
-      if (box.reply !== undefined) throw new Error("two replies");
+      if (box.reply !== undefined) throw new Error("a proposal completed twice");
       box.reply = reply;
-      answered?.();
+      onReply?.();
     });
     return box;
   }
 
-  keepAlive(sessionId: string): Box<Reply<KeepAliveOutcome>> {
-    const box: Box<Reply<KeepAliveOutcome>> = { reply: undefined };
+  keepAlive(sessionId: string): ReplyBox<Reply<KeepAliveOutcome>> {
+    const box: ReplyBox<Reply<KeepAliveOutcome>> = { reply: undefined };
     this.node.keepAlive({ sessionId, seen: 0 }, (reply) => {
       box.reply = reply;
     });
     return box;
   }
 
-  open(sessionId: string, ttlMs = 6_000): Box<Reply<Outcome>> {
+  open(sessionId: string, ttlMs = 6_000): ReplyBox<Reply<Outcome>> {
     const sessionRef = `ref-${sessionId}`.padEnd(16, "0");
     return this.propose({
       kind: "open-session",
@@ -242,7 +242,7 @@ export class Lone {
     });
   }
 
-  acquire(sessionId: string, claimId: string, waitMs = 0, answered?: () => void): Box<Reply<Outcome>> {
+  acquire(sessionId: string, claimId: string, waitMs = 0, onReply?: () => void): ReplyBox<Reply<Outcome>> {
     return this.propose(
       {
         kind: "acquire",
@@ -257,15 +257,15 @@ export class Lone {
         metadata: [],
         cancelOnDisconnect: true,
       },
-      answered,
+      onReply,
     );
   }
 
-  release(sessionId: string, claimId: string): Box<Reply<Outcome>> {
+  release(sessionId: string, claimId: string): ReplyBox<Reply<Outcome>> {
     return this.propose({ kind: "release", sessionId, claimId });
   }
 
-  /** A session `s` that holds the lock with `c` and waits for it with `d`. */
+  /** Opens session `s`, which holds the lock with claim `c` and waits for it with claim `d`. */
   contend(ttlMs = 6_000): void {
     this.open("s", ttlMs);
     this.acquire("s", "c");

@@ -22,18 +22,18 @@ class Machine {
     this.nowMs += ms;
     this.cpuMs += cpuMs;
     const { isLate } = this.lateness.noteTick();
-    // A collection is known a moment after it ended.
+    // A GC pause is reported shortly after it ends.
     this.gcMs += gcMs;
     return isLate;
   }
 }
 
-describe("a tick that came late", () => {
+describe("a late tick", () => {
   it.each([
     { cause: "gc", cpuMs: 390, gcMs: 300 },
     { cause: "cpu", cpuMs: 390, gcMs: 20 },
     { cause: "not-run", cpuMs: 3, gcMs: 0 },
-  ])("names its cause: %s", ({ cause, cpuMs, gcMs }) => {
+  ])("is logged with its cause: %s", ({ cause, cpuMs, gcMs }) => {
     const machine = new Machine();
     expect(machine.tick()).toBe(false);
     expect(machine.tick({ ms: 410, cpuMs, gcMs })).toBe(true);
@@ -41,14 +41,14 @@ describe("a tick that came late", () => {
     expect(machine.lines).toEqual([["warn", "late", { ms: 400, cause, gcMs, cpuMs, text }]]);
   });
 
-  it("is nothing to speak of when it is a few ticks", () => {
+  it("is not logged if it is only a few ticks late", () => {
     const machine = new Machine();
     expect(machine.tick({ ms: 6 * tickMs })).toBe(false);
     machine.tick();
     expect(machine.lines).toEqual([]);
   });
 
-  it("is told of a few times only while it goes on", () => {
+  it("is logged at a limited rate while the stall persists", () => {
     const machine = new Machine();
     for (let i = 0; i < 50; i++) expect(machine.tick({ ms: 100 })).toBe(true);
     expect(machine.lines).toHaveLength(5);
@@ -58,8 +58,8 @@ describe("a tick that came late", () => {
   });
 });
 
-describe("a write that took long", () => {
-  it("names the disk", () => {
+describe("a slow write", () => {
+  it("is logged as slow-disk", () => {
     const machine = new Machine();
     machine.lateness.noteWrite(3, 499);
     expect(machine.lines).toEqual([]);

@@ -1,4 +1,7 @@
-/** What a driver starts with that never makes a snapshot; it may fetch one into `snapshotFiles`. */
+/**
+ * Driver options for tests in which the node never takes a snapshot. It may still fetch one into
+ * `snapshotFiles`.
+ */
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
 import type { TableOptions } from "../../../src/core/locks/packed/table.ts";
 import type { NodeOptions } from "../../../src/server/node/host.ts";

@@ -1,12 +1,15 @@
-/** One program after the other from one shell, or without any: what each says, how it ended, and that nothing of it is left. */
+/**
+ * Tests running child processes one after another, with or without a helper shell: their messages, exit
+ * status and cleanup.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
 import { ProcessStarter, type RunEnd } from "../../../src/server/snapshots/process-starter.ts";
 import { isAlive, temporaryDirectory, until } from "../../cli/process.ts";
 
-/** Says its process id and what it is told; ends as it is told, or when nobody is there any more. */
-const program = `
+/** Reports its PID, echoes messages, and exits on request or when the parent disconnects. */
+const script = `
   process.on("disconnect", () => process.exit(0));
   process.on("message", ({ end, words }) => {
     if (words !== undefined) return process.send({ heard: words });
@@ -16,42 +19,42 @@ const program = `
   });
   process.send({ pid: process.pid });
 `;
-const place = temporaryDirectory();
-const file = join(place.path, "program.mjs");
-writeFileSync(file, program);
-afterAll(() => place.remove());
+const directory = temporaryDirectory();
+const file = join(directory.path, "program.mjs");
+writeFileSync(file, script);
+afterAll(() => directory.remove());
 
 const starters: ProcessStarter[] = [];
 afterEach(async () => {
   for (const starter of starters.splice(0)) await starter.stop();
 });
 
-interface Told {
+interface ChildMessage {
   readonly pid?: number;
   readonly heard?: string;
   readonly ends?: boolean;
 }
 
 interface Watched {
-  readonly said: Told[];
+  readonly messages: ChildMessage[];
   readonly ends: RunEnd[];
   pid(): Promise<number>;
 }
 
 function run(starter: ProcessStarter): Watched {
-  const said: Told[] = [];
+  const messages: ChildMessage[] = [];
   const ends: RunEnd[] = [];
-  starter.run({ hear: (message) => said.push(message as Told), ended: (end) => ends.push(end) });
+  starter.run({ hear: (message) => messages.push(message as ChildMessage), ended: (end) => ends.push(end) });
   const pid = async (): Promise<number> => {
-    await until(() => said.length > 0);
-    return said[0]?.pid ?? 0;
+    await until(() => messages.length > 0);
+    return messages[0]?.pid ?? 0;
   };
-  return { said, ends, pid };
+  return { messages, ends, pid };
 }
 
 describe.each([
-  ["with a shell", true],
-  ["without", false],
+  ["the process starter with a shell", true],
+  ["the process starter without a shell", false],
 ])("%s", (_what, hasShell) => {
   function starter(): ProcessStarter {
     const one = new ProcessStarter(file, () => undefined, hasShell);
@@ -59,8 +62,8 @@ describe.each([
     return one;
   }
 
-  it("says what to do when the program was removed by an upgrade", async () => {
-    const one = new ProcessStarter(join(place.path, "replaced.mjs"), () => undefined, hasShell);
+  it("advises a restart if an upgrade removed the script", async () => {
+    const one = new ProcessStarter(join(directory.path, "replaced.mjs"), () => undefined, hasShell);
     starters.push(one);
 
     const { ends } = run(one);
@@ -71,21 +74,21 @@ describe.each([
     ]);
   });
 
-  it("runs one after the other, and hears all that each has said before its end", async () => {
+  it("runs children in sequence and receives all of a child's messages before its exit", async () => {
     const one = starter();
     for (const words of ["first", "second", "third"]) {
-      const { said, ends, pid } = run(one);
+      const { messages, ends, pid } = run(one);
       await pid();
       one.tell({ words });
       one.tell({ end: 0 });
       await until(() => ends.length > 0);
 
       expect(ends).toEqual([{ isClean: true, why: "0", lastWords: "last words" }]);
-      expect(said.map(({ heard, ends: isLast }) => heard ?? isLast)).toEqual([undefined, words, true]);
+      expect(messages.map(({ heard, ends: isLast }) => heard ?? isLast)).toEqual([undefined, words, true]);
     }
   });
 
-  it("tells an end that was none, and goes on", async () => {
+  it("reports an unclean exit and can run the next child", async () => {
     const one = starter();
     for (const [end, why] of [
       [3, "3"],
@@ -99,7 +102,7 @@ describe.each([
     }
   });
 
-  it("stops what runs, tells nobody, and runs the next one", async () => {
+  it("stops a running child without reporting its exit, and can run the next one", async () => {
     const one = starter();
     const { ends, pid } = run(one);
     const first = await pid();
@@ -112,7 +115,7 @@ describe.each([
   });
 });
 
-it("a shell that is killed, with what it runs or between two runs, is replaced", async () => {
+it("the process starter replaces a shell that is killed during or between runs", async () => {
   const shells: number[] = [];
   const one = new ProcessStarter(file, (pid) => shells.push(pid ?? 0), true);
   starters.push(one);
@@ -129,8 +132,8 @@ it("a shell that is killed, with what it runs or between two runs, is replaced",
   await run(one).pid();
 });
 
-it("where no process can be started the first run says so", () => {
-  // No system takes such an argument.
+it("the process starter throws on the first run if no process can be spawned", () => {
+  // No operating system accepts a NUL in an argument.
   const one = new ProcessStarter("a\0b", () => undefined, true);
   expect(() => run(one)).toThrow("null bytes");
 });

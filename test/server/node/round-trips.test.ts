@@ -1,10 +1,10 @@
-/** What counts as the answer to a heartbeat, and what does not. */
+/** Tests how heartbeat responses are matched to measure round-trip times. */
 import { expect, it } from "vitest";
 import { RoundTrips } from "../../../src/server/node/round-trips.ts";
 
 const echo = (sentTick: number, round = 0): { round: number; sentTick: number } => ({ round, sentTick });
 
-it("is the time from a heartbeat to its answer, smoothed", () => {
+it("the round-trip time is the smoothed delay from a heartbeat to its response", () => {
   const trips = new RoundTrips();
   expect(trips.of("n2@a")).toBeUndefined();
 
@@ -18,12 +18,12 @@ it("is the time from a heartbeat to its answer, smoothed", () => {
   expect(trips.of("n3@a")).toBeUndefined();
 });
 
-it("takes no answer for that of another heartbeat, whether one was lost or came late", () => {
+it("round-trip measurement ignores responses to other heartbeats, whether lost or late", () => {
   const trips = new RoundTrips();
   trips.noteSent("n2@a", echo(5), 100);
   trips.noteSent("n2@a", echo(10), 200);
 
-  // The one that is measured was lost: nothing is known of it.
+  // The heartbeat being measured was lost, so there is no sample.
   trips.noteAnswered("n2@a", echo(10), 203);
   expect(trips.of("n2@a")).toBeUndefined();
 
@@ -33,12 +33,12 @@ it("takes no answer for that of another heartbeat, whether one was lost or came 
   expect(trips.of("n2@a")).toBeUndefined();
   trips.noteAnswered("n2@a", echo(15, 2), 304);
   expect(trips.of("n2@a")).toBe(4);
-  // Twice is once.
+  // A duplicate response is ignored.
   trips.noteAnswered("n2@a", echo(15, 2), 900);
   expect(trips.of("n2@a")).toBe(4);
 });
 
-it("forgets members that left", () => {
+it("round-trip times of removed members are discarded", () => {
   const trips = new RoundTrips();
   for (const member of ["n2@a", "n3@a"]) {
     trips.noteSent(member, echo(5), 100);

@@ -1,18 +1,21 @@
-/** The process that makes a snapshot steps back where cores are scarce, and makes it anyhow where it may not. A node does without one. */
+/**
+ * Tests that the snapshot process lowers its CPU priority where allowed, and that a node tolerates a failure
+ * to spawn it.
+ */
 import { expect, it } from "vitest";
 import { noMembers } from "../../../src/core/raft/configuration.ts";
 import { createProcessMaker, lowerPriority } from "../../../src/server/snapshots/snapshot-process.ts";
 
-function stepped(
+function priorityChanges(
   pid: number | undefined,
   priority: number,
-  refuse = false,
+  isDenied = false,
 ): readonly (readonly (number | string)[])[] {
   const set: (readonly (number | string)[])[] = [];
   const host = {
     getPriority: () => priority,
     setPriority: (of: number, to?: number) => {
-      if (refuse) throw new Error("EACCES");
+      if (isDenied) throw new Error("EACCES");
       set.push([of, to ?? 0]);
     },
   };
@@ -20,20 +23,20 @@ function stepped(
   return set;
 }
 
-it("gets a lower priority than the node's, and so does the session that it is in", () => {
-  expect(stepped(77, 0)).toEqual([
+it("the snapshot process and its scheduler autogroup get a lower priority than the node", () => {
+  expect(priorityChanges(77, 0)).toEqual([
     [77, 10],
     ["/proc/77/autogroup", "10"],
   ]);
 });
 
-it("gets none that is higher than it has", () => {
-  expect(stepped(77, 15)).toEqual([["/proc/77/autogroup", "10"]]);
+it("the snapshot process keeps a priority that is already lower", () => {
+  expect(priorityChanges(77, 15)).toEqual([["/proc/77/autogroup", "10"]]);
 });
 
-it("is left alone where that is not allowed, and when it was never there", () => {
-  expect(stepped(77, 0, true)).toEqual([]);
-  expect(stepped(undefined, 0)).toEqual([]);
+it("lowering the snapshot process's priority is skipped if not permitted or if there is no PID", () => {
+  expect(priorityChanges(77, 0, true)).toEqual([]);
+  expect(priorityChanges(undefined, 0)).toEqual([]);
 });
 
 function starterOf(run: () => void): { run: () => void; tell: () => void; stop: () => Promise<void> } {
@@ -43,7 +46,7 @@ function starterOf(run: () => void): { run: () => void; tell: () => void; stop: 
 const last = { index: 1, term: 1, time: 0, chain: 0 };
 const header = { clusterId: "c", last, configuration: { index: 0, configuration: noMembers } };
 
-it("that is late does not step back", async () => {
+it("an overdue snapshot runs at normal priority", async () => {
   const ran: string[] = [];
   const starter = (name: string) => starterOf(() => ran.push(name));
   const maker = createProcessMaker("x", { background: starter("background"), normal: starter("normal") });
@@ -59,20 +62,20 @@ it("that is late does not step back", async () => {
   await maker.close();
 });
 
-it("that cannot be started is a snapshot less, told later as any other", async () => {
+it("a snapshot process that cannot be spawned is reported asynchronously as interrupted", async () => {
   const failing = starterOf(() => {
     throw new Error("spawn ENOMEM");
   });
   const maker = createProcessMaker("x", { background: failing, normal: failing });
-  let isBack = false;
+  let hasReturned = false;
 
   const made = await new Promise((resolve) => {
     maker.make(
       { base: 0, header },
       () => undefined,
-      (made) => resolve([isBack, made]),
+      (made) => resolve([hasReturned, made]),
     );
-    isBack = true;
+    hasReturned = true;
   });
 
   expect(made).toEqual([true, { kind: "interrupted", why: "no process can be started: spawn ENOMEM" }]);

@@ -1,6 +1,7 @@
 /**
- * A member's snapshots: made by a machine that runs behind, loaded at a start, passed from one member to another. The
- * files are in memory and the disk moves when the test says so; damage, restarts and lost messages are the point.
+ * Tests a member's snapshots: creation by a trailing state machine, loading at startup, and transfer between
+ * members. Files are in memory and the test steps the disk, with a focus on corruption, restarts and lost
+ * messages.
  */
 import { beforeEach, describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -40,14 +41,14 @@ import { Lone } from "./harness.ts";
 const scope = { clusterId: "lone" };
 const configuration = { index: 0, configuration: createConfiguration(["n1@1"]) };
 
-/** A log of a few hundred entries, and the hash of the state after it. */
+/** A log of a few hundred entries, and the state hash after applying it. */
 const { entries, hash } = recorded();
 
 function recorded(): { readonly entries: readonly Entry[]; readonly hash: string } {
-  const lone = new Lone({ queuedProposals: 1_000 }).lead();
-  lone.open("s", 60_000);
+  const fixture = new Lone({ queuedProposals: 1_000 }).lead();
+  fixture.open("s", 60_000);
   for (let i = 0; i < 300; i++) {
-    lone.propose({
+    fixture.propose({
       kind: "acquire",
       sessionId: "s",
       claimId: `c-${i}`,
@@ -60,11 +61,11 @@ function recorded(): { readonly entries: readonly Entry[]; readonly hash: string
       metadata: [],
       cancelOnDisconnect: true,
     });
-    lone.settle();
+    fixture.settle();
   }
   return {
-    entries: lone.applied.map(({ entry }) => entry),
-    hash: stateHash(lone.node.staleView().state as LockState),
+    entries: fixture.applied.map(({ entry }) => entry),
+    hash: stateHash(fixture.node.staleView().state as LockState),
   };
 }
 
@@ -73,18 +74,18 @@ function boundaryAt(index: number): LogBoundary {
   return { index, term, time, chain };
 }
 
-/** Entries in shares of so many. */
+/** Supplies entries in chunks of `count`. */
 const sourceOf =
   (count: number): EntrySource =>
   (from, take) =>
     take(entries.slice(from - 1, from - 1 + count));
 
-/** Of bytes that are there: `toEqual` would look at each by itself. */
+/** Compares as buffers, because `toEqual` is slow on large byte arrays. */
 function expectSame(bytes: Uint8Array | undefined, others: Uint8Array | undefined): void {
   expect(Buffer.compare(bytes as Uint8Array, others as Uint8Array)).toBe(0);
 }
 
-/** A folder whose disk takes its next step when `step` is called. */
+/** An in-memory snapshot directory that performs one I/O operation per `step()` call. */
 class Disk {
   readonly folder = new MemoryFolder();
   steps: (() => void)[] = [];
@@ -95,7 +96,7 @@ class Disk {
     return this.folder.open({ later: (step) => this.steps.push(step), fault: () => this.fault });
   }
 
-  /** True when there was something to do. */
+  /** Returns false if no operation was pending. */
   step(): boolean {
     const step = this.steps.shift();
     step?.();
@@ -127,7 +128,7 @@ class Disk {
       if (result.kind === "loaded") loaded = result.loaded;
     });
     this.settle();
-    if (loaded === undefined) throw new Error("it cannot be loaded");
+    if (loaded === undefined) throw new Error("the snapshot could not be loaded");
     return loaded;
   }
 
@@ -145,11 +146,11 @@ class Disk {
       load = result;
     });
     this.settle();
-    if (load === undefined) throw new Error("it does not come to an end");
+    if (load === undefined) throw new Error("loading did not complete");
     return load;
   }
 
-  /** Turns one bit in the middle of the file. */
+  /** Flips one bit in the middle of the file. */
   damage(index: number): void {
     const bytes = this.folder.whole(index) as Uint8Array;
     const at = bytes.length >> 1;
@@ -162,8 +163,8 @@ beforeEach(() => {
   disk = new Disk();
 });
 
-describe("the machine that runs behind", () => {
-  it("comes to the state of the node, from nothing or from any snapshot before", () => {
+describe("snapshot creation by log replay", () => {
+  it("reaches the node's state, starting from empty or from any earlier snapshot", () => {
     const last = entries.length;
 
     expect(disk.make(0, last)).toMatchObject({ kind: "made", stateHash: hash });
@@ -173,13 +174,13 @@ describe("the machine that runs behind", () => {
     expect(disk.load(last).last).toEqual(boundaryAt(last));
   });
 
-  it("takes no entry beyond the one that it was told, though it is given more", () => {
+  it("stops at the requested index even if more entries are supplied", () => {
     disk.make(0, 120, sourceOf(1_000));
 
     expect(disk.load(120).state.revision).toBe(120);
   });
 
-  it("makes the same bytes from whatever it starts: a transfer may go on at another member", () => {
+  it("produces identical bytes from any base, so a transfer can resume from another member", () => {
     const other = new Disk();
     disk.make(0, 300);
     other.make(0, 100);
@@ -189,7 +190,7 @@ describe("the machine that runs behind", () => {
     expectSame(other.folder.whole(300), disk.folder.whole(300));
   });
 
-  it("writes nothing when it is called off", () => {
+  it("writes nothing when cancelled", () => {
     expect(
       disk.make(0, 300, (from, take) => (from < 100 ? sourceOf(10)(from, take) : take(undefined))),
     ).toEqual({
@@ -198,7 +199,7 @@ describe("the machine that runs behind", () => {
     expect(disk.folder.indexes).toEqual([]);
   });
 
-  it("fails when the snapshot that it starts from has gone or is damaged: the disk is not to be trusted", () => {
+  it("fails if its base snapshot is missing or corrupt", () => {
     expect(disk.make(120, 300)).toMatchObject({ kind: "failed" });
 
     disk.make(0, 120);
@@ -207,16 +208,16 @@ describe("the machine that runs behind", () => {
     expect(String((disk.make(120, 300) as { error?: Error }).error)).toContain("120 cannot be read any more");
   });
 
-  it("is called off, and fails nothing, when an install took away the one that it starts from", () => {
+  it("is cancelled instead of failing if an install removed its base snapshot", () => {
     disk.make(0, 100);
     disk.damage(100);
-    const calledOff: EntrySource = (_from, take) => take(undefined);
+    const cancelled: EntrySource = (_from, take) => take(undefined);
 
-    expect(disk.make(100, 200, calledOff)?.kind).toBe("called-off");
-    expect(disk.make(150, 200, calledOff)?.kind).toBe("called-off");
+    expect(disk.make(100, 200, cancelled)?.kind).toBe("called-off");
+    expect(disk.make(150, 200, cancelled)?.kind).toBe("called-off");
   });
 
-  it("fails when the disk does", () => {
+  it("fails on a disk error", () => {
     disk.fault = new Error("ENOSPC");
 
     expect(disk.make(0, 300)).toEqual({ kind: "failed", error: disk.fault });
@@ -224,7 +225,7 @@ describe("the machine that runs behind", () => {
   });
 });
 
-it("a snapshot whose state is not the one that its trailer names is not believed, though all of its sums are right", () => {
+it("a snapshot whose state does not match the trailer's hash is rejected despite valid checksums", () => {
   disk.make(0, 300);
   const { state } = disk.load(300);
   const read = (hashInTrailer: string): (() => LoadedSnapshot) => {
@@ -241,10 +242,10 @@ it("a snapshot whose state is not the one that its trailer names is not believed
   expect(read(right.replace(/^./, (digit) => (digit === "0" ? "1" : "0")))).toThrow(SnapshotDamage);
 });
 
-it("a file that becomes shorter while it is read is damaged, wherever that shows", () => {
+it("a snapshot file that shrinks while being read is reported as damaged", () => {
   disk.make(0, 300);
   const whole = disk.folder.whole(300) as Uint8Array;
-  /** For each read, where what it brings ends, and how long the file is said to be. */
+  /** For each read: the end offset of the returned bytes, and the reported file size. */
   const shrinks: readonly (readonly (readonly [end: number, total: number])[])[] = [
     [
       [1_000, whole.length],
@@ -261,24 +262,24 @@ it("a file that becomes shorter while it is read is damaged, wherever that shows
     [[1_000, 500]],
   ];
   for (const reads of shrinks) {
-    const answers: (() => void)[] = [];
+    const pendingReads: (() => void)[] = [];
     const results: WholeRead[] = [];
     let next = 0;
     readWhole(
       new SnapshotReader(scope, 300),
       (offset, _bytesMax, done) => {
         const [end, total] = reads[next++] as readonly [number, number];
-        answers.push(() => done(undefined, { bytes: whole.subarray(offset, end), total }));
+        pendingReads.push(() => done(undefined, { bytes: whole.subarray(offset, end), total }));
       },
       (result) => results.push(result),
     );
-    while (answers.length > 0) answers.shift()?.();
+    while (pendingReads.length > 0) pendingReads.shift()?.();
 
     expect(results).toEqual([{ kind: "damaged", why: "its file changed its size" }]);
   }
 });
 
-describe("a start", () => {
+describe("loading a snapshot at startup", () => {
   const stored = { boundary: boundaryAt(100), snapshot: boundaryAt(200), entries: entries.slice(100) };
 
   beforeEach(() => {
@@ -286,14 +287,14 @@ describe("a start", () => {
     disk.make(100, 200);
   });
 
-  it("takes the newest snapshot that the log tells of", () => {
+  it("uses the newest snapshot that the log references", () => {
     const load = disk.start(stored);
 
     expect(load).toMatchObject({ kind: "loaded", start: { snapshot: boundaryAt(200), damaged: [] } });
     expect(disk.folder.indexes).toEqual([100, 200]);
   });
 
-  it("takes none that the log does not tell of, and removes it", () => {
+  it("ignores and deletes a snapshot that the log does not reference", () => {
     disk.make(200, 300);
 
     expect(disk.start(stored)).toMatchObject({ start: { snapshot: boundaryAt(200) } });
@@ -303,7 +304,7 @@ describe("a start", () => {
     expect(disk.folder.indexes).toEqual([]);
   });
 
-  it("takes the one before when the newest is damaged, says so, and removes that", () => {
+  it("falls back to the previous snapshot if the newest is corrupt, which it reports and deletes", () => {
     disk.damage(200);
 
     const load = disk.start(stored);
@@ -315,7 +316,7 @@ describe("a start", () => {
     expect(disk.folder.indexes).toEqual([100]);
   });
 
-  it("takes the empty state when the log still has its first entry", () => {
+  it("falls back to the empty state if the log still has its first entry", () => {
     disk.damage(200);
 
     const load = disk.start({ boundary: emptyBoundary, snapshot: boundaryAt(200) });
@@ -328,7 +329,7 @@ describe("a start", () => {
     expect(empty.kind === "loaded" && stateHash(empty.start.state)).toBe(stateHash(createLockState()));
   });
 
-  it("is refused when no readable snapshot is left to go on from, gone or damaged", () => {
+  it("fails if every usable snapshot is missing or corrupt", () => {
     disk.damage(200);
     disk.damage(100);
 
@@ -339,7 +340,7 @@ describe("a start", () => {
     expect(gone).toMatchObject({ kind: "damaged", why: expect.stringContaining("its file has gone") });
   });
 
-  it("does not believe a snapshot of another cluster, another entry or another log", () => {
+  it("rejects a snapshot from another cluster, entry or log", () => {
     const why = (change: Partial<typeof scope> & { readonly last?: LogBoundary }): string => {
       const other = new Disk();
       const { last = boundaryAt(200), ...more } = change;
@@ -361,7 +362,7 @@ describe("a start", () => {
   });
 });
 
-/** One member's snapshots, with the driver played by the test. */
+/** One member's snapshot manager, with the test acting as the driver. */
 class Member {
   nowMs = 0;
   readonly disk = new Disk();
@@ -382,7 +383,7 @@ class Member {
     this.snapshots = this.restart();
   }
 
-  /** A new process; what the old one was told is forgotten. */
+  /** Simulates a process restart, which loses all in-memory state. */
   restart(newest?: LogBoundary): Snapshots {
     this.snapshots?.stop();
     const files = this.disk.open();
@@ -431,8 +432,8 @@ class Member {
   }
 }
 
-describe("when a snapshot is made", () => {
-  it("is made when enough was applied since the last one, and only one at a time", () => {
+describe("the snapshot manager", () => {
+  it("takes a snapshot once enough was applied since the last, one at a time", () => {
     const member = new Member(4_000);
     member.apply(20);
     expect(member.kinds()).toEqual([]);
@@ -440,7 +441,7 @@ describe("when a snapshot is made", () => {
     member.apply(60);
     expect(member.kinds()).toEqual(["snapshot-begun"]);
 
-    // While it is being made, another one would be due.
+    // Another snapshot becomes due while the first is in progress.
     member.apply(100);
     expect(member.kinds()).toEqual([]);
     member.disk.settle();
@@ -453,59 +454,60 @@ describe("when a snapshot is made", () => {
     expect(stateHash(member.disk.load(181).state)).toHaveLength(14);
   });
 
-  it("is made when somebody asks for one, unless there is one, and never two at a time", () => {
+  it("takes snapshots on demand, one at a time, and reuses a current one", () => {
     const member = new Member(1 << 20);
-    const answers: (OnDemand | undefined)[] = [];
-    const ask = (): void => {
-      const at = answers.push(undefined) - 1;
+    const responses: (OnDemand | undefined)[] = [];
+    const request = (): void => {
+      const at = responses.push(undefined) - 1;
       member.snapshots.makeNow(
         () => boundaryAt(member.applied),
         (made) => {
-          answers[at] = made;
+          responses[at] = made;
         },
       );
     };
     member.apply(20);
-    ask();
+    request();
     member.apply(30);
-    ask();
+    request();
     member.apply(10);
-    ask();
-    expect(answers).toEqual([undefined, undefined, undefined]);
+    request();
+    expect(responses).toEqual([undefined, undefined, undefined]);
     member.disk.settle();
 
-    // The second one was asked for when the first was under way: the third is covered by none of them.
+    // The second and third requests arrived during the first snapshot, and each needs a later index than the
+    // one before.
     expect(member.taken).toEqual([boundaryAt(20), boundaryAt(50), boundaryAt(60)]);
-    expect(answers).toEqual([20, 50, 60].map((index) => ({ kind: "made", index })));
-    ask();
-    expect(answers.at(-1)).toEqual({ kind: "made", index: 60 });
+    expect(responses).toEqual([20, 50, 60].map((index) => ({ kind: "made", index })));
+    request();
+    expect(responses.at(-1)).toEqual({ kind: "made", index: 60 });
     expect(member.taken).toHaveLength(3);
   });
 
-  it("that was asked for is answered when it comes to nothing, or the node stops", () => {
+  it("fails an on-demand request if the snapshot is interrupted or the node stops", () => {
     const maker: SnapshotMaker = {
       make: (_order, _entries, done) => queueMicrotask(() => done({ kind: "interrupted", why: "no memory" })),
       close: async () => undefined,
     };
-    const answers: OnDemand[] = [];
+    const responses: OnDemand[] = [];
     const [failing, stopping] = [new Member(1 << 20, maker), new Member(1 << 20)];
     for (const member of [failing, stopping]) {
       member.apply(20);
       member.snapshots.makeNow(
         () => boundaryAt(20),
-        (made) => answers.push(made),
+        (made) => responses.push(made),
       );
     }
     stopping.snapshots.stop();
     return Promise.resolve().then(() =>
-      expect(answers).toEqual([
+      expect(responses).toEqual([
         { kind: "failed", why: "this node stops" },
         { kind: "failed", why: "no memory" },
       ]),
     );
   });
 
-  it("counts what was applied before a restart only when it is applied again", () => {
+  it("counts entries from before a restart only when they are applied again", () => {
     const member = new Member(4_000);
     member.apply(80);
     member.disk.settle();
@@ -516,7 +518,7 @@ describe("when a snapshot is made", () => {
     expect(member.taken).toEqual([boundaryAt(80)]);
   });
 
-  it("is called off by an install, and its bytes count for nothing", () => {
+  it("cancels a snapshot in progress on an install and resets its byte count", () => {
     const member = new Member(4_000);
     member.apply(80);
     member.snapshots.noteInstalled(boundaryAt(200));
@@ -532,7 +534,7 @@ describe("when a snapshot is made", () => {
     expect(member.taken).toEqual([boundaryAt(280)]);
   });
 
-  it("is tried again after as much more, when the maker was interrupted", () => {
+  it("retries an interrupted snapshot after another full interval", () => {
     const orders: number[] = [];
     const maker: SnapshotMaker = {
       make: ({ header }, _entries, done) => {
@@ -556,7 +558,7 @@ describe("when a snapshot is made", () => {
     });
   });
 
-  it("is late when as much as calls for two has come while the one before was made, and so are the next", () => {
+  it("marks the next snapshots as overdue if two intervals' worth of entries arrived during one", () => {
     const orders: (boolean | undefined)[] = [];
     let end: ((made: MadeSnapshot) => void) | undefined;
     const maker: SnapshotMaker = {
@@ -567,7 +569,7 @@ describe("when a snapshot is made", () => {
       close: async () => undefined,
     };
     const member = new Member(200, maker);
-    // What was interrupted was not slow.
+    // An interrupted snapshot does not count as slow.
     member.apply(4);
     end?.({ kind: "interrupted", why: "no memory" });
     member.apply(8);
@@ -583,7 +585,7 @@ describe("when a snapshot is made", () => {
     expect(orders).toEqual([false, false, false, ...Array.from({ length: 16 }, () => true), false]);
   });
 
-  it("keeps one of which a backup is under way, until nobody has asked for it for a while", () => {
+  it("keeps a snapshot that a backup is reading, until it has gone unread for a while", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
     member.restart();
@@ -600,7 +602,7 @@ describe("when a snapshot is made", () => {
     expect([during, member.disk.folder.indexes]).toEqual([[50, 100, 150], [150]]);
   });
 
-  it("ends the node when the disk fails", () => {
+  it("stops the node on a disk error", () => {
     const member = new Member(4_000);
     member.apply(80);
     member.disk.fault = new Error("EIO");
@@ -610,7 +612,7 @@ describe("when a snapshot is made", () => {
     expect(member.taken).toEqual([]);
   });
 
-  it("removes what the log does not need any more, and is not heard after the stop", () => {
+  it("deletes snapshots that the log no longer needs, and makes no callbacks after stop", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
     member.restart();
@@ -625,10 +627,10 @@ describe("when a snapshot is made", () => {
   });
 });
 
-describe("a transfer", () => {
+describe("a snapshot transfer", () => {
   const last = boundaryAt(entries.length);
 
-  /** One that has the snapshot, and one that was offered it; `pass` carries what they say. */
+  /** A sender that has the snapshot and a receiver that is offered it. `pass` delivers their messages. */
   class Pair {
     readonly from = new Member();
     readonly to = new Member();
@@ -641,7 +643,7 @@ describe("a transfer", () => {
       this.from.restart(last);
     }
 
-    /** One round of everything that is at hand; true when something was. */
+    /** Runs one disk step and delivers pending messages. Returns false if there was nothing to do. */
     pass(): boolean {
       const isBusy = this.from.disk.step() || this.to.disk.step();
       const requests = this.to.sent.splice(0);
@@ -655,7 +657,7 @@ describe("a transfer", () => {
       return isBusy || requests.length + parts.length > 0;
     }
 
-    /** Heartbeats offer it until it is there, or for so many. */
+    /** Offers the snapshot on each heartbeat until it has arrived, at most `heartbeats` times. */
     run(heartbeats = 100): void {
       for (let i = 0; i < heartbeats && this.to.fetched.length === 0; i++) {
         this.to.snapshots.offer("n1@1", last);
@@ -670,7 +672,7 @@ describe("a transfer", () => {
     pair = new Pair();
   });
 
-  const isThere = (): void => {
+  const expectTransferred = (): void => {
     expect(pair.to.fetched).toHaveLength(1);
     expect(stateHash((pair.to.fetched[0] as LoadedSnapshot).state)).toBe(hash);
     expectSame(pair.to.disk.folder.whole(last.index), pair.from.disk.folder.whole(last.index));
@@ -678,25 +680,25 @@ describe("a transfer", () => {
     expect(pair.to.failure).toBeUndefined();
   };
 
-  it("brings the file and the state", () => {
+  it("delivers the file and the state", () => {
     pair.run();
 
-    isThere();
+    expectTransferred();
     expect(pair.to.kinds()).toEqual(["fetch-begun", "fetch-done"]);
   });
 
-  it("brings it over a link that loses and doubles, whatever is lost", () => {
+  it("completes over a link that drops and duplicates messages", () => {
     for (let seed = 1; seed <= 15; seed++) {
       pair = new Pair();
       const random = createPrng(seed);
       pair.lose = () => random.chance(0.4);
       pair.isDoubled = random.chance(0.5);
       pair.run(400);
-      isThere();
+      expectTransferred();
     }
   });
 
-  it("tells the core only when all of it is durable", () => {
+  it("notifies the Raft core only once the whole file is durable", () => {
     pair.to.snapshots.offer("n1@1", last);
     let wasDurable = false;
     for (let i = 0; i < 1_000 && pair.to.fetched.length === 0; i++) {
@@ -705,19 +707,19 @@ describe("a transfer", () => {
       if (i % 10 === 9) pair.to.snapshots.tick();
     }
     expect(wasDurable || pair.to.disk.folder.isDurable(last.index)).toBe(true);
-    isThere();
+    expectTransferred();
   });
 
-  it("goes on where it stood after a restart, and finds what a crash has torn", () => {
+  it("resumes after a restart and detects writes torn by a crash", () => {
     const seen = new Set<string>();
     const whole = pair.from.disk.folder.whole(last.index)?.length ?? 0;
     for (let seed = 1; seed <= 30; seed++) {
       pair = new Pair();
       const random = createPrng(seed);
-      // So that there is something between nothing and all.
+      // Use small parts, so that a transfer can be partly complete.
       pair.change = (part) => ({ ...part, bytes: part.bytes.slice(0, 1_500) });
       for (let life = 0; life < 3 && pair.to.fetched.length === 0; life++) {
-        // Often with all bytes there, and the file not finished.
+        // Often crash with all bytes received but the file not yet finalized.
         const bytes = random.pick([random.between(1, whole), whole]);
         while (pair.to.disk.folder.fetchedBytes < bytes && pair.to.fetched.length === 0) {
           pair.to.snapshots.offer("n1@1", last);
@@ -729,20 +731,20 @@ describe("a transfer", () => {
         pair.to.restart();
       }
       pair.run();
-      isThere();
+      expectTransferred();
       for (const event of pair.to.events) {
-        if (event.kind === "fetch-begun" && event.have > 0) seen.add("went on");
+        if (event.kind === "fetch-begun" && event.have > 0) seen.add("resumed");
         if (event.kind === "fetch-dropped") seen.add(event.why.split(":")[0] as string);
       }
     }
     expect([...seen].sort()).toEqual([
-      "went on",
+      "resumed",
       "what an earlier transfer left is damaged",
       "what came is damaged",
     ]);
   });
 
-  it("begins anew when what came is damaged, and never believes it", () => {
+  it("discards corrupt data and starts over", () => {
     let damaged = 0;
     pair.change = (part) => {
       if (part.bytes.length === 0 || damaged++ > 0) return part;
@@ -752,11 +754,11 @@ describe("a transfer", () => {
     };
     pair.run();
 
-    isThere();
+    expectTransferred();
     expect(pair.to.kinds()).toEqual(["fetch-begun", "fetch-dropped", "fetch-begun", "fetch-done"]);
   });
 
-  it("never ends while it is damaged at its source, and does not end the node either", () => {
+  it("never completes from a corrupt source, but does not stop the node", () => {
     pair.from.disk.damage(last.index);
     pair.run(50);
 
@@ -765,7 +767,7 @@ describe("a transfer", () => {
     expect(pair.to.disk.folder.fetchedBytes).toBe(0);
   });
 
-  it("is left when the one that offered it has it no more, and waits for the next offer", () => {
+  it("is dropped if the sender no longer has the snapshot, until the next offer", () => {
     pair.from.disk.folder.wipe();
     pair.run(3);
 
@@ -773,18 +775,18 @@ describe("a transfer", () => {
     expect(pair.to.fetched).toEqual([]);
   });
 
-  it("changes to another one that is offered, from whoever offers it", () => {
+  it("switches to a different snapshot when one is offered", () => {
     pair.lose = () => true;
     pair.to.snapshots.offer("n1@1", boundaryAt(100));
     for (let i = 0; i < 10; i++) pair.pass();
     pair.lose = () => false;
     pair.run();
 
-    isThere();
+    expectTransferred();
     expect(pair.to.kinds()).toEqual(["fetch-begun", "fetch-dropped", "fetch-begun", "fetch-done"]);
   });
 
-  it("is left alone when nobody offers it any more, and what came is kept", () => {
+  it("is dropped when offers stop, keeping the bytes received so far", () => {
     pair.change = (part) => ({ ...part, bytes: part.bytes.slice(0, 1_500) });
     pair.to.snapshots.offer("n1@1", last);
     for (let i = 0; i < 12; i++) pair.pass();
@@ -799,7 +801,7 @@ describe("a transfer", () => {
     expect(pair.to.sent).toEqual([]);
   });
 
-  it("ends the node when its own disk fails", () => {
+  it("stops the node if the local disk fails", () => {
     pair.to.disk.fault = new Error("ENOSPC");
     pair.run(5);
 
@@ -807,7 +809,7 @@ describe("a transfer", () => {
     expect(pair.to.fetched).toEqual([]);
   });
 
-  it("answers who asks beyond the end or for what is not there, and takes no part that it did not ask for", () => {
+  it("tolerates requests past the end or for a missing snapshot, and ignores unsolicited parts", () => {
     const { from, to } = pair;
     from.snapshots.handleRequest("n2@1", { kind: "snapshot-request", index: last.index, offset: 1e9 });
     from.snapshots.handleRequest("n2@1", { kind: "snapshot-request", index: 5, offset: 0 });
@@ -819,7 +821,7 @@ describe("a transfer", () => {
     const stray = { kind: "snapshot-part", index: 7, offset: 0, total: 5, bytes: new Uint8Array(5) } as const;
     to.snapshots.handlePart(stray);
     pair.run();
-    isThere();
+    expectTransferred();
     to.snapshots.handlePart({ ...stray, index: last.index });
     expect(to.failure).toBeUndefined();
   });

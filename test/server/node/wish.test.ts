@@ -12,8 +12,8 @@ import {
 import type { Joiner } from "../../../src/server/transport/contract.ts";
 
 const three = ["n1@a", "n2@a", "n3@a"];
-const places = { "n2@a": { peer: "h2:1", http: "h2:2" } };
-const rest = createConfiguration(three, places);
+const addresses = { "n2@a": { peer: "h2:1", http: "h2:2" } };
+const stable = createConfiguration(three, addresses);
 const joiner = (member: string): Joiner => ({
   member,
   peer: `${member.slice(0, 2)}:1`,
@@ -21,101 +21,101 @@ const joiner = (member: string): Joiner => ({
 });
 
 function plan(
-  ask: MembershipRequest,
+  request: MembershipRequest,
   joiners: readonly string[] = [],
-  configuration: Configuration = rest,
+  configuration: Configuration = stable,
 ): MembersPlanning {
-  return planMembers(ask, { at: { index: 7, configuration }, joiners: joiners.map(joiner) });
+  return planMembers(request, { at: { index: 7, configuration }, joiners: joiners.map(joiner) });
 }
 
-const wishedBy = (planning: MembersPlanning): readonly string[] | string =>
+const targetOf = (planning: MembersPlanning): readonly string[] | string =>
   planning.kind === "plan" ? planning.plan.wished : planning.kind === "done" ? "done" : planning.reason;
 
-describe("what an operator asks", () => {
+describe("membership change planning", () => {
   it.each<[string, MembershipRequest, readonly string[], readonly string[] | string]>([
-    ["add one that waits", { kind: "add", name: "n4" }, ["n4@b"], [...three, "n4@b"]],
-    ["add one that nobody started", { kind: "add", name: "n4" }, ["n5@b"], "not-waiting"],
-    ["add one of two of a name", { kind: "add", name: "n4" }, ["n4@b", "n4@c"], "ambiguous"],
+    ["adds a node that is waiting to join", { kind: "add", name: "n4" }, ["n4@b"], [...three, "n4@b"]],
+    ["rejects adding a node that is not waiting to join", { kind: "add", name: "n4" }, ["n5@b"], "not-waiting"],
+    ["rejects adding a name that two waiting nodes share", { kind: "add", name: "n4" }, ["n4@b", "n4@c"], "ambiguous"],
     [
-      "add one of two, by its incarnation",
+      "adds one of two same-named nodes by incarnation",
       { kind: "add", name: "n4", incarnation: "c" },
       ["n4@b", "n4@c"],
       [...three, "n4@c"],
     ],
     [
-      "add one of an incarnation that does not wait",
+      "rejects adding an incarnation that is not waiting to join",
       { kind: "add", name: "n4", incarnation: "d" },
       ["n4@b"],
       "not-waiting",
     ],
-    ["add what is a member", { kind: "add", name: "n2" }, [], "done"],
-    ["add a wiped member beside itself", { kind: "add", name: "n2" }, ["n2@b"], "name-taken"],
-    ["remove one", { kind: "remove", name: "n2" }, [], ["n1@a", "n3@a"]],
-    ["remove nobody", { kind: "remove", name: "n9" }, [], "unknown"],
-    ["replace a wiped one", { kind: "replace", name: "n2" }, ["n2@b"], ["n1@a", "n3@a", "n2@b"]],
-    ["replace one by another", { kind: "replace", name: "n2", by: "n4" }, ["n4@b"], ["n1@a", "n3@a", "n4@b"]],
-    ["replace one by a member's name", { kind: "replace", name: "n2", by: "n3" }, ["n3@b"], "name-taken"],
-    ["replace by one that nobody started", { kind: "replace", name: "n2" }, [], "not-waiting"],
-    ["replace nobody", { kind: "replace", name: "n9" }, ["n9@b"], "unknown"],
-  ])("%s", (_name, ask, joiners, expected) => {
-    expect(wishedBy(plan(ask, joiners))).toEqual(expected);
+    ["treats adding an existing member as done", { kind: "add", name: "n2" }, [], "done"],
+    ["rejects adding a wiped member alongside its old incarnation", { kind: "add", name: "n2" }, ["n2@b"], "name-taken"],
+    ["removes a member", { kind: "remove", name: "n2" }, [], ["n1@a", "n3@a"]],
+    ["rejects removing a non-member", { kind: "remove", name: "n9" }, [], "unknown"],
+    ["replaces a wiped member with its new incarnation", { kind: "replace", name: "n2" }, ["n2@b"], ["n1@a", "n3@a", "n2@b"]],
+    ["replaces a member with another node", { kind: "replace", name: "n2", by: "n4" }, ["n4@b"], ["n1@a", "n3@a", "n4@b"]],
+    ["rejects a replacement that has another member's name", { kind: "replace", name: "n2", by: "n3" }, ["n3@b"], "name-taken"],
+    ["rejects a replacement that is not waiting to join", { kind: "replace", name: "n2" }, [], "not-waiting"],
+    ["rejects replacing a non-member", { kind: "replace", name: "n9" }, ["n9@b"], "unknown"],
+  ])("%s", (_name, request, joiners, expected) => {
+    expect(targetOf(plan(request, joiners))).toEqual(expected);
   });
 
-  it("takes the addresses that the node says, or those that are asked for, and keeps those of the others", () => {
-    const said = plan({ kind: "add", name: "n4" }, ["n4@b"]);
-    const asked = plan({ kind: "add", name: "n4", peer: "x:1", http: "x:2" }, ["n4@b"]);
+  it("uses the joiner's advertised addresses unless overridden, and keeps other members' addresses", () => {
+    const advertised = plan({ kind: "add", name: "n4" }, ["n4@b"]);
+    const overridden = plan({ kind: "add", name: "n4", peer: "x:1", http: "x:2" }, ["n4@b"]);
 
-    expect(said).toMatchObject({
-      plan: { addresses: { ...places, "n4@b": { peer: "n4:1", http: "n4:2" } } },
+    expect(advertised).toMatchObject({
+      plan: { addresses: { ...addresses, "n4@b": { peer: "n4:1", http: "n4:2" } } },
     });
-    expect(asked).toMatchObject({ plan: { addresses: { ...places, "n4@b": { peer: "x:1", http: "x:2" } } } });
+    expect(overridden).toMatchObject({ plan: { addresses: { ...addresses, "n4@b": { peer: "x:1", http: "x:2" } } } });
   });
 
-  it("moves a member that is there, once", () => {
-    const ask = { kind: "add", name: "n2", peer: "new:1", http: "new:2" } as const;
+  it("changes an existing member's addresses idempotently", () => {
+    const request = { kind: "add", name: "n2", peer: "new:1", http: "new:2" } as const;
     const moved = { "n2@a": { peer: "new:1", http: "new:2" } };
 
-    expect(plan(ask)).toEqual({ kind: "plan", plan: { before: three, wished: three, addresses: moved } });
-    expect(plan(ask, [], createConfiguration(three, moved))).toEqual({ kind: "done", before: three });
+    expect(plan(request)).toEqual({ kind: "plan", plan: { before: three, wished: three, addresses: moved } });
+    expect(plan(request, [], createConfiguration(three, moved))).toEqual({ kind: "done", before: three });
   });
 
-  it("builds on the wish that is under way, or takes it back", () => {
-    const underWay = withWish(rest, [...three, "n4@b"], { ...places, "n4@b": { peer: "h:1", http: "h:2" } });
+  it("extends or reverts a change in progress", () => {
+    const inProgress = withWish(stable, [...three, "n4@b"], { ...addresses, "n4@b": { peer: "h:1", http: "h:2" } });
 
-    expect(wishedBy(plan({ kind: "add", name: "n5" }, ["n4@b", "n5@b"], underWay))).toEqual([
+    expect(targetOf(plan({ kind: "add", name: "n5" }, ["n4@b", "n5@b"], inProgress))).toEqual([
       ...three,
       "n4@b",
       "n5@b",
     ]);
-    expect(wishedBy(plan({ kind: "remove", name: "n4" }, ["n4@b"], underWay))).toEqual(three);
-    // Said again, it is done: also while the node has not noticed yet that it is named.
-    expect(wishedBy(plan({ kind: "add", name: "n4" }, ["n4@b"], underWay))).toBe("done");
-    expect(wishedBy(plan({ kind: "add", name: "n4" }, [], underWay))).toBe("done");
+    expect(targetOf(plan({ kind: "remove", name: "n4" }, ["n4@b"], inProgress))).toEqual(three);
+    // A repeated request is done, even while the node still advertises itself as a joiner.
+    expect(targetOf(plan({ kind: "add", name: "n4" }, ["n4@b"], inProgress))).toBe("done");
+    expect(targetOf(plan({ kind: "add", name: "n4" }, [], inProgress))).toBe("done");
   });
 
-  it("taking a replacement back keeps the member that was to go for it", () => {
-    const byOther = withWish(rest, ["n1@a", "n2@a", "n5@b"]);
-    const inPlace = withWish(rest, ["n1@a", "n2@a", "n3@b"]);
+  it("keeps the original member when a replacement is reverted", () => {
+    const byOther = withWish(stable, ["n1@a", "n2@a", "n5@b"]);
+    const inPlace = withWish(stable, ["n1@a", "n2@a", "n3@b"]);
 
-    expect(wishedBy(plan({ kind: "remove", name: "n5" }, ["n5@b"], byOther))).toEqual(three);
-    expect(wishedBy(plan({ kind: "remove", name: "n3" }, ["n3@b"], inPlace))).toEqual(three);
-    expect(wishedBy(plan({ kind: "remove", name: "n2" }, ["n5@b"], byOther))).toEqual(["n1@a", "n5@b"]);
+    expect(targetOf(plan({ kind: "remove", name: "n5" }, ["n5@b"], byOther))).toEqual(three);
+    expect(targetOf(plan({ kind: "remove", name: "n3" }, ["n3@b"], inPlace))).toEqual(three);
+    expect(targetOf(plan({ kind: "remove", name: "n2" }, ["n5@b"], byOther))).toEqual(["n1@a", "n5@b"]);
   });
 
-  it("said again while it is under way is done", () => {
-    const shrinking = jointOf(rest, ["n1@a", "n3@a"]);
+  it("treats a repeated request during the change as done", () => {
+    const shrinking = jointOf(stable, ["n1@a", "n3@a"]);
 
-    expect(wishedBy(plan({ kind: "remove", name: "n2" }, [], shrinking))).toBe("done");
-    const inPlace = withWish(rest, ["n1@a", "n2@a", "n3@b"]);
-    const byOther = jointOf(rest, ["n1@a", "n2@a", "n5@b"]);
-    expect(wishedBy(plan({ kind: "replace", name: "n3" }, [], inPlace))).toBe("done");
-    expect(wishedBy(plan({ kind: "replace", name: "n3", by: "n5" }, [], byOther))).toBe("done");
-    expect(wishedBy(plan({ kind: "replace", name: "n3" }, [], rest))).toBe("not-waiting");
+    expect(targetOf(plan({ kind: "remove", name: "n2" }, [], shrinking))).toBe("done");
+    const inPlace = withWish(stable, ["n1@a", "n2@a", "n3@b"]);
+    const byOther = jointOf(stable, ["n1@a", "n2@a", "n5@b"]);
+    expect(targetOf(plan({ kind: "replace", name: "n3" }, [], inPlace))).toBe("done");
+    expect(targetOf(plan({ kind: "replace", name: "n3", by: "n5" }, [], byOther))).toBe("done");
+    expect(targetOf(plan({ kind: "replace", name: "n3" }, [], stable))).toBe("not-waiting");
   });
 });
 
-describe("what is said of members", () => {
-  it("is the majority and what it bears", () => {
+describe("membership reporting", () => {
+  it("gives the quorum size and the number of tolerated failures", () => {
     expect(
       [1, 2, 3, 4, 5].map((n) => quorumFacts(Array.from({ length: n }, (_, i) => `n${i}@x`))),
     ).toMatchObject([
@@ -127,20 +127,20 @@ describe("what is said of members", () => {
     ]);
   });
 
-  it("is whom a name means while two have it: who leads, else who comes; an id means itself", () => {
-    const replacing = withWish(rest, ["n1@a", "n2@a", "n3@b"]);
+  it("resolves a shared name to the leader, or else to the incoming member, and an ID to itself", () => {
+    const replacing = withWish(stable, ["n1@a", "n2@a", "n3@b"]);
 
     expect(memberMeant(replacing, "n3", "n3@a")).toBe("n3@a");
     expect(memberMeant(replacing, "n3", "n1@a")).toBe("n3@b");
     expect(memberMeant(replacing, "n3@a", "n1@a")).toBe("n3@a");
-    expect(memberMeant(rest, "n9", undefined)).toBeUndefined();
+    expect(memberMeant(stable, "n9", undefined)).toBeUndefined();
   });
 
-  it("is the phase of a change", () => {
+  it("gives the phase of a change", () => {
     const at = (configuration: Configuration): string => phaseOf({ index: 1, configuration });
 
-    expect(at(rest)).toBe("at-rest");
-    expect(at(withWish(rest, [...three, "n4@b"]))).toBe("catching-up");
-    expect(at(jointOf(rest, [...three, "n4@b"]))).toBe("joint");
+    expect(at(stable)).toBe("at-rest");
+    expect(at(withWish(stable, [...three, "n4@b"]))).toBe("catching-up");
+    expect(at(jointOf(stable, [...three, "n4@b"]))).toBe("joint");
   });
 });
