@@ -37,7 +37,7 @@ function readOnce(): AnchorState {
   return anchor.state;
 }
 
-/** A file that was made with `start` and then written `writes` times: step = 1 + number of the write. */
+/** Creates an anchor with `start` and writes it `writes` times. The final step is `1 + writes`. */
 async function written(writes: number): Promise<AnchorState> {
   const anchor = createAnchorFile(path, start);
   for (let i = 0; i < writes; i++) {
@@ -49,7 +49,7 @@ async function written(writes: number): Promise<AnchorState> {
 }
 
 describe("the anchor", () => {
-  test("returns what was written last", async () => {
+  test("returns the most recently written state", async () => {
     for (const writes of [0, 1, 2, 7]) {
       const state = await written(writes);
 
@@ -58,7 +58,7 @@ describe("the anchor", () => {
     }
   });
 
-  test("holds the longest names that a configuration allows", async () => {
+  test("stores the longest names that a configuration allows", async () => {
     const longest = `${"é".repeat(nameBytesMax / 2)}@${"a".repeat(32)}`;
     const state = { ...start, memberId: longest, vote: longest };
     createAnchorFile(path, state).close();
@@ -66,7 +66,7 @@ describe("the anchor", () => {
     expect(readOnce()).toEqual(state);
   });
 
-  test("never goes back, and takes one write at a time", async () => {
+  test("rejects a lower step or term, and concurrent writes", async () => {
     const anchor = createAnchorFile(path, { ...start, term: 5, step: 9 });
 
     expect(() => anchor.write({ ...start, term: 5, step: 8 }, () => undefined)).toThrow();
@@ -78,7 +78,7 @@ describe("the anchor", () => {
     anchor.close();
   });
 
-  test("falls back to the slot before when the newest is torn, at any byte", async () => {
+  test("falls back to the previous slot if the newest is torn at any byte", async () => {
     for (const writes of [3, 4]) {
       const newest = await written(writes);
       const bytes = readFileSync(path);
@@ -95,7 +95,7 @@ describe("the anchor", () => {
     }
   });
 
-  test("a flipped byte anywhere costs one slot at most and never invents a state", async () => {
+  test("loses at most one slot to a flipped bit and never returns a state that was not written", async () => {
     const newest = await written(5);
     const bytes = readFileSync(path);
     for (const offset of shareOf([...bytes.keys()])) {
@@ -110,7 +110,7 @@ describe("the anchor", () => {
     }
   });
 
-  test("a torn slot is written anew first", async () => {
+  test("overwrites a torn slot first", async () => {
     const newest = await written(4);
     const bytes = readFileSync(path);
     const older = bytes.readDoubleLE(8) < bytes.readDoubleLE(4096 + 8) ? 0 : 4096;
@@ -127,7 +127,7 @@ describe("the anchor", () => {
     );
   });
 
-  test("without a valid slot there is no anchor", async () => {
+  test("is reported as damaged if neither slot is valid", async () => {
     await written(3);
     const bytes = readFileSync(path);
     for (const damage of [
@@ -140,7 +140,7 @@ describe("the anchor", () => {
     }
   });
 
-  test("slots that changed places are none", async () => {
+  test("is reported as damaged if its slots are swapped", async () => {
     await written(3);
     const bytes = readFileSync(path);
     const swapped = Buffer.concat([bytes.subarray(4096), Buffer.alloc(4096 - 512), bytes.subarray(0, 512)]);
@@ -149,7 +149,7 @@ describe("the anchor", () => {
     expect(() => openAnchorFile(path)).toThrow(DamageError);
   });
 
-  test("a later format with a right CRC is recognised as such", async () => {
+  test("reports a newer format with a valid CRC as such, not as damage", async () => {
     await written(3);
     const bytes = readFileSync(path);
     bytes.writeUInt16LE(2, 4);

@@ -1,4 +1,4 @@
-/** Backups as files: two that come at once to one name must not spoil each other. */
+/** Tests writing backup files. Concurrent downloads to one path must not corrupt each other. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -25,7 +25,7 @@ async function* slowly(bytes: Uint8Array, partBytes: number): AsyncGenerator<Uin
   }
 }
 
-test("two to one name at once: each is whole, and what has the name in the end is one of them", async () => {
+test("two concurrent backups to the same path leave one complete file", async () => {
   const path = join(temporary.path, "latest.backup");
 
   const [one, two] = await Promise.all([
@@ -38,7 +38,7 @@ test("two to one name at once: each is whole, and what has the name in the end i
   expect(readdirSync(temporary.path)).toEqual(["latest.backup"]);
 });
 
-test("one that breaks off leaves nothing, nor does one to a place that is a folder", async () => {
+test("a truncated backup, or one whose target is a directory, leaves no file behind", async () => {
   const half = receiveBackup(slowly(recorded.subarray(0, 5_000), 1_000), join(temporary.path, "half.backup"));
   await expect(half).rejects.toMatchObject({ kind: "damaged" });
   await expect(receiveBackup(slowly(recorded, 9_000), temporary.path)).rejects.toMatchObject({

@@ -29,7 +29,7 @@ import {
   temporaryDirectory,
 } from "./log-builder.ts";
 
-/** A crash is a copy of the files as they stand, taken while the storage is open and writing. */
+/** Simulates a crash by copying the files while the storage is open and writing. */
 function levelHarness(): StorageHarness {
   const temporary = temporaryDirectory();
   const abandoned: RaftStorage[] = [];
@@ -57,7 +57,7 @@ function levelHarness(): StorageHarness {
 
 storageContract("level", levelHarness);
 
-describe("level storage refuses to write what it could never open again", () => {
+describe("a LevelDB storage write that would corrupt the log", () => {
   let temporary: TemporaryDirectory;
   let storage: RaftStorage;
 
@@ -75,7 +75,7 @@ describe("level storage refuses to write what it could never open again", () => 
 
   const last = entriesAfter(undefined, { count: 3, term: 4 }).at(-1);
   const next = entriesAfter(last, { count: 2, term: 4 });
-  /** A cut behind entry 2, whose newest snapshot is of it too, but for what is given. */
+  /** Returns a compaction step whose boundary and newest snapshot are both entry 2, with overrides. */
   function snapshotAt(boundary: Partial<LogBoundary>, newest: Partial<LogBoundary> = {}): SnapshotStep {
     const second = boundaryOf(entriesAfter(undefined, { count: 2, term: 4 })[1]);
     return {
@@ -86,28 +86,28 @@ describe("level storage refuses to write what it could never open again", () => 
   }
   const bugs = [
     ["an empty step", {}],
-    ["a gap", { entries: next.slice(1) }],
-    ["a broken chain", { entries: next.slice(0, 1).map((entry) => ({ ...entry, chain: 1 })) }],
-    ["an entry of a term beyond the current one", { entries: entriesAfter(last, { count: 1, term: 5 }) }],
-    ["a falling term", { hardState: hardState(3) }],
+    ["a gap in the log", { entries: next.slice(1) }],
+    ["a broken hash chain", { entries: next.slice(0, 1).map((entry) => ({ ...entry, chain: 1 })) }],
+    ["an entry from a future term", { entries: entriesAfter(last, { count: 1, term: 5 }) }],
+    ["a decreasing term", { hardState: hardState(3) }],
     ["a second vote in one term", { hardState: hardState(4, "n2@b") }],
-    ["a forgotten vote", { hardState: hardState(4) }],
-    ["a truncation beyond the end", { truncateFrom: 4 }],
-    ["a truncation before the beginning", { truncateFrom: 0 }],
-    ["a cut at what is not held", { snapshot: snapshotAt({ index: 4 }) }],
-    ["a cut at what the step truncates", { snapshot: snapshotAt({}), truncateFrom: 2 }],
-    ["a cut at another entry", { snapshot: snapshotAt({ chain: 1 }) }],
-    ["a snapshot of what is not held", { snapshot: snapshotAt({}, { index: 4 }) }],
-    ["a snapshot from before the boundary", { snapshot: snapshotAt({}, { index: 1 }) }],
+    ["a cleared vote", { hardState: hardState(4) }],
+    ["a truncation past the end", { truncateFrom: 4 }],
+    ["a truncation before the first entry", { truncateFrom: 0 }],
+    ["a compaction at a missing entry", { snapshot: snapshotAt({ index: 4 }) }],
+    ["a compaction at an entry that the same step truncates", { snapshot: snapshotAt({}), truncateFrom: 2 }],
+    ["a compaction at a mismatched entry", { snapshot: snapshotAt({ chain: 1 }) }],
+    ["a snapshot of a missing entry", { snapshot: snapshotAt({}, { index: 4 }) }],
+    ["a snapshot older than the compaction boundary", { snapshot: snapshotAt({}, { index: 1 }) }],
     [
-      "an install beside a truncation",
+      "an install combined with a truncation",
       { snapshot: { ...snapshotAt({}), isInstalled: true }, truncateFrom: 3 },
     ],
-    ["an install of nothing", { snapshot: { ...snapshotAt({ index: 0 }), isInstalled: true } }],
-    ["a gap behind an install", { snapshot: { ...snapshotAt({}), isInstalled: true }, entries: next }],
+    ["an install at index 0", { snapshot: { ...snapshotAt({ index: 0 }), isInstalled: true } }],
+    ["a gap after an install", { snapshot: { ...snapshotAt({}), isInstalled: true }, entries: next }],
   ] as const;
 
-  test.each(bugs)("%s is a bug and throws", (_name, parts) => {
+  test.each(bugs)("throws for %s", (_name, parts) => {
     const before = storage.step;
 
     expect(() => storage.write(stepOf(parts), () => undefined)).toThrow();
@@ -116,7 +116,7 @@ describe("level storage refuses to write what it could never open again", () => 
   });
 });
 
-describe("what a log has given up", () => {
+describe("compacted log entries", () => {
   let temporary: TemporaryDirectory;
   const path = (): string => join(temporary.path, "data");
 
@@ -126,7 +126,7 @@ describe("what a log has given up", () => {
 
   afterEach(() => temporary.remove());
 
-  /** How many entries there are still that nobody looks at. */
+  /** Counts the compacted entries that have not been deleted yet. */
   async function countStale(): Promise<number> {
     const db = await openDatabase(join(path(), "store"), false);
     const { stale } = await readStore(db);
@@ -134,7 +134,7 @@ describe("what a log has given up", () => {
     return stale.reduce((sum, { from, to }) => sum + to - from + 1, 0);
   }
 
-  test("is deleted with later steps, some with each, over restarts and installs", async () => {
+  test("are deleted incrementally by later writes, across restarts and installs", async () => {
     const all = entriesAfter(undefined, { count: 3_000, term: 1 });
     let storage = (await foundAt(path())).storage;
     await mustWrite(storage, { hardState: hardState(1), entries: all });
@@ -156,7 +156,7 @@ describe("what a log has given up", () => {
     expect(await countStale()).toBe(0);
   });
 
-  test("may be damaged: nobody looks at it", async () => {
+  test("may be corrupt without affecting the log", async () => {
     const all = entriesAfter(undefined, { count: 8, term: 1 });
     const storage = (await foundAt(path())).storage;
     await mustWrite(storage, { hardState: hardState(1), entries: all });
@@ -176,10 +176,10 @@ describe("what a log has given up", () => {
 });
 
 test.each([
-  ["before the log", Uint8Array.of(0, 9)],
-  ["where entries are", Uint8Array.of(1, 0)],
-  ["behind the log", Uint8Array.of(2)],
-])("a record %s under a key that nobody writes is damage", async (_where, key) => {
+  ["before the log entries", Uint8Array.of(0, 9)],
+  ["among the log entries", Uint8Array.of(1, 0)],
+  ["after the log entries", Uint8Array.of(2)],
+])("an unknown key %s marks the store as damaged", async (_where, key) => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
   await (await foundAt(path)).storage.close();
@@ -192,7 +192,7 @@ test.each([
   temporary.remove();
 });
 
-test("of two damages the one before the log is told, and nothing reads on behind it", async () => {
+test("with two corruptions, opening reports the one before the log entries and stops reading", async () => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
   const { storage } = await foundAt(path);
@@ -200,7 +200,8 @@ test("of two damages the one before the log is told, and nothing reads on behind
   await mustWrite(storage, { hardState: hardState(4, "n1@a"), entries });
   await storage.close();
   const db = await openDatabase(join(path, "store"), false);
-  // Behind the three records that there may be, so that it is found beside the log.
+  // Place the unknown key after the three possible metadata records, so that it is found while the log is
+  // being read.
   const newest = boundaryOf(entries[9]);
   await db.put(startKey, encodeStart({ boundary: emptyBoundary, last: newest }));
   await db.put(Uint8Array.of(0, 9), Uint8Array.of(1));
@@ -216,7 +217,7 @@ test("of two damages the one before the log is told, and nothing reads on behind
   temporary.remove();
 });
 
-test("a flipped bit in LevelDB's filters hides no record", async () => {
+test("corrupt LevelDB bloom filters do not hide any record", async () => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
   const { storage } = await foundAt(path);
@@ -230,7 +231,7 @@ test("a flipped bit in LevelDB's filters hides no record", async () => {
     await db.close();
     return found;
   };
-  // Opening moves what was written last into a table, which has a filter.
+  // Opening flushes the latest writes into a table, which has a bloom filter.
   const before = await content();
 
   expect(clearFilters(store)).toBeGreaterThan(0);
@@ -239,7 +240,7 @@ test("a flipped bit in LevelDB's filters hides no record", async () => {
   temporary.remove();
 });
 
-/** As if no key were in any table. Returns how many tables there are. */
+/** Zeroes the bloom filters, so that they report every key as absent. Returns the number of tables. */
 function clearFilters(store: string): number {
   const tables = readdirSync(store).filter((name) => name.endsWith(".ldb"));
   for (const name of tables) {
@@ -251,48 +252,49 @@ function clearFilters(store: string): number {
       return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varint();
     };
     const [offset, size] = [varint(), varint()];
-    // At its end stand 4 bytes for each 2 KiB of the table, 4 for where those begin, and one more.
+    // The filter block ends with a 4-byte offset per 2 KiB of table, 4 bytes that locate those offsets, and
+    // one more byte.
     bytes.fill(0, offset, offset + bytes.readUInt32LE(offset + size - 5) - 1);
     writeFileSync(join(store, name), bytes);
   }
   return tables.length;
 }
 
-describe("the record of where a log begins", () => {
+describe("the log start record", () => {
   const boundary = { index: 2 ** 40, term: 7, time: 1_700_000_000_000, chain: 2 ** 52 + 1 };
   const start = { boundary, last: { ...boundary, index: 2 ** 40 + 9, term: 8 } };
 
-  test("comes back unchanged", () => {
+  test("round-trips through encoding", () => {
     expect(decodeStart(encodeStart(start))).toEqual(start);
   });
 
-  test("is refused with any byte turned, cut or added", () => {
+  test("is rejected if any byte is flipped, removed or appended", () => {
     const bytes = encodeStart(start);
     for (let at = 0; at < bytes.length; at++) {
-      const turned = bytes.slice();
-      turned[at] = (turned[at] as number) ^ 0x10;
-      expect(() => decodeStart(turned)).toThrow();
+      const flipped = bytes.slice();
+      flipped[at] = (flipped[at] as number) ^ 0x10;
+      expect(() => decodeStart(flipped)).toThrow();
       expect(() => decodeStart(bytes.slice(0, at))).toThrow();
     }
     expect(() => decodeStart(Uint8Array.of(...bytes, 0))).toThrow();
   });
 
-  test("is refused when the log begins behind its newest snapshot", () => {
+  test("is rejected if the log starts after its newest snapshot", () => {
     expect(() => decodeStart(encodeStart({ boundary: start.last, last: start.boundary }))).toThrow(
       /begins behind/,
     );
   });
 
   test.each([
-    ["without it", undefined, /missing/],
-    ["that is of another log", { ...start, boundary: { ...boundary, chain: 3 } }, /chain breaks/],
-    ["whose snapshot is of another log", { ...start, last: { ...start.last, chain: 3 } }, /not of this log/],
+    ["is missing", undefined, /missing/],
+    ["belongs to another log", { ...start, boundary: { ...boundary, chain: 3 } }, /chain breaks/],
+    ["names a snapshot of another log", { ...start, last: { ...start.last, chain: 3 } }, /not of this log/],
     [
-      "whose snapshot is beyond the end",
+      "names a snapshot past the end of the log",
       { ...start, last: { ...start.last, index: 2 ** 41 } },
       /ends before/,
     ],
-  ])("a store %s is damaged", (_what, found, message) => {
+  ])("marks the store as damaged if it %s", (_what, found, message) => {
     const entries = entriesAfter(boundary, { count: 12, term: 8 });
     const last = present(entries.at(-1), "entry");
     const head = {
@@ -307,10 +309,10 @@ describe("the record of where a log begins", () => {
       reader.add(headKey, encodeHead(head));
       if (found !== undefined) {
         const newest = boundaryOf(entries[8]);
-        const { last: told } = found;
+        const { last: recorded } = found;
         reader.add(
           startKey,
-          encodeStart({ ...found, last: told === start.last ? newest : { ...newest, ...told } }),
+          encodeStart({ ...found, last: recorded === start.last ? newest : { ...newest, ...recorded } }),
         );
       }
       for (const entry of entries) reader.add(entryKey(entry.index), encodeEntry(entry));

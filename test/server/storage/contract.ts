@@ -1,31 +1,30 @@
 /**
- * The promises of `src/server/storage/contract.ts` as tests, for every implementation: the one on LevelDB and the simulated
- * disk. A harness is one disk; it starts empty.
+ * Tests the guarantees of `src/server/storage/contract.ts` against each implementation: LevelDB and the
+ * simulated disk. A harness represents one disk, initially empty.
  */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { RaftStorage } from "../../../src/server/storage/contract.ts";
 import { boundaryOf, entriesAfter, hardState, mustWrite, plain, stepOf, writeStep } from "./log-builder.ts";
 
 export interface StorageHarness {
-  /** Opens what is on this disk; the storage opened before was closed, or `crash` was called. */
+  /** Opens the storage on this disk. The previous storage must have been closed, or `crash` called. */
   open(): Promise<RaftStorage>;
-  /** The process ends here and now: the storage is not closed, and what was not durable may be gone. */
+  /** Simulates a process crash: the storage is not closed, and writes that were not durable may be lost. */
   crash(): Promise<void>;
-  /** Cleans up. */
   remove(): Promise<void>;
 }
 
-export function storageContract(name: string, makeHarness: () => StorageHarness): void {
-  describe(`${name} keeps the storage contract`, () => {
+export function storageContract(name: string, createHarness: () => StorageHarness): void {
+  describe(`the storage contract (${name})`, () => {
     let harness: StorageHarness;
 
     beforeEach(() => {
-      harness = makeHarness();
+      harness = createHarness();
     });
 
     afterEach(() => harness.remove());
 
-    test("a fresh storage holds nothing", async () => {
+    test("new storage is empty", async () => {
       const storage = await harness.open();
 
       expect(storage.restored.hardState).toEqual({ currentTerm: 0, votedFor: undefined });
@@ -35,7 +34,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await storage.close();
     });
 
-    test("a reported step is found by the next open, whole", async () => {
+    test("an acknowledged write is fully restored on the next open", async () => {
       const first = await harness.open();
       const entries = entriesAfter(undefined, { count: 5, term: 3 });
       const before = first.step;
@@ -53,7 +52,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await second.close();
     });
 
-    test("a step truncates, appends and votes at once, and counts on although the log gets shorter", async () => {
+    test("one step truncates, appends and votes atomically, and the step counter persists", async () => {
       const first = await harness.open();
       const old = entriesAfter(undefined, { count: 10, term: 1 });
       await mustWrite(first, { hardState: hardState(1), entries: old });
@@ -90,7 +89,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await second.close();
     });
 
-    test("the log goes on over many steps and opens", async () => {
+    test("the log accumulates across many steps and reopens", async () => {
       const all = entriesAfter(undefined, { count: 60, term: 2 });
       let storage = await harness.open();
       await mustWrite(storage, { hardState: hardState(2) });
@@ -109,7 +108,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await last.close();
     });
 
-    test("large entries and large steps come back unchanged", async () => {
+    test("large entries and large steps round-trip unchanged", async () => {
       const first = await harness.open();
       const large = entriesAfter(undefined, { count: 3, term: 1, dataBytes: 1_000_000 });
       const many = entriesAfter(large.at(-1), { count: 2000, term: 1 });
@@ -124,7 +123,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await second.close();
     });
 
-    test("the callback never runs inside write", async () => {
+    test("write never calls its callback synchronously", async () => {
       const storage = await harness.open();
       let inside = true;
 
@@ -161,7 +160,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await storage.close();
     });
 
-    test("close waits for the write under way and may be called twice", async () => {
+    test("close waits for the write in flight and is idempotent", async () => {
       const first = await harness.open();
       const outcome = writeStep(first, { hardState: hardState(7, "n1@a") });
 
@@ -181,7 +180,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       expect(await writeStep(storage, { hardState: hardState(1) })).toBeInstanceOf(Error);
     });
 
-    test("a log that is cut goes on behind its boundary, and counts only what it holds", async () => {
+    test("a compacted log continues after its boundary, and logBytes counts only retained entries", async () => {
       const all = entriesAfter(undefined, { count: 24, term: 1 });
       const first = await harness.open();
       await mustWrite(first, { hardState: hardState(1), entries: all.slice(0, 10) });
@@ -189,7 +188,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await mustWrite(first, { entries: all.slice(10, 20) });
       const cut = { boundary: boundaryOf(all[9]), last: boundaryOf(all[14]), isInstalled: false };
       await mustWrite(first, { snapshot: cut });
-      // The first entry of the log is an empty one.
+      // The log's first entry is an empty no-op.
       expect(first.logBytes).toBe(ofTen + 24);
       await first.close();
 
@@ -213,7 +212,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await third.close();
     });
 
-    test("a log may be cut at its very end, in the step that writes what the snapshot is of", async () => {
+    test("a log can be compacted up to its last entry, and a step can write and snapshot an entry", async () => {
       const all = entriesAfter(undefined, { count: 9, term: 1 });
       const first = await harness.open();
       await mustWrite(first, { hardState: hardState(1), entries: all.slice(0, 4) });
@@ -239,11 +238,11 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
 
     test.each([
       ["before the end of the log", 15],
-      ["at its end", 20],
-      ["beyond it", 100],
-    ])("what is installed takes the place of all that was held: %s", async (_where, index) => {
+      ["at the end of the log", 20],
+      ["past the end of the log", 100],
+    ])("a snapshot installed %s replaces the whole log", async (_where, index) => {
       const last = { index, term: 4, time: 1000 * index, chain: 77 };
-      const behind = entriesAfter(last, { count: 2, term: 5 });
+      const following = entriesAfter(last, { count: 2, term: 5 });
       const first = await harness.open();
       await mustWrite(first, {
         hardState: hardState(3),
@@ -252,7 +251,7 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       await mustWrite(first, {
         hardState: hardState(5),
         snapshot: { boundary: last, last, isInstalled: true },
-        entries: behind,
+        entries: following,
       });
       const { logBytes } = first;
       await first.close();
@@ -260,9 +259,9 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       const second = await harness.open();
       expect(second.restored.boundary).toEqual(last);
       expect(second.restored.snapshot).toEqual(last);
-      expect(plain(second.restored.entries)).toEqual(plain(behind));
+      expect(plain(second.restored.entries)).toEqual(plain(following));
       expect(second.logBytes).toBe(logBytes);
-      await mustWrite(second, { entries: entriesAfter(behind.at(-1), { count: 1, term: 5 }) });
+      await mustWrite(second, { entries: entriesAfter(following.at(-1), { count: 1, term: 5 }) });
       await second.close();
 
       const third = await harness.open();
@@ -271,15 +270,15 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
     });
 
     test.each([
-      ["cuts", false],
-      ["installs", true],
-    ])("a crash while a step %s leaves the log before or after, whole", async (_what, isInstalled) => {
+      ["compacts the log", false],
+      ["installs a snapshot", true],
+    ])("a crash during a step that %s leaves either the old or the new log", async (_what, isInstalled) => {
       const held = entriesAfter(undefined, { count: 12, term: 1 });
       const boundary = isInstalled ? { index: 9, term: 2, time: 9000, chain: 5 } : boundaryOf(held[8]);
-      const behind = isInstalled ? entriesAfter(boundary, { count: 1, term: 2 }) : held.slice(9);
+      const following = isInstalled ? entriesAfter(boundary, { count: 1, term: 2 }) : held.slice(9);
       const first = await harness.open();
       await mustWrite(first, { hardState: hardState(2, "n1@a"), entries: held });
-      const entries = isInstalled ? behind : [];
+      const entries = isInstalled ? following : [];
       first.write(stepOf({ snapshot: { boundary, last: boundary, isInstalled }, entries }), () => undefined);
       await harness.crash();
 
@@ -289,12 +288,12 @@ export function storageContract(name: string, makeHarness: () => StorageHarness)
       const found = { boundary: restored.boundary.index, entries: plain(restored.entries) };
       expect([
         { boundary: 0, entries: plain(held) },
-        { boundary: 9, entries: plain(behind) },
+        { boundary: 9, entries: plain(following) },
       ]).toContainEqual(found);
       await second.close();
     });
 
-    test("a crash keeps every reported step, and an unreported one whole or not at all", async () => {
+    test("a crash keeps every acknowledged step, and an unacknowledged one completely or not at all", async () => {
       const first = await harness.open();
       const reported = entriesAfter(undefined, { count: 4, term: 1 });
       const pending = entriesAfter(reported.at(-1), { count: 3, term: 1 });

@@ -1,6 +1,6 @@
 /**
- * Opens damaged copies of a data directory, one after the other, and reports on stdout what came of each. A process of
- * its own, because LevelDB may abort: "start N" without "done N" means that case N ended the process.
+ * Opens damaged copies of a data directory one by one and prints each outcome to stdout. Runs as a separate
+ * process because LevelDB may abort: "start N" without "done N" means that case N killed the process.
  * Usage: damage-child.mjs CASES.json WORK FIRST STRIDE
  */
 import { createHash } from "node:crypto";
@@ -12,14 +12,14 @@ const [, , casesFile, work, first, stride] = process.argv;
 const { cases, expect } = JSON.parse(readFileSync(casesFile, "utf8"));
 
 for (let i = Number(first); i < cases.length; i += Number(stride)) {
-  say(`start ${i}`);
+  print(`start ${i}`);
   const path = join(work, "copy");
   rmSync(path, { recursive: true, force: true });
   cpSync(cases[i].base, path, { recursive: true });
   damage(path, cases[i]);
   const outcome = await open(path);
   const again = outcome.kind === "refused" || i % 16 < 2 ? await open(path) : undefined;
-  say(`done ${i} ${JSON.stringify({ ...outcome, again })}`);
+  print(`done ${i} ${JSON.stringify({ ...outcome, again })}`);
 }
 
 function damage(path, { file, op, at, from }) {
@@ -57,7 +57,7 @@ async function open(path) {
   }
 }
 
-/** The same text as `digestOf` in damage.test.ts. */
+/** Must match `digestOf` in damage.test.ts. */
 function digestOf({ hardState, boundary, snapshot, entries }) {
   const hash = createHash("sha1").update(`${hardState.currentTerm} ${hardState.votedFor}\n`);
   for (const { index, term, time, chain } of snapshot === undefined ? [boundary] : [boundary, snapshot]) {
@@ -69,7 +69,7 @@ function digestOf({ hardState, boundary, snapshot, entries }) {
   return hash.digest("hex");
 }
 
-/** Synchronous: a line that was said must not be lost when the process aborts. */
-function say(line) {
+/** Writes synchronously, so that the line is not lost if the process aborts. */
+function print(line) {
   writeSync(1, `${line}\n`);
 }

@@ -1,8 +1,11 @@
 /**
- * The damage table: every byte of every file of a real data directory flipped, every file truncated, zeroed, removed,
- * and put back to an older state, one fault at a time (a share of the bytes outside of the deep run). Allowed: a refusal, or an open with exactly what was
- * acknowledged, or (only where the anchor lags, as in the last moments before a crash) an exact earlier step that is
- * not older than the anchor. Never: an open with anything else.
+ * Corruption tests on a real data directory, one fault at a time: every byte of every file is flipped, and
+ * every file is truncated, zeroed, removed or rolled back. Outside the deep run, only a sample of the bytes
+ * is tested.
+ *
+ * Opening must either fail or restore exactly what was acknowledged. If the anchor lags, as it can just
+ * before a crash, an exact earlier step no older than the anchor is also allowed. Any other state is a test
+ * failure.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -65,15 +68,18 @@ type Outcome =
 interface Result {
   readonly damage: Case;
   readonly outcome: Outcome;
-  /** The same copy opened once more (of the opened ones every eighth): a refusal must not wear off. */
+  /**
+   * The outcome of opening the same copy again, since a failure must persist. Only every eighth successful
+   * open is repeated.
+   */
   readonly again: Outcome | undefined;
 }
 
-/** In memory where the system has such a place: thousands of copies are opened, and each open syncs. */
+/** Use a RAM-backed directory if available: thousands of copies are opened, and each open calls fsync. */
 const root = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "holdfast-damage-"));
 const closed = join(root, "closed");
 const crashed = join(root, "crashed");
-/** What the storage held after each step; the index is the step. */
+/** Digest of the storage contents after each step, indexed by step. */
 const digests: string[] = [];
 /** The incarnation is fixed, so that every run damages the same bytes. */
 const fresh = {
@@ -83,7 +89,7 @@ const fresh = {
   founders: undefined,
   since: undefined,
 } as const;
-/** How far the anchor of `crashed` lags behind its store. */
+/** Number of steps by which the anchor of `crashed` lags its store. */
 const lag = 3;
 
 beforeAll(async () => {
@@ -97,8 +103,8 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 /**
- * 36 durable steps with truncations, term changes, cuts behind snapshots and an install, over three runs, so that tables
- * and write-ahead log both hold some.
+ * Writes 36 durable steps with truncations, term changes, compactions and an install. Reopens the store
+ * twice, so that both the tables and the write-ahead log contain data.
  */
 async function buildHistory(): Promise<void> {
   const random = createPrng(20, "damage");
@@ -107,16 +113,16 @@ async function buildHistory(): Promise<void> {
   const identity: Identity = { ...fresh, ...expected, incarnation };
   writeIdentity(closed, identity);
   const opened = await openDataDirectory({ path: closed, expect: expected });
-  assert(opened.kind === "new", "a fresh directory is new");
+  assert(opened.kind === "new", "expected a new directory");
   let storage: RaftStorage = (await opened.bind(foundingOf(identity))).storage;
   let log: readonly Entry[] = [];
   let hard: HardState = hardState(0);
   let boundary = emptyBoundary;
   let snapshot: LogBoundary | undefined;
-  const note = (): void => {
+  const recordDigest = (): void => {
     digests[storage.step] = digestOf({ hardState: hard, boundary, snapshot, entries: log });
   };
-  note();
+  recordDigest();
   for (let i = 2; i <= 36; i++) {
     if (i === 14 || i === 22) {
       await storage.close();
@@ -129,7 +135,7 @@ async function buildHistory(): Promise<void> {
       snapshot = boundaryOf(log.at(-4));
       await mustWrite(storage, { snapshot: { boundary, last: snapshot, isInstalled: false } });
       log = log.slice(-6);
-      note();
+      recordDigest();
       continue;
     }
     if (i === 28) {
@@ -138,7 +144,7 @@ async function buildHistory(): Promise<void> {
       snapshot = boundary;
       log = entriesAfter(boundary, { count: 6, term: hard.currentTerm });
       await mustWrite(storage, { snapshot: { boundary, last: boundary, isInstalled: true }, entries: log });
-      note();
+      recordDigest();
       continue;
     }
     const newTerm = (i % 5 === 2 && i < 33) || i === 2;
@@ -155,12 +161,12 @@ async function buildHistory(): Promise<void> {
     });
     await mustWrite(storage, { hardState: newTerm ? hard : undefined, truncateFrom, entries });
     log = [...kept, ...entries];
-    note();
+    recordDigest();
   }
   await storage.close();
 }
 
-/** The same text as `digestOf` in damage-child.mjs. */
+/** Must match `digestOf` in damage-child.mjs. */
 function digestOf({ hardState: hard, boundary, snapshot, entries }: Omit<StoredState, "step">): string {
   const hash = createHash("sha1").update(`${hard.currentTerm} ${hard.votedFor}\n`);
   for (const { index, term, time, chain } of snapshot === undefined ? [boundary] : [boundary, snapshot]) {
@@ -178,14 +184,17 @@ function filesOf(base: string): readonly string[] {
     .sort();
 }
 
-/** Every `stride`-th offset of the file, from 0, in the deep run. */
+/** Returns one case for every `stride`-th offset of the file, or a sample of them outside the deep run. */
 function sweep(base: string, file: string, op: Case["op"], stride: number): readonly Case[] {
   const cases: Case[] = [];
   for (let at = 0; at < statSync(join(base, file)).size; at += stride) cases.push({ base, file, op, at });
   return shareOf(cases, 4);
 }
 
-/** Runs the cases in a child, many in two; a child that dies is replaced and goes on after the case that killed it. */
+/**
+ * Runs the cases in a child process, or in two if there are many. A child that dies is restarted after the
+ * case that killed it.
+ */
 async function run(cases: readonly Case[]): Promise<readonly Result[]> {
   const file = join(root, "cases.json");
   writeFileSync(file, JSON.stringify({ cases, expect: expected }));
@@ -208,7 +217,7 @@ async function run(cases: readonly Case[]): Promise<readonly Result[]> {
       }
       if (next < cases.length) {
         const diedInside = lines.at(-1) === `start ${next}` && signal !== null;
-        assert(diedInside, "a child ends early only when LevelDB aborts", {
+        assert(diedInside, "a child may exit early only if LevelDB aborts", {
           next,
           last: lines.at(-1),
           signal,
@@ -242,9 +251,9 @@ function runChild(args: readonly string[]): Promise<ChildEnd> {
   });
 }
 
-/** The results that break the promise, given the oldest step that an open may show. */
-function wrong(results: readonly Result[], oldestStep: number): readonly Result[] {
-  const isRight = (outcome: Outcome): boolean => {
+/** Returns the results that violate the guarantee, given the oldest step that an open may restore. */
+function violations(results: readonly Result[], oldestStep: number): readonly Result[] {
+  const isAllowed = (outcome: Outcome): boolean => {
     if (outcome.kind === "died") return true;
     if (outcome.kind === "opened")
       return outcome.step >= oldestStep && outcome.digest === digests[outcome.step];
@@ -253,7 +262,7 @@ function wrong(results: readonly Result[], oldestStep: number): readonly Result[
     );
   };
   return results.filter(({ outcome, again }) => {
-    if (!isRight(outcome) || (again !== undefined && !isRight(again))) return true;
+    if (!isAllowed(outcome) || (again !== undefined && !isAllowed(again))) return true;
     if (outcome.kind === "refused") return again?.kind !== "refused" || again.code !== outcome.code;
     return (
       outcome.kind === "opened" &&
@@ -266,25 +275,25 @@ function wrong(results: readonly Result[], oldestStep: number): readonly Result[
 function report(name: string, results: readonly Result[]): void {
   const counts: Record<string, number> = {};
   for (const { outcome } of results) {
-    const what =
+    const label =
       outcome.kind === "refused"
         ? outcome.code
         : outcome.kind === "opened"
           ? `opened at step ${outcome.step}`
           : outcome.kind;
-    counts[what] = (counts[what] ?? 0) + 1;
+    counts[label] = (counts[label] ?? 0) + 1;
   }
-  const words = Object.entries(counts).map(([what, count]) => `${count} ${what}`);
-  process.stdout.write(`damage table, ${name}: ${results.length} cases: ${words.join(", ")}\n`);
+  const parts = Object.entries(counts).map(([label, count]) => `${count} ${label}`);
+  process.stdout.write(`damage table, ${name}: ${results.length} cases: ${parts.join(", ")}\n`);
 }
 
-describe("after a clean stop, no single fault opens with anything but what was acknowledged", {
+describe("after a clean shutdown, opening fails or restores exactly the acknowledged state", {
   timeout: 240_000,
 }, () => {
   const last = 36;
 
-  test("any byte of any file flipped", async () => {
-    // Of the unused kilobytes between the anchor's slots, and of LevelDB's diary, which it never reads, a sample will do.
+  test("with any byte of any file flipped", async () => {
+    // Only sample the padding between the anchor's slots and LevelDB's info log, which LevelDB never reads.
     const isSampled = (file: string, at: number): boolean =>
       file.startsWith("store/LOG") || (file === "anchor" && at >= 512 && at < 4096);
     const cases = filesOf(closed)
@@ -294,10 +303,10 @@ describe("after a clean stop, no single fault opens with anything but what was a
     const results = await run(cases);
 
     report("flips", results);
-    expect(wrong(results, last)).toEqual([]);
+    expect(violations(results, last)).toEqual([]);
   });
 
-  test("every file cut short, zeroed to its end, zeroed in the middle, grown, or removed", async () => {
+  test("with any file truncated, partly zeroed, extended or removed", async () => {
     const cases = filesOf(closed).flatMap((file): readonly Case[] => [
       ...sweep(closed, file, "truncate", 11),
       ...sweep(closed, file, "zero-tail", 17),
@@ -309,14 +318,14 @@ describe("after a clean stop, no single fault opens with anything but what was a
     const results = await run(cases);
 
     report("cuts", results);
-    expect(wrong(results, last)).toEqual([]);
+    expect(violations(results, last)).toEqual([]);
     const grown = results.filter(
       ({ damage }) => damage.op === "append-zeros" && damage.file.endsWith(".log"),
     );
     expect(grown.map(({ outcome }) => outcome.kind)).toEqual(["opened"]);
   });
 
-  test("directories emptied or removed, older copies put in place", async () => {
+  test("with a directory emptied, removed or replaced by an older copy", async () => {
     const cases: Case[] = [
       { base: closed, file: "store", op: "empty" },
       { base: closed, file: "store", op: "remove" },
@@ -337,10 +346,10 @@ describe("after a clean stop, no single fault opens with anything but what was a
       "lost",
       "lost",
     ]);
-    expect(wrong(results, last)).toEqual([]);
+    expect(violations(results, last)).toEqual([]);
   });
 
-  test("an older copy of the anchor alone is harmless: the store is whole", async () => {
+  test("with only the anchor rolled back, which is harmless", async () => {
     const cases = [14, 22].map(
       (i): Case => ({ base: closed, file: "anchor", op: "replace", from: join(root, `anchor-${i}`) }),
     );
@@ -353,7 +362,7 @@ describe("after a clean stop, no single fault opens with anything but what was a
   });
 });
 
-describe("after a crash, with the anchor a few steps behind, a fault costs at most the steps beyond the anchor", {
+describe("after a crash with a lagging anchor, corruption loses at most the steps beyond the anchor", {
   timeout: 240_000,
 }, () => {
   const last = 36;
@@ -365,7 +374,7 @@ describe("after a crash, with the anchor a few steps behind, a fault costs at mo
     );
   }
 
-  test("the write-ahead log flipped, cut and zeroed at any byte", async () => {
+  test("with the write-ahead log flipped, truncated or zeroed at any byte", async () => {
     const wal = walOf(crashed);
     const cases = [
       ...sweep(crashed, wal, "flip", 1),
@@ -377,12 +386,12 @@ describe("after a crash, with the anchor a few steps behind, a fault costs at mo
     const results = await run(cases);
 
     report("crash", results);
-    expect(wrong(results, last - lag)).toEqual([]);
+    expect(violations(results, last - lag)).toEqual([]);
     const flips = results.filter(({ damage, outcome }) => damage.op === "flip" && outcome.kind === "opened");
     expect(flips.every(({ outcome }) => outcome.kind === "opened" && outcome.step >= last - 1)).toBe(true);
   });
 
-  test("a torn last batch is dropped and the node goes on, wherever it is torn", async () => {
+  test("with the last batch torn at any point, which drops only that batch", async () => {
     const wal = walOf(crashed);
     const size = readFileSync(join(crashed, wal)).length;
     const cases = [1, 7, 20, 40].flatMap((bytes): readonly Case[] => [

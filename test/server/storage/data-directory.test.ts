@@ -58,7 +58,7 @@ async function openNew(): Promise<NewDirectory> {
   return opened;
 }
 
-async function expectRefusal(
+async function expectRejection(
   code: DataDirectoryCode,
   options: { readonly exitCode: number; readonly text?: RegExp; readonly expect?: typeof expected },
 ): Promise<void> {
@@ -73,7 +73,7 @@ async function expectRefusal(
   if (options.text !== undefined) expect(error.message).toMatch(options.text);
 }
 
-/** A founded directory with some history, closed. */
+/** Creates and closes a bootstrapped directory with some history. */
 async function withHistory(): Promise<void> {
   const { storage } = await foundAt(path);
   await mustWrite(storage, {
@@ -84,8 +84,8 @@ async function withHistory(): Promise<void> {
   await storage.close();
 }
 
-describe("init", () => {
-  test("makes a directory, with its parents, that opens as new", async () => {
+describe("initializing a data directory", () => {
+  test("creates the directory and its parents, and it opens as new", async () => {
     path = join(path, "deep", "er");
     const identity = initDataDirectory({ path, ...expected });
 
@@ -97,7 +97,7 @@ describe("init", () => {
     await opened.close();
   });
 
-  test("fills an empty directory that is there, never with the same incarnation", () => {
+  test("accepts an existing empty directory and generates a unique incarnation", () => {
     const incarnations = [1, 2, 3].map((n) => {
       mkdirSync(`${path}${n}`);
       return initDataDirectory({ path: `${path}${n}`, ...expected }).incarnation;
@@ -106,7 +106,7 @@ describe("init", () => {
     expect(new Set(incarnations).size).toBe(3);
   });
 
-  test("leaves nothing for others to read, in a directory that was there too", async () => {
+  test("makes the data inaccessible to other users, even in an existing directory", async () => {
     const umask = process.umask(0o022);
     mkdirSync(path);
     initDataDirectory({ path, ...expected });
@@ -125,7 +125,7 @@ describe("init", () => {
     process.umask(umask);
   });
 
-  test("changes nothing of a directory that it refuses", () => {
+  test("does not modify a directory that it rejects", () => {
     mkdirSync(path, { mode: 0o755 });
     chmodSync(path, 0o755);
     writeFileSync(join(path, "photo"), "");
@@ -135,12 +135,12 @@ describe("init", () => {
     expect(statSync(path).mode & 0o777).toBe(0o755);
   });
 
-  test("syncs the folder in which each new one stands", () => {
+  test("syncs the parent of each directory that it creates", () => {
     expect(foldersFrom("/a/b", "/a/b/c/d")).toEqual(["/a/b/c/d", "/a/b/c", "/a/b"]);
     expect(foldersFrom("/a/b/c/d", "/a/b/c/d")).toEqual(["/a/b/c/d"]);
   });
 
-  test("refuses a directory with anything in it, above all one that was initialised", () => {
+  test("rejects a directory that is already initialized", () => {
     const first = initDataDirectory({ path, ...expected });
 
     expect(() => initDataDirectory({ path, ...expected })).toThrow(
@@ -150,19 +150,19 @@ describe("init", () => {
     expect(readIdentity(path)).toEqual(first);
   });
 
-  test("refuses a path that leads through a file", () => {
+  test("rejects a path that is or passes through a file", () => {
     writeFileSync(path, "");
 
-    for (const there of [path, join(path, "below")]) {
-      expect(() => initDataDirectory({ path: there, ...expected })).toThrow(
+    for (const target of [path, join(path, "below")]) {
+      expect(() => initDataDirectory({ path: target, ...expected })).toThrow(
         expect.objectContaining({ code: "unusable", exitCode: 73 }),
       );
     }
   });
 });
 
-describe("founding", () => {
-  test("binds the directory for ever and starts at step 1", async () => {
+describe("bootstrapping a data directory", () => {
+  test("binds it to the cluster permanently and starts at step 1", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
     const founded = await opened.bind(foundingOf(opened.identity));
@@ -179,7 +179,7 @@ describe("founding", () => {
     if (again.kind === "founded") await again.storage.close();
   });
 
-  test("after a crash before the identity was written the directory is new and founds once more", async () => {
+  test("starts over after a crash before the identity was written", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
     const { storage } = await opened.bind(foundingOf(opened.identity));
@@ -200,7 +200,7 @@ describe("founding", () => {
     await final.close();
   });
 
-  test("a new directory whose store is rubble founds all the same: nothing in it was promised", async () => {
+  test("overwrites a corrupt store in a new directory, which has acknowledged nothing yet", async () => {
     const identity = initDataDirectory({ path, ...expected });
     mkdirSync(join(path, "store"));
     writeFileSync(join(path, "store", "CURRENT"), "rubble");
@@ -214,7 +214,7 @@ describe("founding", () => {
     await (await reopenAt(path)).close();
   });
 
-  test("a roster without this node's own incarnation is a bug", async () => {
+  test("throws if the initial members lack this node's incarnation", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
 
@@ -224,10 +224,10 @@ describe("founding", () => {
   });
 });
 
-describe("joining", () => {
+describe("a joining data directory", () => {
   const founders = { n1: "8".repeat(32), n2: "2".repeat(32) };
 
-  test("binds the directory to a cluster that it did not found, since the configuration that names it", async () => {
+  test("binds to an existing cluster as of the configuration that added the node", async () => {
     const { state } = initDataDirectory({ path, ...expected, joins: true });
     const opened = await openNew();
     const bound = await opened.bind({ clusterId, founders, since: 12 });
@@ -240,7 +240,7 @@ describe("joining", () => {
     if (again.kind === "founded") await again.storage.close();
   });
 
-  test("founds nothing, and a founder joins nothing", async () => {
+  test("cannot be bound as an initial member", async () => {
     const { incarnation } = initDataDirectory({ path, ...expected, joins: true });
     const opened = await openNew();
     const own = { clusterId, founders: { ...founders, n1: incarnation } };
@@ -249,18 +249,18 @@ describe("joining", () => {
     await expect((await openNew()).bind({ ...own, since: 3 })).rejects.toThrow("nobody else");
   });
 
-  test("and being let go is for ever, exit code 72, whether it founded or joined", async () => {
+  test("fails to open with exit code 72 once it is marked as removed", async () => {
     initDataDirectory({ path, ...expected, joins: true });
     const bound = await (await openNew()).bind({ clusterId, founders, since: 12 });
     bound.markRemoved();
     await bound.storage.close();
 
-    await expectRefusal("removed", { exitCode: 72, text: /holdfast init --join/ });
+    await expectRejection("removed", { exitCode: 72, text: /holdfast init --join/ });
     expect(readIdentity(path)).toEqual({ ...bound.identity, state: "removed" });
   });
 });
 
-describe("a node that begins with a backup", () => {
+describe("a data directory initialized from a backup", () => {
   const last = { index: 70, term: 4, time: 9_000, chain: 77 };
   const sha256 = "ab".repeat(32);
   const backup = (): { readonly path: string; readonly sha256: string } => {
@@ -269,10 +269,10 @@ describe("a node that begins with a backup", () => {
     return { path: file, sha256 };
   };
 
-  test("keeps its own copy until it is bound; its log begins behind it", async () => {
-    const made = initDataDirectory({ path, ...expected, backup: backup() });
+  test("keeps a copy of the backup until it is bound, then starts its log after the backup", async () => {
+    const created = initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
-    expect(opened.identity).toEqual({ ...made, state: "new", seed: sha256 });
+    expect(opened.identity).toEqual({ ...created, state: "new", seed: sha256 });
     expect(readFileSync(opened.backupPath, "utf8")).toBe("the bytes of a backup");
     expect(statSync(opened.backupPath).mode & 0o777).toBe(0o600);
     const bound = await opened.bind(foundingOf(opened.identity), last);
@@ -288,7 +288,7 @@ describe("a node that begins with a backup", () => {
     await again.close();
   });
 
-  test("is bound with it, and no other with one: anything else is a bug", async () => {
+  test("must be bound at the backup's index, which other directories reject", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
     await expect(opened.bind(foundingOf(opened.identity))).rejects.toThrow("behind a backup");
@@ -299,50 +299,50 @@ describe("a node that begins with a backup", () => {
     await expect(fresh.bind(foundingOf(fresh.identity), last)).rejects.toThrow("behind a backup");
   });
 
-  test("and whose file is not there makes nothing", () => {
+  test("cannot be created if the backup file is missing", () => {
     const nowhere = { path: join(temporary.path, "nowhere"), sha256 };
     expect(() => initDataDirectory({ path, ...expected, backup: nowhere })).toThrow("cannot create");
   });
 });
 
-describe("open refuses", () => {
-  test("a path where nothing is", async () => {
-    await expectRefusal("missing", { exitCode: 73, text: /holdfast init/ });
+describe("opening a data directory rejects", () => {
+  test("a path that does not exist", async () => {
+    await expectRejection("missing", { exitCode: 73, text: /holdfast init/ });
   });
 
-  test("an empty directory, and does not fill it", async () => {
+  test("an empty directory, without initializing it", async () => {
     mkdirSync(path);
 
-    await expectRefusal("missing", { exitCode: 73, text: /unmounted/ });
+    await expectRejection("missing", { exitCode: 73, text: /unmounted/ });
 
     expect(readdirSync(path)).toEqual([]);
   });
 
-  test("a file", async () => {
+  test("a regular file", async () => {
     writeFileSync(path, "");
 
-    await expectRefusal("unusable", { exitCode: 73 });
+    await expectRejection("unusable", { exitCode: 73 });
   });
 
   test("the directory of another node", async () => {
     await withHistory();
 
-    await expectRefusal("wrong-node", { exitCode: 78, expect: { ...expected, name: "n2" } });
+    await expectRejection("wrong-node", { exitCode: 78, expect: { ...expected, name: "n2" } });
   });
 
   test("the directory of another cluster", async () => {
     await withHistory();
 
-    await expectRefusal("wrong-cluster", { exitCode: 78, expect: { ...expected, clusterName: "prod" } });
+    await expectRejection("wrong-cluster", { exitCode: 78, expect: { ...expected, clusterName: "prod" } });
   });
 
-  test("a directory that this process has open, new or founded", async () => {
+  test("a directory that this process already has open, whether new or bootstrapped", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
-    await expectRefusal("in-use", { exitCode: 73 });
+    await expectRejection("in-use", { exitCode: 73 });
     const { storage } = await opened.bind(foundingOf(opened.identity));
 
-    await expectRefusal("in-use", { exitCode: 73 });
+    await expectRejection("in-use", { exitCode: 73 });
 
     await mustWrite(storage, { hardState: hardState(1) });
     await storage.close();
@@ -364,15 +364,15 @@ describe("open refuses", () => {
     await storage.close();
   });
 
-  test("an identity of a later format", async () => {
+  test("an identity in a newer format", async () => {
     await withHistory();
     const identity = readIdentity(path) as Identity;
     writeFileSync(join(path, "identity.json"), ofFormat(encodeIdentity(identity), 3));
 
-    await expectRefusal("newer-format", { exitCode: 78 });
+    await expectRejection("newer-format", { exitCode: 78 });
   });
 
-  test("an entry of a later format, which is held against nobody", async () => {
+  test("an entry in a newer format, without marking the directory as damaged", async () => {
     await withHistory();
     const db = await openDatabase(join(path, "store"), false);
     const bytes = (await db.get(entryKey(4)))?.slice() as Uint8Array;
@@ -381,37 +381,37 @@ describe("open refuses", () => {
     await db.put(entryKey(4), bytes);
     await db.close();
 
-    await expectRefusal("newer-format", { exitCode: 78, text: /an entry has format 2, known is 1/ });
+    await expectRejection("newer-format", { exitCode: 78, text: /an entry has format 2, known is 1/ });
 
     expect(existsSync(join(path, refusalFileName))).toBe(false);
   });
 
-  test("a directory whose identity has gone, or is damaged", async () => {
+  test("a missing or corrupt identity file", async () => {
     await withHistory();
     writeFileSync(join(path, "identity.json"), "{}");
-    await expectRefusal("damaged", { exitCode: 70 });
+    await expectRejection("damaged", { exitCode: 70 });
 
     rmSync(join(path, "identity.json"));
 
-    await expectRefusal("damaged", { exitCode: 70, text: /has gone/ });
+    await expectRejection("damaged", { exitCode: 70, text: /has gone/ });
   });
 
-  test.each(["anchor", "store"])("a founded directory whose %s has gone", async (part) => {
+  test.each(["anchor", "store"])("a bootstrapped directory whose %s is missing", async (part) => {
     await withHistory();
     rmSync(join(path, part), { recursive: true });
 
-    await expectRefusal("lost", { exitCode: 70, text: /Never just delete/ });
+    await expectRejection("lost", { exitCode: 70, text: /Never just delete/ });
   });
 
-  test("a founded directory whose store is empty", async () => {
+  test("a bootstrapped directory whose store is empty", async () => {
     await withHistory();
     rmSync(join(path, "store"), { recursive: true });
     mkdirSync(join(path, "store"));
 
-    await expectRefusal("lost", { exitCode: 70 });
+    await expectRejection("lost", { exitCode: 70 });
   });
 
-  test("an older copy of the store under the newer anchor, now and for ever", async () => {
+  test("a store that is older than the anchor, even after the anchor is deleted", async () => {
     await withHistory();
     cpSync(join(path, "store"), join(temporary.path, "old"), { recursive: true });
     const storage = await reopenAt(path);
@@ -422,14 +422,14 @@ describe("open refuses", () => {
     rmSync(join(path, "store"), { recursive: true });
     cpSync(join(temporary.path, "old"), join(path, "store"), { recursive: true });
 
-    await expectRefusal("lost", { exitCode: 70, text: /step 3; step 4 was acknowledged/ });
+    await expectRejection("lost", { exitCode: 70, text: /step 3; step 4 was acknowledged/ });
     rmSync(join(path, "anchor"));
-    await expectRefusal("lost", { exitCode: 70, text: /refused before/ });
+    await expectRejection("lost", { exitCode: 70, text: /refused before/ });
 
     expect(readFileSync(join(path, refusalFileName), "utf8")).toContain("step 4");
   });
 
-  test("an anchor that knows a newer term or vote than the store", async () => {
+  test("an anchor with a newer term or vote than the store", async () => {
     await withHistory();
     const opened = openAnchorFile(join(path, "anchor"));
     opened.close();
@@ -438,29 +438,29 @@ describe("open refuses", () => {
 
     for (const change of newer) {
       createAnchorFile(join(path, "anchor"), { ...state, ...change });
-      await expectRefusal("lost", { exitCode: 70, text: /with the vote/ });
+      await expectRejection("lost", { exitCode: 70, text: /with the vote/ });
       rmSync(join(path, refusalFileName));
     }
   });
 
-  test("a store or an anchor of another node put in place", async () => {
+  test("a store or anchor copied from another node", async () => {
     await withHistory();
     const other = join(temporary.path, "other");
     await (await foundAt(other)).storage.close();
     cpSync(path, join(temporary.path, "copy"), { recursive: true });
     rmSync(join(path, "store"), { recursive: true });
     cpSync(join(other, "store"), join(path, "store"), { recursive: true });
-    await expectRefusal("damaged", { exitCode: 70, text: /another node/ });
+    await expectRejection("damaged", { exitCode: 70, text: /another node/ });
 
     path = join(temporary.path, "copy");
     cpSync(join(other, "anchor"), join(path, "anchor"));
 
-    await expectRefusal("damaged", { exitCode: 70, text: /the anchor is of/ });
+    await expectRejection("damaged", { exitCode: 70, text: /the anchor is of/ });
   });
 });
 
-describe("open accepts", () => {
-  test("a store that is ahead of the anchor: an ordinary crash, and the anchor follows before it opens", async () => {
+describe("opening a data directory", () => {
+  test("accepts a store that is ahead of the anchor after a crash, and updates the anchor first", async () => {
     await withHistory();
     cpSync(join(path, "anchor"), join(temporary.path, "anchor"));
     const storage = await reopenAt(path);
@@ -479,7 +479,7 @@ describe("open accepts", () => {
     await again.close();
   });
 
-  test("a log that LevelDB was done with and that a power cut has brought back, however it ends", async () => {
+  test("ignores an obsolete write-ahead log that reappears after a power loss, even if corrupt", async () => {
     await withHistory();
     const store = join(path, "store");
     const isLog = (name: string): boolean => name.endsWith(".log");
@@ -501,7 +501,7 @@ describe("open accepts", () => {
     }
   });
 
-  test("but no log in the place of the one that counts", async () => {
+  test("rejects an obsolete write-ahead log in place of the current one", async () => {
     await withHistory();
     const store = join(path, "store");
     const [old = ""] = readdirSync(store).filter((name) => name.endsWith(".log"));
@@ -510,10 +510,10 @@ describe("open accepts", () => {
     for (const name of readdirSync(store)) if (name.endsWith(".log")) rmSync(join(store, name));
     writeFileSync(join(store, old), bytes);
 
-    await expectRefusal("lost", { exitCode: 70, text: /write-ahead log has gone/ });
+    await expectRejection("lost", { exitCode: 70, text: /write-ahead log has gone/ });
   });
 
-  test("nothing new: opening and closing takes no step", async () => {
+  test("and closing it again writes no step", async () => {
     await withHistory();
     for (let i = 0; i < 3; i++) {
       const storage = await reopenAt(path);

@@ -1,4 +1,7 @@
-/** What LevelDB wrote down about this very open, while others try to open the same. */
+/**
+ * Tests reading the errors that LevelDB wrote to its info log during this open, while other processes try to
+ * open the same store.
+ */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -13,7 +16,7 @@ import { foundAt, type TemporaryDirectory, temporaryDirectory } from "./log-buil
 let temporary: TemporaryDirectory;
 let store: string;
 const complaint = "2026/01/01-00:00:00.000000 7f Ignoring error Corruption: bad record";
-const gone: unknown = expect.objectContaining({ code: "unusable", exitCode: 73 });
+const unusable: unknown = expect.objectContaining({ code: "unusable", exitCode: 73 });
 
 beforeEach(async () => {
   temporary = temporaryDirectory();
@@ -23,7 +26,7 @@ beforeEach(async () => {
 
 afterEach(() => temporary.remove());
 
-test("is found when another start was refused meanwhile", async () => {
+test("finds errors in LevelDB's info log after a competing open rotated it", async () => {
   const db = await openDatabase(store, false);
   expect(readComplaints(store, [])).toEqual([]);
   writeFileSync(join(store, "LOG"), `${complaint}\n`, { flag: "a" });
@@ -35,7 +38,7 @@ test("is found when another start was refused meanwhile", async () => {
   await db.close();
 });
 
-test("is not what an earlier open complained of", async () => {
+test("ignores info log errors from an earlier open", async () => {
   writeFileSync(join(store, "LOG"), `${complaint}\n`);
   const before = infoLogAt(store);
   const db = await openDatabase(store, false);
@@ -44,20 +47,20 @@ test("is not what an earlier open complained of", async () => {
 
   writeFileSync(join(store, "LOG"), "");
 
-  expect(() => readComplaints(store, [], before)).toThrow(gone);
+  expect(() => readComplaints(store, [], before)).toThrow(unusable);
 });
 
-test("is found in the moment when there is no new one; when it has gone, nothing is taken for sound", () => {
+test("finds info log errors in mid-rotation, and fails if the log is missing", () => {
   writeFileSync(join(store, "LOG"), `${complaint}\n`);
   renameSync(join(store, "LOG"), join(store, "LOG.old"));
   expect(readComplaints(store, [])).toEqual([complaint]);
 
   rmSync(join(store, "LOG.old"));
 
-  expect(() => readComplaints(store, [])).toThrow(gone);
+  expect(() => readComplaints(store, [])).toThrow(unusable);
 });
 
-test("an error of the system after which LevelDB has what it had is no complaint", () => {
+test("ignores I/O errors in the info log that lose no data", () => {
   const lines = [
     "1 Compaction error: IO error: data/store/000012.ldb: No space left on device",
     "2 MANIFEST write: IO error: data/store/MANIFEST-000004: Input/output error",

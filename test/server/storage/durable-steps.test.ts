@@ -1,20 +1,20 @@
-/** The steps over a store in memory, which notes what may be given back. */
+/** Tests durable steps on an in-memory store that records which space may be reclaimed. */
 import { expect, test } from "vitest";
 import { emptyBoundary } from "../../../src/core/raft/chain.ts";
 import type { AnchorState } from "../../../src/server/storage/anchor-slots.ts";
 import { createStepStorage, type StepStore } from "../../../src/server/storage/durable-steps.ts";
 import { boundaryOf, entriesAfter, hardState, mustWrite } from "./log-builder.ts";
 
-test("after a late snapshot, room is given back while its entries are being deleted", async () => {
+test("after a late snapshot, disk space is reclaimed incrementally as compacted entries are deleted", async () => {
   const freed: number[] = [];
   const values = new Map<string, Uint8Array>();
-  const textOf = (key: Uint8Array): string => Buffer.from(key).toString("hex");
+  const hexOf = (key: Uint8Array): string => Buffer.from(key).toString("hex");
   const store: StepStore = {
     commit(fill, done) {
-      fill({ del: (key) => values.delete(textOf(key)), put: (key, value) => values.set(textOf(key), value) });
+      fill({ del: (key) => values.delete(hexOf(key)), put: (key, value) => values.set(hexOf(key), value) });
       setImmediate(done, undefined);
     },
-    get: (key) => values.get(textOf(key)),
+    get: (key) => values.get(hexOf(key)),
     free: (index) => freed.push(index),
     close: async () => undefined,
   };

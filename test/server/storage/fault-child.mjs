@@ -1,6 +1,7 @@
 /**
- * A process that writes durable steps until something ends it, and says on stdout what was reported to it.
- * Usage: fault-child.mjs DIRECTORY. Lines: "opened STEP", "ack STEP LASTINDEX TERM", "error MESSAGE", "again MESSAGE".
+ * Writes durable steps until it is killed or a write fails, and prints each result to stdout.
+ * Usage: fault-child.mjs DIRECTORY
+ * Output lines: "opened STEP", "ack STEP LASTINDEX TERM", "error MESSAGE", "again MESSAGE"
  */
 import { writeSync } from "node:fs";
 import { chainOf, chainStart } from "../../../dist/core/raft/chain.js";
@@ -14,7 +15,10 @@ let hardState = storage.restored.hardState;
 writeSync(1, `opened ${storage.step}\n`);
 next();
 
-/** Mostly appends; every seventh step is a new term with a vote and a truncation of the last entry. */
+/**
+ * Writes the next step. Most steps only append; every seventh also starts a term, votes and truncates the
+ * last entry.
+ */
 function next() {
   const newTerm = storage.step % 7 === 0 || hardState.currentTerm === 0;
   if (newTerm) hardState = { currentTerm: hardState.currentTerm + 1, votedFor: `n${storage.step % 3}@x` };

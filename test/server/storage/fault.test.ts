@@ -1,6 +1,6 @@
 /**
- * Real processes and real faults: kill -9 in the middle of writing, a file size limit that stands for a full disk, a
- * directory that may not be written.
+ * Tests storage with real processes and real faults: kill -9 during a write, a file size limit that simulates
+ * a full disk, and a read-only directory.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { chmodSync, readdirSync } from "node:fs";
@@ -23,7 +23,7 @@ beforeEach(async () => {
 
 afterEach(() => temporary.remove());
 
-/** Kills the child right after it reported its `acks`-th step; resolves with all that it said. */
+/** Kills the child right after it acknowledges `acks` steps. Resolves with its output lines. */
 function writeAndKill(acks: number): Promise<readonly string[]> {
   const child: ChildProcess = spawn(process.execPath, [script, path], {
     stdio: ["ignore", "pipe", "inherit"],
@@ -42,7 +42,7 @@ function lastAck(lines: readonly string[]): { step: number; lastIndex: number; t
   return { step, lastIndex, term };
 }
 
-test("after kill -9 in the middle of writing, time and again, every reported step is there", {
+test("every acknowledged step survives repeated kill -9 during writes", {
   timeout: 240_000,
 }, async () => {
   const random = createPrng(7, "kill");
@@ -60,7 +60,7 @@ test("after kill -9 in the middle of writing, time and again, every reported ste
 });
 
 test.each([64, 200])(
-  "a disk that is full after %i KiB: an error, a dead storage, and nothing reported is lost",
+  "a disk that fills up after %i KiB fails the storage but loses no acknowledged step",
   async (kib) => {
     const limited = `ulimit -f ${kib * 2}; exec "$0" "$@"`;
 
@@ -78,22 +78,22 @@ test.each([64, 200])(
   },
 );
 
-test("an anchor that cannot be written is an error of the storage too", async () => {
+test("a failed anchor write is reported as a storage error", async () => {
   const limited = `ulimit -f 8; exec "$0" "$@"`;
-  // 4096 bytes: the second slot lies beyond, and the write after the one at opening is the second to go there.
+  // The 4,096-byte limit excludes the second slot, so the write on open or the next one fails.
   const child = spawnSync("sh", ["-c", limited, process.execPath, script, path], { encoding: "utf8" });
 
   const lines = child.stdout.trim().split("\n");
-  const refusedAtOpen = child.status !== 70;
-  expect(refusedAtOpen ? child.stderr : lines.at(-2)).toMatch(/EFBIG|File too large/);
+  const failedAtOpen = child.status !== 70;
+  expect(failedAtOpen ? child.stderr : lines.at(-2)).toMatch(/EFBIG|File too large/);
   const storage = await reopenAt(path);
-  if (!refusedAtOpen && lines.some((line) => line.startsWith("ack"))) {
+  if (!failedAtOpen && lines.some((line) => line.startsWith("ack"))) {
     expect(storage.step).toBeGreaterThanOrEqual(lastAck(lines).step);
   }
   await storage.close();
 });
 
-/** Permissions do not bind root, so root opens as nobody. */
+/** Root bypasses file permissions, so when running as root, open as the user `nobody`. */
 function openAsOrdinaryUser(): string {
   const code = `
     import { initDataDirectory, openDataDirectory } from ${JSON.stringify(join(process.cwd(), "dist/server/storage/data-directory.js"))};
@@ -105,25 +105,25 @@ function openAsOrdinaryUser(): string {
     .stdout;
 }
 
-test("a directory that may be read and not written cannot be used, and stays as it is", async () => {
+test("a read-only data directory is rejected as unusable and left unchanged", async () => {
   chmodSync(temporary.path, 0o755);
   execFileSync("chmod", ["-R", "a+rX,a-w", path]);
   const before = readdirSync(path, { recursive: true });
 
-  const said = openAsOrdinaryUser();
+  const output = openAsOrdinaryUser();
 
-  expect(said).toMatch(/^unusable 73 .*(Permission denied|EACCES).*\nunusable 73 .*EACCES.*\n$/);
+  expect(output).toMatch(/^unusable 73 .*(Permission denied|EACCES).*\nunusable 73 .*EACCES.*\n$/);
   execFileSync("chmod", ["-R", "u+w", path]);
   expect(readdirSync(path, { recursive: true })).toEqual(before);
   await (await reopenAt(path)).close();
 });
 
-test("a directory that may not be read cannot be used", () => {
+test("an unreadable data directory is rejected as unusable", () => {
   chmodSync(temporary.path, 0o755);
   chmodSync(path, 0o000);
 
-  const said = openAsOrdinaryUser();
+  const output = openAsOrdinaryUser();
 
-  expect(said).toMatch(/^unusable 73 .*EACCES.*\nunusable 73 .*EACCES/);
+  expect(output).toMatch(/^unusable 73 .*EACCES.*\nunusable 73 .*EACCES/);
   chmodSync(path, 0o700);
 });

@@ -51,7 +51,7 @@ beforeEach(() => {
 afterEach(() => temporary.remove());
 
 test.each([fresh, founded, joining, joined, removed, seeded])(
-  "an identity comes back as it was written ($state)",
+  "an identity round-trips through its file ($state)",
   (identity) => {
     writeIdentity(temporary.path, identity);
 
@@ -60,11 +60,11 @@ test.each([fresh, founded, joining, joined, removed, seeded])(
   },
 );
 
-test("a directory without an identity has none", () => {
+test("reading the identity of an empty directory returns undefined", () => {
   expect(readIdentity(temporary.path)).toBeUndefined();
 });
 
-test("a half-written new identity does not touch the old one", () => {
+test("a partly written new identity does not affect the old one", () => {
   writeIdentity(temporary.path, fresh);
   writeFileSync(join(temporary.path, `${identityFileName}.tmp`), encodeIdentity(founded).subarray(0, 50));
 
@@ -74,7 +74,7 @@ test("a half-written new identity does not touch the old one", () => {
   expect(existsSync(join(temporary.path, `${identityFileName}.tmp`))).toBe(false);
 });
 
-test("every flipped bit and every truncation of the file is found", () => {
+test("every bit flip and truncation of the identity file is detected", () => {
   const bytes = encodeIdentity(founded);
 
   for (let offset = 0; offset < bytes.length; offset++) {
@@ -87,11 +87,11 @@ test("every flipped bit and every truncation of the file is found", () => {
   }
 });
 
-test("a later format with a right CRC is recognised as such", () => {
+test("a newer identity format with a valid CRC is reported as such, not as damage", () => {
   expect(() => decodeIdentity(ofFormat(encodeIdentity(fresh), 3))).toThrow(NewerFormatError);
 });
 
-test("what the first format could not say is written in the second, and read in no other", () => {
+test("identities that need format 2 are written in it, and a mismatched format is rejected", () => {
   for (const identity of [joining, joined, removed, seeded]) {
     const bytes = encodeIdentity(identity);
     expect(new TextDecoder().decode(bytes)).toContain('"format": 2');
@@ -100,12 +100,12 @@ test("what the first format could not say is written in the second, and read in 
   expect(() => decodeIdentity(ofFormat(encodeIdentity(founded), 2))).toThrow(DamageError);
 });
 
-test("a seed that is none is damage, and only who is new has one", () => {
+test("an identity's backup seed must be a valid hash and is allowed only in the new state", () => {
   expect(() => decodeIdentity(encodeIdentity({ ...fresh, seed: "abc" }))).toThrow(DamageError);
   expect(() => encodeIdentity({ ...joining, seed: "ab".repeat(32) })).toThrow("only who is new");
 });
 
-test("a founder that joined later, or one who joined and founded, is damage", () => {
+test("a joined identity is rejected if it is an initial member or has an invalid `since`", () => {
   const roster = { n2: "f".repeat(32) };
 
   expect(() => decodeIdentity(encodeIdentity({ ...joined, founders: founded.founders }))).toThrow(
@@ -119,7 +119,7 @@ test("a founder that joined later, or one who joined and founded, is damage", ()
   );
 });
 
-test("the file is readable text that names its node", () => {
+test("the identity file is human-readable and names its node", () => {
   writeIdentity(temporary.path, fresh);
 
   expect(readFileSync(join(temporary.path, identityFileName), "utf8")).toContain('"name": "n1"');

@@ -16,7 +16,7 @@ beforeEach(() => {
 
 afterEach(() => temporary.remove());
 
-/** The write-ahead log that LevelDB makes of batches with values of these sizes. */
+/** Returns the write-ahead log that LevelDB writes for batches with values of these sizes. */
 async function logOf(sizes: readonly number[]): Promise<Buffer> {
   const path = join(temporary.path, "db");
   const db = new Level<string, Uint8Array>(path, { valueEncoding: "view" });
@@ -32,15 +32,16 @@ async function logOf(sizes: readonly number[]): Promise<Buffer> {
   return bytes;
 }
 
-describe("the scan of LevelDB's own files", () => {
-  test("counts the batches of a log as LevelDB wrote it, across blocks and up to their very ends", async () => {
+describe("the LevelDB write-ahead log scan", () => {
+  test("counts the batches in a real log, including those that span blocks", async () => {
     const sizes = [10, 40_000, 100, 200_000, 0, 70_000, 5];
 
     expect(scanLevelLog(await logOf(sizes))).toEqual({ kind: "whole", batches: sizes.length });
   });
 
-  test("reads the log whatever is left over at the end of a block", async () => {
-    // A block less the record's header, the batch's header, its one operation with key and lengths, and `left`.
+  test("handles any amount of padding at the end of a block", async () => {
+    // One block, minus the record header, the batch header, one operation with its key and lengths, and
+    // `left`.
     for (let left = 0; left < 16; left++) {
       const bytes = await logOf([32768 - 7 - 12 - 1 - 1 - 5 - 3 - left, 50, 60]);
 
@@ -50,7 +51,7 @@ describe("the scan of LevelDB's own files", () => {
     }
   });
 
-  test("a log that ends inside its last batch is torn there; LevelDB's own words are not needed", async () => {
+  test("reports a log that ends inside its last batch as torn at that batch", async () => {
     const bytes = await logOf([10, 20, 40_000]);
     const start = scanLevelLog(bytes.subarray(0, -1));
     expect(start).toMatchObject({ kind: "torn", batches: 2 });
@@ -69,7 +70,7 @@ describe("the scan of LevelDB's own files", () => {
     });
   });
 
-  test("pages of the last batch that reached the disk before its first page do not make it an acknowledged one", async () => {
+  test("treats a last batch whose pages reached the disk out of order as torn", async () => {
     const bytes = await logOf([10, 200_000]);
 
     const late = Buffer.from(bytes).fill(0, 4096, 36_864);
@@ -77,7 +78,7 @@ describe("the scan of LevelDB's own files", () => {
     expect(scanLevelLog(late)).toMatchObject({ kind: "torn", batches: 1 });
   });
 
-  test("an unreadable place before a later batch is damage, wherever it is", async () => {
+  test("reports corruption anywhere before the last batch as damage", async () => {
     const bytes = await logOf([10, 40_000, 30, 33_000, 8]);
     const end = scanLevelLog(bytes.subarray(0, -1));
     const last = end.kind === "torn" ? end.at : 0;
@@ -90,7 +91,7 @@ describe("the scan of LevelDB's own files", () => {
     }
   });
 
-  test("a torn log before one that goes on is damage; before an empty one it is not", async () => {
+  test("treats a torn log as damage if a later log has data, but not if it is empty", async () => {
     const bytes = await logOf([10, 20]);
     const path = join(temporary.path, "store");
     mkdirSync(path);
@@ -105,7 +106,7 @@ describe("the scan of LevelDB's own files", () => {
     );
   });
 
-  test("a manifest says which logs count; without its words all of them do", () => {
+  test("reads the live log number from a manifest edit, or undefined if it is absent or malformed", () => {
     const edit = (...bytes: number[]): number | undefined => logNumberOf(Uint8Array.from(bytes));
     const table = [7, 0, 5, 0x80, 1, 2, 97, 98, 1, 99];
 
@@ -117,7 +118,7 @@ describe("the scan of LevelDB's own files", () => {
     expect(edit(2, 0x85)).toBeUndefined();
   });
 
-  test("which log goes on is for their numbers to say, not for their names", async () => {
+  test("orders log files numerically, not lexically", async () => {
     const bytes = await logOf([10, 20]);
     const path = join(temporary.path, "store");
     mkdirSync(path);
@@ -127,7 +128,7 @@ describe("the scan of LevelDB's own files", () => {
     expect(checkLevelLogs(path)).toEqual(["1000000.log"]);
   });
 
-  test("a database without any write-ahead log has lost it", () => {
+  test("reports a database without a write-ahead log as having lost it", () => {
     writeFileSync(join(temporary.path, "CURRENT"), "MANIFEST-000002\n");
 
     expect(() => checkLevelLogs(temporary.path)).toThrow(/write-ahead log has gone/);

@@ -1,4 +1,7 @@
-/** Entries with a right chain, a temporary directory, and `write` as a promise: what every storage test needs. */
+/**
+ * Shared helpers for storage tests: entries with a valid hash chain, temporary directories, and promisified
+ * `write`.
+ */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,14 +17,14 @@ import {
   openDataDirectory,
 } from "../../../src/server/storage/data-directory.ts";
 
-/** `count` entries of `term` that follow `previous`. */
+/** Builds `count` entries in `term` that follow `previous`. */
 export function entriesAfter(
   previous: LogBoundary | undefined,
   options: {
     readonly count: number;
     readonly term: number;
     readonly dataBytes?: number;
-    /** Of each command; without it, one byte again and again. */
+    /** Generates each command's payload. Defaults to one repeated byte. */
     readonly makeData?: (bytes: number) => Uint8Array;
   },
 ): readonly Entry[] {
@@ -50,12 +53,12 @@ export function hardState(currentTerm: number, votedFor?: string): HardState {
   return { currentTerm, votedFor };
 }
 
-/** A step with what is given; the rest is empty. */
+/** Builds a step from `parts`, leaving the other fields empty. */
 export function stepOf(parts: Partial<DurableStep>): DurableStep {
   return { hardState: undefined, truncateFrom: undefined, entries: [], snapshot: undefined, ...parts };
 }
 
-/** Resolves with what the callback was given. */
+/** Writes a step and resolves with its error, if any. */
 export function writeStep(storage: RaftStorage, parts: Partial<DurableStep>): Promise<Error | undefined> {
   return new Promise((resolve) => storage.write(stepOf(parts), resolve));
 }
@@ -65,14 +68,14 @@ export async function mustWrite(storage: RaftStorage, parts: Partial<DurableStep
   if (error !== undefined) throw error;
 }
 
-/** What remains of an entry that is given up. */
+/** Returns the fields of an entry that remain after compaction. */
 export function boundaryOf(entry: LogBoundary | undefined): LogBoundary {
-  if (entry === undefined) throw new Error("there is no such entry");
+  if (entry === undefined) throw new Error("the entry does not exist");
   const { index, term, time, chain } = entry;
   return { index, term, time, chain };
 }
 
-/** Entries compared as plain data: the bytes may be views of different kinds. */
+/** Converts entries to plain data for comparison, because their bytes may be different kinds of views. */
 export function plain(entries: readonly Entry[]): readonly unknown[] {
   return entries.map((entry) => ({ ...entry, data: Buffer.from(entry.data).toString("hex") }));
 }
@@ -90,7 +93,7 @@ export function temporaryDirectory(): TemporaryDirectory {
 export const expected = { clusterName: "test", name: "n1" };
 export const clusterId = "0123456789abcd";
 
-/** The founding that a directory of `expected` could have; the other two members are made up. */
+/** Returns bootstrap parameters for a directory of `expected`, with two fictitious other members. */
 export function foundingOf(identity: Identity): {
   readonly clusterId: string;
   readonly founders: Readonly<Record<string, string>>;
@@ -103,15 +106,15 @@ export function foundingOf(identity: Identity): {
   };
 }
 
-/** Runs init and founding at `path`, which must not exist or be empty. */
+/** Initializes and bootstraps a directory at `path`, which must be missing or empty. */
 export async function foundAt(path: string): Promise<FoundedDirectory> {
   initDataDirectory({ path, ...expected });
   const opened = await openDataDirectory({ path, expect: expected });
-  if (opened.kind !== "new") throw new Error("a fresh directory is new");
+  if (opened.kind !== "new") throw new Error("expected a new directory");
   return opened.bind(foundingOf(opened.identity));
 }
 
-/** The same identity file as if another version had written it, with a right checksum. */
+/** Rewrites an identity file with another format number and a valid checksum. */
 export function ofFormat(identity: Uint8Array, format: number): Uint8Array {
   const text = new TextDecoder().decode(identity).split(',\n  "crc"')[0] ?? "";
   const body = text.replace(/"format": \d/, `"format": ${format}`);
@@ -119,9 +122,9 @@ export function ofFormat(identity: Uint8Array, format: number): Uint8Array {
   return new TextEncoder().encode(`${body},\n  "crc": "${crc}"\n}\n`);
 }
 
-/** Opens a directory that must be founded. */
+/** Opens a directory that must already be bootstrapped. */
 export async function reopenAt(path: string): Promise<RaftStorage> {
   const opened = await openDataDirectory({ path, expect: expected });
-  if (opened.kind !== "founded") throw new Error("the directory is founded");
+  if (opened.kind !== "founded") throw new Error("expected a bootstrapped directory");
   return opened.storage;
 }

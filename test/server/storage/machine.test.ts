@@ -1,4 +1,7 @@
-/** What the system cannot do at one start says nothing about the data: the next start takes them. */
+/**
+ * Tests that an operating system error at startup is not mistaken for corruption, so the next start can still
+ * open the data.
+ */
 import {
   appendFileSync,
   existsSync,
@@ -34,18 +37,18 @@ beforeEach(async () => {
   const entries = entriesAfter(undefined, { count: 4, term: 1 });
   await mustWrite(storage, { hardState: hardState(1), entries });
   await storage.close();
-  // What the log held is in a table from here on.
+  // Reopening moves the write-ahead log's contents into a table.
   await (await reopenAt(path)).close();
 });
 
 afterEach(() => temporary.remove());
 
-/** Whoever reads the first bytes of it gets EIO from Linux. */
+/** On Linux, reading the first bytes of this file fails with EIO. */
 const unreadable = "/proc/self/mem";
 
-describe.runIf(existsSync(unreadable))("a read error at a start", () => {
+describe.runIf(existsSync(unreadable))("a read error at startup", () => {
   test.each(["identity.json", "anchor", "REFUSED", "store/CURRENT", "store/MANIFEST-", "store/*.log"])(
-    "of %s condemns nothing",
+    "on %s does not mark the directory as damaged",
     async (name) => {
       const [folder = "", pattern = ""] = name.includes("/") ? name.split("/") : ["", name];
       const found = readdirSync(join(path, folder)).find((file) =>
@@ -73,35 +76,35 @@ describe.runIf(existsSync(unreadable))("a read error at a start", () => {
 });
 
 test.runIf(existsSync(unreadable))(
-  "a read error does not hide what LevelDB left out in the same start",
+  "a read error does not mask a record that LevelDB dropped during the same start",
   async () => {
     const store = join(path, "store");
     const [log = "", manifest = ""] = [/\.log$/, /^MANIFEST/].map((name) =>
       readdirSync(store).find((file) => name.test(file)),
     );
-    // A whole record of another kind of file: nothing is wrong with its bytes, and it is no batch.
+    // Append a record from the manifest: its checksum is valid, but it is not a batch.
     const bytes = readFileSync(join(store, manifest));
     appendFileSync(join(store, log), bytes.subarray(0, 7 + bytes.readUInt16LE(4)));
     const anchor = join(path, "anchor");
     renameSync(anchor, join(temporary.path, "whole"));
     symlinkSync(unreadable, anchor);
-    const refusal = { code: "damaged", message: expect.stringMatching(/LevelDB left something out/) };
-    await expect(openDataDirectory({ path, expect: expected })).rejects.toMatchObject(refusal);
+    const rejection = { code: "damaged", message: expect.stringMatching(/LevelDB left something out/) };
+    await expect(openDataDirectory({ path, expect: expected })).rejects.toMatchObject(rejection);
     rmSync(anchor);
     renameSync(join(temporary.path, "whole"), anchor);
 
-    await expect(openDataDirectory({ path, expect: expected })).rejects.toMatchObject(refusal);
+    await expect(openDataDirectory({ path, expect: expected })).rejects.toMatchObject(rejection);
   },
 );
 
-describe("an error of the system", () => {
-  /** As Node gives it where it knows no name for it. */
+describe("storage error classification", () => {
+  /** Builds an error as Node.js does for an errno that it has no name for. */
   const systemError = (errno: number): Error =>
     Object.assign(new Error(`Unknown system error -${errno}: Unknown system error -${errno}, read`), {
       errno: -errno,
       code: `Unknown system error -${errno}`,
     });
-  /** As LevelDB gives it when it opens. */
+  /** Builds an error as LevelDB reports it on open. */
   const levelError = (code: string, text: string): Error => {
     const cause = Object.assign(new Error(text), { code });
     return Object.assign(new Error("Database failed to open", { cause }), {
@@ -109,7 +112,7 @@ describe("an error of the system", () => {
     });
   };
 
-  test("is no damage, whichever it is, and is called by its name", () => {
+  test("treats every errno as unusable, not damaged, and names it", () => {
     for (const [name, errno] of Object.entries(constants.errno)) {
       const error = asDirectoryError("data", systemError(errno));
 
@@ -120,7 +123,7 @@ describe("an error of the system", () => {
   });
 
   test.each(["Stale file handle", "Connection timed out", "Structure needs cleaning", "Disk quota exceeded"])(
-    "that LevelDB tells of is none either: %s",
+    "treats a LevelDB I/O error as unusable, not damaged: %s",
     (text) => {
       const error = levelError("LEVEL_IO_ERROR", `IO error: data/store/000005.ldb: ${text}`);
 
@@ -136,7 +139,7 @@ describe("an error of the system", () => {
     ["Function not implemented", "unusable"],
     ["Input/output error", "unusable"],
     ["Invalid argument", "unusable"],
-  ])("at the lock is another process only when it says so: %s", (text, code) => {
+  ])("reports in-use only for lock errors that indicate another process: %s", (text, code) => {
     const error = levelError("LEVEL_LOCKED", `IO error: lock data/store/LOCK: ${text}`);
 
     expect(asDirectoryError("data", error)).toMatchObject({ code, exitCode: 73 });
@@ -146,13 +149,16 @@ describe("an error of the system", () => {
     ["LEVEL_CORRUPTION", "Corruption: CURRENT file does not end with newline"],
     ["LEVEL_IO_ERROR", "IO error: data/store/000005.ldb: No such file or directory"],
     ["LEVEL_IO_ERROR", "IO error: data/store/000005.ldb: Invalid argument"],
-  ])("is not what LevelDB finds in the bytes, or misses: %s %s", (code, text) => {
+  ])("treats corrupt or missing LevelDB files as damaged: %s %s", (code, text) => {
     expect(asDirectoryError("data", levelError(code, text))).toMatchObject({ code: "damaged", exitCode: 70 });
   });
 });
 
-describe("damage", () => {
-  /** What a read of what is in `outcomes`, one after the other, comes to, and how many are left. */
+describe("rereading on damage", () => {
+  /**
+   * Runs `rereadOnDamage` on reads that yield `outcomes` in order. Returns the result and the number of
+   * unused outcomes.
+   */
   async function readOf(...outcomes: readonly (Error | string)[]): Promise<readonly [unknown, number]> {
     const left = [...outcomes];
     const read = async (): Promise<string> => {
@@ -163,12 +169,12 @@ describe("damage", () => {
     return [await rereadOnDamage(read).catch((error: unknown) => error), left.length];
   }
 
-  test("must be read two times; an error of the system ends the first one", async () => {
+  test("reports damage only if a second read confirms it, and does not retry a system error", async () => {
     const [first, second] = [new DamageError("first"), new DamageError("second")];
-    const machine = Object.assign(new Error("EIO"), { errno: -5 });
+    const systemFailure = Object.assign(new Error("EIO"), { errno: -5 });
 
     expect(await readOf(first, "whole")).toEqual(["whole", 0]);
     expect(await readOf(first, second, "whole")).toEqual([second, 1]);
-    expect(await readOf(machine, "whole")).toEqual([machine, 1]);
+    expect(await readOf(systemFailure, "whole")).toEqual([systemFailure, 1]);
   });
 });

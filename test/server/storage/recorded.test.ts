@@ -1,7 +1,8 @@
 /**
- * Data that this version of the program wrote, kept for all later ones: a founder's directory with snapshots, a change of members
- * and entries behind them; that of a member that was let go; and a backup. `test/compat/fixtures/recorded-1` is never made anew:
- * a later format gets a folder of its own beside it. `recorded-2` has snapshots of format 3.
+ * Compatibility tests on recorded data that all later versions must read: an initial member's directory (with
+ * snapshots, a membership change and later entries), a removed member's directory, and a backup. Never
+ * regenerate `test/compat/fixtures/recorded-1`; add a new directory for each new format. `recorded-2` has
+ * format 3 snapshots.
  */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +24,7 @@ const recorded = fileURLToPath(new URL("../../compat/fixtures/recorded-1/", impo
 const clusterId = "4f441e97c329dc48a7b2c76bdb573f55";
 const n1 = "n1@9e3eca0bbd2c72bca391b9ce5f8de61b";
 const n2 = "n2@43172084d18da724916755dc41d1f96a";
-/** After entry 213, as the node that wrote it said. */
+/** The state hash after entry 213, as reported by the node that wrote the data. */
 const hash = "0b23bc48db2376";
 
 let temporary: TemporaryDirectory;
@@ -40,11 +41,11 @@ function copyOf(name: string, from = recorded): string {
   return path;
 }
 
-test.each([213, 162])("a founder's directory starts, from its snapshot at %i", async (from) => {
+test.each([213, 162])("a recorded initial member's directory starts from its snapshot at %i", async (from) => {
   const path = copyOf("n1");
   const identity = readFileSync(join(path, identityFileName), "utf8");
   const opened = await openDataDirectory({ path, expect: { clusterName: "recorded", name: "n1" } });
-  if (opened.kind !== "founded") throw new Error("it is founded");
+  if (opened.kind !== "founded") throw new Error("expected a bootstrapped directory");
   const { storage, snapshotsPath } = opened;
   const files = openSnapshotFiles(snapshotsPath);
   const { restored } = storage;
@@ -65,16 +66,16 @@ test.each([213, 162])("a founder's directory starts, from its snapshot at %i", a
   expect(state).toMatchObject({ clusterId, revision: 213, heldCount: 201, waitingCount: 1 });
   expect(state.settings?.lockDelayMs).toBe(700);
   expect(state.resources.get("gpu")).toMatchObject({ capacity: 3 });
-  // Nothing was written anew by opening it.
+  // Opening must not rewrite the identity file.
   expect(readFileSync(join(path, identityFileName), "utf8")).toBe(identity);
 });
 
-test("its log says who was a member, and where", async () => {
+test("the recorded log and snapshot contain the membership history", async () => {
   const opened = await openDataDirectory({
     path: copyOf("n1"),
     expect: { clusterName: "recorded", name: "n1" },
   });
-  if (opened.kind !== "founded") throw new Error("it is founded");
+  if (opened.kind !== "founded") throw new Error("expected a bootstrapped directory");
   const { entries } = opened.storage.restored;
   const configurations = entries.filter(({ kind }) => kind === "configuration");
   await opened.storage.close();
@@ -85,13 +86,13 @@ test("its log says who was a member, and where", async () => {
   expect(readFileSync(join(recorded, "n1/snapshots/162.snap")).includes(n2)).toBe(true);
 });
 
-test("that of a member which was let go is refused with exit code 72", async () => {
+test("a removed member's recorded directory is rejected with exit code 72", async () => {
   const opening = openDataDirectory({ path: copyOf("n2"), expect: { clusterName: "recorded", name: "n2" } });
 
   await expect(opening).rejects.toMatchObject({ code: "removed", exitCode: 72 });
 });
 
-test("a backup is whole, and the same state", async () => {
+test("the recorded backup is intact and has the same state", async () => {
   const { loaded, sha256 } = await readBackup(join(recorded, "all.backup"));
 
   expect(sha256).toBe("2ebb3c770a2bde6a36348f819c691bbae877355f7a4ea7d972c379dd483d7ea9");
@@ -100,11 +101,11 @@ test("a backup is whole, and the same state", async () => {
   expect(stateHashByName(loaded.state)).toBe(hash);
 });
 
-test("a directory and a backup with snapshots of format 3 are read", async () => {
+test("a recorded directory and backup with format 3 snapshots can be read", async () => {
   const second = fileURLToPath(new URL("../../compat/fixtures/recorded-2/", import.meta.url));
   const path = copyOf("n1", second);
   const opened = await openDataDirectory({ path, expect: { clusterName: "recorded", name: "n1" } });
-  if (opened.kind !== "founded") throw new Error("it is founded");
+  if (opened.kind !== "founded") throw new Error("expected a bootstrapped directory");
   const { storage, snapshotsPath } = opened;
   const files = openSnapshotFiles(snapshotsPath);
   const load = await new Promise<StartLoad>((done) =>
@@ -117,7 +118,7 @@ test("a directory and a backup with snapshots of format 3 are read", async () =>
   const { loaded } = await readBackup(join(second, "all.backup"));
 
   expect([snapshot?.index, damaged, storage.restored.entries.at(-1)?.index]).toEqual([267, [], 268]);
-  // As `holdfast doctor` of the build that wrote it says.
+  // The hash that `holdfast doctor` reported in the build that wrote the data.
   expect(stateHash(state)).toBe("1bdb2239418b6e");
   expect(stateHash(loaded.state)).toBe("1bdb2239418b6e");
   expect(state.resources.get("alone/1")?.queue.size).toBe(1);

@@ -1,4 +1,4 @@
-/** The room of what a snapshot made needless comes back, with data that does not compress. */
+/** Tests that disk space is reclaimed after a snapshot, using incompressible data. */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ import {
 
 const mebibyte = 1024 * 1024;
 
-describe("a store that gave up 32 MiB of its log", () => {
+describe("a store that compacted 32 MiB of log", () => {
   let temporary: TemporaryDirectory;
   let path: string;
 
@@ -34,7 +34,7 @@ describe("a store that gave up 32 MiB of its log", () => {
 
   afterEach(() => temporary.remove());
 
-  /** Of the files in the store. LevelDB may remove one meanwhile. */
+  /** Returns the total size of the store's files. LevelDB may delete one concurrently. */
   function storeBytes(): number {
     const store = join(path, "store");
     const sizes = readdirSync(store).map(
@@ -43,12 +43,12 @@ describe("a store that gave up 32 MiB of its log", () => {
     return sizes.reduce((sum, size) => sum + size, 0);
   }
 
-  /** The last of `mebibytes` steps of a mebibyte each, behind `before`. */
+  /** Writes `mebibytes` steps of 1 MiB each after `before`. Returns the last entry. */
   async function fill(
     storage: RaftStorage,
     mebibytes: number,
     before?: Entry,
-    look?: () => void,
+    onStep?: () => void,
   ): Promise<Entry> {
     if (before === undefined) await mustWrite(storage, { hardState: hardState(1) });
     let last = before;
@@ -56,14 +56,14 @@ describe("a store that gave up 32 MiB of its log", () => {
       const options = { count: 16, term: 1, dataBytes: mebibyte / 16, makeData: randomBytes };
       const entries = entriesAfter(last, options);
       await mustWrite(storage, { entries });
-      look?.();
+      onStep?.();
       last = entries.at(-1);
     }
     return present(last, "an entry");
   }
 
-  /** A cut behind `boundary`, and enough steps for its deletions. */
-  async function cut(storage: RaftStorage, boundary: LogBoundary, last: Entry): Promise<void> {
+  /** Compacts the log up to `boundary`, then writes enough steps for the deletions to complete. */
+  async function compact(storage: RaftStorage, boundary: LogBoundary, last: Entry): Promise<void> {
     await mustWrite(storage, { snapshot: { boundary, last: boundary, isInstalled: false } });
     let end = last;
     for (let i = 0; i < 5; i++) {
@@ -75,7 +75,7 @@ describe("a store that gave up 32 MiB of its log", () => {
 
   const isSmall = (): boolean => storeBytes() < 12 * mebibyte;
 
-  test("gives that room back to the disk, round for round, and loses nothing", async () => {
+  test("reclaims the disk space in every round and loses no entry", async () => {
     const { storage } = await foundAt(path);
     const rounds = scaled(20);
     let last: Entry | undefined;
@@ -85,17 +85,17 @@ describe("a store that gave up 32 MiB of its log", () => {
       last = await fill(storage, 32, before, () => {
         peak = Math.max(peak, storeBytes());
       });
-      // As a node does it: the log behind the snapshot before the newest one goes.
+      // As a node does, compact up to the second-newest snapshot.
       const cutAt = before && { boundary: boundaryOf(before), last: boundaryOf(last) };
       if (cutAt !== undefined) await mustWrite(storage, { snapshot: { ...cutAt, isInstalled: false } });
     }
     const end = present(last, "an entry");
-    await cut(storage, boundaryOf(end), end);
+    await compact(storage, boundaryOf(end), end);
 
     await vi.waitUntil(isSmall, { timeout: 30_000 });
     expect(peak).toBeLessThan(256 * mebibyte);
     process.stdout.write(
-      `store, ${32 * rounds} MiB written: ${Math.round(peak / mebibyte)} MiB at the most\n`,
+      `store, ${32 * rounds} MiB written: peak size ${Math.round(peak / mebibyte)} MiB\n`,
     );
     await storage.close();
     const again = await reopenAt(path);
@@ -104,7 +104,7 @@ describe("a store that gave up 32 MiB of its log", () => {
     await again.close();
   });
 
-  test("works once through what is new, however fast the steps come", async () => {
+  test("runs a single LevelDB compaction pass, even under continuous writes", async () => {
     const { storage } = await foundAt(path);
     const last = await fill(storage, 32);
     await mustWrite(storage, {
@@ -114,12 +114,12 @@ describe("a store that gave up 32 MiB of its log", () => {
     await fill(storage, 32, last);
 
     await storage.close();
-    const diary = readFileSync(join(path, "store/LOG"), "latin1");
-    // The second time it finds that nothing is left to do.
-    expect(diary.match(/Manual compaction at level-0/g)).toHaveLength(2);
+    const infoLog = readFileSync(join(path, "store/LOG"), "latin1");
+    // The second log line is LevelDB finding that nothing is left to do.
+    expect(infoLog.match(/Manual compaction at level-0/g)).toHaveLength(2);
   });
 
-  test("does so after its next snapshot when an earlier release had only deleted it", async () => {
+  test("reclaims entries that an older release only deleted, after its next snapshot", async () => {
     const { storage } = await foundAt(path);
     const last = await fill(storage, 32);
     const [next] = entriesAfter(last, { count: 1, term: 1 });
@@ -127,7 +127,7 @@ describe("a store that gave up 32 MiB of its log", () => {
     await mustWrite(storage, { entries: [end] });
     await storage.close();
     const db = await openDatabase(join(path, "store"), false);
-    // As deep as it lies after a while.
+    // Push the entries down to the deep levels where old data ends up.
     await db.compactRange(entryKey(0), entryKey(last.index));
     const batch = db.batch();
     batch.put(startKey, encodeStart({ boundary: boundaryOf(last), last: boundaryOf(last) }));
@@ -137,16 +137,19 @@ describe("a store that gave up 32 MiB of its log", () => {
 
     const again = await reopenAt(path);
     expect(isSmall()).toBe(false);
-    await cut(again, boundaryOf(end), end);
+    await compact(again, boundaryOf(end), end);
 
     await vi.waitUntil(isSmall, { timeout: 30_000 });
     await again.close();
   });
 });
 
-describe("giving room back", () => {
-  /** Each entry has `entryBytes`; a piece is done when the test says so. */
-  class FakeRooms implements CompactedRanges {
+describe("the compactor", () => {
+  /**
+   * A fake store in which each entry takes `entryBytes`. A range compaction completes when the test calls
+   * `finish`.
+   */
+  class FakeStore implements CompactedRanges {
     readonly pieces: (readonly [number, number])[] = [];
     readonly #entryBytes: number;
     #finish: ((error?: Error) => void) | undefined;
@@ -160,16 +163,16 @@ describe("giving room back", () => {
     }
 
     compactRange(start: Uint8Array, end: Uint8Array): Promise<void> {
-      expect(this.#finish, "one at a time").toBeUndefined();
+      expect(this.#finish, "compactions must not overlap").toBeUndefined();
       this.pieces.push([indexOf(start), indexOf(end)]);
-      return new Promise((fulfil, reject) => {
-        this.#finish = (error) => (error === undefined ? fulfil() : reject(error));
+      return new Promise((resolve, reject) => {
+        this.#finish = (error) => (error === undefined ? resolve() : reject(error));
       });
     }
 
     async finish(error?: Error): Promise<void> {
       await settled();
-      const finish = present(this.#finish, "a piece under way");
+      const finish = present(this.#finish, "a compaction in progress");
       this.#finish = undefined;
       finish(error);
       await settled();
@@ -178,63 +181,63 @@ describe("giving room back", () => {
 
   const indexOf = (key: Uint8Array): number => Buffer.from(key).readUInt32BE(5);
   const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-  const never = (error: Error): void => {
+  const rethrow = (error: Error): void => {
     throw error;
   };
 
-  test("waits until it is worth the work, and goes on where it ended", async () => {
-    const rooms = new FakeRooms(mebibyte);
-    const keeper = new Compactor(rooms);
-    keeper.free(7, never);
+  test("waits until enough is reclaimable, and continues from the end of the last range", async () => {
+    const store = new FakeStore(mebibyte);
+    const compactor = new Compactor(store);
+    compactor.free(7, rethrow);
     await settled();
-    expect(rooms.pieces).toEqual([]);
+    expect(store.pieces).toEqual([]);
 
-    keeper.free(20, never);
+    compactor.free(20, rethrow);
     await settled();
-    keeper.free(40, never);
-    keeper.free(41, never);
-    await rooms.finish();
-    await rooms.finish();
+    compactor.free(40, rethrow);
+    compactor.free(41, rethrow);
+    await store.finish();
+    await store.finish();
 
-    expect(rooms.pieces).toEqual([
+    expect(store.pieces).toEqual([
       [0, 20],
       [20, 41],
     ]);
-    await keeper.end();
+    await compactor.end();
   });
 
-  test("takes a store that is far too large in pieces; a close waits for one of them only", async () => {
-    const rooms = new FakeRooms(mebibyte);
-    const keeper = new Compactor(rooms);
-    keeper.free(1_000, never);
-    await rooms.finish();
+  test("compacts a large backlog in ranges, and closing waits only for the current one", async () => {
+    const store = new FakeStore(mebibyte);
+    const compactor = new Compactor(store);
+    compactor.free(1_000, rethrow);
+    await store.finish();
     await settled();
 
-    const ended = keeper.end();
-    await rooms.finish();
+    const ended = compactor.end();
+    await store.finish();
     await ended;
 
-    expect(rooms.pieces).toEqual([
+    expect(store.pieces).toEqual([
       [0, 63],
       [63, 122],
     ]);
-    keeper.free(2_000, never);
+    compactor.free(2_000, rethrow);
     await settled();
-    expect(rooms.pieces).toHaveLength(2);
+    expect(store.pieces).toHaveLength(2);
   });
 
-  test("tells of an error once, and does nothing more", async () => {
-    const rooms = new FakeRooms(mebibyte);
-    const keeper = new Compactor(rooms);
+  test("reports an error once and then stops", async () => {
+    const store = new FakeStore(mebibyte);
+    const compactor = new Compactor(store);
     const errors: Error[] = [];
-    keeper.free(100, (error) => errors.push(error));
+    compactor.free(100, (error) => errors.push(error));
 
-    await rooms.finish(new Error("no space left"));
-    keeper.free(200, (error) => errors.push(error));
+    await store.finish(new Error("no space left"));
+    compactor.free(200, (error) => errors.push(error));
     await settled();
 
     expect(errors.map(({ message }) => message)).toEqual(["no space left"]);
-    expect(rooms.pieces).toHaveLength(1);
-    await keeper.end();
+    expect(store.pieces).toHaveLength(1);
+    await compactor.end();
   });
 });

@@ -1,4 +1,6 @@
-/** Snapshot files on a real disk and in memory, by the same promises; what only a real folder or only a crash can show. */
+/**
+ * Runs the snapshot files contract on disk and in memory, plus tests that need a real directory or a crash.
+ */
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -24,17 +26,17 @@ function newPath(): string {
   return join(root, `f${++folders}`);
 }
 
-snapshotFilesContract("a folder on disk", () => {
+snapshotFilesContract("snapshot files on disk", () => {
   const path = newPath();
   return { open: () => openSnapshotFiles(path) };
 });
 
-snapshotFilesContract("a folder in memory", () => {
+snapshotFilesContract("snapshot files in memory", () => {
   const folder = new MemoryFolder();
   return { open: () => folder.open({ later: queueMicrotask }) };
 });
 
-it("what else lies in the folder is neither listed nor removed", async () => {
+it("unrelated files in the snapshot directory are neither listed nor removed", async () => {
   const path = newPath();
   const files = new Files(openSnapshotFiles(path));
   for (const name of ["x.snap", "12.snapx", "-1.snap", "notes.txt"]) writeFileSync(join(path, name), "?");
@@ -45,7 +47,7 @@ it("what else lies in the folder is neither listed nor removed", async () => {
   expect(readdirSync(path).sort()).toEqual(["-1.snap", "12.snapx", "notes.txt", "x.snap"]);
 });
 
-it("a snapshot of many pieces is read whole, in the memory of two", async () => {
+it("a large snapshot is read in chunks using only two buffers", async () => {
   const b = new Bench({ claimsPerSession: 100_000 });
   b.open("s", {});
   b.checksEach = false;
@@ -65,13 +67,13 @@ it("a snapshot of many pieces is read whole, in the memory of two", async () => 
   for (const chunk of encoder.end(stateHash(b.state))) await write(chunk);
   await finish(file);
 
-  const memories = new Set<ArrayBufferLike>();
+  const buffers = new Set<ArrayBufferLike>();
   const read = await new Promise<WholeRead>((resolve) =>
     readWhole(
       new SnapshotReader({ clusterId: "c", checksum: crc32 }, revision),
       (offset, bytesMax, done, memory) => {
         const note: ReadDone = (error, piece) => {
-          if (piece !== undefined) memories.add(piece.bytes.buffer);
+          if (piece !== undefined) buffers.add(piece.bytes.buffer);
           done(error, piece);
         };
         files.files.read(revision, offset, bytesMax, note, memory);
@@ -82,10 +84,10 @@ it("a snapshot of many pieces is read whole, in the memory of two", async () => 
 
   expect(read.kind === "loaded" && read.bytes).toBeGreaterThan(3 * 1024 * 1024);
   expect(read.kind === "loaded" && stateHash(read.loaded.state)).toBe(stateHash(b.state));
-  expect(memories.size).toBe(2);
+  expect(buffers.size).toBe(2);
 });
 
-it("what a process began that has ended is removed by the next one, and never written to", async () => {
+it("a dead process's temporary snapshot file is removed, not reused", async () => {
   const path = newPath();
   const files = new Files(openSnapshotFiles(path));
   writeFileSync(join(path, "own-1.tmp"), "half of it");
@@ -95,7 +97,7 @@ it("what a process began that has ended is removed by the next one, and never wr
   expect(textOf(await files.read(12, 0, 100))).toBe("twelve");
 });
 
-it("a folder that goes away is an error, never an empty folder", async () => {
+it("a missing snapshot directory is an error, not an empty list", async () => {
   const path = newPath();
   const files = new Files(openSnapshotFiles(path));
   rmSync(path, { recursive: true });
@@ -105,7 +107,7 @@ it("a folder that goes away is an error, never an empty folder", async () => {
   await expect(files.create(1, "own")).rejects.toThrow("ENOENT");
 });
 
-it("closing ends the files that are open", async () => {
+it("closing the snapshot directory closes its open files", async () => {
   const files = new Files(openSnapshotFiles(newPath()));
   const file = await files.create(1, "own");
   await append(file, "one");
@@ -114,14 +116,14 @@ it("closing ends the files that are open", async () => {
   await expect(settled((done) => file.read(0, 1, done))).rejects.toThrow("closed");
 });
 
-it("after a crash a file is whole or not there, and what was finished before is whole", async () => {
+it("after a crash, a snapshot file is complete or absent, and finished files survive", async () => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 400; seed++) {
     const random = createPrng(seed);
     const folder = new MemoryFolder();
     let steps = random.between(0, 40);
     let isDead = false;
-    // The process dies at some step of the disk.
+    // The process dies at a random disk operation.
     const later = (step: () => void): void => {
       if (steps-- <= 0) isDead = true;
       else queueMicrotask(() => isDead || step());

@@ -1,6 +1,6 @@
 /**
- * The promises of `SnapshotFiles` as tests, for the folder on a real disk and for the one in memory that the simulator
- * uses. `open` is a new process on the same folder.
+ * Tests the `SnapshotFiles` contract, for both the on-disk directory and the simulator's in-memory one. Each
+ * `open` call acts as a new process on the same directory.
  */
 import { afterEach, describe, expect, it } from "vitest";
 import type { FilePiece, SnapshotFiles, UnfinishedFile } from "../../../src/server/storage/contract.ts";
@@ -10,7 +10,7 @@ afterEach(async () => {
   for (const files of open.splice(0)) await files.close();
 });
 
-/** Its methods as promises. */
+/** A promise-based wrapper around `SnapshotFiles`. */
 export class Files {
   readonly files: SnapshotFiles;
 
@@ -70,9 +70,9 @@ export function textOf(piece: FilePiece | undefined): string | undefined {
   return piece === undefined ? undefined : new TextDecoder().decode(piece.bytes);
 }
 
-export function snapshotFilesContract(what: string, folder: () => { open(): SnapshotFiles }): void {
-  describe(what, () => {
-    it("has a file under its name once it is finished, and not before (S9)", async () => {
+export function snapshotFilesContract(name: string, folder: () => { open(): SnapshotFiles }): void {
+  describe(name, () => {
+    it("become visible only once they are finished (S9)", async () => {
       const at = folder();
       const files = new Files(at.open());
       const file = await files.create(7, "own");
@@ -90,7 +90,7 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       expect(await new Files(at.open()).list()).toEqual([7]);
     });
 
-    it("reads pieces, none beyond the end, with the length of the whole", async () => {
+    it("are read in ranges that stop at the end of the file and report its total size", async () => {
       const files = new Files(folder().open());
       await files.make(3, "0123456789");
 
@@ -101,7 +101,7 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       expect(textOf(await files.read(3, 99, 4))).toBe("");
     });
 
-    it("lists by index, and keeps only what it is told to", async () => {
+    it("are listed by index and pruned to a given range", async () => {
       const files = new Files(folder().open());
       for (const index of [100, 9, 20, 1_000]) await files.make(index, `of ${index}`);
 
@@ -113,7 +113,7 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       expect(await files.read(9, 0, 10)).toBeUndefined();
     });
 
-    it("goes on with a transfer of the same snapshot, also after a restart", async () => {
+    it("resume a partial transfer of the same snapshot, even after a restart", async () => {
       const at = folder();
       const before = new Files(at.open());
       const file = await before.create(5, "fetched");
@@ -134,7 +134,7 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       expect(textOf(await after.read(5, 0, 100))).toBe("half whole");
     });
 
-    it("forgets a transfer of another snapshot, and one that it is told to remove", async () => {
+    it("discard a partial transfer on request, or when another snapshot is fetched", async () => {
       const files = new Files(folder().open());
       const first = await files.create(5, "fetched");
       await append(first, "of five");
@@ -147,7 +147,7 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       expect((await files.create(5, "fetched")).bytes).toBe(0);
     });
 
-    it("begins an own file anew, beside a transfer of the same index", async () => {
+    it("restart a local snapshot from scratch, independently of a transfer of the same index", async () => {
       const files = new Files(folder().open());
       const fetched = await files.create(4, "fetched");
       await append(fetched, "fetched");
@@ -165,7 +165,7 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       expect(await files.list()).toEqual([4]);
     });
 
-    it("waits for what is under way before it lets a file go, and does what changes the folder in order", async () => {
+    it("complete pending writes before a file is abandoned, and order directory changes", async () => {
       const files = new Files(folder().open());
       const file = await files.create(8, "fetched");
       const order: string[] = [];
@@ -178,7 +178,7 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       expect((await next).bytes).toBe(100_000);
     });
 
-    it("removes one before the next of the same snapshot begins, and that can be finished", async () => {
+    it("finish removing an abandoned transfer before the same snapshot is fetched again", async () => {
       const files = new Files(folder().open());
       for (let hops = 0; hops < 12; hops++) {
         const first = await files.create(7, "fetched");
@@ -195,16 +195,16 @@ export function snapshotFilesContract(what: string, folder: () => { open(): Snap
       }
     });
 
-    it("answers later, never inside of the call", async () => {
+    it("never invoke a callback synchronously", async () => {
       const { files } = new Files(folder().open());
       let isInside = true;
-      const answered = [
+      const callbacks = [
         new Promise<void>((resolve) => files.list(() => resolve(expect(isInside).toBe(false)))),
         new Promise<void>((resolve) => files.read(1, 0, 1, () => resolve(expect(isInside).toBe(false)))),
         new Promise<void>((resolve) => files.keepOnly(0, 1, () => resolve(expect(isInside).toBe(false)))),
       ];
       isInside = false;
-      await Promise.all(answered);
+      await Promise.all(callbacks);
       await files.close();
       await files.close();
     });
