@@ -28,7 +28,7 @@ const digest = founderDigest({ clusterName: "test", clusterKey: undefined, membe
 const helloOf = (identity: Identity, more: Partial<Hello> = {}): Hello =>
   helloFrom(identity, { digest, ...more });
 
-/** What the new node n1 decides after these HELLOs. */
+/** Returns what the new node n1 decides after receiving these HELLOs. */
 function decide(...hellos: Hello[]): FoundingDecision {
   return decideFounding({ identity: newIdentity("n1"), digest, founders: three, hellos });
 }
@@ -36,14 +36,14 @@ function decide(...hellos: Hello[]): FoundingDecision {
 const n2 = helloOf(newIdentity("n2"));
 const n3 = helloOf(newIdentity("n3"));
 
-describe("founding", () => {
-  it("waits for everybody and says who is missing", () => {
+describe("cluster bootstrap", () => {
+  it("waits for all initial members and reports the missing ones", () => {
     expect(decide()).toEqual({ kind: "waiting", missing: ["n2", "n3"], ambiguous: [] });
     expect(decide(n3)).toEqual({ kind: "waiting", missing: ["n2"], ambiguous: [] });
     expect(decide(n3, n3, helloOf(newIdentity("n9")))).toMatchObject({ kind: "waiting", missing: ["n2"] });
   });
 
-  it("happens when all are here, with one and the same id for everybody who sees the roster", () => {
+  it("proceeds when all members are present, and each derives the same cluster ID", () => {
     const roster = rosterOf(three);
     const expected = {
       kind: "found",
@@ -62,17 +62,17 @@ describe("founding", () => {
     expect(decisions).toEqual([expected, expected, expected]);
   });
 
-  it("of one member needs nobody", () => {
+  it("proceeds immediately for a single member", () => {
     const decision = decideFounding({ identity: newIdentity("n1"), digest, founders: ["n1"], hellos: [] });
 
     expect(decision).toMatchObject({ kind: "found", foundation: { roster: rosterOf(["n1"]) } });
   });
 
-  it("does not count a node with another cluster file", () => {
+  it("ignores a node with a different cluster file", () => {
     expect(decide(n2, { ...n3, digest: "0".repeat(64) })).toMatchObject({ kind: "waiting", missing: ["n3"] });
   });
 
-  it("waits while two new nodes answer to one name", () => {
+  it("waits while two new nodes claim the same name", () => {
     const second = helloOf(newIdentity("n2", "b"));
 
     expect(decide(n2, second, n3)).toEqual({ kind: "waiting", missing: [], ambiguous: ["n2"] });
@@ -80,10 +80,10 @@ describe("founding", () => {
   });
 });
 
-describe("a new node beside a founded one", () => {
+describe("a new node that meets a bootstrapped member", () => {
   const foundedN2 = helloOf(foundedIdentity("n2", three));
 
-  it("adopts its cluster when that names this very incarnation: it crashed before it knew", () => {
+  it("adopts the cluster if its own incarnation is an initial member, as after a crash mid-bootstrap", () => {
     const expected = {
       kind: "adopt",
       foundation: { clusterId: clusterIdA, roster: rosterOf(three), since: 0 },
@@ -94,7 +94,7 @@ describe("a new node beside a founded one", () => {
     expect(decide({ ...foundedN2, digest: "0".repeat(64) })).toEqual(expected);
   });
 
-  it("may not take part when it was wiped", () => {
+  it("is rejected if it was wiped", () => {
     const wiped = newIdentity("n1", "f");
 
     const decision = decideFounding({ identity: wiped, digest, founders: three, hellos: [foundedN2, n3] });
@@ -102,25 +102,25 @@ describe("a new node beside a founded one", () => {
     expect(decision).toMatchObject({ kind: "refuse", refusal: { code: "reinitialised", exitCode: 78 } });
   });
 
-  it("may not take part when it never belonged", () => {
-    const stranger = helloOf({ ...foundedIdentity("n2", ["n2", "n3"]) });
+  it("is rejected if it was never a member", () => {
+    const foreign = helloOf({ ...foundedIdentity("n2", ["n2", "n3"]) });
 
-    expect(decide(stranger, n3)).toMatchObject({ kind: "refuse", refusal: { code: "not-a-member" } });
+    expect(decide(foreign, n3)).toMatchObject({ kind: "refuse", refusal: { code: "not-a-member" } });
   });
 
-  it("may not choose between two clusters", () => {
+  it("is rejected if it meets two different clusters", () => {
     const other = helloOf({ ...foundedIdentity("n3", three), clusterId: "d".repeat(32) });
 
     expect(decide(foundedN2, other)).toMatchObject({ kind: "refuse", refusal: { code: "wrong-cluster" } });
   });
 });
 
-describe("disks that were lost", () => {
+describe("bootstrap after disk loss", () => {
   const wiped = (name: string): Hello => helloOf(newIdentity(name, "f"));
   const decideWiped = (name: string, ...hellos: Hello[]): FoundingDecision =>
     decideFounding({ identity: newIdentity(name, "f"), digest, founders: three, hellos });
 
-  it("one wiped while another is down: it waits, and is refused by the founded one that it meets", () => {
+  it("a wiped node waits while alone, and a surviving member rejects it", () => {
     const alone = decideWiped("n3");
     const beside = checkHello(wiped("n3"), {
       identity: foundedIdentity("n1", three),
@@ -135,14 +135,14 @@ describe("disks that were lost", () => {
     expect(beside).toMatchObject({ kind: "refuse", refusal: { code: "reinitialised" } });
   });
 
-  it("a wiped majority elects nobody: without the last founder it waits, with it it is refused", () => {
+  it("a wiped majority cannot form a cluster: it waits for the surviving member, which rejects it", () => {
     const last = helloOf(foundedIdentity("n1", three));
 
     expect(decideWiped("n2", wiped("n3"))).toMatchObject({ kind: "waiting", missing: ["n1"] });
     expect(decideWiped("n2", wiped("n3"), last)).toMatchObject({ kind: "refuse" });
   });
 
-  it("all wiped found a cluster of another id", () => {
+  it("wiping all members yields a cluster with a new ID", () => {
     const decision = decideWiped("n1", wiped("n2"), wiped("n3"));
 
     expect(decision).toMatchObject({ kind: "found", foundation: { roster: rosterOf(three, "f") } });
@@ -151,8 +151,8 @@ describe("disks that were lost", () => {
   });
 });
 
-describe("the digest", () => {
-  it("is the same in any order of members and differs in everything it rests on", () => {
+describe("the bootstrap digest", () => {
+  it("ignores member order and changes with every other input", () => {
     const of = (more: object): string =>
       founderDigest({ clusterName: "test", clusterKey: undefined, members, ...more });
     const moved = members.map((member, i) => (i === 0 ? { ...member, port: 9999 } : member));
@@ -170,7 +170,7 @@ describe("the digest", () => {
     expect(all.every((value) => /^[0-9a-f]{64}$/.test(value))).toBe(true);
   });
 
-  it("and the cluster id differ for every roster", () => {
+  it("yields a different cluster ID for every set of incarnations", () => {
     const incarnations = fc.stringMatching(/^[0-9a-f]{32}$/);
     const rosters = fc.dictionary(fc.constantFrom(...three), incarnations, { minKeys: 1 });
     fc.assert(
@@ -182,7 +182,7 @@ describe("the digest", () => {
   });
 });
 
-describe("joining", () => {
+describe("a joining node", () => {
   const knowing = (name: string, index: number, ...names: readonly string[]): Hello =>
     helloOf(foundedIdentity(name, three), {
       known: {
@@ -192,7 +192,7 @@ describe("joining", () => {
     });
   const waiting = { kind: "waiting", members: ["n1", "n2"] };
 
-  it("goes by the newest word: one that was taken back meanwhile binds nobody", () => {
+  it("follows the newest configuration, so a reverted addition does not bind it", () => {
     const stale = knowing("n2", 10, "n1", "n2", "n3", "n4");
     const named = knowing("n1", 14, "n1", "n2", "n3", "n4");
 

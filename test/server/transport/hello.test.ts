@@ -27,12 +27,12 @@ const three = ["n1", "n2", "n3"];
 const digest = "1".repeat(64);
 
 const boot = { bootId: "boot-2", step: 5 };
-const founded = (more: Partial<Hello> = {}): Hello =>
+const bootstrapped = (more: Partial<Hello> = {}): Hello =>
   helloOf(foundedIdentity("n2", three), { ...boot, ...more });
 const fresh = (more: Partial<Hello> = {}, digit = "a"): Hello =>
   helloOf(newIdentity("n2", digit), { ...boot, ...more });
 
-const atFounded: HelloContext = {
+const atBootstrapped: HelloContext = {
   identity: foundedIdentity("n1", three),
   known: undefined,
   digest,
@@ -40,10 +40,13 @@ const atFounded: HelloContext = {
   otherBoot: "none",
   stepFloor: 0,
 };
-const atNew: HelloContext = { ...atFounded, identity: newIdentity("n1") };
+const atNew: HelloContext = { ...atBootstrapped, identity: newIdentity("n1") };
 
-/** A member whose newest committed configuration is that of entry 8 and names these founders. */
-const atLater = (...names: string[]): HelloContext => ({ ...atFounded, known: knownOf(8, ...names) });
+/**
+ * Returns the context of a member whose newest committed configuration, at index 8, lists these initial
+ * members.
+ */
+const atLater = (...names: string[]): HelloContext => ({ ...atBootstrapped, known: knownOf(8, ...names) });
 
 function knownOf(index: number, ...names: string[]): KnownMembers {
   return { index, members: names.map((name) => ({ id: `${name}@${incarnationOf(name)}`, peer: "h:1" })) };
@@ -52,114 +55,114 @@ function knownOf(index: number, ...names: string[]): KnownMembers {
 const outcome = (verdict: HelloVerdict): string =>
   verdict.kind === "refuse" ? verdict.refusal.code : verdict.kind;
 
-describe("the checks of a HELLO", () => {
+describe("HELLO validation", () => {
   it.each<[string, Hello, HelloContext, string]>([
-    ["a member of this cluster", founded(), atFounded, "accept"],
-    ["two new founders", fresh(), atNew, "accept"],
-    ["a founded member that a new node meets", founded(), atNew, "accept"],
-    ["a newer protocol only", founded({ protocolMin: 4, protocolMax: 5 }), atFounded, "protocol"],
-    ["a wider protocol range", founded({ protocolMax: 4 }), atFounded, "accept"],
-    ["a build that the locks have outgrown", founded(), { ...atFounded, version: 2 }, "outgrown"],
+    ["a member of this cluster", bootstrapped(), atBootstrapped, "accept"],
+    ["two new initial members", fresh(), atNew, "accept"],
+    ["a bootstrapped member that dials a new node", bootstrapped(), atNew, "accept"],
+    ["a peer that speaks only a newer protocol", bootstrapped({ protocolMin: 4, protocolMax: 5 }), atBootstrapped, "protocol"],
+    ["a wider protocol range", bootstrapped({ protocolMax: 4 }), atBootstrapped, "accept"],
+    ["a build too old for the lock machine version", bootstrapped(), { ...atBootstrapped, version: 2 }, "outgrown"],
     [
-      "a build that knows what the locks go by",
-      founded({ knownVersion: 3 }),
-      { ...atFounded, version: 2 },
+      "a build that supports the lock machine version",
+      bootstrapped({ knownVersion: 3 }),
+      { ...atBootstrapped, version: 2 },
       "accept",
     ],
     [
-      "one that waits to join with a build that the locks have outgrown",
+      "a joiner whose build is too old for the lock machine version",
       helloOf(joiningIdentity("n4")),
-      { ...atFounded, version: 2 },
+      { ...atBootstrapped, version: 2 },
       "outgrown",
     ],
-    ["another cluster name", founded({ clusterName: "other" }), atFounded, "wrong-name"],
-    ["another target", founded({ target: "n3" }), atFounded, "wrong-target"],
-    ["this very target", founded({ target: `n1@${incarnationOf("n1")}` }), atFounded, "accept"],
+    ["another cluster name", bootstrapped({ clusterName: "other" }), atBootstrapped, "wrong-name"],
+    ["a HELLO addressed to another member", bootstrapped({ target: "n3" }), atBootstrapped, "wrong-target"],
+    ["a HELLO addressed to this incarnation", bootstrapped({ target: `n1@${incarnationOf("n1")}` }), atBootstrapped, "accept"],
     [
-      "a target that had its name",
-      founded({ target: `n1@${incarnationOf("n1", "b")}` }),
-      atFounded,
+      "a HELLO addressed to another incarnation of this name",
+      bootstrapped({ target: `n1@${incarnationOf("n1", "b")}` }),
+      atBootstrapped,
       "other-incarnation",
     ],
-    ["another cluster id", founded({ clusterId: "d".repeat(32) }), atFounded, "wrong-cluster"],
+    ["another cluster ID", bootstrapped({ clusterId: "d".repeat(32) }), atBootstrapped, "wrong-cluster"],
     [
-      "a target that had its name, in another cluster",
-      founded({ target: `n1@${incarnationOf("n1", "b")}`, clusterId: "d".repeat(32) }),
-      atFounded,
+      "a HELLO from another cluster, addressed to another incarnation",
+      bootstrapped({ target: `n1@${incarnationOf("n1", "b")}`, clusterId: "d".repeat(32) }),
+      atBootstrapped,
       "wrong-cluster",
     ],
     [
-      "a founder that was let go, and looks for one that was too",
-      founded({ target: `n1@${incarnationOf("n1", "b")}` }),
+      "a removed initial member that dials another removed incarnation",
+      bootstrapped({ target: `n1@${incarnationOf("n1", "b")}` }),
       atLater("n1"),
       "removed",
     ],
-    ["another digest when both are new", fresh({ digest: "2".repeat(64) }), atNew, "wrong-founders"],
-    ["another digest when one has founded", founded({ digest: "2".repeat(64) }), atNew, "accept"],
-    ["another digest when both have founded", founded({ digest: "2".repeat(64) }), atFounded, "accept"],
-    ["a new founder that crashed in between", fresh(), atFounded, "adopt"],
-    ["a wiped founder", fresh({}, "b"), atFounded, "reinitialised"],
-    ["one that waits to join", helloOf(joiningIdentity("n4")), atFounded, "adopt"],
-    ["a wiped founder that waits to join", helloOf(joiningIdentity("n2")), atFounded, "adopt"],
-    ["one that waits to join, at a new founder", helloOf(joiningIdentity("n4")), atNew, "accept"],
-    ["a founder that was let go", founded(), atLater("n1", "n3"), "removed"],
-    ["a founder that is named still", founded(), atLater("n1", "n2"), "accept"],
+    ["a different digest when both nodes are new", fresh({ digest: "2".repeat(64) }), atNew, "wrong-founders"],
+    ["a different digest when one node is bootstrapped", bootstrapped({ digest: "2".repeat(64) }), atNew, "accept"],
+    ["a different digest when both nodes are bootstrapped", bootstrapped({ digest: "2".repeat(64) }), atBootstrapped, "accept"],
+    ["an initial member that crashed mid-bootstrap", fresh(), atBootstrapped, "adopt"],
+    ["a wiped initial member", fresh({}, "b"), atBootstrapped, "reinitialised"],
+    ["a node waiting to join", helloOf(joiningIdentity("n4")), atBootstrapped, "adopt"],
+    ["a wiped initial member waiting to join", helloOf(joiningIdentity("n2")), atBootstrapped, "adopt"],
+    ["a joiner that dials a new initial member", helloOf(joiningIdentity("n4")), atNew, "accept"],
+    ["a removed initial member", bootstrapped(), atLater("n1", "n3"), "removed"],
+    ["an initial member that is still in the configuration", bootstrapped(), atLater("n1", "n2"), "accept"],
     [
-      "a founder, before a configuration is known",
-      founded(),
+      "an initial member before any configuration is known",
+      bootstrapped(),
       { ...atLater("n1"), known: undefined },
       "accept",
     ],
     [
-      "one that joined later than what is known",
+      "a member that joined after the known configuration",
       helloOf(joinedIdentity("n4", three, 9)),
       atLater("n1"),
       "accept",
     ],
-    ["one that joined with what is known", helloOf(joinedIdentity("n4", three, 8)), atLater("n1"), "accept"],
+    ["a member that joined at the known configuration's index", helloOf(joinedIdentity("n4", three, 8)), atLater("n1"), "accept"],
     [
-      "one that joined before, and was let go",
+      "a member that joined earlier and was removed",
       helloOf(joinedIdentity("n4", three, 7)),
       atLater("n1"),
       "removed",
     ],
     [
-      "one that joined before, under another incarnation",
+      "a member that joined earlier and was replaced by another incarnation",
       helloOf(joinedIdentity("n2", three, 7, "c")),
       atLater("n1", "n2"),
       "removed",
     ],
     [
-      "one that was let go, of another cluster",
-      founded({ clusterId: "d".repeat(32) }),
+      "a removed member of another cluster",
+      bootstrapped({ clusterId: "d".repeat(32) }),
       atLater("n1"),
       "wrong-cluster",
     ],
-    ["a new node of another name", helloOf(newIdentity("n9")), atFounded, "not-a-member"],
+    ["a new node with an unknown name", helloOf(newIdentity("n9")), atBootstrapped, "not-a-member"],
     [
-      "a new node named like something of Object",
+      "a new node named after an Object.prototype member",
       helloOf(newIdentity("toString")),
-      atFounded,
+      atBootstrapped,
       "not-a-member",
     ],
-    ["an unknown incarnation of this cluster", founded({ incarnation: "b".repeat(32) }), atFounded, "accept"],
-    ["an unknown name of this cluster", founded({ name: "n9" }), atFounded, "accept"],
-    ["another boot, not asked yet", founded(), { ...atFounded, otherBoot: "unknown" }, "probe"],
-    ["another boot that answers", founded(), { ...atFounded, otherBoot: "alive" }, "duplicate-member"],
+    ["an unknown incarnation of this cluster", bootstrapped({ incarnation: "b".repeat(32) }), atBootstrapped, "accept"],
+    ["an unknown name of this cluster", bootstrapped({ name: "n9" }), atBootstrapped, "accept"],
+    ["another boot ID that has not been probed yet", bootstrapped(), { ...atBootstrapped, otherBoot: "unknown" }, "probe"],
+    ["another boot ID that is still alive", bootstrapped(), { ...atBootstrapped, otherBoot: "alive" }, "duplicate-member"],
     [
-      "my own incarnation",
-      founded({ name: "n1", incarnation: incarnationOf("n1") }),
-      atFounded,
+      "this node's own incarnation",
+      bootstrapped({ name: "n1", incarnation: incarnationOf("n1") }),
+      atBootstrapped,
       "duplicate-member",
     ],
-    ["a lower step than before", founded(), { ...atFounded, stepFloor: 6 }, "rolled-back"],
-    ["the same step as before", founded(), { ...atFounded, stepFloor: 5 }, "accept"],
-    ["a copy from before the founding", fresh({ step: 9 }), { ...atFounded, stepFloor: 1 }, "rolled-back"],
-  ])("%s", (_name, hello, context, expected) => {
+    ["a lower step than before", bootstrapped(), { ...atBootstrapped, stepFloor: 6 }, "rolled-back"],
+    ["the same step as before", bootstrapped(), { ...atBootstrapped, stepFloor: 5 }, "accept"],
+    ["a copy of the data directory from before bootstrap", fresh({ step: 9 }), { ...atBootstrapped, stepFloor: 1 }, "rolled-back"],
+  ])("gives the expected verdict for %s", (_name, hello, context, expected) => {
     expect(outcome(checkHello(hello, context))).toBe(expected);
   });
 
-  it("name the first reason in the order of the design", () => {
+  it("reports the first failing check, in the designed order", () => {
     const wrong: Partial<Hello>[] = [
       { protocolMin: 9, protocolMax: 9 },
       { clusterName: "other" },
@@ -167,32 +170,32 @@ describe("the checks of a HELLO", () => {
       { clusterId: "d".repeat(32) },
       {},
     ];
-    const context: HelloContext = { ...atFounded, otherBoot: "alive", stepFloor: 100 };
+    const context: HelloContext = { ...atBootstrapped, otherBoot: "alive", stepFloor: 100 };
 
     const codes = wrong.map((_, from) =>
-      outcome(checkHello(Object.assign({}, founded(), ...wrong.slice(from)), context)),
+      outcome(checkHello(Object.assign({}, bootstrapped(), ...wrong.slice(from)), context)),
     );
 
     expect(codes).toEqual(["protocol", "wrong-name", "wrong-target", "wrong-cluster", "duplicate-member"]);
   });
 
-  it("say what happened and which command helps; 70 for lost writes, 72 for who was let go, 78 for the rest", () => {
-    const refused: [Hello, HelloContext][] = [
-      [founded({ protocolMin: 4, protocolMax: 5 }), atFounded],
-      [founded(), { ...atFounded, version: 2 }],
-      [founded({ clusterName: "other" }), atFounded],
-      [founded({ target: "n3" }), atFounded],
-      [founded({ clusterId: "d".repeat(32) }), atFounded],
+  it("names a remedy and exits with 70 for lost writes, 72 for removal and 78 otherwise", () => {
+    const rejected: [Hello, HelloContext][] = [
+      [bootstrapped({ protocolMin: 4, protocolMax: 5 }), atBootstrapped],
+      [bootstrapped(), { ...atBootstrapped, version: 2 }],
+      [bootstrapped({ clusterName: "other" }), atBootstrapped],
+      [bootstrapped({ target: "n3" }), atBootstrapped],
+      [bootstrapped({ clusterId: "d".repeat(32) }), atBootstrapped],
       [fresh({ digest: "2".repeat(64) }), atNew],
-      [fresh({}, "b"), atFounded],
-      [helloOf(newIdentity("n9")), atFounded],
-      [founded(), { ...atFounded, otherBoot: "alive" }],
-      [founded(), { ...atFounded, stepFloor: 6 }],
-      [founded(), atLater("n1", "n3")],
-      [founded({ target: `n1@${incarnationOf("n1", "b")}` }), atFounded],
+      [fresh({}, "b"), atBootstrapped],
+      [helloOf(newIdentity("n9")), atBootstrapped],
+      [bootstrapped(), { ...atBootstrapped, otherBoot: "alive" }],
+      [bootstrapped(), { ...atBootstrapped, stepFloor: 6 }],
+      [bootstrapped(), atLater("n1", "n3")],
+      [bootstrapped({ target: `n1@${incarnationOf("n1", "b")}` }), atBootstrapped],
     ];
 
-    for (const [hello, context] of refused) {
+    for (const [hello, context] of rejected) {
       const verdict = checkHello(hello, context);
       if (verdict.kind !== "refuse") throw new Error(`${verdict.kind}`);
       const { code, text, exitCode } = verdict.refusal;
@@ -205,9 +208,9 @@ describe("the checks of a HELLO", () => {
 
   it.each([
     [["n1", "n3"], "it was removed", "--id n2"],
-    // Under its old name it would take the place of the one that took its own.
+    // Under its old name it would displace its own replacement.
     [["n1", "n2"], "another node is n2 now", "--id NEW-NAME"],
-  ])("tell who was let go how to come back, where there are %j now", (members, why, command) => {
+  ])("tells a removed member how to rejoin when the members are %j", (members, why, command) => {
     const verdict = checkHello(helloOf(joinedIdentity("n2", three, 7, "c")), atLater(...members));
 
     expect(verdict).toMatchObject({ refusal: { code: "removed", text: expect.stringContaining(why) } });
@@ -215,13 +218,13 @@ describe("the checks of a HELLO", () => {
   });
 });
 
-describe("HELLO as bytes", () => {
-  it("comes back exactly", () => {
+describe("HELLO encoding", () => {
+  it("round-trips exactly", () => {
     for (const hello of [
-      founded(),
+      bootstrapped(),
       fresh(),
-      founded({ step: Number.MAX_SAFE_INTEGER, target: "n".repeat(64) }),
-      founded({ known: knownOf(9, "n1", "n2") }),
+      bootstrapped({ step: Number.MAX_SAFE_INTEGER, target: "n".repeat(64) }),
+      bootstrapped({ known: knownOf(9, "n1", "n2") }),
       helloOf(joiningIdentity("n4")),
       helloOf(joinedIdentity("n4", three, 12)),
     ]) {
@@ -229,17 +232,17 @@ describe("HELLO as bytes", () => {
     }
   });
 
-  it("is believed although it knows a member at an address that nobody can dial: refusing it would part who is well", () => {
+  it("drops an invalid member address instead of rejecting the HELLO and isolating a healthy peer", () => {
     for (const peer of ["h", "node\u20134:7410", "h".repeat(300)]) {
       const members = [{ id: `n2@${incarnationOf("n2")}`, peer }];
 
-      const heard = decodeHello(encodeHello(founded({ known: { index: 9, members } })));
+      const decoded = decodeHello(encodeHello(bootstrapped({ known: { index: 9, members } })));
 
-      expect(heard).toMatchObject({ known: { index: 9, members: [{ ...members[0], peer: undefined }] } });
+      expect(decoded).toMatchObject({ known: { index: 9, members: [{ ...members[0], peer: undefined }] } });
     }
   });
 
-  it("of a build that shares no protocol gives only the range, whatever follows it", () => {
+  it("yields only the protocol range if no protocol is shared, whatever follows", () => {
     const bytes = packr.pack(["holdfast-peer", 4, 7, { future: true }.future]);
 
     expect(decodeHello(bytes)).toEqual({ protocolMin: 4, protocolMax: 7 });
@@ -278,7 +281,7 @@ describe("HELLO as bytes", () => {
   const roster = (...pairs: unknown[]): [number, unknown] => [9, pairs];
 
   it.each<[string, [number, unknown]]>([
-    ["other magic", [0, "holdfast"]],
+    ["a wrong magic string", [0, "holdfast"]],
     ["a protocol of 0", [1, 0]],
     ["an empty protocol range", [1, 4]],
     ["an empty cluster name", [3, ""]],
@@ -286,41 +289,41 @@ describe("HELLO as bytes", () => {
     ["a long cluster name", [3, "a".repeat(257)]],
     ["a short digest", [4, "1"]],
     ["a name with @", [5, "a@b"]],
-    ["a name with a blank", [5, "a b"]],
+    ["a name with a space", [5, "a b"]],
     ["a long name", [5, "a".repeat(65)]],
-    ["an incarnation in capitals", [6, "A".repeat(32)]],
+    ["an uppercase incarnation", [6, "A".repeat(32)]],
     ["an unknown state", [7, "removed"]],
-    ["a joining node with a cluster id", [7, "joining"]],
-    ["a new node with a cluster id", [7, "new"]],
-    ["a founded node without a cluster id", [8, null]],
-    ["a founded node without founders", [9, null]],
-    ["founders that are no pairs", roster("n1")],
-    ["founders out of order", roster(["n2", incarnationOf("n2")], ["n1", incarnationOf("n1")])],
-    ["a founder twice", roster(["n1", incarnationOf("n1")], ["n1", incarnationOf("n1")])],
-    ["no founders", roster()],
+    ["a joining node with a cluster ID", [7, "joining"]],
+    ["a new node with a cluster ID", [7, "new"]],
+    ["a bootstrapped node without a cluster ID", [8, null]],
+    ["a bootstrapped node without initial members", [9, null]],
+    ["initial members that are not pairs", roster("n1")],
+    ["unsorted initial members", roster(["n2", incarnationOf("n2")], ["n1", incarnationOf("n1")])],
+    ["a duplicate initial member", roster(["n1", incarnationOf("n1")], ["n1", incarnationOf("n1")])],
+    ["an empty list of initial members", roster()],
     [
-      "too many founders",
+      "too many initial members",
       roster(...Array.from({ length: 65 }, (_, i) => [`n${String(i).padStart(3, "0")}`, incarnationOf("x")])),
     ],
-    ["a boot id of bytes", [10, new Uint8Array(4)]],
+    ["a binary boot ID", [10, new Uint8Array(4)]],
     ["a negative step", [11, -1]],
-    ["a fraction of a step", [11, 0.5]],
-    ["a target that is a number", [12, 5]],
-    ["a target of half an id", [12, "n1@"]],
-    ["a member that does not say since when", [13, null]],
-    ["a negative since", [13, -1]],
-    ["known members that are no pair", [14, [7]]],
+    ["a fractional step", [11, 0.5]],
+    ["a numeric target", [12, 5]],
+    ["a target with an empty incarnation", [12, "n1@"]],
+    ["a member without `since`", [13, null]],
+    ["a negative `since`", [13, -1]],
+    ["known members that are not a pair", [14, [7]]],
     ["known members without a list", [14, [7, 1]]],
     ["a known member without an incarnation", [14, [7, [["n1", "h:1"]]]]],
     [
       "too many known members",
       [14, [7, Array.from({ length: 33 }, () => [`n1@${incarnationOf("n1")}`, "h:1"])]],
     ],
-    ["no address", [15, "here"]],
-    ["an HTTP address with a blank", [16, "a b:1"]],
-    ["no version of the lock machine", [17, 0]],
-    ["a revision below 0", [18, -1]],
-  ])("is refused with %s", (_name, [at, value]) => {
+    ["an invalid peer address", [15, "here"]],
+    ["an HTTP address with a space", [16, "a b:1"]],
+    ["a lock machine version of 0", [17, 0]],
+    ["a negative revision", [18, -1]],
+  ])("rejects %s", (_name, [at, value]) => {
     const changed: unknown[] = [...fields];
     changed[at] = value;
 
@@ -328,21 +331,21 @@ describe("HELLO as bytes", () => {
     expect(() => decodeHello(packr.pack(changed))).toThrow(DecodeError);
   });
 
-  it("of a later build with the same protocol may say more", () => {
+  it("ignores extra fields from a newer build with the same protocol", () => {
     expect(decodeHello(packr.pack([...fields, 0, 0, "more"]))).toEqual(decodeHello(packr.pack(fields)));
   });
 
-  it("of an earlier build with the same protocol says nothing of its revision", () => {
-    const said = packr.pack(Object.assign([...fields], { 18: 70 }));
+  it("defaults the revision to 0 for an older build that omits it", () => {
+    const bytesWithRevision = packr.pack(Object.assign([...fields], { 18: 70 }));
 
-    expect(decodeHello(said)).toMatchObject({ revision: 70 });
+    expect(decodeHello(bytesWithRevision)).toMatchObject({ revision: 70 });
     expect(decodeHello(packr.pack(fields.slice(0, 18)))).toMatchObject({ revision: 0 });
     expect(() => decodeHello(packr.pack(fields.slice(0, 17)))).toThrow(DecodeError);
   });
 
-  it("and refusals answer 20 000 hostile inputs with DecodeError or a value", () => {
+  it("decodes or throws DecodeError for 20,000 fuzzed HELLOs and rejections", () => {
     const good = [
-      Uint8Array.from(encodeHello(founded())),
+      Uint8Array.from(encodeHello(bootstrapped())),
       Uint8Array.from(encodeRefusal(makeRefusal("protocol", "x"))),
     ];
     const hostile = fc.oneof(
@@ -369,21 +372,21 @@ describe("HELLO as bytes", () => {
     );
   });
 
-  it("in a refusal of a later build, whose reason has no name here, says what it says", () => {
+  it("keeps the message of a rejection with an unknown code from a newer build", () => {
     const bytes = packr.pack(["too-young", "come back later"]);
 
     expect(decodeRefusal(bytes)).toEqual({ code: "protocol", text: "come back later", exitCode: 78 });
   });
 
-  it("in a refusal cannot move the operator's cursor", () => {
+  it("strips terminal control characters from a rejection message", () => {
     const { text } = decodeRefusal(encodeRefusal(makeRefusal("protocol", "a\u001b[2Jb\nc")));
 
     expect(text).toBe("a [2Jb c");
   });
 });
 
-describe("the memory of members", () => {
-  it("compares a step only with those of other boots: HELLOs of one boot may overtake each other", () => {
+describe("per-member boot tracking", () => {
+  it("compares steps only across boots, because HELLOs within a boot may be reordered", () => {
     const memory = new MemberMemory();
     memory.meet("n2@x", "first", 10);
     memory.meet("n2@x", "first", 9);
@@ -393,7 +396,7 @@ describe("the memory of members", () => {
     expect(memory.stepFloor("n2@y", "second")).toBe(0);
   });
 
-  it("tells a boot never seen of a member it knows, once", () => {
+  it("reports each new boot of a known member once", () => {
     const memory = new MemberMemory();
 
     const seen = ["a", "a", "b", "a", "b", "c"].map((boot) => memory.meet("n2@x", boot, 1));
@@ -401,7 +404,7 @@ describe("the memory of members", () => {
     expect(seen).toEqual([false, false, true, false, false, true]);
   });
 
-  it("keeps the highest step though it forgets old boots", () => {
+  it("keeps the highest step even after evicting old boots", () => {
     const memory = new MemberMemory();
     memory.meet("n2@x", "boot", 1000);
     for (let i = 0; i < 100; i++) memory.meet("n2@x", `boot-${i}`, i);
@@ -410,10 +413,10 @@ describe("the memory of members", () => {
   });
 });
 
-describe("the weight of a refusal", () => {
+describe("a peer's rejection", () => {
   const alone = { isMember: true, others: ["n2"], knowsLeader: false, code: "wrong-cluster" } as const;
 
-  it("is final for a new node, and for what only the refused can have caused", () => {
+  it("is final for a new node, or if only the rejected node can be at fault", () => {
     const weight = new RefusalWeight();
 
     expect(weight.weigh({ ...alone, from: "n2", isMember: false })).toBe("final");
@@ -421,13 +424,13 @@ describe("the weight of a refusal", () => {
     expect(weight.weigh({ ...alone, from: "n2", code: "duplicate-member", knowsLeader: true })).toBe("final");
   });
 
-  it("of another one at its address is none of its own", () => {
+  it("is only a warning if it was meant for another incarnation at this address", () => {
     const weight = new RefusalWeight();
 
     expect(weight.weigh({ ...alone, from: "n2", code: "other-incarnation" })).toBe("warn");
   });
 
-  it("needs the same from a majority of the others, and no leader", () => {
+  it("is otherwise final only if a majority of peers agree and no leader is known", () => {
     const weight = new RefusalWeight();
     const soft = { ...alone, others: ["n2", "n3", "n4", "n5"] };
 
@@ -442,7 +445,7 @@ describe("the weight of a refusal", () => {
     expect(weight.weigh({ ...soft, from: "n3" })).toBe("final");
   });
 
-  it("of the only other member is that of a majority", () => {
+  it("from the only other member counts as a majority", () => {
     expect(new RefusalWeight().weigh({ ...alone, from: "n2" })).toBe("final");
   });
 });

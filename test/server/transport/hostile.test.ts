@@ -38,7 +38,7 @@ afterEach(async () => {
   await closeAll();
 });
 
-/** The connection between the members still works, and it is the one from before. */
+/** Checks that the original connection between the members still works. */
 async function expectServing(): Promise<void> {
   rounds += 1;
   n2.transport.send(n1.id, heartbeat(rounds));
@@ -81,21 +81,21 @@ const header = (length: number, crc = 0): Uint8Array => {
 };
 const frame = (kind: number, body: Uint8Array): Uint8Array => encodeFrame([Uint8Array.of(kind), body]);
 
-/** A HELLO as n3 would say it: the attacker knows the cluster. */
+/** A valid HELLO from n3, as sent by an attacker who knows the cluster. */
 const helloOfN3 = (): Uint8Array => {
   const digest = founderDigest({ clusterName: "test", clusterKey: undefined, members });
   return frame(1, encodeHello(helloOf(foundedIdentity("n3", three), { digest })));
 };
 
-describe("the peer port closes the connection, says why, and serves on, after", () => {
+describe("the peer port closes the connection, logs why and keeps serving after", () => {
   it.each<[string, () => Uint8Array]>([
     ["an HTTP request", () => Buffer.from("GET / HTTP/1.1\r\nHost: x\r\n\r\n")],
     ["zeros", () => new Uint8Array(64)],
     ["an oversized length", () => header(0xffffffff)],
-    ["one byte above the strangers' cap", () => header(16 * 1024 + 1)],
+    ["a frame one byte over the pre-handshake size limit", () => header(16 * 1024 + 1)],
     ["a wrong CRC", () => Uint8Array.from([...header(1, 1), 7])],
     ["an unknown frame type", () => frame(99, Uint8Array.of(1))],
-    ["a HELLO that is none", () => frame(1, Uint8Array.of(0x90))],
+    ["a malformed HELLO", () => frame(1, Uint8Array.of(0x90))],
     ["a Raft message before HELLO", () => frame(6, Uint8Array.of(0x92, 10, 1))],
     ["a ping before HELLO", () => frame(3, new Uint8Array(12))],
   ])("%s", async (_name, bytes) => {
@@ -110,13 +110,13 @@ describe("the peer port closes the connection, says why, and serves on, after", 
 
   it.each<[string, () => Uint8Array]>([
     ["a second HELLO", helloOfN3],
-    ["a Raft message that is none", () => frame(6, Uint8Array.of(0x92, 10, 0xc0))],
+    ["a malformed Raft message", () => frame(6, Uint8Array.of(0x92, 10, 0xc0))],
     ["a ping of the wrong size", () => frame(3, new Uint8Array(5))],
-    ["a ping with a step that is none", () => frame(3, new Uint8Array(12).fill(255))],
+    ["a ping with an invalid step", () => frame(3, new Uint8Array(12).fill(255))],
     ["a pong of the wrong size", () => frame(4, new Uint8Array(0))],
-    ["a refusal that is none", () => frame(2, new Uint8Array(3))],
-    ["a frame above the members' cap", () => header(framePayloadBytesMax + 1)],
-  ])("a good HELLO and then %s", async (_name, bytes) => {
+    ["a malformed rejection", () => frame(2, new Uint8Array(3))],
+    ["a frame over the size limit for members", () => header(framePayloadBytesMax + 1)],
+  ])("a valid HELLO followed by %s", async (_name, bytes) => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
 
@@ -127,7 +127,7 @@ describe("the peer port closes the connection, says why, and serves on, after", 
     await expectServing();
   });
 
-  it("three thousand random bytes, fifty times", async () => {
+  it("50 connections with 3,000 random bytes each", async () => {
     const prng = createPrng(7);
     const garbage = Array.from({ length: 50 }, () => Uint8Array.from({ length: 3000 }, () => prng.uint32()));
 
@@ -138,8 +138,8 @@ describe("the peer port closes the connection, says why, and serves on, after", 
   });
 });
 
-describe("the peer port serves on beside", () => {
-  it("a frame that is never finished and a HELLO that never comes: both are closed", async () => {
+describe("the peer port keeps serving members despite", () => {
+  it("truncated, missing and trickled HELLOs, which all time out", async () => {
     const truncated = await attack(helloOfN3().subarray(0, 40));
     const silent = await attack();
     const slow = await attack();
@@ -155,7 +155,7 @@ describe("the peer port serves on beside", () => {
     await expectServing();
   });
 
-  it("a connection whose other side has ended and does not close", async () => {
+  it("a half-closed connection", async () => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
 
@@ -165,7 +165,7 @@ describe("the peer port serves on beside", () => {
     await expectServing();
   });
 
-  it("200 connections that say nothing: a member that comes late gets in, in the end all are closed", async () => {
+  it("200 silent connections, which time out and do not block a new member", async () => {
     const crowd: Attacker[] = [];
     for (let i = 0; i < 200; i++) crowd.push(await attack());
 
@@ -176,7 +176,7 @@ describe("the peer port serves on beside", () => {
     await until(() => crowd.every(({ isClosed }) => isClosed));
   });
 
-  it("a crowd that says nothing: however long it may wait, only the newest 64 are kept", async () => {
+  it("a flood of silent connections, of which only the newest 64 are kept", async () => {
     await n1.transport.close();
     n2.lost.length = 0;
     n1 = await startMember(foundedIdentity("n1", three), members, {
@@ -193,7 +193,7 @@ describe("the peer port serves on beside", () => {
     await expectServing();
   });
 
-  it("members that are refused over and over: the same words are said once", async () => {
+  it("a node that is rejected repeatedly, which is logged only once", async () => {
     const wrong = (): Uint8Array => {
       return frame(
         1,
@@ -211,7 +211,7 @@ describe("the peer port serves on beside", () => {
     await expectServing();
   });
 
-  it("one that floods it with pings and never reads", async () => {
+  it("a peer that floods it with pings and never reads", async () => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
     attacker.socket.pause();

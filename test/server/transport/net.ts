@@ -1,6 +1,6 @@
 /**
- * What the transport tests share: identities, free ports, a member under test that records its events, and waiting
- * for a state instead of for a time.
+ * Shared helpers for transport tests: identities, free ports, a member that records its events, and waiting
+ * on conditions instead of fixed delays.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import type { Identity, Roster } from "../../../src/base/identity.ts";
@@ -45,24 +45,27 @@ export const foundedIdentity = (name: string, names: readonly string[], digit = 
   since: 0,
 });
 
-/** It came to the cluster of `founders` with the configuration of entry `since`. */
+/**
+ * Returns the identity of a node that joined the cluster of `initialMembers` with the configuration at index
+ * `since`.
+ */
 export const joinedIdentity = (
   name: string,
-  founders: readonly string[],
+  initialMembers: readonly string[],
   since: number,
   digit = "b",
 ): Identity => ({
   ...joiningIdentity(name, digit),
   state: "joined",
   clusterId: clusterIdA,
-  founders: rosterOf(founders),
+  founders: rosterOf(initialMembers),
   since,
 });
 
-/** What `identity` would say when it dials n1. */
+/** Returns the HELLO that `identity` sends when it dials n1. */
 export function helloOf(identity: Identity, more: Partial<Hello> = {}): Hello {
   const { clusterName, name, incarnation, state, clusterId, founders, since } = identity;
-  if (state === "removed") throw new Error("says nothing");
+  if (state === "removed") throw new Error("a removed member sends no HELLO");
   return {
     protocolMin,
     protocolMax,
@@ -88,7 +91,10 @@ export function helloOf(identity: Identity, more: Partial<Hello> = {}): Hello {
   };
 }
 
-/** Ports that were free a moment ago: bound all at once, so that they differ, then let go. */
+/**
+ * Returns addresses whose ports were just free. All are bound at the same time, so that they differ, and then
+ * released.
+ */
 export async function freeAddresses(names: readonly string[]): Promise<MemberAddress[]> {
   const servers = await Promise.all(names.map(() => listenOn(0)));
   const addresses = names.map((id, i) => ({ id, host: "127.0.0.1", port: portOf(servers[i] as Server) }));
@@ -110,12 +116,12 @@ export function portOf(server: Server): number {
   return address.port;
 }
 
-/** Returns once `holds`; the test's own time-out is the only limit. */
-export async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setTimeout(resolve, 2));
+/** Resolves once `condition` is true. The test's own timeout is the only limit. */
+export async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 2));
 }
 
-/** Lets the event loop and the kernel do what they would do anyway, for claims that something does not happen. */
+/** Gives the event loop and the kernel time to run, before asserting that something did not happen. */
 export const settle = (ms = 150): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export interface Received {
@@ -130,7 +136,7 @@ export interface TestMember {
   readonly lost: MemberId[];
   readonly refusals: TransportRefusal[];
   readonly notices: string[];
-  /** Texts of clients, and the members to which a connection ended. */
+  /** Forwarded client messages, and the members whose connection closed. */
   readonly ofClients: string[];
   readonly cut: MemberId[];
 }
@@ -180,7 +186,7 @@ export async function startMember(
   return { transport, id, received, lost, refusals, notices, ofClients, cut };
 }
 
-/** For afterEach. */
+/** Closes every open transport. Call it from `afterEach`. */
 export async function closeAll(): Promise<void> {
   await Promise.all(open.splice(0).map((transport) => transport.close()));
 }

@@ -6,16 +6,16 @@ import type { Connection } from "../../../src/server/transport/connection.ts";
 import { Peer } from "../../../src/server/transport/peer.ts";
 import { incarnationOf } from "./net.ts";
 
-/** One dial of the peer under test, answered by the test. */
+/** One connection attempt by the peer under test. The test decides its outcome. */
 interface Dial {
   readonly socket: EventEmitter;
-  /** The connection that the owner made when it connected. */
+  /** The connection that the peer's owner created once the socket connected. */
   connection: Connection | undefined;
 }
 
 const member = `n2@${incarnationOf("n2")}`;
 let dials: Dial[];
-let places: string[];
+let addresses: string[];
 let lost: string[];
 let peer: Peer;
 
@@ -23,13 +23,13 @@ beforeEach(() => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   dials = [];
   lost = [];
-  places = [];
+  addresses = [];
   peer = new Peer(
     "n2",
     { connectTimeoutMs: 1000, backoffMsMax: 250 },
     {
       connect: ({ host, port }) => {
-        places.push(`${host}:${port}`);
+        addresses.push(`${host}:${port}`);
         const dial: Dial = { socket: new FakeSocket(), connection: undefined };
         dials.push(dial);
         return dial.socket as Socket;
@@ -58,7 +58,7 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-/** Long established, unless `openedAtMs` says otherwise. */
+/** Creates a connection that is long established, unless `openedAtMs` is given. */
 function connection(direction: "out" | "in", openedAtMs = performance.now() - 10_000): Connection {
   const self: Partial<Connection> = {
     direction,
@@ -82,8 +82,8 @@ const establish = (dial: Dial): Connection => {
   return dial.connection as Connection;
 };
 
-describe("evidence that a process has ended", () => {
-  it("is a refused connect begun after the connection closed", () => {
+describe("detecting a peer's process exit", () => {
+  it("reports the peer lost on a refused connect that began after the connection closed", () => {
     peer.dial();
     const first = establish(last());
 
@@ -95,7 +95,7 @@ describe("evidence that a process has ended", () => {
   });
 
   it.each(["ECONNRESET", "ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH", "EMFILE", "ENOTFOUND", "EADDRNOTAVAIL"])(
-    "is not a connect that failed with %s",
+    "ignores a connect that failed with %s",
     (code) => {
       peer.dial();
       peer.closed(establish(last()));
@@ -106,7 +106,7 @@ describe("evidence that a process has ended", () => {
     },
   );
 
-  it("is not a connect that timed out, nor one that connected and ended in the handshake", () => {
+  it("ignores a connect that timed out or closed during the handshake", () => {
     peer.dial();
     peer.closed(establish(last()));
 
@@ -120,7 +120,7 @@ describe("evidence that a process has ended", () => {
     expect(lost).toEqual([]);
   });
 
-  it("is not a refused connect while a connection the other way stands, nor one begun before that closed", () => {
+  it("ignores a refused connect that began while an inbound connection was still open", () => {
     peer.dial();
     const out = establish(last());
     const inbound = connection("in");
@@ -138,7 +138,7 @@ describe("evidence that a process has ended", () => {
     expect(lost).toEqual([member]);
   });
 
-  it("is not a refused connect at an address where the member never answered", () => {
+  it("ignores a refused connect to an address where the member never responded", () => {
     peer.dial();
     peer.opened(connection("in"));
     fail(last(), "ECONNREFUSED");
@@ -148,7 +148,7 @@ describe("evidence that a process has ended", () => {
     expect(lost).toEqual([]);
   });
 
-  it("of a name with several addresses needs all of them to refuse", () => {
+  it("requires every address of a multi-address host name to refuse the connection", () => {
     const error = (...codes: string[]): AggregateError =>
       new AggregateError(codes.map((code) => Object.assign(new Error(code), { code })));
     peer.dial();
@@ -164,18 +164,18 @@ describe("evidence that a process has ended", () => {
   });
 });
 
-describe("a member with several places", () => {
-  it("is tried at each in turn, and stays where it answers", () => {
+describe("a peer with several addresses", () => {
+  it("is dialed at each in turn, then at the one that responded", () => {
     peer.setPlaces(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
     const first = establish(last());
     peer.closed(first);
 
-    expect(places).toEqual(["h:1", "other:2", "other:2"]);
+    expect(addresses).toEqual(["h:1", "other:2", "other:2"]);
   });
 
-  it("is lost only where it answered last, and a probe looks there", () => {
+  it("is reported lost only at its last working address, which is also the one probed", () => {
     peer.setPlaces(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
@@ -187,12 +187,12 @@ describe("a member with several places", () => {
     peer.probe();
     fail(last(), "ECONNREFUSED");
 
-    expect(places.slice(-3)).toEqual(["other:2", "h:1", "other:2"]);
+    expect(addresses.slice(-3)).toEqual(["other:2", "h:1", "other:2"]);
     expect(elsewhere).toEqual([]);
     expect(lost).toEqual([member]);
   });
 
-  it("is dialled no more when it has none, and keeps the connection that stands", () => {
+  it("is no longer dialed once it has no address, but keeps its open connection", () => {
     peer.dial();
     establish(last());
     peer.setPlaces([]);
@@ -205,8 +205,8 @@ describe("a member with several places", () => {
   });
 });
 
-describe("dialling", () => {
-  it("goes on for ever with pauses that grow to backoffMsMax and never beyond", () => {
+describe("dialing a peer", () => {
+  it("retries forever with exponential backoff, capped at backoffMsMax", () => {
     const pauses: number[] = [];
     peer.dial();
     for (let i = 0; i < 10; i++) {
@@ -223,7 +223,7 @@ describe("dialling", () => {
     expect(pauses).toEqual([10, 20, 40, 80, 160, 250, 250, 250, 250, 250]);
   });
 
-  it("follows at once when a good connection drops, or the member itself dials here, or a probe asks", () => {
+  it("is immediate after a stable connection drops, an inbound connection opens, or a probe", () => {
     peer.dial();
     peer.closed(establish(last()));
     expect(dials).toHaveLength(2);
@@ -237,7 +237,7 @@ describe("dialling", () => {
     expect(dials).toHaveLength(4);
   });
 
-  it("pauses when connections drop as soon as they are made", () => {
+  it("backs off when connections drop right after they are established", () => {
     peer.dial();
     last().socket.emit("connect");
     const brief = connection("out", performance.now());
@@ -250,7 +250,7 @@ describe("dialling", () => {
     expect(dials).toHaveLength(2);
   });
 
-  it("does one attempt at a time and none beside a connection", () => {
+  it("makes one attempt at a time, and none while connected", () => {
     peer.dial();
     peer.dial();
     peer.probe();
@@ -261,7 +261,7 @@ describe("dialling", () => {
     expect(dials).toHaveLength(1);
   });
 
-  it("ends with stop()", () => {
+  it("ends on stop()", () => {
     peer.dial();
     fail(last(), "ECONNREFUSED");
 

@@ -1,4 +1,7 @@
-/** What a node that is started again says of its data before it serves: a peer that met it would call less "rolled back". */
+/**
+ * Tests the step that a restarted node reports before it serves. A peer that met it before would reject a
+ * lower step as rolled back.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -31,15 +34,15 @@ afterEach(async () => {
   temporary.remove();
 });
 
-test("it is as far as before, also while its own address for clients is still looked up", async () => {
+test("a restarted node reports its stored step to peers even while its HTTP address is resolving", async () => {
   const members = await freeAddresses(["n1", "n2", "http"]);
   const [n1, n2, http] = members.map(({ port }) => port);
   const path = join(temporary.path, "n2");
   const { incarnation } = initDataDirectory({ path, clusterName: "test", name: "n2" });
-  const founders: Roster = { n1: incarnationOf("n1"), n2: incarnation };
-  const made = await openDataDirectory({ path, expect: { clusterName: "test", name: "n2" } });
-  if (made.kind !== "new") throw new Error("a fresh directory is new");
-  const { storage } = await made.bind({ clusterId: clusterIdA, founders, since: 0 });
+  const initialMembers: Roster = { n1: incarnationOf("n1"), n2: incarnation };
+  const opened = await openDataDirectory({ path, expect: { clusterName: "test", name: "n2" } });
+  if (opened.kind !== "new") throw new Error("expected a new directory");
+  const { storage } = await opened.bind({ clusterId: clusterIdA, founders: initialMembers, since: 0 });
   for (let term = 1; term < 5; term++) await mustWrite(storage, { hardState: hardState(term) });
   await storage.close();
   const file = join(temporary.path, "cluster.yaml");
@@ -53,7 +56,7 @@ listen: { http: "late.example:${http}" }
 security: { open: true }
 `,
   );
-  const peer = await startMember({ ...foundedIdentity("n1", ["n1"]), founders }, members.slice(0, 2));
+  const peer = await startMember({ ...foundedIdentity("n1", ["n1"]), founders: initialMembers }, members.slice(0, 2));
   const failures: ServerFailure[] = [];
   const start = (): Promise<Server> => {
     const { config } = loadClusterFile(file, { environment: {}, flags: new Map() });

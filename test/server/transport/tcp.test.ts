@@ -40,8 +40,8 @@ afterEach(async () => {
 const names = ["n1", "n2"];
 const founded = (name: string) => foundedIdentity(name, names);
 
-describe("messages", () => {
-  it("arrive from the member that proved its id, in the order they were sent", async () => {
+describe("peer messages", () => {
+  it("arrive in order, attributed to the authenticated sender", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -59,9 +59,9 @@ describe("messages", () => {
   });
 
   it.each([
-    ["far larger than what a stranger may send", 300_000],
-    // A script of a Redis client could write so much in one step.
-    ["as large as the largest entry of the first releases", 41_000_000],
+    ["far larger than the pre-handshake frame limit", 300_000],
+    // In those releases, a Redis script could write this much in one entry.
+    ["as large as the largest entry that early releases could write", 41_000_000],
   ])("may be %s", async (_, bytes) => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
@@ -92,7 +92,7 @@ describe("messages", () => {
     expect(received?.message.kind === "append" && received.message.entries[0]?.data.length).toBe(bytes);
   });
 
-  it("to another incarnation, to a stranger and to oneself are dropped", async () => {
+  it("to another incarnation, an unknown member or the sender itself are dropped", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -108,7 +108,7 @@ describe("messages", () => {
     expect(n1.received).toEqual([]);
   });
 
-  it("reach a member whose name takes longer to look up than a connection may take", async () => {
+  it("reach a member whose DNS lookup takes longer than the connect timeout", async () => {
     const members = await freeAddresses(names);
     const named = members.map((one) => (one.id === "n2" ? { ...one, host: "late.example" } : one));
     answerLate("late.example", () => settle(100));
@@ -120,7 +120,7 @@ describe("messages", () => {
     await until(() => n2.received.length === 1);
   });
 
-  it("flow again after a member was stopped and started", async () => {
+  it("resume after a member restarts", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const before = await startMember(founded("n2"), members);
@@ -138,15 +138,15 @@ describe("messages", () => {
     expect(n2.refusals).toEqual([]);
   });
 
-  it("of one loop turn leave in one write; what a slow reader leaves waiting is bounded, the newest dropped", async () => {
+  it("from one event loop turn share a write, and the newest are dropped when the queue is full", async () => {
     const writes: Buffer[] = [];
-    let goOn: (() => void) | undefined;
+    let finishWrite: (() => void) | undefined;
     const socket = new Duplex({
       writableHighWaterMark: 1,
       read: () => undefined,
       write: (chunk: Buffer, _encoding, done) => {
         writes.push(chunk);
-        goOn = done;
+        finishWrite = done;
       },
     });
     const limits = { frameBytesMax: 1000, queueBytesMax: 1000, queueFramesMax: 5 };
@@ -159,7 +159,7 @@ describe("messages", () => {
     const tooLarge = [link.send("raft", new Uint8Array(1000))];
     await settle(20);
     const whileBlocked = writes.length;
-    goOn?.();
+    finishWrite?.();
     await until(() => writes.length === 2);
 
     expect(first).toEqual([true, true, true]);
@@ -173,7 +173,7 @@ describe("messages", () => {
     ]);
   });
 
-  it("to a member that does not read stop at the byte bound", () => {
+  it("to a member that does not read are dropped at the queue's byte limit", () => {
     const socket = new Duplex({ read: () => undefined, write: () => undefined });
     const limits = { frameBytesMax: 1000, queueBytesMax: 100, queueFramesMax: 1000 };
     const link = new Link(socket, limits, { frame: () => undefined, closed: () => undefined });
@@ -185,8 +185,8 @@ describe("messages", () => {
   });
 });
 
-describe("listening", () => {
-  it("on a port in use is an error that names it", async () => {
+describe("the peer listener", () => {
+  it("fails with an error that names the port if it is in use", async () => {
     const members = await freeAddresses(names);
     const squatter = await listenOn((members[0] as MemberAddress).port);
 
@@ -199,7 +199,7 @@ describe("listening", () => {
     squatter.close();
   });
 
-  it("on port 0 takes any and says which", async () => {
+  it("binds to an ephemeral port for port 0 and reports it", async () => {
     const [n1] = await freeAddresses(["n1"]);
     const transport = await createTcpTransport({
       clusterName: "test",
@@ -228,27 +228,27 @@ describe("listening", () => {
   });
 });
 
-describe("texts of clients", () => {
-  it("arrive in order, also the long ones, or both sides learn that the connection ended", async () => {
+describe("forwarded client messages", () => {
+  it("arrive in order even when large, and both sides are notified when the connection closes", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     expect(n1.transport.sendOfClients("n2@" + incarnationOf("n2"), "nobody hears it")).toBe(false);
     const n2 = await startMember(founded("n2"), members);
     await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
-    const texts = ["first", "ü".repeat(300_000), "last"];
+    const messages = ["first", "ü".repeat(300_000), "last"];
 
     expect(n1.transport.takesClients(n2.id)).toBe(true);
-    const isSent = texts.map((text) => n1.transport.sendOfClients(n2.id, text));
+    const isSent = messages.map((text) => n1.transport.sendOfClients(n2.id, text));
     await until(() => n2.ofClients.length === 3);
     await n2.transport.close();
 
     await until(() => n1.cut.includes(n2.id) && n2.cut.includes(n1.id));
-    expect([isSent, n2.ofClients]).toEqual([[true, true, true], texts]);
+    expect([isSent, n2.ofClients]).toEqual([[true, true, true], messages]);
     expect(n1.transport.takesClients(n2.id)).toBeUndefined();
   });
 });
 
-it("many texts of clients do not keep messages of consensus out of the queue", async () => {
+it("forwarded client messages cannot crowd Raft messages out of the send queue", async () => {
   const members = await freeAddresses(names);
   const n1 = await startMember(founded("n1"), members);
   const n2 = await startMember(founded("n2"), members);
@@ -262,12 +262,12 @@ it("many texts of clients do not keep messages of consensus out of the queue", a
   expect(n1.transport.sendOfClients(n2.id, "again")).toBe(true);
 });
 
-describe("a leader counts as lost", () => {
+describe("a leader is reported lost", () => {
   it("when its connections close and the next connect is refused", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    const dead = await puppet(members, "n2");
-    await until(() => isConnected(n1, "n2") && dead.answered);
+    const dead = await startFakeMember(members, "n2");
+    await until(() => isConnected(n1, "n2") && dead.hasResponded);
 
     dead.kill();
     await until(() => n1.lost.length > 0);
@@ -275,10 +275,10 @@ describe("a leader counts as lost", () => {
     expect(n1.lost[0]).toBe(dead.member);
   });
 
-  it("when it says goodbye, though it still listens", async () => {
+  it("when it sends a goodbye frame, even though it still listens", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    const polite = await puppet(members, "n2");
+    const polite = await startFakeMember(members, "n2");
     await until(() => isConnected(n1, "n2"));
 
     polite.sockets[0]?.write(encodeFrame([Uint8Array.of(5)]));
@@ -288,7 +288,7 @@ describe("a leader counts as lost", () => {
     polite.kill();
   });
 
-  it("when close() was called on it", async () => {
+  it("when its transport is closed", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -301,11 +301,11 @@ describe("a leader counts as lost", () => {
     expect(n2.lost).toEqual([]);
   });
 
-  it("when its incarnation comes back under another boot id", async () => {
+  it("when its incarnation reconnects with another boot ID", async () => {
     const members = await freeAddresses(names);
     const timing = { aliveWithinMs: 50, silentTicksMax: 1_000_000 };
     const n1 = await startMember(founded("n1"), members, { timing });
-    const silent = await puppet(members, "n2", { answersPings: false });
+    const silent = await startFakeMember(members, "n2", { respondsToPings: false });
     await until(() => isConnected(n1, "n2"));
 
     const [address] = members;
@@ -319,11 +319,11 @@ describe("a leader counts as lost", () => {
     silent.kill();
   });
 
-  it("when a probe finds its port refused, again and again", async () => {
+  it("again each time a probe's connect is refused", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members, { timing: { backoffMsMax: 1_000_000 } });
-    const dead = await puppet(members, "n2");
-    await until(() => isConnected(n1, "n2") && dead.answered);
+    const dead = await startFakeMember(members, "n2");
+    await until(() => isConnected(n1, "n2") && dead.hasResponded);
     dead.kill();
     await until(() => n1.lost.length > 0);
     const before = n1.lost.length;
@@ -335,12 +335,12 @@ describe("a leader counts as lost", () => {
   });
 });
 
-describe("a leader does not count as lost", () => {
+describe("a leader is not reported lost", () => {
   it("when its connections are reset while it still listens", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    const alive = await puppet(members, "n2");
-    await until(() => isConnected(n1, "n2") && alive.answered);
+    const alive = await startFakeMember(members, "n2");
+    await until(() => isConnected(n1, "n2") && alive.hasResponded);
 
     for (let times = 0; times < 5; times++) {
       const count = alive.sockets.length;
@@ -352,11 +352,11 @@ describe("a leader does not count as lost", () => {
     alive.kill();
   });
 
-  it("when it accepts and ends at once, as a process without file descriptors does", async () => {
+  it("when it accepts and immediately closes connections, as when out of file descriptors", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    const starved = await puppet(members, "n2");
-    await until(() => isConnected(n1, "n2") && starved.answered);
+    const starved = await startFakeMember(members, "n2");
+    await until(() => isConnected(n1, "n2") && starved.hasResponded);
 
     starved.mode = "end";
     for (const socket of starved.sockets) socket.destroy();
@@ -368,26 +368,26 @@ describe("a leader does not count as lost", () => {
     starved.kill();
   });
 
-  it("when a connect is refused while its own connection stands", async () => {
+  it("when a connect is refused while its inbound connection is still open", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    const deaf = await puppet(members, "n2");
+    const unreachable = await startFakeMember(members, "n2");
     await until(() => isConnected(n1, "n2"));
-    const standing = await dialAs(members, "n2", "n1", {}, members[0] as MemberAddress);
-    await until(() => deaf.answered);
+    const inbound = await dialAs(members, "n2", "n1", {}, members[0] as MemberAddress);
+    await until(() => unreachable.hasResponded);
 
-    deaf.kill();
+    unreachable.kill();
     await until(() => !isConnected(n1, "n2"));
     await settle();
-    const whileStanding = [...n1.lost];
-    standing.destroy();
+    const whileOpen = [...n1.lost];
+    inbound.destroy();
     await until(() => n1.lost.length > 0);
 
-    expect(whileStanding).toEqual([]);
-    expect(n1.lost[0]).toBe(deaf.member);
+    expect(whileOpen).toEqual([]);
+    expect(n1.lost[0]).toBe(unreachable.member);
   });
 
-  it("when a probe is answered, or nobody was ever there", async () => {
+  it("when it responds to a probe, or was never connected", async () => {
     const members = await freeAddresses(["n1", "n2", "n3"]);
     const identity = (name: string) => foundedIdentity(name, ["n1", "n2", "n3"]);
     const n1 = await startMember(identity("n1"), members);
@@ -404,8 +404,8 @@ describe("a leader does not count as lost", () => {
   });
 });
 
-describe("founding over sockets", () => {
-  it("waits for a lease where nobody can know whether a cluster was there before", async () => {
+describe("bootstrap over TCP", () => {
+  it("waits for one lease period if an earlier cluster may have existed", async () => {
     const members = await freeAddresses(names);
     const more = { leaseMs: 300, timing: { tickMs: 20 } };
     const begunMs = performance.now();
@@ -420,7 +420,7 @@ describe("founding over sockets", () => {
     expect(n1?.notices.join()).toContain("its clients may believe in their locks");
   });
 
-  it("gives all the same cluster, sends nothing before and everything after", async () => {
+  it("gives all members the same cluster, and delivers messages only afterwards", async () => {
     const three = ["n1", "n2", "n3"];
     const members = await freeAddresses(three);
     const nodes = await Promise.all(three.slice(0, 2).map((name) => startMember(newIdentity(name), members)));
@@ -467,7 +467,7 @@ describe("founding over sockets", () => {
     expect(clusterId).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  it("is adopted by one that crashed before it knew", async () => {
+  it("is adopted by a member that crashed before it learned the result", async () => {
     const members = await freeAddresses(names);
     await startMember(founded("n1"), members);
     const n2 = await startMember(newIdentity("n2"), members);
@@ -480,7 +480,7 @@ describe("founding over sockets", () => {
     expect(n2.refusals).toEqual([]);
   });
 
-  it("refuses a wiped member with exit code 78", async () => {
+  it("rejects a wiped member with exit code 78", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(newIdentity("n2", "f"), members);
@@ -493,21 +493,21 @@ describe("founding over sockets", () => {
   });
 });
 
-describe("joining over sockets", () => {
+describe("membership changes over TCP", () => {
   const all = ["n1", "n2", "n4"];
   const ids = {
     n1: `n1@${incarnationOf("n1")}`,
     n2: `n2@${incarnationOf("n2")}`,
     n4: `n4@${incarnationOf("n4", "b")}`,
   };
-  const counted = (index: number, ...members: string[]): TransportMembers => ({
+  const membersAt = (index: number, ...members: string[]): TransportMembers => ({
     members: members.map((id) => ({ id, places: [] })),
     committed: { index, ids: members },
   });
-  const joined = (member: TestMember, { clusterId, roster: founders, since }: Foundation): void =>
-    member.transport.enterCluster({ ...joiningIdentity("n4"), state: "joined", clusterId, founders, since });
+  const joined = (member: TestMember, { clusterId, roster: initialMembers, since }: Foundation): void =>
+    member.transport.enterCluster({ ...joiningIdentity("n4"), state: "joined", clusterId, founders: initialMembers, since });
 
-  it("waits where it is seen, is bound when it is named, and talks from then on", async () => {
+  it("a joiner is listed while it waits, binds when it is added, and then exchanges messages", async () => {
     const members = await freeAddresses(all);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -517,7 +517,7 @@ describe("joining over sockets", () => {
     n1.transport.send(ids.n4, heartbeat(0));
     const before = await Promise.race([n4.transport.foundation(), settle().then(() => "waits")]);
 
-    for (const { transport } of [n1, n2]) transport.setMembers(counted(7, ids.n1, ids.n2, ids.n4));
+    for (const { transport } of [n1, n2]) transport.setMembers(membersAt(7, ids.n1, ids.n2, ids.n4));
     const foundation = await n4.transport.foundation();
     joined(n4, foundation);
     await until(() => {
@@ -535,7 +535,7 @@ describe("joining over sockets", () => {
     expect([n1, n2, n4].flatMap(({ refusals }) => refusals)).toEqual([]);
   });
 
-  it("is told that its build is too old when the cluster goes on while it waits", async () => {
+  it("a waiting joiner is rejected as too old when the cluster version rises", async () => {
     const members = await freeAddresses(all);
     let version = 1;
     const n1 = await startMember(founded("n1"), members, { versions: { known: 2, current: () => version } });
@@ -550,7 +550,7 @@ describe("joining over sockets", () => {
     expect(n1.transport.joiners()).toEqual([]);
   });
 
-  it("hears of members that its file does not name, and waits there too", async () => {
+  it("a joiner discovers members that its cluster file omits, and registers with them too", async () => {
     const members = await freeAddresses(all);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -562,7 +562,7 @@ describe("joining over sockets", () => {
     expect(n1.transport.joiners()).toEqual(n2.transport.joiners());
   });
 
-  it("is dialled where it said, also when it ended right behind being named and knows nobody yet", async () => {
+  it("a joiner is dialed at its advertised address, even if it restarted right after being added", async () => {
     const members = await freeAddresses(all);
     const n1 = await startMember(
       founded("n1"),
@@ -570,24 +570,24 @@ describe("joining over sockets", () => {
     );
     const n4 = await startMember(joiningIdentity("n4"), members);
     await until(() => n1.transport.joiners().length === 1);
-    n1.transport.setMembers(counted(7, ids.n1, ids.n2, ids.n4));
-    const { clusterId, roster: founders, since } = await n4.transport.foundation();
+    n1.transport.setMembers(membersAt(7, ids.n1, ids.n2, ids.n4));
+    const { clusterId, roster: initialMembers, since } = await n4.transport.foundation();
     await n4.transport.close();
 
-    const identity = { ...joiningIdentity("n4"), state: "joined", clusterId, founders, since } as const;
+    const identity = { ...joiningIdentity("n4"), state: "joined", clusterId, founders: initialMembers, since } as const;
     await startMember(identity, members, { bootId: "second" });
 
     await until(() => isConnected(n1, "n4"));
   });
 
-  it("in the place of a member at its own address: the old one is not found there, and it is no copy of itself", async () => {
+  it("a replacement at a member's own address gets none of its messages and is not seen as a duplicate", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const wiped = `n2@${incarnationOf("n2", "b")}`;
     const n2 = await startMember(joiningIdentity("n2"), members);
     await until(() => n1.transport.joiners().length === 1);
 
-    n1.transport.setMembers(counted(4, ids.n1, ids.n2, wiped));
+    n1.transport.setMembers(membersAt(4, ids.n1, ids.n2, wiped));
     const { clusterId, roster, since } = await n2.transport.foundation();
     n2.transport.enterCluster({
       ...joiningIdentity("n2"),
@@ -611,7 +611,7 @@ describe("joining over sockets", () => {
     ]);
   });
 
-  it("another one at a member's address is told of, unless it may have been replaced", async () => {
+  it("another incarnation at a member's address is logged, unless it may be a replacement", async () => {
     const members = await freeAddresses(names);
     let refused = 0;
     const n2 = await startMember(joinedIdentity("n2", names, 4), members, {
@@ -625,22 +625,22 @@ describe("joining over sockets", () => {
     const n1 = await startMember(founded("n1"), members);
     await until(() => refused > 0);
     await settle();
-    const byFounders = [...n1.notices];
-    n1.transport.setMembers(counted(0, ids.n1, ids.n2, n2.id));
+    const beforeConfiguration = [...n1.notices];
+    n1.transport.setMembers(membersAt(0, ids.n1, ids.n2, n2.id));
     await settle();
     const whileReplaced = [...n1.notices];
 
-    n1.transport.setMembers(counted(0, ids.n1, ids.n2));
+    n1.transport.setMembers(membersAt(0, ids.n1, ids.n2));
     await until(() => n1.notices.length > 0);
 
-    expect([byFounders, whileReplaced]).toEqual([[], []]);
+    expect([beforeConfiguration, whileReplaced]).toEqual([[], []]);
     expect(n1.notices[0]).toContain("refused this node (other-incarnation)");
   });
 
-  it("a member that was let go while it was away is told so, exit code 72, and nobody dials it", async () => {
+  it("a member that was removed while down is rejected with exit code 72 and is not dialed", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    n1.transport.setMembers(counted(9, ids.n1));
+    n1.transport.setMembers(membersAt(9, ids.n1));
     const n2 = await startMember(founded("n2"), members);
 
     await until(() => n2.refusals.length > 0);
@@ -651,16 +651,16 @@ describe("joining over sockets", () => {
     expect(n1.refusals).toEqual([]);
   });
 
-  it("a member that neither file nor configuration has an address of is dialled where it says", async () => {
+  it("a member with no configured address is dialed at the address that it advertises", async () => {
     const members = await freeAddresses(names);
     const [n1At, n2At] = members as [MemberAddress, MemberAddress];
     const n1 = await startMember(founded("n1"), [n1At]);
-    const n2 = await puppet(members, "n2");
+    const n2 = await startFakeMember(members, "n2");
     const calling = await dialAs(members, "n2", "n1", { peer: `127.0.0.1:${n2At.port}` }, n1At);
     await until(() => isConnected(n1, "n2"));
-    n1.transport.setMembers(counted(8, ids.n1, ids.n2));
+    n1.transport.setMembers(membersAt(8, ids.n1, ids.n2));
 
-    // Its own connection is lost, the other's stands.
+    // Drop n1's outbound connection. The inbound one stays open.
     n2.sockets[0]?.destroy();
     await until(() => n2.sockets.length === 2 && isConnected(n1, "n2"));
 
@@ -669,12 +669,12 @@ describe("joining over sockets", () => {
     calling.destroy();
   });
 
-  it("what is known to be committed is not forgotten for an older configuration: who was let go is told so", async () => {
+  it("an older configuration does not override a committed removal", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    n1.transport.setMembers(counted(9, ids.n1));
-    n1.transport.setMembers(counted(8, ids.n1, ids.n2));
-    n1.transport.setMembers({ ...counted(8, ids.n1, ids.n2), committed: undefined });
+    n1.transport.setMembers(membersAt(9, ids.n1));
+    n1.transport.setMembers(membersAt(8, ids.n1, ids.n2));
+    n1.transport.setMembers({ ...membersAt(8, ids.n1, ids.n2), committed: undefined });
     const n2 = await startMember(founded("n2"), members);
 
     await until(() => n2.refusals.length > 0);
@@ -682,26 +682,26 @@ describe("joining over sockets", () => {
     expect(n2.refusals).toMatchObject([{ code: "removed" }]);
   });
 
-  it("who counts by a configuration that may not be committed is dialled, and nobody is let go by it", async () => {
+  it("members of a possibly uncommitted configuration are dialed, and it removes no member", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(joinedIdentity("n1", ["n0"], 4), members);
     const n2 = await startMember(joinedIdentity("n2", ["n0"], 4), members);
     const both = [`n1@${incarnationOf("n1", "b")}`, `n2@${incarnationOf("n2", "b")}`];
-    n1.transport.setMembers({ ...counted(0, ...both), committed: undefined });
-    n2.transport.setMembers({ ...counted(0, ...both), committed: undefined });
+    n1.transport.setMembers({ ...membersAt(0, ...both), committed: undefined });
+    n2.transport.setMembers({ ...membersAt(0, ...both), committed: undefined });
 
     await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
   });
 
-  it("a member that has moved is found at the address that the configuration has", async () => {
+  it("a member that has moved is dialed at its address in the configuration", async () => {
     const [n1At, n2At, spare] = await freeAddresses(["n1", "n2", "spare"]);
     const moved = [n1At, { ...(spare as MemberAddress), id: "n2" }] as MemberAddress[];
     const n1 = await startMember(founded("n1"), [n1At, n2At] as MemberAddress[]);
     const n2 = await startMember(founded("n2"), moved);
     await until(() => isConnected(n2, "n1"));
-    const place = `127.0.0.1:${spare?.port}`;
-    const { committed } = counted(3, ids.n1, ids.n2);
-    n1.transport.setMembers({ members: [{ id: ids.n2, places: [place] }], committed });
+    const address = `127.0.0.1:${spare?.port}`;
+    const { committed } = membersAt(3, ids.n1, ids.n2);
+    n1.transport.setMembers({ members: [{ id: ids.n2, places: [address] }], committed });
 
     await until(() => isConnected(n1, "n2"));
     n1.transport.send(ids.n2, heartbeat(5));
@@ -711,8 +711,8 @@ describe("joining over sockets", () => {
   });
 });
 
-describe("refusals", () => {
-  it("stop an older copy of a directory with exit code 70", async () => {
+describe("peer rejections", () => {
+  it("stop a node on an older copy of its data directory with exit code 70", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members, { step: () => 50 });
@@ -727,14 +727,14 @@ describe("refusals", () => {
     expect(n1.refusals).toEqual([]);
   });
 
-  it("stop a copy that is older than what the original had come to since it connected", async () => {
+  it("stop a copy that is behind the last step that the original reported after connecting", async () => {
     const members = await freeAddresses(names);
     let step = 50;
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members, { step: () => step });
     await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
     step = 900;
-    // Members say how far they are every other second.
+    // Members report their step every two seconds.
     await new Promise((resolve) => setTimeout(resolve, 3_000));
     await n2.transport.close();
 
@@ -744,7 +744,7 @@ describe("refusals", () => {
     expect(older.refusals[0]).toMatchObject({ code: "rolled-back", exitCode: 70 });
   });
 
-  it("stop a second process on a copy of a directory while the first one answers", async () => {
+  it("stop a second process on a copied data directory while the first is alive", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -762,7 +762,7 @@ describe("refusals", () => {
     expect(n1.lost).toEqual([]);
   });
 
-  it("of another cluster stop a founded member only when a majority says so and it knows no leader", async () => {
+  it("stop a member of another cluster only if a majority rejects it and it knows no leader", async () => {
     const three = ["n1", "n2", "n3"];
     const members = await freeAddresses(three);
     const other = { clusterId: "d".repeat(32) };
@@ -792,14 +792,14 @@ describe("refusals", () => {
   });
 });
 
-describe("a HELLO in answer", () => {
-  it("from another name is a fault, and one from this very process is none", async () => {
+describe("a HELLO response", () => {
+  it("with the wrong name is logged, but one from this same process is not", async () => {
     const members = await freeAddresses(names);
-    const answers = [helloAs(members, "n9", "n1", {}), helloAs(members, "n2", "n1", { bootId: "boot-n1" })];
+    const responses = [helloAs(members, "n9", "n1", {}), helloAs(members, "n2", "n1", { bootId: "boot-n1" })];
     let dials = 0;
     const server = await listenOn((members[1] as MemberAddress).port, (socket) => {
       socket.on("error", () => undefined);
-      socket.once("data", () => socket.write(answers[dials++ === 0 ? 0 : 1] as Uint8Array));
+      socket.once("data", () => socket.write(responses[dials++ === 0 ? 0 : 1] as Uint8Array));
     });
     const n1 = await startMember(founded("n1"), members);
 
@@ -814,10 +814,10 @@ describe("a HELLO in answer", () => {
 });
 
 describe("a half-open connection", () => {
-  it("is closed after it was silent for long, and dialled anew", async () => {
+  it("is closed after a long silence and redialed", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members, { timing: { tickMs: 5, silentTicksMax: 10 } });
-    const silent = await puppet(members, "n2", { answersPings: false });
+    const silent = await startFakeMember(members, "n2", { respondsToPings: false });
 
     await until(() => silent.sockets.length > 2);
 
@@ -826,16 +826,16 @@ describe("a half-open connection", () => {
   });
 });
 
-// ---- a member whose sockets the test holds in its hands
+// ---- a fake member whose sockets the test controls
 
-interface Puppet {
+interface FakeMember {
   readonly member: string;
   readonly sockets: Socket[];
-  /** True once it answered a HELLO long enough ago for the first dial after a close to be immediate. */
-  readonly answered: boolean;
+  /** True once it has responded to a HELLO, after which the first redial on a close is immediate. */
+  readonly hasResponded: boolean;
   readonly ended: number;
-  mode: "answer" | "end";
-  /** Closes everything and listens no more: what the kernel does for a killed process. */
+  mode: "respond" | "end";
+  /** Closes all sockets and stops listening, as the kernel does for a killed process. */
   kill(): void;
 }
 
@@ -854,14 +854,14 @@ function helloAs(
   return encodeFrame([Uint8Array.of(1), encodeHello(hello)]);
 }
 
-async function puppet(
+async function startFakeMember(
   members: readonly MemberAddress[],
   name: string,
-  { answersPings = true } = {},
-): Promise<Puppet> {
+  { respondsToPings = true } = {},
+): Promise<FakeMember> {
   const address = members.find(({ id }) => id === name) as MemberAddress;
   const sockets: Socket[] = [];
-  const state = { answered: false, ended: 0 };
+  const state = { hasResponded: false, ended: 0 };
   const server = await listenOn(address.port, (socket) => {
     socket.on("error", () => undefined);
     if (self.mode === "end") {
@@ -875,23 +875,23 @@ async function puppet(
       for (const payload of decoder.push(chunk)) {
         if (payload[0] === 1) {
           socket.write(helloAs(members, name, "n1", {}));
-          state.answered = true;
+          state.hasResponded = true;
         }
-        if (payload[0] === 3 && answersPings)
+        if (payload[0] === 3 && respondsToPings)
           socket.write(encodeFrame([Uint8Array.of(4), payload.subarray(1)]));
       }
     });
   });
-  const self: Puppet = {
+  const self: FakeMember = {
     member: `${name}@${incarnationOf(name)}`,
     sockets,
-    get answered() {
-      return state.answered;
+    get hasResponded() {
+      return state.hasResponded;
     },
     get ended() {
       return state.ended;
     },
-    mode: "answer",
+    mode: "respond",
     kill() {
       server.close();
       for (const socket of sockets) socket.destroy();
@@ -900,7 +900,7 @@ async function puppet(
   return self;
 }
 
-/** A connection that the puppet's side dials; resolves once it was accepted. */
+/** Dials on behalf of the fake member. Resolves once the connection is accepted. */
 async function dialAs(
   members: readonly MemberAddress[],
   name: string,

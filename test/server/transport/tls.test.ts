@@ -1,5 +1,6 @@
 /**
- * Members over TLS: each proves by its certificate who it is. Certificates are made here, so none ever ends.
+ * Tests mutual TLS between members, each identified by its certificate. The certificates are generated at run
+ * time, so the tests never go stale.
  */
 import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";
@@ -42,8 +43,8 @@ function start(
 const isConnected = ({ transport }: TestMember): boolean =>
   transport.peers().some(({ connected }) => connected);
 
-/** What a caller with this certificate is told. */
-async function refusalFor(address: MemberAddress, options: ConnectionOptions, name = "n2"): Promise<string> {
+/** Returns the rejection that a client with this certificate receives. */
+async function rejectionFor(address: MemberAddress, options: ConnectionOptions, name = "n2"): Promise<string> {
   const { host, port } = address;
   const socket = connect({
     host,
@@ -54,10 +55,10 @@ async function refusalFor(address: MemberAddress, options: ConnectionOptions, na
   });
   socket.on("error", () => undefined);
   await once(socket, "secureConnect");
-  return heard(socket, name);
+  return firstReply(socket, name);
 }
 
-function heard(socket: Socket, name: string): Promise<string> {
+function firstReply(socket: Socket, name: string): Promise<string> {
   return new Promise((resolve) => {
     const link = new Link(socket, defaultLimits, {
       frame: (kind, body) =>
@@ -68,8 +69,8 @@ function heard(socket: Socket, name: string): Promise<string> {
   });
 }
 
-describe("members that speak TLS", () => {
-  it("connect when each shows its own certificate, and say when it ends", async () => {
+describe("members using TLS", () => {
+  it("connect with their own certificates and report each peer's certificate expiry", async () => {
     const addresses = await freeAddresses(names);
     const [n1, n2] = [await start("n1", addresses), await start("n2", addresses)];
     await until(() => isConnected(n1) && isConnected(n2));
@@ -82,7 +83,7 @@ describe("members that speak TLS", () => {
     expect(seen?.certificateExpiresAt?.getTime()).toBeGreaterThan(Date.now() + 9 * dayMs);
   });
 
-  it("take up new certificates while they run, of another authority too", async () => {
+  it("pick up new certificates at run time, even from another CA", async () => {
     const addresses = await freeAddresses(names);
     const files = { n1: new Files(issued("n1")), n2: new Files(issued("n2")) };
     const n1 = await start("n1", addresses, { files: files.n1 });
@@ -98,28 +99,28 @@ describe("members that speak TLS", () => {
   });
 });
 
-describe("a member that speaks TLS refuses, with the reason", () => {
+describe("a member that requires TLS rejects", () => {
   const wrong = {
-    "a caller without a certificate": [{}, /^certificate: it shows no certificate/],
-    "a certificate of another authority": [
+    "a client without a certificate": [{}, /^certificate: it shows no certificate/],
+    "a certificate from another CA": [
       issued("n2", stranger),
       /^certificate: .*not in the ca\.crt of the node that refuses it\. .*may have an old ca\.crt: copy its folder/,
     ],
-    "one that has ended": [
+    "an expired certificate": [
       issued("n2", authority, {
         from: new Date(Date.now() - 9 * dayMs),
         to: new Date(Date.now() - dayMs),
       }),
       /^certificate: its certificate ended on/,
     ],
-    "one that does not count yet": [
+    "a certificate that is not yet valid": [
       issued("n2", authority, {
         from: new Date(Date.now() + dayMs),
         to: new Date(Date.now() + 9 * dayMs),
       }),
       /^certificate: its certificate counts only from/,
     ],
-    "one for servers only": [
+    "a certificate for server authentication only": [
       issue(
         authority,
         {
@@ -132,11 +133,11 @@ describe("a member that speaks TLS refuses, with the reason", () => {
       ),
       /^certificate: .*not made for members/,
     ],
-    "one of a client, which names no member": [
+    "a client certificate that names no member": [
       issue(authority, { name: "web", uris: [], hosts: ["web.example"], uses: memberUses }, tenDays),
       /^certificate: its certificate names no member/,
     ],
-    "one with two names": [
+    "a certificate that names two members": [
       issue(
         authority,
         {
@@ -149,11 +150,11 @@ describe("a member that speaks TLS refuses, with the reason", () => {
       ),
       /^certificate: its certificate names no member of a cluster, or several/,
     ],
-    "one of another cluster": [
+    "a certificate from another cluster": [
       issueMember(authority, { clusterName: "other", id: "n2", hosts: [] }, tenDays),
       /^certificate: its certificate is of the cluster other/,
     ],
-    "n2 that calls itself n3": [issued("n2"), /^certificate: n3 shows the certificate of n2/, "n3"],
+    "a peer that claims to be n3 with n2's certificate": [issued("n2"), /^certificate: n3 shows the certificate of n2/, "n3"],
   } as const;
 
   it.each(Object.entries(wrong))("%s", async (_what, [shown, expected, name]) => {
@@ -161,12 +162,12 @@ describe("a member that speaks TLS refuses, with the reason", () => {
     const member = await start("n1", [address as MemberAddress]);
     const options = "certificate" in shown ? { cert: shown.certificate, key: shown.key } : {};
 
-    expect(await refusalFor(address as MemberAddress, options, name)).toMatch(expected);
+    expect(await rejectionFor(address as MemberAddress, options, name)).toMatch(expected);
     expect(member.notices.join("\n")).toMatch(/refused/);
     expect(member.refusals).toEqual([]);
   });
 
-  it("a member that speaks no TLS, which goes on and says why", async () => {
+  it("a plaintext member, which logs the reason and keeps running", async () => {
     const addresses = await freeAddresses(names);
     const n1 = await start("n1", addresses);
     const n2 = await startMember(foundedIdentity("n2", names), addresses);
@@ -190,7 +191,7 @@ describe("a member that speaks TLS refuses, with the reason", () => {
     await until(() => notices.some((text) => text.includes("no TLS handshake")));
   });
 
-  it("a caller that says nothing", async () => {
+  it("a connection that never starts the handshake", async () => {
     const [address] = await freeAddresses(["n1"]);
     await start("n1", [address as MemberAddress], { timing: { aliveWithinMs: 50, handshakeTimeoutMs: 100 } });
     const socket = connectPlain((address as MemberAddress).port, "127.0.0.1");
@@ -199,8 +200,8 @@ describe("a member that speaks TLS refuses, with the reason", () => {
   });
 });
 
-describe("a cluster that changes over", () => {
-  it("connects without TLS first, and with it as soon as both sides speak it", async () => {
+describe("a cluster migrating to TLS", () => {
+  it("connects in plaintext first, and with TLS as soon as both sides support it", async () => {
     const addresses = await freeAddresses(names);
     const quick = { timing: { tickMs: 20 } };
     const n1 = await start("n1", addresses, { isPlain: true, ...quick });
