@@ -1,6 +1,6 @@
 /**
- * docs/API.md says what the tables of src/api say, and nothing else. Its tables are rendered here; `UPDATE=1` writes
- * them into the page.
+ * Checks that docs/API.md matches the tables in src/api. The page's tables are rendered here; `UPDATE=1`
+ * writes them into the page.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { Ajv } from "ajv";
@@ -19,7 +19,7 @@ import {
 const page = new URL("../../docs/API.md", import.meta.url);
 let doc = readFileSync(page, "utf8");
 
-/** Holds the table under a heading to these rows; with `UPDATE=1` writes them there first. */
+/** Asserts that the table under `heading` has these rows. With `UPDATE=1`, writes them to the page first. */
 function expectTable(heading: string, rows: string): void {
   const old = tableUnder(heading);
   if (process.env["UPDATE"] === "1" && old !== rows) {
@@ -30,7 +30,7 @@ function expectTable(heading: string, rows: string): void {
   expect(tableUnder(heading)).toBe(rows);
 }
 
-/** The rows of the table under a heading, without its head. */
+/** Returns the rows of the table under `heading`, without its header. */
 function tableUnder(heading: string): string {
   const section = doc.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
   const rows = section.split("\n").filter((line) => line.startsWith("|"));
@@ -66,15 +66,15 @@ function typeOf({ type = "object", enum: values }: Schema): string {
 }
 
 describe("docs/API.md", () => {
-  it("lists the endpoints of the route table, and no other", () => {
+  it("lists exactly the endpoints in the route table", () => {
     expectTable("Endpoints", endpointRows());
   });
 
-  it("lists the errors of the catalogue, and no other", () => {
+  it("lists exactly the errors in the error catalog", () => {
     expectTable("Errors", errorRows());
   });
 
-  it("names the reserved codes", () => {
+  it("lists the reserved error codes", () => {
     const sentence = /Reserved for later versions: ([^.]*)\./.exec(doc)?.[1] ?? "";
 
     expect([...sentence.matchAll(/`([a-z-]+)`/g)].map((match) => match[1])).toEqual([...laterErrorCodes]);
@@ -85,11 +85,11 @@ describe("docs/API.md", () => {
     ["Acquire: fields", claimBody],
     ["List locks: query", lockListQuery],
     ["Changes", changesQuery],
-  ])("%s are those of the schema", (heading, schema) => {
+  ])("the table \"%s\" matches the schema", (heading, schema) => {
     expectTable(heading, fieldRows(schema));
   });
 
-  it("shows only requests that have a route, and codes that exist", () => {
+  it("uses only existing routes and error codes in its examples", () => {
     const requests = [...doc.matchAll(/\b(GET|POST|PUT|DELETE) (\/[^\s`?]*)/g)];
     const codes = [...doc.matchAll(/"code":"([a-z-]+)"/g)].map((match) => match[1]);
 
@@ -101,14 +101,14 @@ describe("docs/API.md", () => {
     for (const code of codes) expect(errorCodes).toContain(code);
   });
 
-  it.each(["docs/API.md", "README.md"])("%s shows only curl commands that every curl knows", (name) => {
+  it.each(["docs/API.md", "README.md"])("%s does not use curl's --json option", (name) => {
     const text = readFileSync(new URL(`../../${name}`, import.meta.url), "utf8");
 
-    // `--json` came with 7.82, which many machines do not have.
+    // `--json` requires curl 7.82, which many machines do not have.
     expect(text.split("\n").filter((line) => /curl.*--json\b/.test(line))).toEqual([]);
   });
 
-  it("shows only curl commands that name an existing path", () => {
+  it("uses only existing paths in its curl commands", () => {
     const paths = [...doc.matchAll(/curl .*?\$H(\/[^\s'"]*)/g)].map((match) => match[1] ?? "");
 
     expect(paths.length).toBeGreaterThan(8);
@@ -122,7 +122,7 @@ describe("docs/API.md", () => {
   });
 });
 
-it("every schema is one: a server compiles them only when somebody asks, and believes them", () => {
+it("every request schema compiles in strict mode (the server compiles them lazily and does not validate them)", () => {
   const schemas = routeIds.flatMap((id) => [routeOf(id).query, routeOf(id).body ?? []]).flat();
   expect(schemas.length).toBeGreaterThan(routeIds.length);
   for (const schema of [...schemas, ...Object.values(batchOperations)])

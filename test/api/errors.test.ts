@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { errorCatalogue, errorCodes, errorEntry, errorType, laterErrorCodes } from "../../src/api/errors.ts";
 
-describe("the catalogue of errors", () => {
-  it("says retryable exactly for 503, 429, 408 and not-leader", () => {
+describe("the error catalog", () => {
+  it("marks exactly 503, 429, 408 and not-leader as retryable", () => {
     for (const code of errorCodes) {
       const { status, retryable } = errorEntry(code);
 
@@ -10,7 +10,7 @@ describe("the catalogue of errors", () => {
     }
   });
 
-  it("advises when to retry only where a retry makes sense", () => {
+  it("sets retryAfterMs only on retryable errors, and on every 503", () => {
     for (const code of errorCodes) {
       const { status, retryable, retryAfterMs } = errorEntry(code);
 
@@ -19,21 +19,21 @@ describe("the catalogue of errors", () => {
     }
   });
 
-  it("never gives the same title to two codes, nor a code to one that is reserved for later", () => {
+  it("has unique titles and uses no reserved code", () => {
     const titles = errorCodes.map((code) => errorEntry(code).title);
 
     expect(new Set(titles).size).toBe(titles.length);
     for (const code of laterErrorCodes) expect(Object.keys(errorCatalogue)).not.toContain(code);
   });
 
-  it("keeps `held by someone` and `cannot reach a quorum` apart by status", () => {
+  it("uses different statuses for lock contention (423) and quorum loss (503)", () => {
     expect(errorEntry("locked").status).toBe(423);
     expect(errorEntry("wait-timeout").status).toBe(423);
     expect(errorEntry("no-leader").status).toBe(503);
     expect(errorEntry("indeterminate").status).toBe(503);
   });
 
-  it("names the type as a URN", () => {
+  it("formats the error type as a URN", () => {
     expect(errorType("claim-lost")).toBe("urn:holdfast:error:claim-lost");
   });
 });

@@ -26,7 +26,7 @@ describe("lock names", () => {
     ["x".repeat(512)],
     ["é".repeat(256)],
     ["🔒".repeat(128)],
-  ])("%j is a name", (name) => {
+  ])("accepts %j", (name) => {
     expect(lockNameFault(name)).toBeUndefined();
   });
 
@@ -52,11 +52,11 @@ describe("lock names", () => {
     ["..", "segment"],
     ["e\u0301", "NFC"],
     ["\u212b", "NFC"],
-  ])("%j is none: %s", (name, why) => {
-    expect(lockNameFault(name)).toContain(why);
+  ])("rejects %j (%s)", (name, reason) => {
+    expect(lockNameFault(name)).toContain(reason);
   });
 
-  it("every name survives its way through a URL", () => {
+  it("round-trip through URL encoding", () => {
     fc.assert(
       fc.property(fc.string({ unit: "grapheme", maxLength: 40 }), (text) => {
         const name = text.normalize("NFC");
@@ -68,8 +68,8 @@ describe("lock names", () => {
   });
 });
 
-describe("the length and form of text", () => {
-  it("agrees with the encoder of the platform on any text", () => {
+describe("string length and well-formedness", () => {
+  it("utf8Length agrees with TextEncoder on any well-formed string", () => {
     fc.assert(
       fc.property(fc.string({ unit: anyCharacter }), (text) => {
         expect(isWellFormed(text)).toBe(true);
@@ -78,7 +78,7 @@ describe("the length and form of text", () => {
     );
   });
 
-  it("finds half of a surrogate pair wherever it stands", () => {
+  it("isWellFormed detects a lone surrogate at any position", () => {
     for (const text of ["\ud800", "a\udfff", "\udc00\ud800", "🔒\ud83d", "\ud83d🔒"]) {
       expect(isWellFormed(text)).toBe(false);
     }
@@ -96,7 +96,7 @@ describe("ids", () => {
     ["0123456789abcde:", false],
     ["0123456789abcdeé", false],
     ["0123456789abcdef\n", false],
-  ])("session id %j: %s", (id, expected) => {
+  ])("isSessionId(%j) is %s", (id, expected) => {
     expect(isSessionId(id)).toBe(expected);
   });
 
@@ -111,7 +111,7 @@ describe("ids", () => {
     ["x".repeat(65), false],
     ["a b", false],
     ["a%20", false],
-  ])("claim id %j: %s", (id, expected) => {
+  ])("isClaimId(%j) is %s", (id, expected) => {
     expect(isClaimId(id)).toBe(expected);
   });
 });
@@ -125,12 +125,12 @@ describe("percent-encoding", () => {
     ["a+b", "a+b"],
     ["%25", "%"],
     ["", ""],
-  ])("%j spells %j", (raw, text) => {
+  ])("decodes %j to %j", (raw, text) => {
     expect(decodePathPart(raw)).toBe(text);
   });
 
   it.each([["%"], ["%zz"], ["%E4"], ["%C0%AF"], ["%ED%A0%80"], ["é"], ["Ã©"], ["a b"], ["a\u0000"]])(
-    "%j is refused: it is not percent-encoded UTF-8",
+    "rejects %j, which is not percent-encoded UTF-8",
     (raw) => {
       expect(decodePathPart(raw)).toBeUndefined();
     },

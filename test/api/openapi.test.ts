@@ -1,4 +1,4 @@
-/** The OpenAPI document: well-formed by the rules of 3.1, and nothing but the tables. */
+/** Checks that the OpenAPI document is valid OpenAPI 3.1 and matches the tables it is generated from. */
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, it } from "vitest";
 import { errorCodes, errorEntry } from "../../src/api/errors.ts";
@@ -16,7 +16,7 @@ function operationFor(id: RouteId) {
   return operation;
 }
 
-/** Every value under a key anywhere in the document. */
+/** Returns all values of `key`, at any depth of the document. */
 function valuesOf(key: string, within: unknown = document): unknown[] {
   if (typeof within !== "object" || within === null) return [];
   return Object.entries(within).flatMap(([name, value]) => [
@@ -32,7 +32,7 @@ function resolve(pointer: string): unknown {
 }
 
 describe("the OpenAPI document", () => {
-  it("has the operations of the route table, each once, and no other", () => {
+  it("contains each operation of the route table exactly once, and no others", () => {
     const inDocument = Object.entries(document.paths).flatMap(([path, operations]) =>
       Object.entries(operations).map(([method, { operationId }]) => `${method} ${path} ${operationId}`),
     );
@@ -45,13 +45,13 @@ describe("the OpenAPI document", () => {
     expect(new Set(routeIds.map(operationIdOf)).size).toBe(routeIds.length);
   });
 
-  it("is plain JSON: nothing is lost on the way", () => {
+  it("round-trips through JSON without loss", () => {
     expect(document.openapi).toBe("3.1.0");
     expect(JSON.parse(JSON.stringify(document))).toEqual(document);
     expect(JSON.stringify(document)).not.toContain("null");
   });
 
-  it.each(routeIds)("says of %s what its tables say", (id) => {
+  it.each(routeIds)("describes %s as the route and response tables do", (id) => {
     const { summary, query, body, path } = routeOf(id);
     const { parameters, requestBody, responses, ...operation } = operationFor(id);
 
@@ -83,7 +83,7 @@ describe("the OpenAPI document", () => {
     for (const response of Object.values(responses)) expect(response.description).not.toBe("");
   });
 
-  it("names only what it has, and has only what it names", () => {
+  it("has no dangling $ref and no unused component", () => {
     const refs = new Set(valuesOf("$ref") as string[]);
 
     for (const ref of refs) expect([ref, typeof resolve(ref)]).toEqual([ref, "object"]);
@@ -94,7 +94,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  it("has only schemas of JSON Schema 2020-12", () => {
+  it("contains only valid JSON Schema 2020-12 schemas", () => {
     const ajv = new Ajv2020({ strict: true, strictTypes: false });
     ajv.addVocabulary(["components"]);
     ajv.addSchema({ $id: "api", components: document.components });
@@ -108,7 +108,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  it("names every code of the catalogue, but for what is no route", () => {
+  it("lists every error code except method-not-allowed, which belongs to no route", () => {
     const found = new Set(routeIds.flatMap((id) => codesOf(id)));
 
     expect(errorCodes.filter((code) => !found.has(code))).toEqual(["method-not-allowed"]);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { matchRoute, routeIds, routeOf } from "../../src/api/routes.ts";
 
-describe("finding the route", () => {
+describe("route matching", () => {
   it.each([
     ["POST", "/v1/sessions", "open-session", ""],
     ["GET", "/v1/sessions", "list-sessions", ""],
@@ -34,7 +34,7 @@ describe("finding the route", () => {
     ["GET", "/metrics", "get-metrics", ""],
     ["GET", "/", "get-page", ""],
     ["GET", "/page/main.js", "get-page-file", "main.js"],
-  ])("%s %s is %s", (method, path, id, param) => {
+  ])("%s %s matches %s", (method, path, id, param) => {
     expect(matchRoute(method, path)).toEqual({ kind: "route", id, param });
   });
 
@@ -42,7 +42,7 @@ describe("finding the route", () => {
     ["/v1/locks/x", ["acquire"]],
     ["/v1/locks/x:frobnicate", ["acquire"]],
     ["/v1/locks/x:acquire/y", ["acquire"]],
-    // An encoded colon belongs to the name, so there is no verb here.
+    // An encoded colon is part of the name, so this path has no verb.
     ["/v1/locks/x%3Aacquire", ["acquire"]],
     ["/v1/locks/x:Acquire", ["acquire"]],
     ["/v1/locks/x:acquir%65", ["acquire"]],
@@ -53,7 +53,7 @@ describe("finding the route", () => {
     ["/v1/sequencers", ["check"]],
     ["/v1/cluster", ["transfer-leadership", "snapshot"]],
     ["/v1/cluster:restart", ["transfer-leadership", "snapshot"]],
-  ])("POST %s has no such verb, and the answer lists those there are", (path, verbs) => {
+  ])("rejects POST %s as an unknown verb and lists the valid verbs", (path, verbs) => {
     expect(matchRoute("POST", path)).toEqual({ kind: "unknown-verb", verbs });
   });
 
@@ -72,7 +72,7 @@ describe("finding the route", () => {
     ["POST", "/v1/sessions/abc/claims", ["GET", "HEAD"]],
     ["POST", "/livez", ["GET", "HEAD"]],
     ["OPTIONS", "/readyz", ["GET", "HEAD"]],
-  ])("%s %s is refused with the methods that there are", (method, path, allow) => {
+  ])("rejects %s %s and lists the allowed methods", (method, path, allow) => {
     expect(matchRoute(method, path)).toEqual({ kind: "wrong-method", allow });
   });
 
@@ -99,13 +99,13 @@ describe("finding the route", () => {
     ["GET", "//v1/locks"],
     ["GET", "/acquire-lock"],
     ["GET", "/livez/"],
-  ])("%s %s is nothing", (method, path) => {
+  ])("%s %s matches no route", (method, path) => {
     expect(matchRoute(method, path)).toEqual({ kind: "none" });
   });
 });
 
 describe("the route table", () => {
-  it("finds every route by its own path", () => {
+  it("matches every route by its own path", () => {
     for (const id of routeIds) {
       const { method, path, verb } = routeOf(id);
       const raw = path.replace(/\{[^}]*\}/, "some-thing") + (verb === undefined ? "" : `:${verb}`);
@@ -114,7 +114,7 @@ describe("the route table", () => {
     }
   });
 
-  it("gives a verb to POST alone, and a body to no GET", () => {
+  it("has custom verbs only on POST routes, and no body on GET routes", () => {
     for (const id of routeIds) {
       const { method, verb, body } = routeOf(id);
 
@@ -123,11 +123,11 @@ describe("the route table", () => {
     }
   });
 
-  it("refuses unknown fields in every body and, health checks aside, in every query", () => {
+  it("rejects unknown fields in every body, and in every query except those of health checks", () => {
     for (const id of routeIds) {
       const { body, query } = routeOf(id);
 
-      // Settings are named by a table of their own.
+      // Setting names are validated against a separate table.
       if (body !== undefined && id !== "put-settings")
         expect([id, body.additionalProperties]).toEqual([id, false]);
       if (id !== "livez" && id !== "readyz") expect([id, query.additionalProperties]).toEqual([id, false]);

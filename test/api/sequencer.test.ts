@@ -28,12 +28,12 @@ const anyGrant: fc.Arbitrary<Sequencer> = fc.record({
 });
 
 describe("a sequencer", () => {
-  it("says what it was made of, for any legal name, in printable characters without quotes", () => {
+  it("round-trips for any valid lock name and uses only printable characters, without quotes", () => {
     check(
-      fc.property(anyGrant, (made) => {
-        const text = encodeSequencer(made);
+      fc.property(anyGrant, (original) => {
+        const text = encodeSequencer(original);
 
-        expect(parseSequencer(text)).toEqual(made);
+        expect(parseSequencer(text)).toEqual(original);
         expect(text).toMatch(/^hf1\.[A-Za-z0-9_-]+\.[0-9a-f]{8}$/);
       }),
       500,
@@ -41,12 +41,12 @@ describe("a sequencer", () => {
   });
 
   it.each([
-    ["of 4-byte characters", "🔒".repeat(128)],
-    ["of 3-byte characters", "名".repeat(170)],
-    ["of quotes", '"'.repeat(512)],
-    ["of single characters", "x".repeat(512)],
-    ["of colons and slashes", "a:/".repeat(170) + "a"],
-  ])("has at most 1 KB for the longest name %s", (_what, name) => {
+    ["4-byte characters", "🔒".repeat(128)],
+    ["3-byte characters", "名".repeat(170)],
+    ["quotes", '"'.repeat(512)],
+    ["ASCII characters", "x".repeat(512)],
+    ["colons and slashes", "a:/".repeat(170) + "a"],
+  ])("fits in 1 KB for a maximum-length name consisting of %s", (_what, name) => {
     expect(lockNameFault(name)).toBeUndefined();
     const longest = {
       clusterId: "f".repeat(36),
@@ -62,7 +62,7 @@ describe("a sequencer", () => {
     expect(parseSequencer(text)).toEqual(longest);
   });
 
-  it("with any one character changed, left out, added or swapped is malformed", () => {
+  it("is malformed if any one character is changed, removed, inserted or swapped", () => {
     const text = encodeSequencer(grant);
     const alphabet = "ABCxyz019_-.=+/ \n\u0000é";
     for (let i = 0; i <= text.length; i++) {
@@ -77,7 +77,7 @@ describe("a sequencer", () => {
     }
   });
 
-  it("has one spelling: no other text stands for the same grant", () => {
+  it("has one canonical encoding and rejects non-canonical or invalid fields", () => {
     for (const [fence, mode, name] of [
       ["01887436800005120", "exclusive", "a"],
       ["0007", "exclusive", "a"],
@@ -90,9 +90,9 @@ describe("a sequencer", () => {
       ["7", "shared", ""],
       ["7", "shared", "a\nb"],
     ]) {
-      // Made like a true one, with a true CRC, so that only the fields can be what is wrong.
-      const made = encodeSequencer({ ...grant, claimId: `${fence}\n${mode}\n${name}` });
-      const fields = Buffer.from(made.split(".")[1] ?? "", "base64url")
+      // Built with the real encoder, so the CRC is valid and only the fields are wrong.
+      const withExtraFields = encodeSequencer({ ...grant, claimId: `${fence}\n${mode}\n${name}` });
+      const fields = Buffer.from(withExtraFields.split(".")[1] ?? "", "base64url")
         .toString()
         .split("\n");
       const text = encodeSequencer({
@@ -104,12 +104,12 @@ describe("a sequencer", () => {
       });
 
       expect(fields.length).toBeGreaterThan(5);
-      expect(parseSequencer(made)).toBeUndefined();
+      expect(parseSequencer(withExtraFields)).toBeUndefined();
       expect([fence, mode, name, parseSequencer(text)]).toEqual([fence, mode, name, undefined]);
     }
   });
 
-  it("is answered for any text at all, without throwing, also for hostile ones", () => {
+  it("is parsed or rejected without throwing, for any corrupted input", () => {
     const seed = 41;
     const random = createPrng(seed, "sequencers");
     const alphabet = "hf1.ABCDEFxyz0123456789_-=+/ \n\u0000é🔒";
