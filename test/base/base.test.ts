@@ -8,7 +8,7 @@ import { compareText } from "../../src/base/order.ts";
 import { createPrng } from "../../src/base/prng.ts";
 import { check } from "../support/prop.ts";
 
-it("the CRC is the one that everybody else computes", () => {
+it("crc32 matches zlib's CRC-32", () => {
   check(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       expect(crc32(bytes)).toBe(zlibCrc32(bytes));
@@ -18,7 +18,7 @@ it("the CRC is the one that everybody else computes", () => {
   expect(crc32(new TextEncoder().encode("xx123456789y"), 2, 11)).toBe(0xcbf43926);
 });
 
-it("the hash is a safe integer, depends on every part and on how parts are divided", () => {
+it("the hash is a safe integer and depends on every input part and on the boundaries between parts", () => {
   const digests = new Set<number>();
   for (const parts of [["ab", "c"], ["a", "bc"], ["abc"], ["abc", ""], ["acb"]]) {
     const hasher = createHasher();
@@ -34,7 +34,7 @@ it("the hash is a safe integer, depends on every part and on how parts are divid
   );
 });
 
-it("no two of 200 000 short inputs share a hash", () => {
+it("the hash has no collisions among 200,000 short inputs", () => {
   const seen = new Set<number>();
   for (let i = 0; i < 200_000; i++)
     seen.add(
@@ -46,7 +46,7 @@ it("no two of 200 000 short inputs share a hash", () => {
   expect(seen.size).toBe(200_000);
 });
 
-it("the generator repeats itself for a (seed, stream) and for no other", () => {
+it("the PRNG is deterministic for a (seed, stream) pair and differs between pairs", () => {
   const draw = (seed: number, stream: string): readonly number[] => {
     const prng = createPrng(seed, stream);
     return Array.from({ length: 20 }, () => prng.uint32());
@@ -56,7 +56,7 @@ it("the generator repeats itself for a (seed, stream) and for no other", () => {
   expect(draw(1, "a")).not.toEqual(draw(2, "a"));
 });
 
-it("the generator stays within its bounds and reaches both ends", () => {
+it("the PRNG stays within the requested range and reaches both bounds", () => {
   const prng = createPrng(5);
   const drawn = Array.from({ length: 2_000 }, () => prng.between(3, 6));
   expect(new Set(drawn)).toEqual(new Set([3, 4, 5, 6]));
@@ -64,18 +64,18 @@ it("the generator stays within its bounds and reaches both ends", () => {
   expect(prng.chance(1)).toBe(true);
 });
 
-it("a failed assertion carries its facts", () => {
+it("a failed assertion includes its details in the error message", () => {
   expect(() => assert(false, "no", { index: 3 })).toThrow(new InvariantError('no {"index":3}'));
   expect(() => present(undefined, "thing")).toThrow(InvariantError);
   expect(() => assertInteger(1.5, "n")).toThrow(InvariantError);
   expect(() => assertInteger(0, "n", 1)).toThrow(InvariantError);
 });
 
-it("text is ordered by code units, not by locale", () => {
+it("compareText orders strings by code unit, not by locale", () => {
   expect(["ä", "z", "Z", "a"].sort(compareText)).toEqual(["Z", "a", "z", "ä"]);
 });
 
-it("members are named name@incarnation, in the order of their names", () => {
+it("member IDs have the form name@incarnation and are sorted by name", () => {
   expect(memberName(memberId("n1", "abc"))).toBe("n1");
   expect(rosterMembers({ n2: "y", n1: "x" })).toEqual(["n1@x", "n2@y"]);
 });

@@ -1,49 +1,49 @@
-/** The order in which things are forgotten. */
+/** The linked list that keeps entries in eviction order. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../../src/base/assert.ts";
 import { LinkedList, type ListNode } from "../../src/base/linked-list.ts";
 import { check } from "../support/prop.ts";
 
-describe("a chain", () => {
-  it("keeps the order in which items came in, whatever is taken out", () => {
+describe("LinkedList", () => {
+  it("preserves insertion order across arbitrary removals", () => {
     check(
       fc.property(fc.array(fc.option(fc.nat(), { nil: undefined })), (steps) => {
-        const chain = new LinkedList<number>();
-        const links: ListNode<number>[] = [];
+        const list = new LinkedList<number>();
+        const nodes: ListNode<number>[] = [];
         steps.forEach((step, i) => {
-          if (step === undefined || links.length === 0) links.push(chain.add(i));
-          else chain.remove(links.splice(step % links.length, 1)[0] as ListNode<number>);
+          if (step === undefined || nodes.length === 0) nodes.push(list.add(i));
+          else list.remove(nodes.splice(step % nodes.length, 1)[0] as ListNode<number>);
 
-          expect([...chain]).toEqual(links.map(({ item }) => item));
-          expect([chain.size, chain.oldest]).toEqual([links.length, links[0]?.item]);
+          expect([...list]).toEqual(nodes.map(({ item }) => item));
+          expect([list.size, list.oldest]).toEqual([nodes.length, nodes[0]?.item]);
         });
       }),
     );
   });
 
-  it("may lose the item at hand while it is walked", () => {
-    const chain = new LinkedList<string>();
-    for (const item of ["a", "b", "c"]) chain.add(item);
+  it("allows removing the current item during iteration", () => {
+    const list = new LinkedList<string>();
+    for (const item of ["a", "b", "c"]) list.add(item);
 
     const seen: string[] = [];
-    for (const item of chain) {
+    for (const item of list) {
       seen.push(item);
-      chain.removeOldest();
+      list.removeOldest();
     }
 
-    expect([seen, chain.size, chain.oldest]).toEqual([["a", "b", "c"], 0, undefined]);
+    expect([seen, list.size, list.oldest]).toEqual([["a", "b", "c"], 0, undefined]);
   });
 
-  it("notices a link that is taken out twice, or is another's", () => {
-    const chain = new LinkedList<string>();
-    const link = chain.add("a");
-    chain.add("b");
+  it("throws when a node is removed twice or belongs to another list", () => {
+    const list = new LinkedList<string>();
+    const node = list.add("a");
+    list.add("b");
     const foreign = new LinkedList<string>().add("a");
 
-    expect(() => chain.remove(foreign)).toThrow(InvariantError);
-    chain.remove(link);
-    expect(() => chain.remove(link)).toThrow(InvariantError);
-    expect([...chain]).toEqual(["b"]);
+    expect(() => list.remove(foreign)).toThrow(InvariantError);
+    list.remove(node);
+    expect(() => list.remove(node)).toThrow(InvariantError);
+    expect([...list]).toEqual(["b"]);
   });
 });
