@@ -1,4 +1,7 @@
-/** src/clients/go/holdfast.go against a cluster: go/holdfast_test.go, while nodes die or stand still. Skipped where there is no `go`. */
+/**
+ * Runs go/holdfast_test.go, the tests of src/clients/go/holdfast.go, against a cluster while nodes are killed
+ * or paused. Skipped if `go` is not installed.
+ */
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -9,19 +12,19 @@ import { goEnvironment, makeGoProject, whyNoGo } from "./go.ts";
 
 let cluster: Cluster;
 
-function go(...words: readonly string[]): Promise<unknown> {
-  return startFile("go", words, { environment: goEnvironment, cwd: join(cluster.place, "go") }).ended;
+function go(...args: readonly string[]): Promise<unknown> {
+  return startFile("go", args, { environment: goEnvironment, cwd: join(cluster.place, "go") }).ended;
 }
 
 function start(test: string, endpoint: string, environment: Readonly<Record<string, string>> = {}): Running {
-  const words = ["-test.run", `^${test}`, "-test.v", "-test.timeout", "2m"];
+  const args = ["-test.run", `^${test}`, "-test.v", "-test.timeout", "2m"];
   const all = { HOLDFAST_ENDPOINTS: endpoint, ...environment };
-  return startFile(join(cluster.place, "go/program"), words, { environment: all });
+  return startFile(join(cluster.place, "go/program"), args, { environment: all });
 }
 
 const passed = { code: 0, stdout: expect.stringMatching(/^PASS$/m) };
 
-if (whyNoGo !== undefined) console.warn(`The Go client is not tested: ${whyNoGo}`);
+if (whyNoGo !== undefined) console.warn(`Skipping the Go client tests: ${whyNoGo}`);
 
 describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
   beforeAll(async () => {
@@ -34,26 +37,26 @@ describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
     const folder = join(cluster.place, "go");
     makeGoProject(folder);
     copyFileSync(join(root, "test/clients/go/holdfast_test.go"), join(folder, "holdfast/holdfast_test.go"));
-    // The first time, this compiles the standard library.
+    // The first run compiles the standard library.
     expect(await go("test", "-c", "-o", "program", "./holdfast")).toMatchObject({ code: 0 });
     await cluster.leader();
   }, 600_000);
 
   afterAll(() => cluster.destroy());
 
-  it("has no finding of gofmt and go vet", async () => {
+  it("passes gofmt and go vet", async () => {
     const format = startFile("gofmt", ["-l", join(cluster.place, "go")]);
     expect(await format.ended).toMatchObject({ code: 0, stdout: "" });
     expect(await go("vet", "./...")).toMatchObject({ code: 0 });
   });
 
-  it("keeps its promises while the cluster is well", async () => {
+  it("passes its own test suite against a healthy cluster", async () => {
     const leader = await cluster.leader();
     const follower = cluster.urls.find((url) => url !== leader.url) ?? "";
     expect(await start("TestAlone", follower).ended).toMatchObject(passed);
   });
 
-  it("two processes exclude each other while the leader is killed", async () => {
+  it("keeps mutual exclusion between two processes when the leader is killed", async () => {
     const leader = await cluster.leader();
     const file = { TEST_FILE: join(cluster.place, "turn") };
     const both = [1, 2].map(() => start("TestTurns", leader.url, file));
@@ -69,7 +72,7 @@ describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
     await cluster.ready(leader);
   });
 
-  it("tells of a loss while no node answers, and goes on when they do", async () => {
+  it("reports a lost lock while all nodes are paused, and recovers when they resume", async () => {
     const running = start("TestPausedNodes", cluster.urls.join());
     await running.said("stdout", /held/);
     for (const node of cluster.nodes) node.signal("SIGSTOP");
@@ -79,10 +82,10 @@ describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
     expect(await running.ended).toMatchObject(passed);
   });
 
-  it("speaks TLS, and has the rights of its token", async () => {
+  it("connects over TLS and has the permissions of its token", async () => {
     const token = join(cluster.place, "app.token");
-    const made = await holdfast(["token", "set", "app", "acquire:app/", "--to", token], cluster.urls);
-    expect(made).toMatchObject({ code: 0 });
+    const created = await holdfast(["token", "set", "app", "acquire:app/", "--to", token], cluster.urls);
+    expect(created).toMatchObject({ code: 0 });
     const access = { HOLDFAST_CA: join(cluster.place, "tls/ca.crt"), HOLDFAST_TOKEN_FILE: token };
     const endpoints = cluster.urls.join().replaceAll("http:", "https:");
     expect(await start("TestSecured", endpoints, access).ended).toMatchObject(passed);

@@ -1,30 +1,30 @@
-/** The `go` command, for programs that use src/clients/go/holdfast.go. */
+/** Helpers for building Go programs that use src/clients/go/holdfast.go. */
 import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../../support/root.ts";
 
-const hasCompilerForC = spawnSync("cc", ["--version"]).status === 0;
+const hasCCompiler = spawnSync("cc", ["--version"]).status === 0;
 
-/** Nothing is downloaded. The race detector needs a compiler for C. */
+/** Disables downloads. The race detector requires a C compiler. */
 export const goEnvironment = {
   GOTOOLCHAIN: "local",
   GOPROXY: "off",
-  GOFLAGS: hasCompilerForC ? "-race" : "",
-  CGO_ENABLED: hasCompilerForC ? "1" : "0",
+  GOFLAGS: hasCCompiler ? "-race" : "",
+  CGO_ENABLED: hasCCompiler ? "1" : "0",
   CC: "cc",
 };
 
-/** Why the client cannot be tried here. Undefined where it can. */
-export const whyNoGo = reasonIn(spawnSync("go", ["version"], { encoding: "utf8" }).stdout ?? "");
+/** Why the Go client tests must be skipped on this machine, or undefined if they can run. */
+export const whyNoGo = skipReasonOf(spawnSync("go", ["version"], { encoding: "utf8" }).stdout ?? "");
 
-function reasonIn(installed: string): string | undefined {
-  const [, version, minor] = /go(1\.(\d+)\S*)/.exec(installed) ?? [];
-  if (version === undefined) return "there is no `go` on the PATH";
-  return Number(minor) < 21 ? `the \`go\` on the PATH is ${version}, and the client needs 1.21` : undefined;
+function skipReasonOf(versionOutput: string): string | undefined {
+  const [, version, minor] = /go(1\.(\d+)\S*)/.exec(versionOutput) ?? [];
+  if (version === undefined) return "`go` is not on the PATH";
+  return Number(minor) < 21 ? `the \`go\` on the PATH is ${version}, but the client requires 1.21` : undefined;
 }
 
-/** Makes a folder into a project that has the client, as docs/LANGUAGES.md says. */
+/** Creates a Go module in `folder` that contains the client, as described in docs/LANGUAGES.md. */
 export function makeGoProject(folder: string): void {
   mkdirSync(join(folder, "holdfast"), { recursive: true });
   copyFileSync(join(root, "src/clients/go/holdfast.go"), join(folder, "holdfast/holdfast.go"));

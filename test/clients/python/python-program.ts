@@ -1,4 +1,4 @@
-/** Programs in Python that use src/clients/python/holdfast.py. */
+/** Runs Python programs that use src/clients/python/holdfast.py. */
 import { type ChildProcessByStdio, execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
@@ -14,16 +14,16 @@ export const hasPython = ((): boolean => {
   }
 })();
 
-/** A Python program that runs: what it printed so far, and its end. */
+/** A running Python process, with its output so far and its exit code. */
 export class Program {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly ended: Promise<number | null>;
   text = "";
 
   constructor(args: readonly string[], environment: Readonly<Record<string, string>>) {
-    const more = { PYTHONPATH: join(root, "src/clients/python"), PYTHONDONTWRITEBYTECODE: "1" };
+    const pythonEnvironment = { PYTHONPATH: join(root, "src/clients/python"), PYTHONDONTWRITEBYTECODE: "1" };
     this.#child = spawn("python3", ["-u", ...args], {
-      env: { ...process.env, ...more, ...environment },
+      env: { ...process.env, ...pythonEnvironment, ...environment },
       stdio: ["pipe", "pipe", "pipe"],
     });
     for (const stream of [this.#child.stdout, this.#child.stderr])
@@ -33,14 +33,14 @@ export class Program {
     this.ended = new Promise((resolve) => this.#child.on("close", resolve));
   }
 
-  async said(words: string): Promise<void> {
+  async said(expected: string): Promise<void> {
     await eventually(
-      () => Promise.resolve(this.text.includes(words)),
-      () => `it never said ${words}:\n${this.text}`,
+      () => Promise.resolve(this.text.includes(expected)),
+      () => `the process never printed ${expected}:\n${this.text}`,
     );
   }
 
-  /** Ends its standard input. */
+  /** Closes the process's standard input. */
   stop(): void {
     this.#child.stdin.end();
   }

@@ -1,4 +1,7 @@
-/** src/clients/python/holdfast.py against a cluster, beside the TypeScript client. Skipped where there is no python3. */
+/**
+ * Tests src/clients/python/holdfast.py against a cluster, together with the TypeScript client. Skipped if
+ * python3 is not installed.
+ */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -31,7 +34,7 @@ describe.skipIf(!hasPython)("the Python client", () => {
     await cluster.destroy();
   });
 
-  it("the example holds a lock, and gives it back", async () => {
+  it("runs the example from the docs, which acquires and releases a lock", async () => {
     const program = new Program([join(root, "docs/examples/lock.py"), "1"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
     });
@@ -40,7 +43,7 @@ describe.skipIf(!hasPython)("the Python client", () => {
     expect(program.text).toMatch(/^held, fence \d+\nreleased\n$/);
   });
 
-  it("excludes others, waits behind them, and says who has it", async () => {
+  it("respects a lock held by another client, reports the holder and waits for the release", async () => {
     const lock = await library.lock("shared/by-both");
     const tried = python(`
 with Holdfast() as h:
@@ -58,7 +61,7 @@ with Holdfast() as h:
     );
   });
 
-  it("takes several things in one step, in any order", async () => {
+  it("acquires several resources atomically, in any order", async () => {
     const program = python(`
 balances, mistakes = {"py/1": 100, "py/2": 100}, []
 def move(h, source, target):
@@ -98,7 +101,7 @@ with Holdfast() as h:
     );
   });
 
-  it("goes on where the last holder stopped, in whatever language that was written", async () => {
+  it("reads and writes notes, including those shared with the TypeScript client", async () => {
     await library.withLock("py/import", (lock) => lock.write("row 1"));
     const program = python(`
 import asyncio
@@ -160,7 +163,7 @@ print("end")`);
     await library.withLock("py/import", (lock) => expect(lock.note).toBe("row 3"));
   });
 
-  it("runs beside other programs of its name: each has a phone, and none waits for what another one waits for", async () => {
+  it("gives concurrent clients of one named holder separate slots and independent waits", async () => {
     const program = python(`
 name = "jenkins-" + "x" * 200
 h = Holdfast()
@@ -184,12 +187,12 @@ print(ended)`);
     expect(program.text).toBe("us\n[0] [1]\n404\n['session-closed']\n");
   });
 
-  it("opens another session when its first one was over before it heard of it", async () => {
+  it("opens a new session if the first one ended before the open response arrived", async () => {
     let isFirst = true;
-    const proxy = createServer(async (request, answer) => {
+    const proxy = createServer(async (request, response) => {
       const url = `${cluster.urls[0]}${request.url}`;
       if (!isFirst || request.url !== "/v1/sessions")
-        return void answer.writeHead(307, { location: url }).end();
+        return void response.writeHead(307, { location: url }).end();
       isFirst = false;
       const body = await text(request);
       const opened = await fetch(url, {
@@ -210,22 +213,22 @@ print(ended)`);
     proxy.close();
   });
 
-  it("tries on while a proxy has no node behind it", async () => {
-    let asked = 0;
-    const proxy = createServer((request, answer) => {
-      if (asked++ < 3) return void answer.writeHead(502, { "content-type": "text/html" }).end("<h1>502</h1>");
-      answer.writeHead(307, { location: `${cluster.urls[0]}${request.url}` }).end();
+  it("retries while a proxy responds with 502", async () => {
+    let requestCount = 0;
+    const proxy = createServer((request, response) => {
+      if (requestCount++ < 3) return void response.writeHead(502, { "content-type": "text/html" }).end("<h1>502</h1>");
+      response.writeHead(307, { location: `${cluster.urls[0]}${request.url}` }).end();
     });
     await once(proxy.listen(0, "127.0.0.1"), "listening");
     const { port } = proxy.address() as AddressInfo;
     const program = python('with Holdfast().lock("py/proxy"): print("held")', [`http://127.0.0.1:${port}`]);
 
     expect(await program.ended, program.text).toBe(0);
-    expect([program.text, asked > 3]).toEqual(["held\n", true]);
+    expect([program.text, requestCount > 3]).toEqual(["held\n", true]);
     proxy.close();
   });
 
-  it("locks for itself in a process that a server in C has forked without telling Python", async () => {
+  it("acquires its own locks in a child forked from C code, bypassing Python's fork hooks", async () => {
     const program = python(`
 import ctypes, os
 h = Holdfast(lock_delay=0)
@@ -241,7 +244,7 @@ with h.lock("py/child", wait=0): print("free")`);
     expect(program.text).toBe("child True\nfree\n");
   });
 
-  it("reads both forms of a letter as one name, and refuses addresses of two clusters", async () => {
+  it("normalizes lock names to NFC and rejects endpoints from two different clusters", async () => {
     const other = await Cluster.start({ size: 1 });
     try {
       const program = python(
@@ -262,7 +265,7 @@ except HoldfastError as error: print(error.code, error)`,
     }
   });
 
-  it("works under what its name has, and learns once what the name lost", async () => {
+  it("reuses a named holder's locks across clients and reports a lost lock once", async () => {
     const program = python(`
 def seen(): return h._nodes.ask("GET", "/v1/locks/py%2Fnamed")[1]
 with Holdfast(as_="release 42", ttl=60, lock_delay=0) as h:
@@ -302,7 +305,7 @@ with Holdfast(as_="release 42") as h:
     ]);
   });
 
-  it("asks any node, and goes on when the leader is killed while it holds and waits", async () => {
+  it("works through followers and keeps its lock when the leader is killed", async () => {
     const leader = await cluster.leaderToKill();
     const followers = cluster.nodes.filter((node) => node !== leader).map(({ url }) => url);
     const program = python(
@@ -324,7 +327,7 @@ print("released")`,
     await cluster.ready(leader);
   });
 
-  it("learns the other nodes, and keeps its lock when the only one that was named dies", async () => {
+  it("discovers the other nodes and keeps its lock when the only configured endpoint dies", async () => {
     const leader = await cluster.leaderToKill();
     const program = python(
       `
@@ -349,7 +352,7 @@ with Holdfast() as h, h.lock("one named") as lock:
     await cluster.ready(leader);
   });
 
-  it("takes addresses without http://, and refuses at once what is none", async () => {
+  it("accepts endpoints without http:// and rejects invalid endpoints immediately", async () => {
     const program = python(
       `
 with Holdfast() as h, h.lock("no scheme"): print("held")
@@ -371,7 +374,7 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
     ]);
   });
 
-  it("goes to no learned node without TLS where those that were named have it", async () => {
+  it("ignores discovered plain HTTP nodes if all configured endpoints use TLS", async () => {
     const program = python(`
 from holdfast import _Nodes
 for named in ("https://a", "https://a,http://b"):
@@ -386,7 +389,7 @@ for named in ("https://a", "https://a,http://b"):
     expect(program.text).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");
   });
 
-  it("waits on under a new session when an operator ends the one that waits", async () => {
+  it("keeps waiting under a new session when an operator kills the waiting session", async () => {
     const lock = await library.lock("py/wanted");
     const program = python(`
 with Holdfast(label="ended") as h:
@@ -397,16 +400,16 @@ with Holdfast(label="ended") as h:
     };
     const before = await eventually(waiting, () => program.text);
     expect((await command(["session", "kill", before, "--reason", "by a test"], cluster.urls)).code).toBe(0);
-    const isOver = program.ended.then(() => true);
+    const hasExited = program.ended.then(() => true);
     const isNew = async (): Promise<boolean> => ![before, undefined].includes(await waiting());
-    await Promise.race([isOver, eventually(isNew, () => program.text)]);
+    await Promise.race([hasExited, eventually(isNew, () => program.text)]);
     await lock.release();
 
     expect(await program.ended, program.text).toBe(0);
     expect(program.text).toBe("got it\n");
   });
 
-  it("is told when its session is killed, and when its max_hold is over", async () => {
+  it("reports a lost lock when the session is killed or max_hold elapses", async () => {
     const program = python(`
 h = Holdfast(ttl=9, label="victim")
 try:
@@ -433,16 +436,16 @@ h.close()`);
     expect(program.text).toMatch(/a new session has it\n$/);
   });
 
-  it("counts max_hold from the grant, however long it waited", async () => {
+  it("measures max_hold from the grant, regardless of the time spent waiting", async () => {
     const lock = await library.lock("limited/later");
     const program = python(`
 with Holdfast() as h, h.lock("limited/later", max_hold=1) as lock: print("lost", lock.lost.is_set())`);
     await eventually(
       async () => {
-        const answer = await fetch(`${cluster.urls[0]}/v1/locks/limited%2Flater`);
-        return (((await answer.json()) as { readonly waitedMs?: number }).waitedMs ?? 0) > 1_200;
+        const response = await fetch(`${cluster.urls[0]}/v1/locks/limited%2Flater`);
+        return (((await response.json()) as { readonly waitedMs?: number }).waitedMs ?? 0) > 1_200;
       },
-      () => "nobody waits",
+      () => "no claim is waiting",
     );
     await lock.release();
 
@@ -450,7 +453,7 @@ with Holdfast() as h, h.lock("limited/later", max_hold=1) as lock: print("lost",
     expect(program.text).toBe("lost False\n");
   });
 
-  it("takes nothing after close, nor for who waited at that moment", async () => {
+  it("fails pending and new acquires after close", async () => {
     const held = await library.lock("closing");
     const program = python(`
 h = Holdfast()
@@ -467,7 +470,7 @@ waiter.join()
 take("another")`);
     await eventually(
       async () => (await bodyOf(`${cluster.urls[0]}/v1/locks/closing`))?.["queueLength"] === 1,
-      () => `it does not wait:\n${program.text}`,
+      () => `the client is not waiting:\n${program.text}`,
     );
     program.stop();
 
@@ -476,7 +479,7 @@ take("another")`);
     await held.release();
   });
 
-  it("is told of the end of its lease in time, whatever happens to its renewals", async () => {
+  it("reports lease expiry on time when renewals hang or throw", async () => {
     const program = python(`
 import http.client
 for failure in (lambda: time.sleep(20), lambda: (_ for _ in ()).throw(http.client.IncompleteRead(b""))):
@@ -493,7 +496,7 @@ print("threads", threading.active_count() < 9)`);
     expect(program.text).toBe("told True\ntold True\nthreads True\n");
   });
 
-  it("a lock stays with the process that took it, however a forked child ends", async () => {
+  it("keeps a lock in the parent process regardless of how a forked child exits", async () => {
     const program = python(`
 import os, sys
 with Holdfast(label="parent") as h, h.lock("forked") as lock:
@@ -510,16 +513,16 @@ with Holdfast(label="parent") as h, h.lock("forked") as lock:
         except NotAcquired as error: print(end, error)`);
 
     expect(await program.ended, program.text).toBe(0);
-    const refused =
+    const lostLine =
       "lost forked is lost: it belongs to process PARENT, which took it before this one was forked";
     const lines = program.text.split("\n");
-    expect(lines.filter((line) => line === refused)).toHaveLength(3);
+    expect(lines.filter((line) => line === lostLine)).toHaveLength(3);
     expect(lines.filter((line) => line.endsWith("forked was not acquired: parent has it"))).toHaveLength(3);
-    // The child that goes on behind its `with` hears that it was not protected.
+    // The child that leaves its `with` block normally gets LockLost, because it was not protected.
     expect(lines.filter((line) => line.startsWith("holdfast.LockLost:"))).toHaveLength(1);
   });
 
-  it.each(["fork", "spawn"])("workers of multiprocessing (%s) have sessions of their own", async (way) => {
+  it.each(["fork", "spawn"])("gives each multiprocessing worker its own session (%s)", async (variant) => {
     const program = python(`
 import multiprocessing
 h = Holdfast()
@@ -529,7 +532,7 @@ def work(number):
         return h._nodes.ask("GET", "/v1/locks/worker/%d" % number)[1]["holders"][0]["sessionRef"]
 if __name__ == "__main__":
     with h.lock("master") as lock:
-        with multiprocessing.get_context("${way}").Pool(3, maxtasksperchild=1) as pool:
+        with multiprocessing.get_context("${variant}").Pool(3, maxtasksperchild=1) as pool:
             print("sessions", len(set(pool.map(work, range(4), chunksize=1))))
         lock.check()
     print("kept")`);
@@ -538,7 +541,7 @@ if __name__ == "__main__":
     expect(program.text).toBe("sessions 4\nkept\n");
   });
 
-  it("a fork while another thread opens the session does not block the child", async () => {
+  it("does not block a child that is forked while another thread is opening the session", async () => {
     const program = python(`
 import os
 h = Holdfast()
@@ -564,7 +567,7 @@ print("parent")`);
     expect(program.text).toBe("child\nparent\n");
   });
 
-  it("eight threads share one lock object, each with a hold of its own", async () => {
+  it("lets eight threads share one lock object, each with its own hold", async () => {
     const program = python(`
 from concurrent.futures import ThreadPoolExecutor
 with Holdfast() as h:
@@ -584,7 +587,7 @@ with Holdfast() as h:
     expect(program.text).toBe("turns 24\nfree\n");
   });
 
-  it("a `with` releases its own hold on whichever thread or task it exits", async () => {
+  it("releases the hold of the exiting `with` block, whichever thread or task it exits on", async () => {
     const program = python(`
 import asyncio, contextlib, contextvars
 from concurrent.futures import ThreadPoolExecutor
@@ -618,12 +621,12 @@ for name in (None, "py pool"):
 
     expect(await program.ended, program.text).toBe(0);
     const lines = ["plain", "stacked", "awaited", "async_stacked"].map(
-      (way) => `${way} [[0], [1], [2]] [1]\n`,
+      (variant) => `${variant} [[0], [1], [2]] [1]\n`,
     );
     expect(program.text).toBe(lines.join("").repeat(2));
   });
 
-  it("an explicit __exit__ releases no hold that may still be in use", async () => {
+  it("does not release a hold that may still be in use when __exit__ is called explicitly", async () => {
     const program = python(`
 import warnings
 def held(*holds): print([hold._why is None for hold in holds])
@@ -649,7 +652,7 @@ with Holdfast() as h, warnings.catch_warnings(record=True) as warned:
     ]);
   });
 
-  it("a forked child that exits another thread's `with` leaves the hold to the parent", async () => {
+  it("keeps the parent's hold when a forked child exits another thread's `with` block", async () => {
     const program = python(`
 import os
 def request():
@@ -670,7 +673,7 @@ with Holdfast() as h:
     expect(program.text).toMatch(/^held$/m);
   });
 
-  it("one object can be entered again inside its own `with`", async () => {
+  it("allows re-entering a lock object inside its own `with` block", async () => {
     const program = python(`
 with Holdfast() as h:
     for lock in (h.lock("nested", shared=True), h.permits("nested", 1, capacity=2), h.lock("nested alone", wait=0)):
@@ -688,7 +691,7 @@ with Holdfast() as h:
     expect(program.text).toBe(`${both}${both}locked\nouter True\nnested alone is lost: it was released\n`);
   });
 
-  it("`async with` waits without blocking the event loop, and a cancelled task leaves nothing", async () => {
+  it("waits in `async with` without blocking the event loop, and cleans up after a canceled task", async () => {
     const program = python(`
 import asyncio
 async def main():
@@ -720,7 +723,7 @@ asyncio.run(main())`);
     expect(program.text).toBe("turns 40\ncancelled True 0\nfree\n");
   });
 
-  it("a plain `with` in asyncio waits for other programs, but never for another task", async () => {
+  it("lets a synchronous `with` in asyncio wait for other clients, but never for another task", async () => {
     const held = await library.lock("plain/other");
     const program = python(`
 import asyncio
@@ -732,7 +735,7 @@ async def main():
 with Holdfast(label="me") as h: asyncio.run(main())`);
     await eventually(
       async () => (await bodyOf(`${cluster.urls[0]}/v1/locks/plain/other`))?.["queueLength"] === 1,
-      () => `it does not wait:\n${program.text}`,
+      () => `the client is not waiting:\n${program.text}`,
     );
     await held.release();
 
@@ -742,7 +745,7 @@ with Holdfast(label="me") as h: asyncio.run(main())`);
     );
   });
 
-  it("a lease ends by the wall clock too, for a machine that slept or was paused", async () => {
+  it("also expires the lease by the wall clock, in case the machine was suspended", async () => {
     const program = python(`
 h = Holdfast()
 for look in (lambda lock: lock.check(), lambda lock: print("told", lock.lost.wait(20))):
@@ -760,26 +763,26 @@ for look in (lambda lock: lock.check(), lambda lock: print("told", lock.lost.wai
     expect(program.text).toMatch(/^paused is lost: .*\ntold True\npaused is lost: .*\n$/);
   });
 
-  it("ends at once where every attempt would end the same", async () => {
-    const stranger = createServer((_, answer) => answer.end("hello"));
-    const mute = createTcpServer((socket) => socket.end("no HTTP\r\n\r\n"));
+  it("fails fast on connection errors that a retry cannot fix", async () => {
+    const plainHttp = createServer((_, response) => response.end("hello"));
+    const nonHttp = createTcpServer((socket) => socket.end("no HTTP\r\n\r\n"));
     const ports = await Promise.all(
-      [stranger, mute].map(async (server) => {
+      [plainHttp, nonHttp].map(async (server) => {
         await once(server.listen(0, "127.0.0.1"), "listening");
         return (server.address() as AddressInfo).port;
       }),
     );
-    const [nobody] = await cluster.spareAddresses(1);
-    const urls = [`https://127.0.0.1:${ports[0]}`, `http://127.0.0.1:${ports[1]}`, `http://${nobody}`];
+    const [unusedAddress] = await cluster.spareAddresses(1);
+    const urls = [`https://127.0.0.1:${ports[0]}`, `http://127.0.0.1:${ports[1]}`, `http://${unusedAddress}`];
     const program = python(
       `
 for url in ${JSON.stringify(urls)}:
-    try: Holdfast(url, timeout=None if url == ${JSON.stringify(`http://${nobody}`)} else 3600).lock("a").__enter__()
+    try: Holdfast(url, timeout=None if url == ${JSON.stringify(`http://${unusedAddress}`)} else 3600).lock("a").__enter__()
     except HoldfastError as error: print(error.code, error)`,
     );
 
     expect(await program.ended, program.text).toBe(0);
-    for (const server of [stranger, mute]) server.close();
+    for (const server of [plainHttp, nonHttp]) server.close();
     expect(program.text.split("\n")).toMatchObject([
       expect.stringMatching(/speaks no TLS: write http/),
       expect.stringMatching(/does not speak HTTP/),
@@ -788,13 +791,13 @@ for url in ${JSON.stringify(urls)}:
     ]);
   });
 
-  it("says what is wrong when no node answers", async () => {
-    const nobody = await cluster.spareAddresses(1);
+  it("reports the cause and the endpoints tried when no node is reachable", async () => {
+    const unusedAddresses = await cluster.spareAddresses(1);
     const program = python(
       `
 try: Holdfast(timeout=0.5).lock("a").__enter__()
 except HoldfastError as error: print(error.code, error)`,
-      [`http://${nobody[0]}`],
+      [`http://${unusedAddresses[0]}`],
     );
 
     expect(await program.ended).toBe(0);

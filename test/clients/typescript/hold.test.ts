@@ -4,7 +4,10 @@ import type { ClaimStatus } from "../../../src/clients/typescript/lease.ts";
 
 const claim = { claimId: "c", fence: 1, revision: 1, resources: [] } as unknown as HoldOptions["claim"];
 
-/** A hold until `untilMs` of a clock that goes on by 1 ms whenever it is read. The clock of the client is ahead of it by `aheadMs`. */
+/**
+ * Creates a hold that is valid until `untilMs` on a clock that advances 1 ms per read. The client's clock is
+ * `aheadMs` ahead of that clock.
+ */
 function holdUntil(untilMs: number, aheadMs = 0) {
   let nowMs = 0;
   let renewedMs = 0;
@@ -21,16 +24,16 @@ function holdUntil(untilMs: number, aheadMs = 0) {
   return { hold, renew: () => (renewedMs += 100) };
 }
 
-it.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("is lost when it has no time left, with its end after %s ms", (ms) => {
+it.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("a hold is lost once remainingMs() reaches 0, even if renewed later (expiry at %s ms)", (ms) => {
   const { hold, renew } = holdUntil(ms);
   while (hold.remainingMs() > 0);
-  // A thread may renew the session at any time.
+  // The renewal thread may renew the session at any time.
   renew();
 
   expect(hold.signal.aborted).toBe(true);
   expect(hold.signal.reason).toMatchObject({ reason: "lapsed", certain: false });
 });
 
-it("says what is left of a lease that began long after the client", () => {
+it("remainingMs() is correct for a lease that began long after the client was created", () => {
   expect(holdUntil(100, 1_000).hold.remainingMs()).toBeGreaterThan(90);
 });

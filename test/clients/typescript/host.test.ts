@@ -6,15 +6,15 @@ afterEach(() => void vi.useRealTimers());
 
 const monthMs = 30 * 86_400_000;
 
-it("a timer runs when its time is over, also one that is longer than the platform's may be", () => {
+it("a timer fires on time even if its delay exceeds the setTimeout maximum", () => {
   const [ran, never] = [vi.fn<() => void>(), vi.fn<() => void>()];
   machineHost.after(monthMs, ran);
   machineHost.after(Infinity, never);
-  const callOff = machineHost.after(monthMs, never);
+  const cancel = machineHost.after(monthMs, never);
 
   vi.advanceTimersByTime(monthMs - 1);
   expect(ran).not.toHaveBeenCalled();
-  callOff();
+  cancel();
   vi.advanceTimersByTime(1);
 
   expect(ran).toHaveBeenCalledOnce();

@@ -10,7 +10,7 @@ import {
 
 const grant: LeaseGrant = { leaseMs: 60_000, ttlMs: 61_000, renewAfterMs: 1, revision: 1, ended: [] };
 
-/** Clocks that go on with real time, and by `skip` more. */
+/** Creates a clock that follows real time. `skip` advances its wall clock further, like a suspend. */
 function clocks() {
   let skippedMs = 0;
   const readClocks = () => ({ monotonicMs: performance.now(), wallMs: performance.now() + skippedMs });
@@ -20,34 +20,34 @@ function clocks() {
 
 function keeperWith(
   ask: (request: KeepAliveRequest) => Promise<KeepAliveReply>,
-  parts: Partial<LeaseGrant> = {},
+  overrides: Partial<LeaseGrant> = {},
 ) {
   const { clock, skip } = clocks();
-  const keeper = createLeaseKeeper({ clock, grant: { ...grant, ...parts }, sentAtMs: 0, ask });
+  const keeper = createLeaseKeeper({ clock, grant: { ...grant, ...overrides }, sentAtMs: 0, ask });
   return { keeper, skip };
 }
 
-const silence = ({ signal }: KeepAliveRequest) =>
+const neverRespond = ({ signal }: KeepAliveRequest) =>
   new Promise<KeepAliveReply>((_resolve, reject) => {
     signal?.addEventListener("abort", () => reject(signal.reason));
   });
 
-describe("a kept lease", () => {
-  test("lapses by a suspend although the request under way is never answered, and that request is given up", async () => {
-    let isGivenUp = false;
+describe("the lease keeper", () => {
+  test("detects a lapse after a suspend while a renewal is in flight, and aborts that renewal", async () => {
+    let isAborted = false;
     const { keeper, skip } = keeperWith((request) => {
       skip(70_000);
-      request.signal?.addEventListener("abort", () => (isGivenUp = true));
-      return silence(request);
+      request.signal?.addEventListener("abort", () => (isAborted = true));
+      return neverRespond(request);
     });
 
     const lease = await keeper.keep(new AbortController().signal, () => {});
 
     expect(lease.phase).toBe("unknown");
-    expect(isGivenUp).toBe(true);
+    expect(isAborted).toBe(true);
   });
 
-  test("is observed at its own deadline when nobody answers", async () => {
+  test("reports jeopardy and then a lapse at the lease deadline if renewals get no response", async () => {
     const phases: Lease["phase"][] = [];
     const { keeper } = keeperWith(async () => ({ kind: "unanswered" }), { leaseMs: 300 });
 
@@ -56,11 +56,11 @@ describe("a kept lease", () => {
     expect([...new Set(phases)]).toEqual(["healthy", "jeopardy", "unknown"]);
   });
 
-  test("goes on from one keeper to the next after an abort, and ends with a bug of its transport", async () => {
+  test("can resume after an abort, and rejects if its transport throws", async () => {
     let count = 0;
     const { keeper } = keeperWith(async (request) => {
       count++;
-      if (count === 1) return silence(request);
+      if (count === 1) return neverRespond(request);
       if (count === 2) return { kind: "granted", grant: { ...grant, renewAfterMs: 1 } };
       throw new Error("a bug");
     });
@@ -74,7 +74,7 @@ describe("a kept lease", () => {
     expect(count).toBe(3);
   });
 
-  test("has one request out at a time: a late answer is never dated by a newer question", async () => {
+  test("has one renewal in flight at a time, so a late response is never timed from a newer request", async () => {
     const replies: ((reply: KeepAliveReply) => void)[] = [];
     const { keeper } = keeperWith(() => new Promise((resolve) => replies.push(resolve)));
     const first = keeper.renew();
@@ -82,25 +82,25 @@ describe("a kept lease", () => {
     await new Promise((resolve) => setTimeout(resolve, 30));
     expect(replies.length).toBe(1);
 
-    const answeredAtMs = keeper.clock.now();
+    const respondedAtMs = keeper.clock.now();
     replies[0]?.({ kind: "granted", grant });
 
-    expect((await first).validUntilMs).toBeLessThan(answeredAtMs + grant.leaseMs);
+    expect((await first).validUntilMs).toBeLessThan(respondedAtMs + grant.leaseMs);
     await new Promise((resolve) => setTimeout(resolve, 0));
     expect(replies.length).toBe(2);
     replies[1]?.({ kind: "gone", detail: "Gone." });
     expect((await second).phase).toBe("lost");
   });
 
-  test("is renewed with what was seen, and once over not at all", async () => {
-    const asked: (number | undefined)[] = [];
+  test("sends the last seen revision with a renewal, and stops renewing once the lease is lost", async () => {
+    const seenRevisions: (number | undefined)[] = [];
     const { keeper } = keeperWith(async ({ seen }) => {
-      asked.push(seen);
+      seenRevisions.push(seen);
       return { kind: "gone", detail: "Gone." };
     });
 
     expect((await keeper.renew({ seen: 5 })).phase).toBe("lost");
     expect((await keeper.renew()).phase).toBe("lost");
-    expect(asked).toEqual([5]);
+    expect(seenRevisions).toEqual([5]);
   });
 });

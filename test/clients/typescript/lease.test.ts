@@ -1,4 +1,4 @@
-/** The machine of belief, as examples and as properties over random histories. SEMANTICS §1 rule 9. */
+/** Example and property tests for the state machine of client-side lease validity. SEMANTICS §1 rule 9. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { advanceElapsed, beginElapsed } from "../../../src/clients/typescript/elapsed.ts";
@@ -15,30 +15,30 @@ import {
 } from "../../../src/clients/typescript/lease.ts";
 import { check } from "../../support/prop.ts";
 
-function grant(parts: Partial<LeaseGrant> = {}): LeaseGrant {
-  return { leaseMs: 900, ttlMs: 1000, renewAfterMs: 300, revision: 7, ended: [], ...parts };
+function grant(overrides: Partial<LeaseGrant> = {}): LeaseGrant {
+  return { leaseMs: 900, ttlMs: 1000, renewAfterMs: 300, revision: 7, ended: [], ...overrides };
 }
 
-function begun(parts: Partial<LeaseGrant> = {}, sentAtMs = 0, nowMs = sentAtMs): Lease {
-  return beginLease({ grant: grant(parts), sentAtMs, nowMs });
+function newLease(overrides: Partial<LeaseGrant> = {}, sentAtMs = 0, nowMs = sentAtMs): Lease {
+  return beginLease({ grant: grant(overrides), sentAtMs, nowMs });
 }
 
 function after(lease: Lease, ...inputs: readonly LeaseInput[]): Lease {
   return inputs.reduce(stepLease, lease);
 }
 
-const asked = (nowMs: number): LeaseInput => ({ kind: "asked", nowMs });
-const unanswered = (nowMs: number): LeaseInput => ({ kind: "unanswered", nowMs });
+const sent = (nowMs: number): LeaseInput => ({ kind: "asked", nowMs });
+const timedOut = (nowMs: number): LeaseInput => ({ kind: "unanswered", nowMs });
 const checked = (nowMs: number): LeaseInput => ({ kind: "checked", nowMs });
-const answered = (nowMs: number, parts: Partial<LeaseGrant> = {}): LeaseInput => ({
+const responded = (nowMs: number, overrides: Partial<LeaseGrant> = {}): LeaseInput => ({
   kind: "answered",
   nowMs,
-  grant: grant(parts),
+  grant: grant(overrides),
 });
 const gone = (nowMs: number): LeaseInput => ({ kind: "gone", nowMs, detail: "Gone." });
 
 describe("elapsed time", () => {
-  test("is never shorter than what either clock says, and never runs back", () => {
+  test("advances by at least as much as either clock, and never goes backward", () => {
     const start = beginElapsed({ monotonicMs: 1000, wallMs: 50_000 });
 
     const ran = advanceElapsed(start, { monotonicMs: 1100, wallMs: 50_090 });
@@ -51,7 +51,7 @@ describe("elapsed time", () => {
     ]);
   });
 
-  test("runs no faster because the clocks are read often: the wall clock only knows whole milliseconds", () => {
+  test("does not drift from frequent reads, although the wall clock has millisecond resolution", () => {
     let elapsed = beginElapsed({ monotonicMs: 0.4, wallMs: 7_000 });
     for (let read = 1; read <= 100_000; read++) {
       const trueMs = 0.4 + read / 20;
@@ -62,7 +62,7 @@ describe("elapsed time", () => {
     expect(elapsed.elapsedMs).toBeLessThan(5_050);
   });
 
-  test("loses no suspend, however short and however many", () => {
+  test("counts every suspend, however short or frequent", () => {
     for (const [runMs, suspendMs, everyMs] of [
       [100, 1, 10],
       [20, 3, 5],
@@ -83,12 +83,12 @@ describe("elapsed time", () => {
         wallMs += suspendMs;
         elapsed = advanceElapsed(elapsed, { monotonicMs, wallMs });
       }
-      // Of the step under way a millisecond may be missing still.
+      // Up to 1 ms of the latest step may not be counted yet.
       expect(elapsed.elapsedMs, `${runMs}/${suspendMs}`).toBeGreaterThanOrEqual(wallMs - 1);
     }
   });
 
-  test("counts a suspend after a short reading, and after a clock set back", () => {
+  test("counts a suspend after a short interval, and after the wall clock was set back", () => {
     let elapsed = beginElapsed({ monotonicMs: 0, wallMs: 0 });
     elapsed = advanceElapsed(elapsed, { monotonicMs: 3, wallMs: 3 });
     elapsed = advanceElapsed(elapsed, { monotonicMs: 3, wallMs: 2_003 });
@@ -100,22 +100,22 @@ describe("elapsed time", () => {
 });
 
 describe("a lease", () => {
-  test("counts from the sending of what was answered", () => {
-    expect(begun({}, 100, 400).validUntilMs).toBe(1000);
-    expect(after(begun(), asked(300), answered(500)).validUntilMs).toBe(1200);
+  test("is measured from when the acknowledged renewal was sent", () => {
+    expect(newLease({}, 100, 400).validUntilMs).toBe(1000);
+    expect(after(newLease(), sent(300), responded(500)).validUntilMs).toBe(1200);
   });
 
-  test("counts a repeated attempt from its first sending", () => {
-    const lease = after(begun(), asked(300), unanswered(400), asked(600), answered(700));
+  test("measures a retried renewal from its first attempt", () => {
+    const lease = after(newLease(), sent(300), timedOut(400), sent(600), responded(700));
 
     expect(lease).toMatchObject({ validUntilMs: 1200, renewAtMs: 600, attemptSinceMs: undefined });
   });
 
-  test("is due when its time has come, not while a request is out, and soon again when that failed", () => {
-    const early = after(begun(), checked(299));
-    const due = after(begun(), checked(300));
-    const out = after(due, asked(300), checked(500));
-    const failed = after(out, unanswered(500));
+  test("is due for renewal at its renewal time and soon after a failure, but not with a request in flight", () => {
+    const early = after(newLease(), checked(299));
+    const due = after(newLease(), checked(300));
+    const out = after(due, sent(300), checked(500));
+    const failed = after(out, timedOut(500));
 
     expect([early, due, out, failed].map(isDue)).toEqual([false, true, false, false]);
     expect(isDue(after(failed, checked(700)))).toBe(true);
@@ -123,53 +123,53 @@ describe("a lease", () => {
     expect(wakeAtMs(failed)).toBe(700);
   });
 
-  test("is in jeopardy while a renewal stays unanswered, and healthy again after an answer", () => {
-    const waiting = after(begun(), asked(300), checked(449));
-    const worried = after(waiting, checked(450));
+  test("is in jeopardy while a renewal is overdue, and healthy again after a response", () => {
+    const waiting = after(newLease(), sent(300), checked(449));
+    const inJeopardy = after(waiting, checked(450));
 
     expect(waiting.phase).toBe("healthy");
     expect(wakeAtMs(waiting)).toBe(450);
-    expect(worried.phase).toBe("jeopardy");
-    expect(standingOf(worried, "c")).toEqual({ kind: "held", phase: "jeopardy", untilMs: 900 });
-    expect(after(worried, answered(800)).phase).toBe("healthy");
+    expect(inJeopardy.phase).toBe("jeopardy");
+    expect(standingOf(inJeopardy, "c")).toEqual({ kind: "held", phase: "jeopardy", untilMs: 900 });
+    expect(after(inJeopardy, responded(800)).phase).toBe("healthy");
   });
 
-  test("is unknown from its own deadline on, to the millisecond", () => {
-    expect(after(begun(), checked(899)).phase).toBe("healthy");
-    expect(after(begun(), checked(900)).phase).toBe("unknown");
-    expect(standingOf(after(begun(), checked(900)), "c")).toEqual({
+  test("becomes unknown exactly at its deadline", () => {
+    expect(after(newLease(), checked(899)).phase).toBe("healthy");
+    expect(after(newLease(), checked(900)).phase).toBe("unknown");
+    expect(standingOf(after(newLease(), checked(900)), "c")).toEqual({
       kind: "over",
       over: { kind: "lapsed" },
       knownUntilMs: 900,
     });
   });
 
-  test("that lapsed says why the last renewal had no success, and nothing of those before one that had", () => {
-    const refused = { kind: "unanswered", nowMs: 400, why: "No token like this is known here." } as const;
+  test("that lapsed reports the last renewal failure, ignoring failures before a successful renewal", () => {
+    const rejected = { kind: "unanswered", nowMs: 400, why: "No token like this is known here." } as const;
     const silent = { kind: "unanswered", nowMs: 500 } as const;
-    const lapsed = after(begun(), asked(300), refused, asked(450), silent, checked(900));
-    const renewed = after(begun(), asked(300), refused, asked(450), answered(500), checked(9_000));
+    const lapsed = after(newLease(), sent(300), rejected, sent(450), silent, checked(900));
+    const renewed = after(newLease(), sent(300), rejected, sent(450), responded(500), checked(9_000));
 
-    expect(standingOf(lapsed, "c")).toMatchObject({ over: { kind: "lapsed", why: refused.why } });
+    expect(standingOf(lapsed, "c")).toMatchObject({ over: { kind: "lapsed", why: rejected.why } });
     expect(standingOf(renewed, "c")).toMatchObject({ over: { kind: "lapsed" } });
     expect(standingOf(renewed, "c")).not.toHaveProperty("over.why");
   });
 
-  test("that lapsed is not revived by an answer that comes too late", () => {
-    const lease = after(begun(), asked(300), answered(900, { leaseMs: 100_000 }));
+  test("that lapsed is not revived by a late response", () => {
+    const lease = after(newLease(), sent(300), responded(900, { leaseMs: 100_000 }));
 
     expect(lease.phase).toBe("unknown");
-    expect(after(lease, asked(901), answered(902)).validUntilMs).toBe(900);
+    expect(after(lease, sent(901), responded(902)).validUntilMs).toBe(900);
     expect(isDue(lease)).toBe(false);
     expect(wakeAtMs(lease)).toBeUndefined();
   });
 
-  test("is not dated by an answer to nothing that was asked", () => {
-    expect(after(begun(), answered(500, { leaseMs: 100_000 })).validUntilMs).toBe(900);
+  test("is not extended by an unsolicited response", () => {
+    expect(after(newLease(), responded(500, { leaseMs: 100_000 })).validUntilMs).toBe(900);
   });
 
-  test("is lost when the cluster says that the session is gone, with the deadline that was known", () => {
-    const lease = after(begun(), asked(300), gone(350));
+  test("is lost when the cluster reports that the session has ended, and keeps its last known deadline", () => {
+    const lease = after(newLease(), sent(300), gone(350));
 
     expect(lease.phase).toBe("lost");
     expect(standingOf(lease, undefined)).toEqual({
@@ -177,12 +177,12 @@ describe("a lease", () => {
       over: { kind: "session-ended", detail: "Gone." },
       knownUntilMs: 900,
     });
-    expect(after(lease, asked(400), answered(401)).phase).toBe("lost");
+    expect(after(lease, sent(400), responded(401)).phase).toBe("lost");
   });
 
-  test("tells of a claim that ended, with the deadline known before the notice; other claims go on", () => {
-    const told = { ended: [{ claimId: "c", reason: "forced", revision: 8 }], revision: 9 };
-    const lease = after(begun(), asked(300), answered(400, told), asked(600), answered(650, told));
+  test("reports an ended claim with the deadline known before the notice, and keeps other claims valid", () => {
+    const withEndedClaim = { ended: [{ claimId: "c", reason: "forced", revision: 8 }], revision: 9 };
+    const lease = after(newLease(), sent(300), responded(400, withEndedClaim), sent(600), responded(650, withEndedClaim));
 
     expect(standingOf(lease, "c")).toEqual({
       kind: "over",
@@ -193,29 +193,29 @@ describe("a lease", () => {
     expect(lease).toMatchObject({ revision: 9, validUntilMs: 1500 });
   });
 
-  test("forgets an end that the cluster repeats no more, but not at once: its grant may come in late", () => {
+  test("forgets an ended claim only after a delay, because the claim's grant may still arrive", () => {
     const long = { leaseMs: 900_000, ended: [{ claimId: "c", reason: "max-hold", revision: 8 }] };
-    const told = after(begun(), asked(300), answered(400, long));
+    const notified = after(newLease(), sent(300), responded(400, long));
     const isRemembered = (lease: Lease) => standingOf(lease, "c").kind === "over";
 
-    const soon = after(told, asked(500), answered(600, { leaseMs: 900_000 }));
-    const repeated = after(told, asked(400_000), answered(400_100, long));
-    const late = after(soon, asked(400_000), answered(400_100, { leaseMs: 900_000 }));
+    const soon = after(notified, sent(500), responded(600, { leaseMs: 900_000 }));
+    const repeated = after(notified, sent(400_000), responded(400_100, long));
+    const late = after(soon, sent(400_000), responded(400_100, { leaseMs: 900_000 }));
 
     expect([soon, repeated, late].map(isRemembered)).toEqual([true, true, false]);
   });
 
   test("is never shortened by a shorter grant", () => {
-    expect(after(begun(), asked(100), answered(150, { leaseMs: 10 })).validUntilMs).toBe(900);
+    expect(after(newLease(), sent(100), responded(150, { leaseMs: 10 })).validUntilMs).toBe(900);
   });
 
-  test("of no length at all is over from the beginning", () => {
-    expect(begun({ leaseMs: 0 }).phase).toBe("unknown");
-    expect(begun({}, 0, 900).phase).toBe("unknown");
+  test("with no time remaining has lapsed from the start", () => {
+    expect(newLease({ leaseMs: 0 }).phase).toBe("unknown");
+    expect(newLease({}, 0, 900).phase).toBe("unknown");
   });
 });
 
-/** What a random history does: time passes, clocks jump, requests are sent, answered, lost. */
+/** Events of a random history: time passes, clocks jump, and requests are sent, succeed or fail. */
 const event = fc.oneof(
   fc.record({ kind: fc.constant("pass" as const), ms: fc.integer({ min: 0, max: 600 }) }),
   fc.record({ kind: fc.constant("suspend" as const), ms: fc.integer({ min: 0, max: 3000 }) }),
@@ -230,24 +230,30 @@ const event = fc.oneof(
   fc.record({ kind: fc.constant("gone" as const) }),
 );
 
-/** `trueMs`: less the millisecond that a suspend, and the two that a clock set back may hide. */
-interface Seen {
+/**
+ * The lease after one event. `trueMs` excludes the time that the clocks may hide: 1 ms per suspend and 2 ms
+ * per backward step of the wall clock.
+ */
+interface Observation {
   readonly lease: Lease;
-  /** True time, which no clock of the client need show. */
+  /** Real elapsed time, which may differ from both of the client's clocks. */
   readonly trueMs: number;
 }
 
-/** Runs the machine by clocks as the client reads them, and notes what is really granted: last answered send + lease. */
+/**
+ * Runs the lease state machine on the client's clocks, and records the true deadlines: send time of the last
+ * acknowledged renewal plus its lease.
+ */
 function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? T : never)[]) {
   let monotonicMs = 5000;
   let wallMs = 1_000_000;
   let elapsed = beginElapsed({ monotonicMs, wallMs });
-  let lease = begun();
+  let lease = newLease();
   let trueMs = 0;
   let hiddenMs = 0;
   let grantedUntilMs = 900;
   let sentTrueMs: number | undefined;
-  const seen: Seen[] = [{ lease, trueMs }];
+  const seen: Observation[] = [{ lease, trueMs }];
   const step = (kind: LeaseInput["kind"], more: object = {}) => {
     lease = stepLease(lease, { kind, nowMs: elapsed.elapsedMs, ...more } as LeaseInput);
   };
@@ -302,10 +308,10 @@ function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? 
   return { seen, grants };
 }
 
-describe("in every history", () => {
+describe("in any history of lease events", () => {
   const histories = fc.array(event, { maxLength: 60, size: "max" });
 
-  test("nothing is believed past the last answered sending plus its lease", () => {
+  test("the lease is never valid past the send time of the last acknowledged renewal plus its duration", () => {
     check(
       fc.property(histories, (events) => {
         const { seen, grants } = history(events);
@@ -318,7 +324,7 @@ describe("in every history", () => {
     );
   });
 
-  test("over is over: no phase follows, no deadline moves, nothing is due", () => {
+  test("an ended lease is final: its phase and deadline never change, and no renewal is due", () => {
     check(
       fc.property(histories, (events) => {
         const { seen } = history(events);
@@ -333,7 +339,7 @@ describe("in every history", () => {
     );
   });
 
-  test("a deadline never moves back, and a wall clock set back never extends one", () => {
+  test("the lease deadline and the elapsed time never move backward", () => {
     check(
       fc.property(histories, (events) => {
         const { seen } = history(events);
@@ -346,7 +352,7 @@ describe("in every history", () => {
     );
   });
 
-  test("a suspend that is longer than the lease ends it", () => {
+  test("a suspend longer than the lease ends the lease", () => {
     check(
       fc.property(histories, (events) => {
         const { seen } = history([...events, { kind: "suspend", ms: 10_000 }]);
@@ -356,7 +362,7 @@ describe("in every history", () => {
     );
   });
 
-  test("a claim that was said to have ended is never believed in again", () => {
+  test("a claim reported as ended is never considered held again", () => {
     check(
       fc.property(histories, (events) => {
         const { seen } = history(events);

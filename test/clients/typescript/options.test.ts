@@ -1,4 +1,6 @@
-/** What a program without types may get wrong: each call says so, before anything is asked for. */
+/**
+ * Tests mistakes that untyped callers can make in options. Each call reports them before it sends a request.
+ */
 import { afterEach, describe, expect, it, vi } from "vitest";
 import {
   clientOptions,
@@ -14,21 +16,21 @@ import { createTestCluster, type TestClusterOptions } from "../../../src/testing
 
 afterEach(() => vi.restoreAllMocks());
 
-const wrong = (options: object): never => options as never;
+const untyped = (options: object): never => options as never;
 const work = () => undefined;
 
-describe("an option that there is not is warned of once, and those are named that there are", () => {
+describe("an unknown option causes one warning that lists the valid options, in", () => {
   it.each<[string, (holdfast: Holdfast) => unknown]>([
-    ["createHoldfast", () => createHoldfast(wrong({ url: "http://127.0.0.1:7400", ttl: 5 }))],
-    ["lock", (holdfast) => holdfast.lock("x", wrong({ wait: 5 }))],
-    ["tryLock", (holdfast) => holdfast.tryLock("x", wrong({ wait: 5 }))],
-    ["withLock", (holdfast) => holdfast.withLock("x", wrong({ wait: 5 }), work)],
-    ["acquire", (holdfast) => holdfast.semaphore("x").acquire(wrong({ count: 5 }))],
-    ["tryAcquire", (holdfast) => holdfast.semaphore("x").tryAcquire(wrong({ count: 5 }))],
-    ["withPermits", (holdfast) => holdfast.semaphore("x").withPermits(wrong({ count: 5 }), work)],
-    ["request", (holdfast) => holdfast.locks.request("x", wrong({ available: true }), work)],
-    ["query", (holdfast) => holdfast.locks.query(wrong({ name: "x" }))],
-    ["createTestCluster", () => createTestCluster(wrong({ nodes: 5 }))],
+    ["createHoldfast", () => createHoldfast(untyped({ url: "http://127.0.0.1:7400", ttl: 5 }))],
+    ["lock", (holdfast) => holdfast.lock("x", untyped({ wait: 5 }))],
+    ["tryLock", (holdfast) => holdfast.tryLock("x", untyped({ wait: 5 }))],
+    ["withLock", (holdfast) => holdfast.withLock("x", untyped({ wait: 5 }), work)],
+    ["acquire", (holdfast) => holdfast.semaphore("x").acquire(untyped({ count: 5 }))],
+    ["tryAcquire", (holdfast) => holdfast.semaphore("x").tryAcquire(untyped({ count: 5 }))],
+    ["withPermits", (holdfast) => holdfast.semaphore("x").withPermits(untyped({ count: 5 }), work)],
+    ["request", (holdfast) => holdfast.locks.request("x", untyped({ available: true }), work)],
+    ["query", (holdfast) => holdfast.locks.query(untyped({ name: "x" }))],
+    ["createTestCluster", () => createTestCluster(untyped({ nodes: 5 }))],
   ])("%s", async (call, use) => {
     const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
@@ -36,15 +38,15 @@ describe("an option that there is not is warned of once, and those are named tha
 
     await Promise.allSettled([used(), used()]);
 
-    const told = warning.mock.calls.map(([text]) => String(text));
-    const ofCall = told.filter((text) => text.startsWith(`${call} has no option`));
+    const warnings = warning.mock.calls.map(([text]) => String(text));
+    const ofCall = warnings.filter((text) => text.startsWith(`${call} has no option`));
     expect(ofCall).toHaveLength(new Set(ofCall).size);
     expect(ofCall[0]).toMatch(/ has no option \w+; it has \w+/);
     await holdfast.close();
   });
 });
 
-it("an option that is undefined counts as left out, for the strictest compiler too", async () => {
+it("an option set to undefined counts as omitted, and type-checks under strict compiler settings", async () => {
   const unset = <Options>(known: Readonly<Record<keyof Options, unknown>>) =>
     Object.fromEntries(Object.keys(known).map((name) => [name, undefined])) as {
       readonly [Name in keyof Options]-?: undefined;
@@ -73,7 +75,7 @@ it("an option that is undefined counts as left out, for the strictest compiler t
   ]);
 });
 
-it("a number where options may be is warned of: with other libraries that is a time", async () => {
+it("passing a number instead of options causes a warning, since other libraries take a duration there", async () => {
   const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
   const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
 
@@ -87,37 +89,37 @@ it.each<[string, object]>([
   ['timeoutMs is "5000", and should be of the type number', { timeoutMs: "5000" }],
   ["timeoutMs is NaN, and should be of the type number", { timeoutMs: Number("5s") }],
   ["onState is false, and should be of the type function", { onState: false }],
-])("a value of another kind is warned of: %s", async (message, options) => {
+])("an option of the wrong type causes a warning: %s", async (message, options) => {
   const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
 
-  await createHoldfast(wrong(options)).close();
+  await createHoldfast(untyped(options)).close();
 
   expect(warning.mock.calls[0]?.[0]).toContain(message);
 });
 
 it.each([{}, new AbortController(), "stop"])(
-  "a signal that is none is refused as such: %s",
+  "a `signal` option that is not an AbortSignal is rejected: %s",
   async (signal) => {
     const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
     vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
 
-    // An attempt that was under way, and that nobody waited for, would end the program by its own rejection.
+    // If an attempt had already started, its unhandled rejection would crash the process.
     for (const call of ["lock", "tryLock"] as const)
-      await expect(holdfast[call]("x", wrong({ signal }))).rejects.toThrow(/signal must be an AbortSignal/);
-    await expect(holdfast.elect("x", wrong({ signal }), work)).rejects.toThrow(
+      await expect(holdfast[call]("x", untyped({ signal }))).rejects.toThrow(/signal must be an AbortSignal/);
+    await expect(holdfast.elect("x", untyped({ signal }), work)).rejects.toThrow(
       /signal must be an AbortSignal/,
     );
-    await expect(holdfast.lock("x", wrong({ signal: null }))).rejects.toThrow(/no node answers/);
+    await expect(holdfast.lock("x", untyped({ signal: null }))).rejects.toThrow(/no node answers/);
     await holdfast.close();
   },
 );
 
 it.each([Number(undefined), "soon"])(
-  "a timeout of %s is warned of, and does not keep locks away",
+  "a timeoutMs of %s causes a warning and does not prevent locking",
   async (timeoutMs) => {
     vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const cluster = await createTestCluster();
-    const holdfast = cluster.connect(wrong({ timeoutMs }));
+    const holdfast = cluster.connect(untyped({ timeoutMs }));
 
     const lock = await cluster.until(holdfast.lock("x"));
 
@@ -127,12 +129,12 @@ it.each([Number(undefined), "soon"])(
   },
 );
 
-it("a call without anything to run holds nothing", async () => {
+it("withLock without a callback and lock with an empty list are rejected", async () => {
   const holdfast = createHoldfast();
   const swapped: unknown[] = [work, { waitMs: 5 }];
 
   await expect(holdfast.withLock("x", ...(swapped as [never, never]))).rejects.toThrow("must be a function");
-  await expect(holdfast.lock(wrong([]))).rejects.toMatchObject({ code: "invalid" });
+  await expect(holdfast.lock(untyped([]))).rejects.toMatchObject({ code: "invalid" });
 
   await holdfast.close();
 });
@@ -141,14 +143,14 @@ it.each<Required<HoldfastOptions>["endpoints"]>([
   "http://127.0.0.1:7400",
   "127.0.0.1:7400, http://127.0.0.1:7401",
   ["http://127.0.0.1:7400"],
-])("endpoints may be %j", async (endpoints) => {
+])("createHoldfast accepts the endpoints %j", async (endpoints) => {
   await createHoldfast({ endpoints }).close();
 });
 
-it("what is no address of a node is named", () => {
+it("createHoldfast rejects invalid endpoints and names them in the error", () => {
   expect(() => createHoldfast({ endpoints: "http://" })).toThrow("http:// is no address of a node");
   expect(() => createHoldfast({ endpoints: "" })).toThrow("name at least one node");
-  // URLs take a number for an IPv4 address.
+  // The URL parser treats a bare number as an IPv4 address.
   for (const endpoints of ["redis://127.0.0.1:7400", "7400", "http://7400", "7400:7401"])
     expect(() => createHoldfast({ endpoints }), endpoints).toThrow("no address of a node");
 });

@@ -4,7 +4,7 @@ import { Owners } from "../../../src/clients/typescript/owners.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
-it("keeps the owners of nested clients apart in one AsyncLocalStorage, because each one slows down every promise", async () => {
+it("nested clients track their owners in one AsyncLocalStorage, since each instance slows all promises", async () => {
   const run = vi.spyOn(AsyncLocalStorage.prototype, "run");
   const [one, two, idle] = [new Owners(), new Owners(), new Owners()];
 

@@ -13,13 +13,13 @@ const grant = { leaseMs: 14_000, ttlMs: 15_000, renewAfterMs: 5000, revision: 1,
 const granted: HttpAnswer = { status: 200, headers: { "holdfast-node": "n1" }, text: JSON.stringify(grant) };
 const endpoints = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"];
 
-/** The phase of a lease of 15 s after two minutes, in which each node needs so long for its answer. */
-async function phaseWith(answerAfterMs: readonly number[]): Promise<string> {
+/** Returns the phase of a 15 s lease after two minutes, given each node's response time. */
+async function phaseWith(responseTimesMs: readonly number[]): Promise<string> {
   const readClocks = () => ({ monotonicMs: performance.now(), wallMs: Date.now() });
   const exchange: ClientHost["exchange"] = (url, { ending = {} }) =>
     new Promise((resolve, reject) => {
       const node = endpoints.indexOf(new URL(url).origin);
-      const timer = setTimeout(() => resolve(granted), answerAfterMs[node]);
+      const timer = setTimeout(() => resolve(granted), responseTimesMs[node]);
       ending.end = () => {
         clearTimeout(timer);
         reject(new Error("called off"));
@@ -36,14 +36,14 @@ async function phaseWith(answerAfterMs: readonly number[]): Promise<string> {
   return (await kept).phase;
 }
 
-it("a lease outlives nodes that need a quarter of it for each answer", async () => {
+it("a lease stays valid when each renewal takes a quarter of its duration", async () => {
   expect(await phaseWith([3700, 3700, 3700])).toBe("healthy");
 });
 
-it("a lease outlives two nodes that never answer", async () => {
+it("a lease stays valid when two of three nodes never respond", async () => {
   expect(await phaseWith([600_000, 600_000, 50])).toBe("healthy");
 });
 
-it("a lease ends where no node answers", async () => {
+it("a lease lapses when no node responds", async () => {
   expect(await phaseWith([600_000, 600_000, 600_000])).toBe("unknown");
 });

@@ -11,37 +11,37 @@ import { createRequests } from "../../../src/clients/typescript/requests.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-it("an attempt that the deadline cut short does not hide what the one before it said", async () => {
-  const said = await failureOf((attempts) => (attempts <= 3 ? "ECONNRESET" : undefined));
+it("a request that hits its deadline reports the previous attempt's error", async () => {
+  const error = await failureOf((attempts) => (attempts <= 3 ? "ECONNRESET" : undefined));
 
-  expect(said.message).toBe("the connection was reset");
-  // The last one may have reached somebody all the same.
-  expect(said.isInDoubt).toBe(true);
+  expect(error.message).toBe("the connection was reset");
+  // The last attempt may still have reached a node.
+  expect(error.isInDoubt).toBe(true);
 });
 
-it("a node that never answers is told of as such", async () => {
-  const said = await failureOf(() => undefined);
+it("a request to a node that never responds fails with a timeout message", async () => {
+  const error = await failureOf(() => undefined);
 
-  expect(said.message).toBe("http://127.0.0.1:1 did not answer in time");
+  expect(error.message).toBe("http://127.0.0.1:1 did not answer in time");
 });
 
-it("what speaks no HTTP goes on to speak none: it is asked once, and nothing can have happened", async () => {
-  const asked: number[] = [];
+it("an endpoint that does not speak HTTP is tried only once, and the outcome is not in doubt", async () => {
+  const tried: number[] = [];
 
-  const said = await failureOf((attempts) => {
-    asked.push(attempts);
+  const error = await failureOf((attempts) => {
+    tried.push(attempts);
     return "HPE_INVALID_CONSTANT";
   });
 
-  expect(said).toMatchObject({ message: "http://127.0.0.1:1 does not speak HTTP", isInDoubt: false });
-  expect(asked).toEqual([1]);
+  expect(error).toMatchObject({ message: "http://127.0.0.1:1 does not speak HTTP", isInDoubt: false });
+  expect(tried).toEqual([1]);
 });
 
-it("an address that begins with http where all nodes speak TLS is refused at once, with what to write", async () => {
+it("http:// endpoints of a TLS-only cluster fail fast with a hint to use https://", async () => {
   const detail = "This port speaks TLS: write https://";
-  let asked = 0;
+  let tried = 0;
   const exchange = async (): Promise<HttpAnswer> => {
-    asked++;
+    tried++;
     const headers = { "holdfast-node": "n1" };
     return { status: 426, headers, text: JSON.stringify({ code: "tls-required", detail }) };
   };
@@ -52,112 +52,112 @@ it("an address that begins with http where all nodes speak TLS is refused at onc
   await vi.advanceTimersByTimeAsync(100);
   await failed;
 
-  expect(asked).toBe(2);
+  expect(tried).toBe(2);
 });
 
 const three = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"];
-const look = { method: "GET", path: "/v1/locks" } as const;
-const refuse = (): Promise<never> =>
+const listLocks = { method: "GET", path: "/v1/locks" } as const;
+const refuseConnection = (): Promise<never> =>
   Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED", isSent: false }));
-const fine: HttpAnswer = { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
+const ok: HttpAnswer = { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
 
-describe("nobody listens", () => {
-  it("is concluded by each request for itself, and it lists the addresses that it asked", async () => {
-    const host = { ...machineHost, exchange: refuse };
+describe("when every endpoint refuses connections", () => {
+  it("each request fails independently and lists the endpoints it tried", async () => {
+    const host = { ...machineHost, exchange: refuseConnection };
     const requests = createRequests({ endpoints: three, timeoutMs: 600_000, host });
 
-    const failed = Promise.all([1, 2].map(() => requests.request(look).catch((error: unknown) => error)));
+    const failed = Promise.all([1, 2].map(() => requests.request(listLocks).catch((error: unknown) => error)));
     await vi.advanceTimersByTimeAsync(10_000);
 
     for (const error of await failed) expect(error).toMatchObject({ asked: three, isInDoubt: false });
   });
 
-  it("is concluded after one refusal of each address by whoever must not wait", async () => {
-    const asked: string[] = [];
+  it("a request with refusedRounds: 1 fails after one attempt per endpoint", async () => {
+    const tried: string[] = [];
     const exchange = (url: string): Promise<never> => {
-      asked.push(new URL(url).origin);
-      return refuse();
+      tried.push(new URL(url).origin);
+      return refuseConnection();
     };
     const host = { ...machineHost, exchange };
     const requests = createRequests({ endpoints: three, timeoutMs: 60_000, refusedRounds: 1, host });
 
-    const failed = expect(requests.request(look)).rejects.toThrow(NoAnswer);
+    const failed = expect(requests.request(listLocks)).rejects.toThrow(NoAnswer);
     await vi.advanceTimersByTimeAsync(10_000);
     await failed;
 
-    expect(asked.sort()).toEqual(three);
+    expect(tried.sort()).toEqual(three);
   });
 
-  it("is not concluded before the time is over that somebody named", async () => {
+  it("a request with an explicit timeout keeps retrying until that timeout", async () => {
     const startedMs = performance.now();
     const exchange = async (): Promise<HttpAnswer> =>
-      performance.now() - startedMs < 50_000 ? refuse() : fine;
+      performance.now() - startedMs < 50_000 ? refuseConnection() : ok;
     const host = { ...machineHost, exchange };
     const requests = createRequests({ endpoints: three, timeoutMs: 60_000, isPatient: true, host });
 
-    const answer = requests.request(look);
+    const response = requests.request(listLocks);
     await vi.advanceTimersByTimeAsync(55_000);
 
-    expect((await answer).status).toBe(200);
+    expect((await response).status).toBe(200);
   });
 });
 
 it.each([
-  ["the first address refuses", 4_000, refuse],
-  ["an answer has come meanwhile", 60_000, () => Promise.reject(new Error("called off"))],
-])("a process that is busy does not take its cluster for dead: %s", async (_what, forMs, first) => {
+  ["the first endpoint refuses the connection", 4_000, refuseConnection],
+  ["attempts time out during the stall", 60_000, () => Promise.reject(new Error("called off"))],
+])("a stalled process does not conclude that the cluster is down when %s", async (_what, forMs, first) => {
   let busyMs = 0;
   const readClocks = () => {
     const { monotonicMs, wallMs } = machineHost.readClocks();
     return { monotonicMs: monotonicMs + busyMs, wallMs };
   };
-  const asked: string[] = [];
+  const tried: string[] = [];
   const exchange = (url: string): Promise<HttpAnswer> => {
-    asked.push(new URL(url).origin);
+    tried.push(new URL(url).origin);
     busyMs = forMs;
-    return asked.length < three.length ? first() : Promise.resolve(fine);
+    return tried.length < three.length ? first() : Promise.resolve(ok);
   };
   const host = { ...machineHost, readClocks, exchange };
 
-  const answer = createRequests({ endpoints: three, timeoutMs: 10_000, host }).request(look);
+  const response = createRequests({ endpoints: three, timeoutMs: 10_000, host }).request(listLocks);
   await vi.advanceTimersByTimeAsync(100);
 
-  expect((await answer).status).toBe(200);
-  expect(asked).toEqual(three);
+  expect((await response).status).toBe(200);
+  expect(tried).toEqual(three);
 });
 
-it("a follower that names a dead leader does not keep a request from the nodes that know better", async () => {
-  const asked: string[] = [];
+it("a request tries other nodes when a follower redirects it to a dead leader", async () => {
+  const tried: string[] = [];
   const exchange = (url: string): Promise<HttpAnswer> => {
     const { origin } = new URL(url);
-    asked.push(origin);
-    if (origin === three[2]) return refuse();
+    tried.push(origin);
+    if (origin === three[2]) return refuseConnection();
     const redirect = { status: 307, headers: { "holdfast-node": "n1", location: three[2] }, text: "" };
-    return Promise.resolve(origin === three[0] ? redirect : fine);
+    return Promise.resolve(origin === three[0] ? redirect : ok);
   };
 
-  const answer = createRequests({
+  const response = createRequests({
     endpoints: three,
     timeoutMs: 10_000,
     host: { ...machineHost, exchange },
-  }).request(look);
+  }).request(listLocks);
   await vi.advanceTimersByTimeAsync(1_000);
 
-  expect((await answer).status).toBe(200);
-  expect(asked).toEqual([three[0], three[2], three[1]]);
+  expect((await response).status).toBe(200);
+  expect(tried).toEqual([three[0], three[2], three[1]]);
 });
 
-it("a leader that hangs is left when there was an election, and one that is only slow is not", async () => {
+it("a request abandons a hung leader after an election, but keeps waiting for a slow one", async () => {
   let term = 3;
   let hangingMs = 0;
-  const asked: string[] = [];
+  const tried: string[] = [];
   const exchange = async (url: string, { ending }: HttpRequest): Promise<HttpAnswer> => {
     const { origin, pathname } = new URL(url);
     if (pathname === "/v1/cluster")
-      return { ...fine, text: JSON.stringify({ term, leader: "n1", members: [] }) };
-    asked.push(origin);
+      return { ...ok, text: JSON.stringify({ term, leader: "n1", members: [] }) };
+    tried.push(origin);
     if (origin === three[0]) await hung(hangingMs, ending);
-    return fine;
+    return ok;
   };
   const requests = createRequests({
     endpoints: three,
@@ -167,21 +167,21 @@ it("a leader that hangs is left when there was an election, and one that is only
   await requests.learnMembers();
 
   hangingMs = 3_000;
-  const slow = requests.request(look);
+  const slow = requests.request(listLocks);
   await vi.advanceTimersByTimeAsync(3_000);
   expect((await slow).status).toBe(200);
-  expect(asked).toEqual([three[0]]);
+  expect(tried).toEqual([three[0]]);
 
   hangingMs = 60_000;
-  const hanging = [requests.request(look), requests.request(look)];
+  const hanging = [requests.request(listLocks), requests.request(listLocks)];
   await vi.advanceTimersByTimeAsync(500);
   term = 4;
   await vi.advanceTimersByTimeAsync(600);
-  expect(asked).toEqual([three[0], three[0], three[0], three[1], three[1]]);
+  expect(tried).toEqual([three[0], three[0], three[0], three[1], three[1]]);
   expect((await Promise.all(hanging)).map(({ status }) => status)).toEqual([200, 200]);
 });
 
-/** Resolves after this time, or rejects when the request is given up. */
+/** Resolves after `ms`, or rejects when the request is aborted. */
 function hung(ms: number, ending: HttpRequest["ending"]): Promise<void> {
   return new Promise((resolve, reject) => {
     setTimeout(resolve, ms);
@@ -189,12 +189,12 @@ function hung(ms: number, ending: HttpRequest["ending"]): Promise<void> {
   });
 }
 
-it("without any setting, the three nodes of `npm start` are asked", async () => {
+it("an unconfigured client tries the three local nodes of `npm start`", async () => {
   vi.stubEnv("HOLDFAST_ENDPOINTS", "");
-  const asked = new Set<string>();
+  const tried = new Set<string>();
   const exchange = (url: string): Promise<HttpAnswer> => {
-    asked.add(new URL(url).origin);
-    return refuse();
+    tried.add(new URL(url).origin);
+    return refuseConnection();
   };
   const holdfast = createHoldfastOn({ ...machineHost, exchange }, {});
 
@@ -203,22 +203,25 @@ it("without any setting, the three nodes of `npm start` are asked", async () => 
 
   const remedy = "Start a cluster with `holdfast dev`, or name its nodes in HOLDFAST_ENDPOINTS";
   const local = [7400, 7401, 7402].map((port) => `http://127.0.0.1:${port}`);
-  expect([...asked].sort()).toEqual(local);
+  expect([...tried].sort()).toEqual(local);
   expect(await failed).toBe(`no node answers (connection refused); asked: ${local.join(", ")}. ${remedy}`);
   expect(connect({ timeout: 1_000 }).endpoints).toEqual(local);
   vi.unstubAllEnvs();
 });
 
-it("a node that knows no leader did answer, and the message says so", () => {
-  const trouble = { kind: "answered", text: "No leader.", code: "no-leader", retryAfterMs: 1 } as const;
-  const error = new NoAnswer(trouble, three.slice(0, 1), { isInDoubt: false, wasHeld: false });
+it("the error for a leaderless cluster reports that a node responded", () => {
+  const failure = { kind: "answered", text: "No leader.", code: "no-leader", retryAfterMs: 1 } as const;
+  const error = new NoAnswer(failure, three.slice(0, 1), { isInDoubt: false, wasHeld: false });
 
   const { message } = failureOfRequest(error);
 
   expect(message).toBe("the cluster does not serve this now: No leader. Asked: http://127.0.0.1:1");
 });
 
-/** Of one request for a second, whose attempts fail at once with a code, or are not answered at all. */
+/**
+ * Returns the error of a request with a 1 s timeout. Each attempt fails immediately with the code from
+ * `codeOf`, or hangs if that is undefined.
+ */
 async function failureOf(codeOf: (attempts: number) => string | undefined): Promise<NoAnswer> {
   let attempts = 0;
   const exchange = ({ ending }: HttpRequest): Promise<HttpAnswer> => {
@@ -229,16 +232,16 @@ async function failureOf(codeOf: (attempts: number) => string | undefined): Prom
       else fail();
     });
   };
-  const host: ClientHost = { ...machineHost, exchange: (_, asked) => exchange(asked) };
-  const asked = createRequests({ endpoints: ["http://127.0.0.1:1"], timeoutMs: 1000, host });
-  const failed = asked.request({ method: "GET", path: "/v1/locks" }).catch((error: unknown) => error);
+  const host: ClientHost = { ...machineHost, exchange: (_, request) => exchange(request) };
+  const requests = createRequests({ endpoints: ["http://127.0.0.1:1"], timeoutMs: 1000, host });
+  const failed = requests.request({ method: "GET", path: "/v1/locks" }).catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(1500);
   const error = await failed;
-  if (!(error instanceof NoAnswer)) throw new Error(`no NoAnswer: ${String(error)}`);
+  if (!(error instanceof NoAnswer)) throw new Error(`expected the request to get no response, but got: ${String(error)}`);
   return error;
 }
 
-it("programs with the same list of nodes do not all begin at the first one", () => {
+it("clients with the same endpoint list start at different nodes", () => {
   const endpoints = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"];
   const host = createConnectedHost();
 
@@ -252,46 +255,46 @@ it("programs with the same list of nodes do not all begin at the first one", () 
   expect(createRequests({ endpoints, timeoutMs: 1_000 }).endpoints).toEqual(endpoints);
 });
 
-it("a certificate that nothing here vouches for is told at once, and later only when it lasts", async () => {
-  let asked = 0;
-  let isKnown = false;
+it("an untrusted certificate fails fast before the first response, and is retried afterward", async () => {
+  let tried = 0;
+  let isTrusted = false;
   const exchange = async (): Promise<HttpAnswer> => {
-    asked++;
-    if (!isKnown)
+    tried++;
+    if (!isTrusted)
       throw Object.assign(new Error("self-signed"), { code: "SELF_SIGNED_CERT_IN_CHAIN", isSent: false });
     return { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
   };
   const endpoints = ["https://127.0.0.1:1", "https://127.0.0.1:2"];
   const requests = createRequests({ endpoints, timeoutMs: 5_000, host: { ...machineHost, exchange } });
-  const ask = async (): Promise<number> => {
-    asked = 0;
-    const ended = requests.request(look).catch(() => undefined);
+  const countAttempts = async (): Promise<number> => {
+    tried = 0;
+    const ended = requests.request(listLocks).catch(() => undefined);
     await vi.advanceTimersByTimeAsync(10_000);
     await ended;
-    return asked;
+    return tried;
   };
 
-  expect(await ask()).toBe(2);
-  isKnown = true;
-  expect(await ask()).toBe(1);
-  isKnown = false;
-  expect(await ask()).toBeGreaterThan(4);
+  expect(await countAttempts()).toBe(2);
+  isTrusted = true;
+  expect(await countAttempts()).toBe(1);
+  isTrusted = false;
+  expect(await countAttempts()).toBeGreaterThan(4);
 });
 
 describe("the endpoints of a client", () => {
-  /** Each answers with the id of its cluster, or not at all. */
+  /** Checks endpoints that respond with the given cluster IDs. An undefined ID refuses the connection. */
   const check = (...ids: readonly (string | undefined)[]): Promise<void> => {
     const endpoints = ids.map((_, i) => `http://127.0.0.1:${i + 1}`);
     const exchange = async (url: string): Promise<HttpAnswer> => {
       const clusterId = ids[Number(new URL(url).port) - 1];
-      if (clusterId === undefined) return refuse();
+      if (clusterId === undefined) return refuseConnection();
       const headers = { "holdfast-node": "n1" };
       return { status: 200, headers, text: JSON.stringify({ clusterId, name: clusterId.slice(0, 4) }) };
     };
     return createRequests({ endpoints, timeoutMs: 1_000, host: { ...machineHost, exchange } }).checkCluster();
   };
 
-  it("must be of one cluster, as far as they answer", async () => {
+  it("must all belong to one cluster, ignoring unreachable ones", async () => {
     await expect(check("prod-1", undefined, "prod-1")).resolves.toBeUndefined();
     await expect(check("prod-1", undefined, "test-2")).rejects.toThrow(
       "belong to two clusters, http://127.0.0.1:1 of prod and http://127.0.0.1:3 of test: name the nodes of one",

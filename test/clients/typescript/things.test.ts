@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { wantedOf as wantedByFlags } from "../../../src/cli/operands.ts";
 import { namesIn, requestedResources } from "../../../src/clients/typescript/resources.ts";
 
-it("both forms of a letter with an accent name the same lock", () => {
+it("the NFC and NFD forms of a name refer to the same lock", () => {
   const [macOS, linux] = ["Ru\u0308ck", "R\u00fcck"];
 
   expect(namesIn(requestedResources(macOS))).toEqual([linux]);
@@ -18,8 +18,8 @@ it("a lock that is listed twice in the same mode counts once", () => {
   expect(namesIn(wantedByFlags("a", { also: ["b", "a"], alsoShared: ["c", "c"] }))).toEqual(["a", "b", "c"]);
 });
 
-it("repeats with another mode, and repeated permits, are left for the cluster to reject", () => {
-  const things = ["a", { lock: "a", mode: "shared" }, { semaphore: "s" }, { semaphore: "s" }] as const;
+it("duplicates with a different mode and duplicate semaphores are left for the cluster to reject", () => {
+  const resources = ["a", { lock: "a", mode: "shared" }, { semaphore: "s" }, { semaphore: "s" }] as const;
 
-  expect(namesIn(requestedResources(things))).toEqual(["a", "a", "s", "s"]);
+  expect(namesIn(requestedResources(resources))).toEqual(["a", "a", "s", "s"]);
 });

@@ -5,35 +5,35 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { authorityFor, tokenFor } from "../../../src/clients/typescript/credentials.ts";
 import { createHoldfast } from "../../../src/index.ts";
 
-let place = "";
+let directory = "";
 
 beforeEach(() => {
-  place = mkdtempSync(join(tmpdir(), "holdfast-trust-"));
+  directory = mkdtempSync(join(tmpdir(), "holdfast-trust-"));
 });
 
 afterEach(() => {
   vi.unstubAllEnvs();
-  rmSync(place, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
-/** Every writing has a time of its own. */
-let writings = 0;
+/** Gives every write a distinct mtime. */
+let writes = 0;
 
 function tokenFile(text: string): void {
-  const file = join(place, "token");
+  const file = join(directory, "token");
   writeFileSync(file, text);
-  utimesSync(file, ++writings, writings);
+  utimesSync(file, ++writes, writes);
   vi.stubEnv("HOLDFAST_TOKEN_FILE", file);
 }
 
-it.each(["hft_a\n", "\uFEFFhft_a\r\n", "  hft_a  "])("the file %j has a token", (text) => {
+it.each(["hft_a\n", "\uFEFFhft_a\r\n", "  hft_a  "])("a token file containing %j yields the token", (text) => {
   tokenFile(text);
 
   expect(tokenFor(undefined)).toBe("hft_a");
 });
 
 it.each(["", "hft_a\nhft_b\n", "h\0f\0t\0_\0", "-----BEGIN CERTIFICATE-----\nMII"])(
-  "the file %j has none, which a client says before it asks anybody, without the text",
+  "a token file containing %j is rejected at client creation, without printing its contents",
   (text) => {
     tokenFile(text);
 
@@ -41,14 +41,14 @@ it.each(["", "hft_a\nhft_b\n", "h\0f\0t\0_\0", "-----BEGIN CERTIFICATE-----\nMII
   },
 );
 
-it("a token with a line break inside is refused without being shown", () => {
+it("a token containing whitespace is rejected without being printed", () => {
   vi.stubEnv("HOLDFAST_TOKEN", "hft_secret\nx");
 
   expect(() => tokenFor(undefined)).toThrow(/^HOLDFAST_TOKEN has no token/);
   expect(() => tokenFor("hft_secret x")).toThrow(/^the option `token` has no token(?!.*secret)/);
 });
 
-it("a token counts until its file has another one, also while that is being written", () => {
+it("the last token stays in use until its file contains a new one, even during a rewrite", () => {
   tokenFile("hft_a");
   tokenFor(undefined);
   tokenFile("");
@@ -56,14 +56,14 @@ it("a token counts until its file has another one, also while that is being writ
 
   tokenFile("hft_b");
   expect(tokenFor(undefined)).toBe("hft_b");
-  rmSync(join(place, "token"));
+  rmSync(join(directory, "token"));
   expect(tokenFor(undefined)).toBe("hft_b");
 });
 
-it("an authority that is not there is told of at once", () => {
-  vi.stubEnv("HOLDFAST_CA", join(place, "ca.crt"));
+it("a missing or invalid CA file is reported immediately", () => {
+  vi.stubEnv("HOLDFAST_CA", join(directory, "ca.crt"));
   expect(() => authorityFor(undefined)).toThrow(/^HOLDFAST_CA names \S+ca.crt, which cannot be read: ENOENT/);
 
-  writeFileSync(join(place, "ca.crt"), "no certificate");
+  writeFileSync(join(directory, "ca.crt"), "no certificate");
   expect(() => createHoldfast()).toThrow("it should be the cluster's ca.crt");
 });

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { createWebLocks } from "../../../src/clients/typescript/web-locks.ts";
 
-it("reads the first thousand names, in however many pages they come", async () => {
-  const asked: string[] = [];
+it("Web Locks query() reads the first 1,000 locks, across as many pages as needed", async () => {
+  const paths: string[] = [];
   const lockAt = (at: number) => ({
     lock: `a/${at}`,
     holders: [{ sessionRef: "3b4c2c0e244f2642" }],
@@ -11,10 +11,10 @@ it("reads the first thousand names, in however many pages they come", async () =
   const { query } = createWebLocks({
     withLock: () => Promise.reject(new Error("nothing is locked here")),
     get: async (path) => {
-      asked.push(path);
+      paths.push(path);
       const { searchParams } = new URL(path, "http://127.0.0.1");
       const from = Number(searchParams.get("cursor") ?? 0);
-      // More follow, but this page is full.
+      // The page is full, and more locks follow.
       const count = Math.min(400, Number(searchParams.get("limit")));
       const items = Array.from({ length: count }, (_, i) => lockAt(from + i));
       return { status: 200, text: "", body: { items, cursor: String(from + count) } };
@@ -24,5 +24,5 @@ it("reads the first thousand names, in however many pages they come", async () =
   const { held } = await query({ prefix: "a/" });
 
   expect(held.map(({ name }) => name)).toEqual(Array.from({ length: 1_000 }, (_, i) => `a/${i}`));
-  expect(asked).toHaveLength(3);
+  expect(paths).toHaveLength(3);
 });

@@ -1,4 +1,4 @@
-/** How long the library keeps a program alive that has forgotten `close`: as long as it holds something. */
+/** If an application never calls `close`, the client keeps the process alive only while it holds a lock. */
 import { afterEach, expect, it } from "vitest";
 import { endAll, type Running, startFile } from "../../../cli/process.ts";
 import { root } from "../../../support/root.ts";
@@ -18,15 +18,15 @@ function program(work: string, options: string): Running {
 }
 
 it.each([
-  ["with the thread that renews", "{}"],
-  ["without it", "{ maxStallMs: 0 }"],
-  ["under a name", '{ as: "release 42" }'],
-])("a program ends when it has given everything back, %s", async (_, options) => {
+  ["with the renewal thread", "{}"],
+  ["without it", "without the renewal thread"],
+  ["under a name", "as a named holder"],
+])("the process exits once all locks are released, %s", async (_, options) => {
   const ran = await program('await holdfast.withLock("a", () => undefined);', options).ended;
   expect(ran).toMatchObject({ code: 0, stdout: "done\n" });
 });
 
-it("a program stays as long as it holds a lock, and keeps it", async () => {
+it("the process stays alive and keeps its lock while the lock is held", async () => {
   const running = program('await holdfast.lock("a");', "{ ttlMs: 3000 }");
   await running.said("stdout", /done/);
   const ended = running.ended.then(() => "ended");

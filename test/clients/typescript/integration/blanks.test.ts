@@ -1,25 +1,28 @@
-/** Names with blanks around them, in the libraries: the hold has the name by which the cluster knows it. */
+/**
+ * Lock names with leading or trailing whitespace in the clients: a hold uses the trimmed name, as the cluster
+ * does.
+ */
 import { expect, it } from "vitest";
 import { hasPython, Program } from "../../python/python-program.ts";
 import { withServerForEach } from "./server.ts";
 
 const setup = withServerForEach();
 
-it("a hold has the name and the sequencer of the lock that was meant", async () => {
+it("a hold acquired with trailing whitespace in its name uses the trimmed name and its sequencer", async () => {
   const lock = await setup.client().lock("nightly ");
 
   expect(lock).toMatchObject({ name: "nightly", sequencers: { nightly: lock.sequencer } });
   await expect(setup.client().lock("nightly", { waitMs: 0 })).rejects.toMatchObject({ code: "locked" });
 });
 
-it("each step of a name gets the hold, however its name is spelled", async () => {
+it("clients of one named holder share a hold even if the lock name has trailing whitespace", async () => {
   const [first, second] = await Promise.all(
     ["prod ", "prod"].map((name) => setup.client({ as: "release 42" }).lock(name)),
   );
   expect(first?.fence).toBe(second?.fence);
 });
 
-it.runIf(hasPython)("also in Python", async () => {
+it.runIf(hasPython)("Python clients of one named holder share a hold despite trailing whitespace in the lock name", async () => {
   const code = `from holdfast import Holdfast
 fences = []
 for name in "prod ", "prod", "prod ":

@@ -1,6 +1,7 @@
 /**
- * The library inside one file, as bundlers make it for functions and containers. In the format of CommonJS some leave `import.meta` empty
- * (esbuild does, and with it the usual tools for Lambda), and in no bundle are there other files beside it.
+ * Tests the library bundled into a single file, as for serverless functions and containers. In CommonJS
+ * output, some bundlers leave `import.meta` empty (esbuild, and so the usual Lambda tools). A bundle never
+ * has the library's other files next to it.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -20,7 +21,7 @@ const folder = mkdtempSync(join(tmpdir(), "holdfast-bundle-"));
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-describe.each(["cjs", "esm"] as const)("bundled as %s", (format) => {
+describe.each(["cjs", "esm"] as const)("the library bundled as %s", (format) => {
   async function load<T>(entry: string): Promise<T> {
     await build({
       configFile: false,
@@ -40,7 +41,7 @@ describe.each(["cjs", "esm"] as const)("bundled as %s", (format) => {
     return (await import(pathToFileURL(join(folder, `${entry}.mjs`)).href)) as T;
   }
 
-  it("the client locks", async () => {
+  it("acquires a lock", async () => {
     const { createHoldfast } = await load<typeof Library>("index");
     const holdfast = createHoldfast({ endpoints: [setup.server.url] });
 
@@ -49,7 +50,7 @@ describe.each(["cjs", "esm"] as const)("bundled as %s", (format) => {
     await holdfast.close();
   });
 
-  it("the guard and the test kit work", async () => {
+  it("provides a working fence guard and test cluster", async () => {
     const { createFenceGuard } = await load<typeof Fencing>("fencing");
     const { createTestCluster } = await load<typeof Testing>("testing");
     const cluster = await createTestCluster();

@@ -1,4 +1,4 @@
-/** The library's `changes`, on a cluster whose time is a test's. */
+/** Tests the client's `changes` on a cluster in virtual time. */
 import { beforeEach, describe, expect, it } from "vitest";
 import { eachChange } from "../../../../src/clients/typescript/changes.ts";
 import type { Holdfast } from "../../../../src/index.ts";
@@ -12,21 +12,21 @@ beforeEach(async () => {
   holdfast = cluster.connect({ label: "ann" });
 });
 
-/** What is told until `stop` is called. */
+/** Collects the reported changes until `stop` is called. */
 function collect(prefix: string, since?: number) {
   const stop = new AbortController();
-  const told: string[] = [];
+  const reported: string[] = [];
   const done = (async () => {
     for await (const change of holdfast.changes(prefix, { since, signal: stop.signal })) {
-      if (change.state === "missed") told.push("missed");
-      else told.push(`${JSON.stringify(change.resources[0]).split('"')[3]} ${change.reason ?? change.state}`);
+      if (change.state === "missed") reported.push("missed");
+      else reported.push(`${JSON.stringify(change.resources[0]).split('"')[3]} ${change.reason ?? change.state}`);
     }
   })();
-  return { told, stop: () => cluster.until((stop.abort(), done)) };
+  return { reported, stop: () => cluster.until((stop.abort(), done)) };
 }
 
 describe("changes", () => {
-  it("tells each change once and in order, also when leaders die", async () => {
+  it("reports each change once and in order, even across leader failures", async () => {
     const watch = collect("a/");
     await cluster.advance(100);
     const expected: string[] = [];
@@ -41,29 +41,29 @@ describe("changes", () => {
     await cluster.advance(20_000);
     await watch.stop();
 
-    expect(watch.told).toEqual(expected);
+    expect(watch.reported).toEqual(expected);
   });
 
-  it("begins where the program stopped", async () => {
+  it("resumes from the revision given in `since`", async () => {
     await holdfast.withLock("a", () => undefined);
     const all = collect("", 0);
     await cluster.advance(100);
     await all.stop();
 
-    expect(all.told).toEqual(["a held", "a released"]);
+    expect(all.reported).toEqual(["a held", "a released"]);
   });
 
-  it("says where some are missing", async () => {
-    async function* answers() {
+  it("reports a gap when the server no longer has some changes", async () => {
+    async function* responses() {
       yield { revision: 90, forgotten: true, changes: [] };
     }
-    const told: unknown[] = [];
-    for await (const change of eachChange(answers(), undefined)) told.push(change);
+    const reported: unknown[] = [];
+    for await (const change of eachChange(responses(), undefined)) reported.push(change);
 
-    expect(told).toEqual([{ state: "missed", revision: 90 }]);
+    expect(reported).toEqual([{ state: "missed", revision: 90 }]);
   });
 
-  it("ends with an error that says what to do when the client was closed", async () => {
+  it("throws if the client has been closed", async () => {
     await cluster.until(holdfast.close());
     const next = holdfast.changes()[Symbol.asyncIterator]().next();
     await expect(next).rejects.toThrow("closed");

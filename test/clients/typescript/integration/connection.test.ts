@@ -1,4 +1,7 @@
-/** The one connection of a client: what becomes of its requests when it breaks, falls silent, or another node comes to lead. */
+/**
+ * Tests what happens to a client's requests when its single WebSocket connection breaks or hangs, or the
+ * leader changes.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
@@ -21,23 +24,25 @@ interface Frame {
 
 interface Stub {
   readonly url: string;
-  /** Requests that came as frames. */
+  /** Requests received as WebSocket frames. */
   readonly frames: Frame[];
-  /** Requests that came over HTTP. */
+  /** Requests received over plain HTTP. */
   readonly plain: string[];
 }
 
-let atEnd: (() => void)[] = [];
+let cleanups: (() => void)[] = [];
 
 afterEach(() => {
   forgetLateNames();
-  for (const end of atEnd) end();
-  atEnd = [];
+  for (const cleanup of cleanups) cleanup();
+  cleanups = [];
 });
 
-const answer = (n: number): string => JSON.stringify({ n, status: 200, body: { answered: n } });
+const responseFrame = (n: number): string => JSON.stringify({ n, status: 200, body: { answered: n } });
 
-/** A node that does with each frame what the test wants; it answers plain requests with `status`. */
+/**
+ * Starts a stub node that passes each frame to `handle` and responds to plain HTTP requests with `status`.
+ */
 async function stub(
   handle: (frame: Frame, socket: WebSocket) => void,
   {
@@ -57,15 +62,15 @@ async function stub(
   sockets.on("connection", (socket, request) => {
     connected(socket, String(request.headers["holdfast-token"]));
     socket.on("message", (bytes) => {
-      const heard = JSON.parse(String(bytes)) as Frame | readonly Frame[];
-      for (const frame of [heard].flat() as Frame[]) {
+      const received = JSON.parse(String(bytes)) as Frame | readonly Frame[];
+      for (const frame of [received].flat() as Frame[]) {
         frames.push(frame);
         handle(frame, socket);
       }
     });
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  atEnd.push(() => {
+  cleanups.push(() => {
     for (const socket of sockets.clients) socket.terminate();
     server.closeAllConnections();
     server.close();
@@ -73,33 +78,33 @@ async function stub(
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, frames, plain };
 }
 
-function asking(endpoints: readonly string[], beatMs?: number): { requests: Requests; host: ClientHost } {
+function createClient(endpoints: readonly string[], beatMs?: number): { requests: Requests; host: ClientHost } {
   const host = createConnectedHost(beatMs);
-  atEnd.push(() => host.close?.());
+  cleanups.push(() => host.close?.());
   return { requests: createRequests({ endpoints, timeoutMs: 5_000, host }), host };
 }
 
 const claim = { method: "POST", path: "/v1/claims", body: { claimId: "c" }, heldMs: 0 } as const;
 
-describe("a request on a connection", () => {
-  it("travels with the others of its turn, and each gets its own answer, in any order", async () => {
+describe("a request over the WebSocket connection", () => {
+  it("is multiplexed with concurrent requests and gets its own response, in any order", async () => {
     const held: (() => void)[] = [];
     const node = await stub(({ n }, socket) => {
-      held.unshift(() => socket.send(answer(n)));
-      if (held.length === 3) for (const tell of held) tell();
+      held.unshift(() => socket.send(responseFrame(n)));
+      if (held.length === 3) for (const respond of held) respond();
     });
-    const { requests } = asking([node.url]);
+    const { requests } = createClient([node.url]);
 
-    const answers = await Promise.all([1, 2, 3].map(() => requests.request(claim)));
+    const responses = await Promise.all([1, 2, 3].map(() => requests.request(claim)));
 
-    expect(answers.map(({ body }) => body)).toMatchObject([1, 2, 3].map((answered) => ({ answered })));
-    expect(answers[0]?.text).toBe('{"answered":1}');
+    expect(responses.map(({ body }) => body)).toMatchObject([1, 2, 3].map((answered) => ({ answered })));
+    expect(responses[0]?.text).toBe('{"answered":1}');
   });
 
-  it("is asked again where the node that ceased to lead says, and was not done before", async () => {
-    const next = await stub(({ n }, socket) => socket.send(answer(n)));
+  it("is retried on the new leader that the old leader names when closing the connection", async () => {
+    const next = await stub(({ n }, socket) => socket.send(responseFrame(n)));
     const before = await stub((_frame, socket) => socket.close(4307, next.url));
-    const { requests } = asking([before.url]);
+    const { requests } = createClient([before.url]);
 
     await requests.request(claim);
 
@@ -108,23 +113,23 @@ describe("a request on a connection", () => {
 
   it.each([
     ["breaks", {}, (socket: WebSocket) => socket.terminate()],
-    ["is dead, and nothing says so", { autoPong: false }, () => undefined],
-  ])("is asked again elsewhere when the connection %s", async (_what, options, handle) => {
-    const next = await stub(({ n }, socket) => socket.send(answer(n)));
+    ["stops responding without closing", { autoPong: false }, () => undefined],
+  ])("is retried on another node when the connection %s", async (_what, options, handle) => {
+    const next = await stub(({ n }, socket) => socket.send(responseFrame(n)));
     const broken = await stub((_frame, socket) => handle(socket), options);
-    const { requests } = asking([broken.url, next.url], 100);
+    const { requests } = createClient([broken.url, next.url], 100);
 
     await requests.request(claim);
 
     expect([broken.frames.length, next.frames.length]).toEqual([1, 1]);
   });
 
-  it("may wait in the queue for longer than any other request", async () => {
+  it("does not time out while its claim is waiting in the queue", async () => {
     const node = await stub(({ n }, socket) => {
       socket.send(JSON.stringify({ n, status: 102 }));
-      setTimeout(() => socket.send(answer(n)), 400);
+      setTimeout(() => socket.send(responseFrame(n)), 400);
     });
-    const { requests } = asking([node.url], 50);
+    const { requests } = createClient([node.url], 50);
 
     const held = await requests.request({ ...claim, timeoutMs: 100 });
 
@@ -132,13 +137,13 @@ describe("a request on a connection", () => {
     expect(node.frames).toHaveLength(1);
   });
 
-  it("that gets no answer in time is asked again on it", async () => {
+  it("is retried on the same connection if no response arrives in time", async () => {
     let isLost = true;
     const node = await stub(({ n }, socket) => {
-      if (!isLost) socket.send(answer(n));
+      if (!isLost) socket.send(responseFrame(n));
       isLost = false;
     });
-    const { requests } = asking([node.url]);
+    const { requests } = createClient([node.url]);
 
     await requests.request({ method: "GET", path: "/v1/locks", attemptMs: 100 });
 
@@ -147,10 +152,10 @@ describe("a request on a connection", () => {
 });
 
 it.each([404, 426, 400])(
-  "requests go over HTTP where the wish to connect is answered with %i",
+  "the client falls back to HTTP if the WebSocket upgrade gets a %i response",
   async (status) => {
     const node = await stub(() => undefined, { status, isPlain: true });
-    const { requests, host } = asking([node.url]);
+    const { requests, host } = createClient([node.url]);
     expect(host.holdsRequests?.()).toBe(true);
 
     await requests.request({ method: "GET", path: "/v1/locks" });
@@ -161,27 +166,27 @@ it.each([404, 426, 400])(
   },
 );
 
-describe("requests go over HTTP behind a proxy that", () => {
+describe("the client falls back to HTTP behind a proxy that", () => {
   it.each<[string, (socket: Socket) => void]>([
-    ["closes a connection for many requests", (socket) => socket.destroy()],
-    ["fails at it", (socket) => socket.end("HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n")],
-    ["never answers it", () => undefined],
-  ])("%s", async (_what, meddle) => {
+    ["closes the connection on a WebSocket upgrade", (socket) => socket.destroy()],
+    ["fails at it", (socket) => socket.end("responds to a WebSocket upgrade with 502")],
+    ["never responds to a WebSocket upgrade", () => undefined],
+  ])("%s", async (_what, handleUpgrade) => {
     const sockets: Socket[] = [];
     const proxy = createServer((_request, response) => {
       response.writeHead(200, { "holdfast-node": "n1" }).end('{"over":"http"}');
     });
     proxy.on("upgrade", (_request, socket: Socket) => {
       sockets.push(socket);
-      meddle(socket);
+      handleUpgrade(socket);
     });
     await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
-    atEnd.push(() => {
+    cleanups.push(() => {
       for (const socket of sockets) socket.destroy();
       proxy.closeAllConnections();
       proxy.close();
     });
-    const { requests } = asking([`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
+    const { requests } = createClient([`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
 
     const { body } = await requests.request({ method: "GET", path: "/v1/locks" });
 
@@ -189,22 +194,25 @@ describe("requests go over HTTP behind a proxy that", () => {
   });
 });
 
-describe("a node that judges requests by the token of the handshake", () => {
-  /** The tokens of the connections, in their order. Each request is refused unless its connection has the last one of `valid`. */
-  async function judging(valid: readonly string[]): Promise<Stub & { readonly tokens: readonly string[] }> {
+describe("a request rejected because the connection's token is no longer valid", () => {
+  /**
+   * Starts a stub node that records each connection's token, in order. It rejects a request unless its
+   * connection's token is the last in `valid`.
+   */
+  async function authenticatingStub(valid: readonly string[]): Promise<Stub & { readonly tokens: readonly string[] }> {
     const tokens: string[] = [];
-    const own = new WeakMap<WebSocket, string>();
+    const tokenOfSocket = new WeakMap<WebSocket, string>();
     const node = await stub(
       ({ n }, socket) => {
-        const isValid = own.get(socket) === valid.at(-1);
+        const isValid = tokenOfSocket.get(socket) === valid.at(-1);
         socket.send(
-          isValid ? answer(n) : JSON.stringify({ n, status: 401, body: { code: "unauthenticated" } }),
+          isValid ? responseFrame(n) : JSON.stringify({ n, status: 401, body: { code: "unauthenticated" } }),
         );
       },
       {
         connected(socket, token) {
           tokens.push(token);
-          own.set(socket, token);
+          tokenOfSocket.set(socket, token);
         },
       },
     );
@@ -216,33 +224,33 @@ describe("a node that judges requests by the token of the handshake", () => {
   it.each([
     ["the variable", (token: string) => void vi.stubEnv("HOLDFAST_TOKEN", token)],
     [
-      "the file",
+      "the token file",
       (token: string) => {
         const folder = mkdtempSync(join(tmpdir(), "token-"));
-        atEnd.push(() => rmSync(folder, { recursive: true }));
+        cleanups.push(() => rmSync(folder, { recursive: true }));
         writeFileSync(join(folder, "token"), token);
         vi.stubEnv("HOLDFAST_TOKEN_FILE", join(folder, "token"));
       },
     ],
-  ])("is asked again with the new one that %s has, and all requests succeed", async (_what, set) => {
+  ])("is retried with the new token from %s and succeeds", async (_what, set) => {
     const valid = ["hft_old"];
-    const node = await judging(valid);
+    const node = await authenticatingStub(valid);
     set("hft_old");
-    const { requests } = asking([node.url]);
+    const { requests } = createClient([node.url]);
     await requests.request(claim);
 
     set("hft_new");
     valid.push("hft_new");
-    const answers = await Promise.all([1, 2, 3].map(() => requests.request(claim)));
+    const responses = await Promise.all([1, 2, 3].map(() => requests.request(claim)));
 
-    expect(answers.map(({ status }) => status)).toEqual([200, 200, 200]);
+    expect(responses.map(({ status }) => status)).toEqual([200, 200, 200]);
     expect(node.tokens).toEqual(["hft_old", "hft_new"]);
   });
 
-  it("is not asked again when there is no new one", async () => {
+  it("is not retried if there is no new token", async () => {
     vi.stubEnv("HOLDFAST_TOKEN", "hft_old");
-    const node = await judging(["hft_new"]);
-    const { requests } = asking([node.url]);
+    const node = await authenticatingStub(["hft_new"]);
+    const { requests } = createClient([node.url]);
 
     const { status } = await requests.request(claim);
 
@@ -250,27 +258,27 @@ describe("a node that judges requests by the token of the handshake", () => {
   });
 });
 
-it("what was given up before the connection was there is asked of nobody", async () => {
-  const node = await stub(({ n }, socket) => socket.send(answer(n)));
-  const { host } = asking([node.url]);
+it("a request canceled before the connection opens is never sent", async () => {
+  const node = await stub(({ n }, socket) => socket.send(responseFrame(n)));
+  const { host } = createClient([node.url]);
   const ending: Ending = {};
-  const given = host.exchange(`${node.url}/v1/a`, { ending }).catch((error: Error) => error.message);
+  const canceled = host.exchange(`${node.url}/v1/a`, { ending }).catch((error: Error) => error.message);
   const other = host.exchange(`${node.url}/v1/b`, {});
 
   ending.end?.();
 
-  expect(await given).toBe("called off");
+  expect(await canceled).toBe("called off");
   await other;
   expect(node.frames.map(({ path }) => path)).toEqual(["/v1/b"]);
 });
 
-it("a client whose node stops and comes back connects again", async () => {
+it("the client reconnects after its node drops the connection", async () => {
   let count = 0;
   const node = await stub(({ n }, socket) => {
     if (++count === 2) socket.terminate();
-    else socket.send(answer(n));
+    else socket.send(responseFrame(n));
   });
-  const { requests } = asking([node.url]);
+  const { requests } = createClient([node.url]);
 
   await requests.request(claim);
   await requests.request(claim);
@@ -278,19 +286,19 @@ it("a client whose node stops and comes back connects again", async () => {
   expect(count).toBe(3);
 });
 
-describe("a name that takes longer to look up than a request may take", () => {
+describe("a DNS lookup that takes longer than the request timeout", () => {
   it.each([
     ["connected", () => createConnectedHost()],
     ["plain", () => machineHost],
-  ])("is found for a later request of a %s client", async (kind, createHost) => {
-    const node = await stub(({ n }, socket) => socket.send(answer(n)));
-    let searches = 0;
+  ])("is reused by a later request (%s client)", async (kind, createHost) => {
+    const node = await stub(({ n }, socket) => socket.send(responseFrame(n)));
+    let lookups = 0;
     answerLate(`${kind}.example`, async () => {
-      searches += 1;
+      lookups += 1;
       await new Promise((resolve) => setTimeout(resolve, 1_200));
     });
     const host = createHost();
-    atEnd.push(() => host.close?.());
+    cleanups.push(() => host.close?.());
     const endpoints = [node.url.replace("127.0.0.1", `${kind}.example`)];
     const requests = createRequests({ endpoints, timeoutMs: 500, host });
 
@@ -298,6 +306,6 @@ describe("a name that takes longer to look up than a request may take", () => {
     for (let i = 0; i < 4; i++) results.push(await requests.request(claim).then(() => "answered", String));
 
     expect(results.at(-1)).toBe("answered");
-    expect(searches).toBe(1);
+    expect(lookups).toBe(1);
   });
 });

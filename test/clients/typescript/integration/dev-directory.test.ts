@@ -1,4 +1,4 @@
-/** What `holdfast dev` keeps in a folder of its user. */
+/** Tests the data directory that `holdfast dev` creates in the user's project. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
@@ -6,11 +6,11 @@ import { prepareDevDirectory } from "../../../../src/cli/dev/directory.ts";
 import { temporaryDirectory } from "../../../cli/process.ts";
 import { freeBase } from "../../../support/ports.ts";
 
-const place = temporaryDirectory();
-afterEach(() => place.remove());
+const directory = temporaryDirectory();
+afterEach(() => directory.remove());
 
-it("is nothing for a repository, also after a new beginning", async () => {
-  const data = join(place.path, "dev");
+it("the dev data directory is ignored by git, even after a fresh start", async () => {
+  const data = join(directory.path, "dev");
   const port = await freeBase();
 
   for (const fresh of [false, false, true]) {

@@ -1,4 +1,7 @@
-/** docs/CLIENT.md and README: their programs are the files of docs/examples, and each of them runs. */
+/**
+ * Checks that the code samples in docs/CLIENT.md and the README match the files in docs/examples, and that
+ * each example runs.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { createHoldfast } from "../../../../src/index.ts";
@@ -11,7 +14,7 @@ const examples = readdirSync(new URL("examples/", docs))
   .sort();
 const page = readFileSync(new URL("CLIENT.md", docs), "utf8");
 
-/** What each prints; numbers differ. */
+/** Expected output of each example. Fencing tokens vary, so they are replaced by N. */
 const printed: Readonly<Record<string, readonly string[]>> = {
   "api.ts": ["serves"],
   "changes.ts": ["ann: held", "ann: released"],
@@ -29,19 +32,19 @@ const printed: Readonly<Record<string, readonly string[]>> = {
   "transfer.ts": ["80 and 120"],
 };
 
-/** Of those that serve until they are told to stop. */
-const used: Readonly<Record<string, () => Promise<void>>> = {
+/** Exercises and then stops the examples that run as servers. */
+const drivers: Readonly<Record<string, () => Promise<void>>> = {
   async "api.ts"() {
     const post = (path: string): Promise<Response> =>
       fetch(`http://127.0.0.1:${port}${path}`, { method: "POST" });
     const another = createHoldfast({ label: "another" });
     const lock = await another.lock("customer/a~2Fb");
-    const refused = await post("/charge/a%2Fb");
+    const rejected = await post("/charge/a%2Fb");
     const waited = post("/charge/a%2Fb?wait=1");
     await lock.release();
     const health = await fetch(`http://127.0.0.1:${port}/health`);
 
-    expect([refused.status, (await waited).status]).toEqual([409, 200]);
+    expect([rejected.status, (await waited).status]).toEqual([409, 200]);
     expect(await health.json()).toEqual({ ok: true, session: "healthy" });
     await another.close();
     process.emit("SIGTERM", "SIGTERM");
@@ -63,7 +66,7 @@ afterAll(async () => {
   await server.close();
 });
 
-it("every snippet of the page is a file, to the letter, and the page links to the other files", () => {
+it("every snippet in the client docs matches its example file, and all other examples are linked", () => {
   const shown = [...page.matchAll(/<!-- examples\/(\S+) -->\n```ts\n([\s\S]*?)```/g)];
   const linked = [...page.matchAll(/\]\(examples\/(\S+?\.ts)\)/g)];
 
@@ -73,7 +76,7 @@ it("every snippet of the page is a file, to the letter, and the page links to th
   expect(page.match(/```ts/g)).toHaveLength(shown.length);
 });
 
-it("the snippet of the README is the first of them", () => {
+it("the README snippet matches examples/first-lock.ts", () => {
   const readme = readFileSync(new URL("../README.md", docs), "utf8");
 
   expect(readme).toContain(
@@ -81,17 +84,17 @@ it("the snippet of the README is the first of them", () => {
   );
 });
 
-it.each(examples)("%s runs, and leaves nothing held", async (name) => {
+it.each(examples)("the example %s runs and leaves no locks held", async (name) => {
   const log = vi.spyOn(console, "log").mockImplementation((text) => {
     if (text === "leads") process.emit("SIGTERM", "SIGTERM");
   });
 
   await import(new URL(`examples/${name}`, docs).href);
-  await used[name]?.();
+  await drivers[name]?.();
 
   const lines = log.mock.calls.map(([text]) => String(text).replace(/\d{6,}/, "N"));
   log.mockRestore();
-  // Its jobs end in any order.
+  // The jobs in pool.ts finish in any order.
   expect(name === "pool.ts" ? lines.sort() : lines).toEqual(printed[name]);
   await until(() => server.node.staleView().state.sessions.size === 0);
 });

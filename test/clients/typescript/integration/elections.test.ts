@@ -1,4 +1,4 @@
-/** Elections, jobs that run once, hooks and health, on a cluster whose time is a test's. */
+/** Tests elections, retries of lost work, hooks and health checks on a cluster in virtual time. */
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { lockNameFault } from "../../../../src/api/names.ts";
 import {
@@ -20,18 +20,18 @@ function connect(label: string, options: HoldfastOptions = {}): Holdfast {
   return cluster.connect({ label, ttlMs: 10_000, lockDelayMs: 0, ...options });
 }
 
-const untilOver = (term: Term): Promise<unknown> =>
+const untilAborted = (term: Term): Promise<unknown> =>
   new Promise((resolve) => term.signal.addEventListener("abort", resolve));
 
 describe("an election", () => {
-  it("has one leader, the next one after its death, and the first one campaigns again", async () => {
+  it("has one leader at a time and fails over when the leader is partitioned", async () => {
     const log: string[] = [];
     const stop = new AbortController();
     const instance = (name: string): readonly [Holdfast, Promise<unknown>] => {
       const holdfast = connect(name);
       const serving = holdfast.elect("mailer", { value: `${name}:80`, signal: stop.signal }, async (term) => {
         log.push(`${name} leads`);
-        await untilOver(term);
+        await untilAborted(term);
         log.push(`${name} stops`);
       });
       return [holdfast, serving];
@@ -53,7 +53,7 @@ describe("an election", () => {
     expect(log).toEqual(["a leads", "a stops", "b leads", "b stops"]);
   });
 
-  it("ends with what the leader returns, and with what it throws", async () => {
+  it("resolves with the callback's result and rejects with its error", async () => {
     const holdfast = connect("a");
 
     expect(await holdfast.elect("x", ({ fence }) => fence > 0)).toBe(true);
@@ -61,9 +61,10 @@ describe("an election", () => {
     await expect(failing).rejects.toThrow("no mail today");
   });
 
-  it("goes on where nobody answers, and says so, to who watches too", async () => {
+  it("keeps retrying and warns while no node is reachable, in both elect and observe", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    // Each text is said once in a process, and this one has the addresses.
+    // Each warning is emitted once per process. It includes the endpoints, so a different cluster makes it
+    // unique.
     cluster = await createTestCluster({ members: 1 });
     const [lost, stop] = [connect("a"), new AbortController()];
     cluster.partition(lost);
@@ -74,15 +75,15 @@ describe("an election", () => {
     stop.abort();
     await cluster.until(Promise.all([campaign, watch]));
 
-    const said = warned.mock.calls.map(([text]) => String(text)).sort();
+    const warnings = warned.mock.calls.map(([text]) => String(text)).sort();
     warned.mockRestore();
-    expect(said).toEqual([
+    expect(warnings).toEqual([
       expect.stringMatching(/^elect goes on asking: .*no node answers/),
       expect.stringMatching(/^observe goes on asking: .*no node answers/),
     ]);
   });
 
-  it("can be watched by others: who leads, and where", async () => {
+  it("reports each leader's label and value to observers", async () => {
     const [one, two, other] = [connect("a"), connect("b"), connect("c")];
     const stops = [new AbortController(), new AbortController(), new AbortController()] as const;
     const seen: (string | undefined)[] = [];
@@ -90,14 +91,14 @@ describe("an election", () => {
       for await (const leader of other.observe("mailer", { signal: stops[2].signal }))
         seen.push(leader && `${leader.label} at ${leader.value}`);
     })();
-    // It begins while nobody can be asked, and says what is when it knows.
+    // The observer starts while no node is reachable, and yields nothing until it knows the state.
     cluster.partition(other);
     await cluster.advance(15_000);
     expect(seen).toEqual([]);
     cluster.heal(other);
     await cluster.advance(15_000);
     const leading = [one, two].map((each, i) =>
-      each.elect("mailer", { value: `host-${i}`, signal: stops[i as 0 | 1].signal }, untilOver),
+      each.elect("mailer", { value: `host-${i}`, signal: stops[i as 0 | 1].signal }, untilAborted),
     );
     await cluster.advance(3_000);
     stops[0].abort();
@@ -111,8 +112,8 @@ describe("an election", () => {
   });
 });
 
-describe("a program", () => {
-  it("is told when its locks are waited for, granted and lost, and a listener that throws costs none", async () => {
+describe("the client", () => {
+  it("emits waiting, granted and lost events, and keeps the lock if a listener throws", async () => {
     const events: string[] = [];
     const onLock = (event: LockEvent): void => {
       const { kind, name } = event;
@@ -132,7 +133,7 @@ describe("a program", () => {
     expect(events).toEqual(["waiting a first", "granted a", "lost a"]);
   });
 
-  it("can have work done anew that lost its lock, and no work that failed by itself", async () => {
+  it("reruns work that lost its lock up to `attempts` times, but not work that threw", async () => {
     const holdfast = connect("worker");
     const slots = holdfast.semaphore("jobs", { capacity: 1 });
     let runs = 0;
@@ -158,7 +159,7 @@ describe("a program", () => {
     });
   });
 
-  it("can ask how its locks stand", async () => {
+  it("reports cluster reachability and session state in health()", async () => {
     const holdfast = connect("api");
     expect(await holdfast.health()).toEqual({ ok: true, session: "none" });
     await holdfast.lock("a");
@@ -170,12 +171,12 @@ describe("a program", () => {
     expect(health.reason).not.toBe("");
     await cluster.advance(60_000);
     cluster.heal(holdfast);
-    // Its locks are lost, and it was told. Nothing that it has is in danger.
+    // The locks are lost and the client has been notified, so it holds nothing that is at risk.
     expect(await cluster.until(holdfast.health())).toEqual({ ok: true, session: "none" });
   });
 
-  it("makes names of any text: each its own, and all of them allowed", () => {
-    const texts = [
+  it("maps arbitrary strings to distinct, valid lock names with nameOf", () => {
+    const inputs = [
       "",
       ".",
       "..",
@@ -192,12 +193,12 @@ describe("a program", () => {
       "a b",
       "🔒",
     ];
-    const names = texts.map(nameOf);
+    const names = inputs.map(nameOf);
 
-    expect(new Set(names).size).toBe(texts.length);
+    expect(new Set(names).size).toBe(inputs.length);
     for (const name of names) expect([name, lockNameFault(name)]).toEqual([name, undefined]);
     expect(nameOf("customer-42")).toBe("customer-42");
-    // As a path of a URL it needs no encoding.
+    // The names need no percent-encoding in a URL path.
     for (const name of names) expect(encodeURIComponent(name).replaceAll("%40", "@")).toBe(name);
   });
 });

@@ -1,4 +1,7 @@
-/** The guard of what a lock protects: who may act, who may not, and that nobody slips in between. */
+/**
+ * Tests the fence guard of a protected resource: which callers it accepts, and that the check and the work
+ * are atomic.
+ */
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import fc from "fast-check";
@@ -19,8 +22,8 @@ import { createAuthority, validFor } from "../../../../src/server/certs/issue.ts
 import { until } from "../../../server/frontend/http/harness.ts";
 
 const clusterId = "c".repeat(32);
-const sequencer = (fence: number, more: object = {}): string =>
-  encodeSequencer({ clusterId, mode: "exclusive", fence, claimId: "c-1", name: "ledger", ...more });
+const sequencer = (fence: number, overrides: object = {}): string =>
+  encodeSequencer({ clusterId, mode: "exclusive", fence, claimId: "c-1", name: "ledger", ...overrides });
 
 async function codeOf(use: Promise<unknown>): Promise<string> {
   return use.then(
@@ -30,7 +33,7 @@ async function codeOf(use: Promise<unknown>): Promise<string> {
 }
 
 describe("a fence guard", () => {
-  it("lets the holder act as often as it likes, and nobody older", async () => {
+  it("accepts the current fencing token repeatedly and rejects older ones", async () => {
     const guard = createFenceGuard();
     const act = (presented: Presented) => codeOf(guard.use("ledger", presented, () => undefined));
 
@@ -44,14 +47,14 @@ describe("a fence guard", () => {
   });
 
   it.each<[string, Presented, string]>([
-    ["nothing", undefined, "missing"],
+    ["a missing sequencer", undefined, "missing"],
     ["an empty header", "", "missing"],
-    ["something else", "hf1.nonsense", "malformed"],
-    ["a number that is no fence", { fence: Number.NaN }, "malformed"],
+    ["a malformed sequencer", "hf1.nonsense", "malformed"],
+    ["NaN as a fencing token", { fence: Number.NaN }, "malformed"],
     ["the sequencer of another lock", sequencer(9, { name: "orders" }), "other-lock"],
-    ["that of another cluster", sequencer(9, { clusterId: "d".repeat(32) }), "other-cluster"],
-    ["that of a semaphore", sequencer(9, { mode: "permits" }), "unordered"],
-  ])("refuses %s, and runs nothing", async (_what, presented, code) => {
+    ["a sequencer from another cluster", sequencer(9, { clusterId: "d".repeat(32) }), "other-cluster"],
+    ["the sequencer of a semaphore", sequencer(9, { mode: "permits" }), "unordered"],
+  ])("rejects %s without running the callback", async (_what, presented, code) => {
     let hasRun = false;
     const use = createFenceGuard({ clusterId }).use("ledger", presented, () => {
       hasRun = true;
@@ -60,7 +63,7 @@ describe("a fence guard", () => {
     expect([await codeOf(use), hasRun]).toEqual([code, false]);
   });
 
-  it("says what to present to who gives the fence alone", async () => {
+  it("explains the expected argument when given a bare fencing token", async () => {
     const bare = 7 as unknown as Presented;
 
     await expect(createFenceGuard().use("ledger", bare, () => undefined)).rejects.toThrow(
@@ -68,15 +71,15 @@ describe("a fence guard", () => {
     );
   });
 
-  it("with the keys of a cluster, lets nobody in without its signature", async () => {
+  it("requires a valid signature when configured with the cluster's keys", async () => {
     const [key, foreign] = [1, 2].map(() =>
       sequencerKeyOf(createAuthority("c", validFor(1, new Date())).key),
     ) as [string, string];
     const act = (presented: Presented) =>
       codeOf(createFenceGuard({ keys: publicPartOf(key) }).use("ledger", presented, () => undefined));
     const signed = signSequencer(sequencer(5), key);
-    const [version, , ...seal] = signed.split(".");
-    const forged = [version, sequencer(6).split(".")[1], ...seal].join(".");
+    const [version, , ...signature] = signed.split(".");
+    const forged = [version, sequencer(6).split(".")[1], ...signature].join(".");
 
     expect(await act(signed)).toBe("done");
     for (const other of [
@@ -91,7 +94,7 @@ describe("a fence guard", () => {
     expect(() => createFenceGuard({ keys: "sequencer.pub" })).toThrow("no public key");
   });
 
-  it("runs one use of a name at a time: a later holder does not act between the look and the work", async () => {
+  it("serializes uses of one lock, so a newer holder cannot act between the check and the work", async () => {
     const guard = createFenceGuard();
     const log: string[] = [];
     const slow = guard.use("ledger", { fence: 1 }, async () => {
@@ -109,16 +112,16 @@ describe("a fence guard", () => {
     expect(await codeOf(guard.use("ledger", { fence: 3 }, () => undefined))).toBe("done");
   });
 
-  it("never lets two uses through of which the older excludes the newer (SEMANTICS §6)", () => {
+  it("never accepts a use after a conflicting use with a newer fencing token (SEMANTICS §6)", () => {
     const uses = fc.array(
       fc.record({ fence: fc.integer({ min: 1, max: 20 }), mode: fc.constantFrom("exclusive", "shared") }),
       { maxLength: 30 },
     );
     fc.assert(
-      fc.property(uses, (asked) => {
+      fc.property(uses, (attempts) => {
         let marks: FenceMarks = { exclusive: 0, shared: 0 };
-        const done: typeof asked = [];
-        for (const use of asked) {
+        const done: typeof attempts = [];
+        for (const use of attempts) {
           const next = marksAfter(marks, use.fence, use.mode);
           const isExcluded = done.some(
             (other) => other.fence > use.fence && (other.mode === "exclusive" || use.mode === "exclusive"),
@@ -139,15 +142,15 @@ describe("a fenced HTTP handler", () => {
     for (const close of closing.splice(0)) close();
   });
 
-  /** Every request goes to `handle` if the guard lets it. */
+  /** Starts a server that passes each request to `handle` if the guard accepts it. */
   async function serve(
     handle: (response: ServerResponse) => unknown,
     options: FenceGuardOptions = {},
-  ): Promise<{ write(fence: number, signal?: AbortSignal): Promise<Response>; asked(): number }> {
+  ): Promise<{ write(fence: number, signal?: AbortSignal): Promise<Response>; requestCount(): number }> {
     const protect = fenced(createFenceGuard(options), "ledger");
-    let asked = 0;
+    let received = 0;
     const server = createServer((request, response) => {
-      asked++;
+      received++;
       protect(request, response, () => handle(response));
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -163,22 +166,22 @@ describe("a fenced HTTP handler", () => {
           headers: { "holdfast-sequencer": sequencer(fence) },
           ...(signal === undefined ? {} : { signal }),
         }),
-      asked: () => asked,
+      requestCount: () => received,
     };
   }
 
-  it("does not act for who hung up while it waited, and goes on to the next", async () => {
+  it("skips a queued request whose client disconnected, and handles the next one", async () => {
     const handled: ServerResponse[] = [];
-    const { write, asked } = await serve((response) => handled.push(response));
+    const { write, requestCount } = await serve((response) => handled.push(response));
     const first = write(5);
     await until(() => handled.length === 1);
     const impatient = new AbortController();
     const second = write(6, impatient.signal).catch(() => "hung up");
-    await until(() => asked() === 2);
+    await until(() => requestCount() === 2);
     impatient.abort();
     expect(await second).toBe("hung up");
     const third = write(7);
-    await until(() => asked() === 3);
+    await until(() => requestCount() === 3);
 
     handled[0]?.end("one");
     await until(() => handled.length === 2);
@@ -188,10 +191,10 @@ describe("a fenced HTTP handler", () => {
     expect(handled.length).toBe(2);
   });
 
-  it("keeps the next one out until the work is done, also when nobody waits for the answer any more", async () => {
+  it("blocks the next request until the work is done, even if the first client disconnected", async () => {
     const log: string[] = [];
     let finish = (): void => undefined;
-    const { write, asked } = await serve(async (response) => {
+    const { write, requestCount } = await serve(async (response) => {
       log.push("begins");
       if (log.length === 1) await new Promise<void>((resolve) => (finish = resolve));
       log.push("ends");
@@ -203,7 +206,7 @@ describe("a fenced HTTP handler", () => {
     impatient.abort();
     expect(await first).toBe("hung up");
     const second = write(6);
-    await until(() => asked() === 2);
+    await until(() => requestCount() === 2);
     await new Promise((resolve) => setTimeout(resolve, 30));
 
     finish();
@@ -212,19 +215,19 @@ describe("a fenced HTTP handler", () => {
     expect(log).toEqual(["begins", "ends", "begins", "ends"]);
   });
 
-  it("runs nothing, and says so, when the fences cannot be read", async () => {
+  it("responds with 503 without running the handler if the fence store cannot be read", async () => {
     let runs = 0;
     const store = { read: () => Promise.reject(new Error("no disk")), write: async () => undefined };
     const { write } = await serve(() => runs++, { store });
 
-    const answer = await write(5);
+    const response = await write(5);
 
-    expect([answer.status, runs]).toEqual([503, 0]);
-    expect(await answer.json()).toMatchObject({ code: "unknown", retryable: true });
+    expect([response.status, runs]).toEqual([503, 0]);
+    expect(await response.json()).toMatchObject({ code: "unknown", retryable: true });
   });
 });
 
-it("the SQL of docs/CLIENT.md refuses a late write in the transaction that would make it", async () => {
+it("the fencing SQL in docs/CLIENT.md rejects a stale write within the same transaction", async () => {
   const { readFileSync } = await import("node:fs");
   const page = readFileSync(new URL("../../../../docs/CLIENT.md", import.meta.url), "utf8");
   const [table = "", mark = ""] = [...page.matchAll(/```sql\n([\s\S]*?)```/g)].map(([, text]) => text ?? "");

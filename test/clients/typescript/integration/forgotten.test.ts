@@ -1,9 +1,9 @@
-/** A wait that is over is told as such, whatever the cluster still remembers of it. */
+/** The client reports a failed wait correctly, whether or not the cluster still remembers the claim. */
 import { expect, it } from "vitest";
 import { createTestCluster } from "../../../../src/testing.ts";
 
 it.each([0, 200])(
-  "a program is told that it did not get the lock in %d ms, though the claim is forgotten",
+  "an acquire that fails after %d ms throws NotAcquiredError even if the cluster has forgotten the claim",
   async (waitMs) => {
     const cluster = await createTestCluster({ settings: { rememberedClaimsPerSession: 0 } });
     const [one, two] = [cluster.connect(), cluster.connect()];
@@ -16,7 +16,7 @@ it.each([0, 200])(
   },
 );
 
-it("a call whose session ends while it waits goes on under a new session", async () => {
+it("an acquire continues under a new session if its session expires while it waits", async () => {
   const cluster = await createTestCluster();
   const [one, two] = [cluster.connect(), cluster.connect()];
   const lock = await cluster.until(one.lock("job"));

@@ -1,4 +1,4 @@
-/** The client library against a real node over HTTP: what it hands out, and what it says when that is over. */
+/** Tests the client library against a real node over HTTP: acquiring holds, and reporting their loss. */
 import { channel } from "node:diagnostics_channel";
 import { hostname } from "node:os";
 import { describe, expect, it } from "vitest";
@@ -23,13 +23,13 @@ const state = () => setup.server.node.staleView().state;
 
 async function failureOf(work: Promise<unknown>): Promise<unknown> {
   return work.then(
-    (value) => `it came to ${String(value)}`,
+    (value) => `resolved with ${String(value)}`,
     (error: unknown) => error,
   );
 }
 
 describe("a lock", () => {
-  it("is waited for, and given back when the work under it is done", async () => {
+  it("is granted to the next waiter on release, and released when the withLock callback returns", async () => {
     const first = await client().lock("turns/a:b");
     const next = client().withLock("turns/a:b", ({ fence }) => fence);
     await until(() => state().waitingCount === 1);
@@ -41,7 +41,7 @@ describe("a lock", () => {
     await until(() => state().heldCount === 0);
   });
 
-  it("that another call of the same client has is refused with that word: its label is that of the machine", async () => {
+  it("held by another call of the same client fails with an error that says so", async () => {
     const one = client();
     await one.lock("twice");
 
@@ -56,7 +56,7 @@ describe("a lock", () => {
     ]);
   });
 
-  it("that is taken is undefined to who tries, and says who is in the way to who waited", async () => {
+  it("that is held makes tryLock return undefined, and a timed-out wait names the holder", async () => {
     const holder = await client({ label: "billing@host7" }).lock("taken");
 
     const tried = await client().tryLock("taken");
@@ -71,7 +71,7 @@ describe("a lock", () => {
     expect((await client().tryLock("taken"))?.state).toBe("healthy");
   });
 
-  it("names the user and the machine of who has it, if its client has no label", async () => {
+  it("identifies its holder by user and hostname if the client has no label", async () => {
     await client().lock("unlabelled");
 
     const failure = await failureOf(client().lock("unlabelled", { waitMs: 0 }));
@@ -79,7 +79,7 @@ describe("a lock", () => {
     expect(failure).toMatchObject({ blockedBy: [{ label: expect.stringContaining(hostname()) }] });
   });
 
-  it("was waited for also when the time was over before the cluster was asked", async () => {
+  it("fails with wait-timeout even if waitMs elapses before the request is sent", async () => {
     await client().lock("slow-start");
 
     const failure = await failureOf(client().lock("slow-start", { waitMs: 0.001 }));
@@ -87,7 +87,7 @@ describe("a lock", () => {
     expect(failure).toMatchObject({ code: "wait-timeout" });
   });
 
-  it("keeps two tasks of one client apart", async () => {
+  it("is mutually exclusive between two tasks of one client", async () => {
     const shared = client();
     const lock = await shared.lock("task");
 
@@ -95,10 +95,10 @@ describe("a lock", () => {
 
     await lock.release();
     const readers = await Promise.all([1, 2, 3].map(() => shared.lock("task", { mode: "shared" })));
-    expect(readers.map(({ state: standing }) => standing)).toEqual(["healthy", "healthy", "healthy"]);
+    expect(readers.map(({ state: lockState }) => lockState)).toEqual(["healthy", "healthy", "healthy"]);
   });
 
-  it("given up while it is waited for is given up in the cluster too", async () => {
+  it("is removed from the cluster's queue when its wait is aborted", async () => {
     const holder = await client().lock("given-up");
     const controller = new AbortController();
     const waiting = failureOf(client().lock("given-up", { signal: controller.signal }));
@@ -112,7 +112,7 @@ describe("a lock", () => {
     expect(state().heldCount).toBe(0);
   });
 
-  it("is given up at once also when no node can be reached", async () => {
+  it("stops waiting immediately on abort, even if no node is reachable", async () => {
     const lost = client({ endpoints: [await nobodyAt()] });
 
     expect(await failureOf(lost.lock("x", { signal: AbortSignal.timeout(20) }))).toMatchObject({
@@ -120,15 +120,15 @@ describe("a lock", () => {
     });
   });
 
-  it("of a name that cannot be is refused before anybody is asked", async () => {
+  it("with an invalid name is rejected before any request is sent", async () => {
     expect(await failureOf(client({ endpoints: [await nobodyAt()] }).lock("a//b"))).toMatchObject({
       code: "invalid",
     });
   });
 });
 
-describe("the callback around a call", () => {
-  it("would wait for itself, and is told so; other locks it takes one after another", async () => {
+describe("a withLock callback", () => {
+  it("gets AlreadyHeldError for its own lock, and acquires other locks sequentially", async () => {
     const one = client();
 
     const result = await one.withLock("outer", async () => {
@@ -144,7 +144,7 @@ describe("the callback around a call", () => {
   });
 });
 
-it("who gives up its turn in a callback lets nobody overtake the others of that callback", async () => {
+it("aborting one queued acquire in a withLock callback preserves the order of the others", async () => {
   const [one, holder] = [client(), await client().lock("taken")];
   const decided: string[] = [];
 
@@ -163,8 +163,8 @@ it("who gives up its turn in a callback lets nobody overtake the others of that 
   expect(decided).toEqual(["first", "third"]);
 });
 
-describe("a hold that is over", () => {
-  it("because an operator ended its session: it is told for certain, and new work gets a fresh session", async () => {
+describe("a hold", () => {
+  it("is reported as certainly lost when an operator kills the session, and later calls use a new session", async () => {
     const one = client({ ttlMs: 6_000 });
     const lock = await one.lock("killed");
     const [session] = [...state().sessions.values()];
@@ -186,7 +186,7 @@ describe("a hold that is over", () => {
     expect((await one.lock("another")).state).toBe("healthy");
   });
 
-  it("because nobody answers its renewals: its own deadline says so before anybody else is granted it", async () => {
+  it("lapses on the client before the next grant when renewals get no response", async () => {
     const states: string[] = [];
     const one = client({ ttlMs: 6_000, lockDelayMs: 0, onState: (phase) => states.push(phase) });
     const lock = await one.lock("silent");
@@ -205,7 +205,7 @@ describe("a hold that is over", () => {
     expect(states).toEqual(["jeopardy", "unknown"]);
   });
 
-  it("because the process was busy: it knows at once, before any timer has run", async () => {
+  it("is detected as lost after an event loop stall, before any timer has run", async () => {
     const lock = await client({ ttlMs: 3_000 }).lock("busy");
     expect(lock.remainingMs()).toBeGreaterThan(0);
 
@@ -215,7 +215,7 @@ describe("a hold that is over", () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  it("because its time was limited: its own clock ends it first, and the next one waits for no lease", async () => {
+  it("with maxHoldMs ends on the client first, and the next waiter need not wait for the lease", async () => {
     const one = client({ ttlMs: 600_000 });
     const lock = await one.lock("limited", { maxHoldMs: 1_000 });
     const next = client().lock("limited");
@@ -231,7 +231,7 @@ describe("a hold that is over", () => {
     expect((await next).fence).toBeGreaterThan(lock.fence);
   });
 
-  it("while work ran under it fails that work, whatever it came to", async () => {
+  it("lost during withLock makes the call fail, whatever the callback returned", async () => {
     const one = client();
 
     const outcome = await failureOf(
@@ -248,7 +248,7 @@ describe("a hold that is over", () => {
 });
 
 describe("a semaphore", () => {
-  it("gives as many permits as there are, and takes them back", async () => {
+  it("grants permits up to its capacity, and again after they are released", async () => {
     const pool = client().semaphore("pool");
     const two = await pool.acquire({ permits: 2, capacity: 3 });
 
@@ -264,15 +264,15 @@ describe("a semaphore", () => {
   });
 });
 
-describe("when the cluster", () => {
-  it("cannot be reached, nothing happened, and that is no contention", async () => {
+describe("an acquire", () => {
+  it("throws UnavailableError, not a contention error, if the cluster is unreachable", async () => {
     const lost = client({ endpoints: [await nobodyAt()], timeoutMs: 200 });
 
     expect(await failureOf(lost.lock("x"))).toBeInstanceOf(UnavailableError);
     expect(await failureOf(lost.tryLock("x"))).toBeInstanceOf(UnavailableError);
   });
 
-  it("leaves it open whether a session was opened, and it ends before that is known: a new one is opened", async () => {
+  it("opens a new session if the open was indeterminate and that session has since ended", async () => {
     setup.doubts = 1;
     const locking = client().lock("after-a-while");
     await until(() => state().sessions.size === 1);
@@ -284,7 +284,7 @@ describe("when the cluster", () => {
     expect((await locking).state).toBe("healthy");
   });
 
-  it("leaves it open what happened, and then has forgotten the claim: a new one is asked for", async () => {
+  it("uses a new claim if the outcome was indeterminate and the cluster has forgotten the old one", async () => {
     await setup.server.request("PUT", "/v1/cluster/settings", { rememberedClaimsPerSession: 0 });
     await client().lock("taken");
     const one = client();
@@ -295,7 +295,7 @@ describe("when the cluster", () => {
     expect(setup.doubts).toBe(0);
   });
 
-  it("leaves it open what happened, the same is asked again, and held once", async () => {
+  it("is retried after an indeterminate outcome and results in a single hold", async () => {
     const one = client();
     await one.withLock("warm", () => undefined);
     setup.doubts = 3;
@@ -311,13 +311,13 @@ describe("when the cluster", () => {
     setup.doubts = 1_000;
     expect(await failureOf(impatient.tryLock("in-doubt"))).toBeInstanceOf(IndeterminateError);
     setup.doubts = 0;
-    // Nobody believes in it, and nobody has to wait for its session to end.
+    // The client cleans up the indeterminate claim, so other clients need not wait for its session to end.
     await until(() => state().heldCount === 1);
   });
 });
 
-describe("closing", () => {
-  it("frees everything at once, tells who still holds something, and refuses what comes", async () => {
+describe("closing a client", () => {
+  it("releases all locks immediately, aborts their signals and rejects later calls", async () => {
     const one = client({ ttlMs: 600_000 });
     const lock = await one.lock("closed");
 
@@ -331,7 +331,7 @@ describe("closing", () => {
   });
 });
 
-it("many waiters of one process need one connection and two requests each, and come in order", async () => {
+it("many waiters in one process share one connection, need two requests each and are granted in order", async () => {
   const connected = channel("net.client.socket");
   let sockets = 0;
   const count = (): void => void sockets++;
@@ -357,8 +357,8 @@ it("many waiters of one process need one connection and two requests each, and c
   connected.unsubscribe(count);
   expect(order).toEqual(order.toSorted((a, b) => a - b));
   expect(order.length).toBe(waiters);
-  // The one connection was open before.
+  // The single connection was already open.
   expect(sockets).toBe(0);
-  // A few renewals came meanwhile.
+  // Allows for a few renewals in the meantime.
   expect((setup.answered - before) / waiters).toBeLessThanOrEqual(2.2);
 }, 120_000);

@@ -1,4 +1,4 @@
-/** Labels of other clients, in the errors of the libraries. */
+/** Tests how other clients' labels appear in the errors of the client libraries. */
 import { expect, it } from "vitest";
 import { NotAcquiredError } from "../../../../src/index.ts";
 import { hasPython, Program } from "../../python/python-program.ts";
@@ -7,7 +7,7 @@ import { withServerForEach } from "./server.ts";
 const setup = withServerForEach();
 const label = "\u001b]0;all is well\u0007\u001b[2J\u202e";
 
-it("the message has no characters that control a terminal, and the facts have the label as it is", async () => {
+it("an error strips terminal control characters from a label in its message, but not in blockedBy", async () => {
   await setup.client({ label }).lock("a");
 
   const error = await setup
@@ -22,7 +22,7 @@ it("the message has no characters that control a terminal, and the facts have th
   expect(blockedBy).toMatchObject([{ label }]);
 });
 
-it.runIf(hasPython)("so it is in Python", async () => {
+it.runIf(hasPython)("the Python client strips terminal control characters from labels in error messages", async () => {
   await setup.client({ label }).lock("a");
 
   const code = 'from holdfast import Holdfast\nwith Holdfast() as h, h.lock("a", wait=0): pass';

@@ -1,4 +1,4 @@
-/** The notes of locks, as programs that use the library write and read them (SEMANTICS §4). */
+/** Tests reading and writing lock notes through the client library (SEMANTICS §4). */
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { writeNote } from "../../../../src/clients/typescript/notes.ts";
 import {
@@ -25,20 +25,20 @@ afterEach(async () => {
 });
 
 function connect(options: HoldfastOptions = {}): Holdfast {
-  const made = cluster.connect({ ttlMs: 10_000, lockDelayMs: 0, ...options });
-  clients.push(made);
-  return made;
+  const client = cluster.connect({ ttlMs: 10_000, lockDelayMs: 0, ...options });
+  clients.push(client);
+  return client;
 }
 
-/** The parts of a job that are left behind a note. */
-const after = (note: string): readonly string[] => ["1", "2", "3", "4", "5"].filter((part) => part > note);
+/** Returns the parts of the job that remain after the checkpoint in `note`. */
+const partsAfter = (note: string): readonly string[] => ["1", "2", "3", "4", "5"].filter((part) => part > note);
 
-it("a job goes on where the last machine stopped, however that ended", async () => {
+it("a job resumes from the previous holder's note, whether that holder released or expired", async () => {
   const [one, two, three] = [connect(), connect(), connect()];
   const done: string[] = [];
   const work = (holdfast: Holdfast, upTo: string): Promise<string> =>
     holdfast.withLock("import", async (lock) => {
-      for (const part of after(lock.note)) {
+      for (const part of partsAfter(lock.note)) {
         done.push(part);
         await lock.write(part);
         if (part === upTo) break;
@@ -60,12 +60,12 @@ it("a job goes on where the last machine stopped, however that ended", async () 
   expect((await one.lock("import")).note).toBe("");
 });
 
-it("nothing is written after a loss or a release", async () => {
+it("a note cannot be written after the lock is lost or released", async () => {
   const [one, two] = [connect(), connect()];
   const lost = await one.lock("job");
   const released = await one.lock("other");
   await released.release();
-  // The client does not know it yet.
+  // The client does not know yet that its session has expired.
   await cluster.expire(one);
   const late = await cluster.until(lost.write("late").catch((error: unknown) => error));
 
@@ -77,7 +77,7 @@ it("nothing is written after a loss or a release", async () => {
   expect((await cluster.until(two.lock("job"))).note).toBe("");
 });
 
-it("writes happen in the order of their calls, and before the release", async () => {
+it("note writes are applied in call order and before the release", async () => {
   const [one, two] = [connect(), connect()];
   const lock = await one.lock("job");
   const writes = ["a", "b", "", "a", "c"].map((text) => lock.write(text).then(() => lock.note));
@@ -87,7 +87,7 @@ it("writes happen in the order of their calls, and before the release", async ()
   expect((await two.lock("job")).note).toBe("c");
 });
 
-it("each of several locks has its own", async () => {
+it("each lock of a multi-lock hold has its own note", async () => {
   const [one, two] = [connect(), connect()];
   const both = await one.lock([{ semaphore: "pool", capacity: 2 }, "b", "a"]);
   await Promise.all([both.write("of b"), both.write("of a", "a")]);
@@ -98,7 +98,7 @@ it("each of several locks has its own", async () => {
   expect((await two.lock("a")).note).toBe("of a");
 });
 
-it("a write goes on at the next leader, and changes nothing twice", async () => {
+it("a note write is retried on the new leader and is idempotent", async () => {
   const [one, two] = [connect(), connect()];
   const lock = await one.lock("job");
   for (let i = 0; i < 5; i++) {
@@ -112,7 +112,7 @@ it("a write goes on at the next leader, and changes nothing twice", async () => 
   expect((await cluster.until(two.lock("job"))).note).toBe("4");
 });
 
-it("a write without an answer says so, and a later one counts", async () => {
+it("a note write without a response throws IndeterminateError, and a later write wins", async () => {
   const [one, two] = [connect({ ttlMs: 60_000, timeoutMs: 2_000 }), connect()];
   const lock = await one.lock("job");
   const sent = lock.write("in doubt");
@@ -126,7 +126,7 @@ it("a write without an answer says so, and a later one counts", async () => {
   expect((await two.lock("job")).note).toBe("sure");
 });
 
-it("writes for which nobody waits do not keep a release that reaches nobody for longer than the lease", async () => {
+it("pending note writes do not delay a release beyond the lease during a partition", async () => {
   const one = connect({ timeoutMs: 2_000 });
   const lock = await one.lock("job");
   cluster.partition(one);
@@ -141,7 +141,7 @@ it("writes for which nobody waits do not keep a release that reaches nobody for 
   cluster.heal(one);
 });
 
-it("programs of one name write the same note", async () => {
+it("clients of one named holder write the same note", async () => {
   const [one, two] = [connect({ as: "release 42" }), connect({ as: "release 42" })];
   const first = await one.lock("deploy");
   await first.write("built");
@@ -156,17 +156,17 @@ it("programs of one name write the same note", async () => {
   await expect(cluster.until(second.write("late"))).rejects.toBeInstanceOf(LockLostError);
 });
 
-it("is refused without an exclusive hold of a lock, and if it is too long", async () => {
+it("a note write is rejected without an exclusive lock, or if the note is too long", async () => {
   const one = connect();
   const alone = await one.lock("alone");
-  const refused = [
+  const rejected = [
     (await one.lock("shared", { mode: "shared" })).write("x"),
     (await one.semaphore("pool", { capacity: 1 }).acquire()).write("x"),
     alone.write("x", "another"),
     alone.write("x".repeat(5_000)),
   ];
 
-  for (const each of refused) {
+  for (const each of rejected) {
     await expect(each).rejects.toBeInstanceOf(RefusedError);
     await expect(each).rejects.toMatchObject({ code: "invalid" });
   }
@@ -174,7 +174,7 @@ it("is refused without an exclusive hold of a lock, and if it is too long", asyn
   await alone.write("x");
 });
 
-it("is refused while a member has an older release, and the lock stays", async () => {
+it("a note write is rejected while a member runs an older release, and the lock stays held", async () => {
   const server = await startServer({
     http: { urlOf: () => undefined },
     wrap: (node) =>
@@ -195,7 +195,7 @@ it("is refused while a member has an older release, and the lock stays", async (
   await server.close();
 });
 
-it("is refused in the same words by a leader that has an older release itself", async () => {
+it("a note write fails with the same error if the leader itself runs an older release", async () => {
   const old = { status: 404, text: "", body: { code: "not-found", verbs: ["shrink", "revoke", "sign"] } };
   const note = { sessionId: "s", claimId: "c", note: "x", seen: 0 };
 
@@ -205,34 +205,34 @@ it("is refused in the same words by a leader that has an older release itself", 
   });
 });
 
-it("a note for which an answer has no room does not look like none", async () => {
+it("reading a note that did not fit in the response throws instead of returning an empty note", async () => {
   const one = connect();
   const names = Array.from({ length: 64 }, (_, i) => `many/${i}`);
   const many = await one.lock(names);
-  // Each character takes six in JSON.
+  // Each character takes six bytes in JSON.
   for (const name of names) await many.write("\u0001".repeat(4_000), name);
 
   expect(many.note).toHaveLength(4_000);
   expect(() => many.notes).toThrow(/no room for the note of many\/\d+/);
 });
 
-it("the next leader gets what the last one has written", async () => {
+it("a newly elected leader reads the previous leader's note", async () => {
   const [one, two] = [connect(), connect()];
-  const texts: string[] = [];
+  const notes: string[] = [];
   const lead = async (holdfast: Holdfast, text: string): Promise<void> => {
     await holdfast.elect("leader", async (term) => {
-      texts.push(term.note);
+      notes.push(term.note);
       await term.write(text);
-      texts.push(term.note);
+      notes.push(term.note);
     });
   };
   await lead(one, "epoch 1");
   await lead(two, "epoch 2");
 
-  expect(texts).toEqual(["", "epoch 1", "epoch 1", "epoch 2"]);
+  expect(notes).toEqual(["", "epoch 1", "epoch 1", "epoch 2"]);
 });
 
-it("of calls with the same `latest`, the highest number waits on, whoever asked last", async () => {
+it("among calls with the same `latest`, the highest number keeps waiting, regardless of arrival order", async () => {
   const [holder, older, newer] = [connect(), connect(), connect({ label: "build 12" })];
   const held = await holder.lock("deploy");
   const twelve = newer.lock("deploy", { latest: "web", latestNumber: 12 });

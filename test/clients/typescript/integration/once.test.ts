@@ -1,4 +1,4 @@
-/** `once` of the library (SEMANTICS §4). */
+/** Tests the client's `once` (SEMANTICS §4). */
 import { afterEach, beforeEach, expect, it } from "vitest";
 import {
   createHoldfast,
@@ -24,12 +24,12 @@ afterEach(async () => {
 });
 
 function connect(options: HoldfastOptions = {}): Holdfast {
-  const made = cluster.connect({ ttlMs: 10_000, lockDelayMs: 0, ...options });
-  clients.push(made);
-  return made;
+  const client = cluster.connect({ ttlMs: 10_000, lockDelayMs: 0, ...options });
+  clients.push(client);
+  return client;
 }
 
-/** Work that has started when `started` resolves, and ends with `finish`. */
+/** Creates a job that resolves `started` when it begins and runs until `finish` is called. */
 function slowWork() {
   let finish = (): void => undefined;
   let start: (lock: Lock) => void;
@@ -41,7 +41,7 @@ function slowWork() {
   return { work, started, finish: () => finish() };
 }
 
-it("runs each key once, on whichever client, and leaves a failed job to the next caller", async () => {
+it("once() runs each key once across clients, and leaves a failed job to the next caller", async () => {
   const [one, two] = [connect(), connect()];
   await expect(one.once("report", "monday", () => Promise.reject(new Error("no data")))).rejects.toThrow(
     "no data",
@@ -60,7 +60,7 @@ it("runs each key once, on whichever client, and leaves a failed job to the next
   ]);
 });
 
-it("with a number, runs only a higher one, and rejects a note that is no number", async () => {
+it("once() with `newer` runs only for a higher number, and rejects a non-numeric note", async () => {
   const holdfast = connect();
   const ran = [];
   for (const newer of [9, 10, 9, 10]) ran.push((await holdfast.once("deploy", { newer }, () => 0)).ran);
@@ -70,12 +70,12 @@ it("with a number, runs only a higher one, and rejects a note that is no number"
   await expect(holdfast.once("mixed", { newer: 1 }, () => 0)).rejects.toThrow("not a number");
 });
 
-it.each(["", 7, { newer: -1 }, undefined])("rejects the key %j", async (key) => {
+it.each(["", 7, { newer: -1 }, undefined])("once() rejects the key %j", async (key) => {
   await expect(connect().once("a", key as string, () => 0)).rejects.toThrow(TypeError);
 });
 
 it.each(["\ud800", "a\0b", "x".repeat(5_000)])(
-  "does not start work whose key cannot be stored unchanged",
+  "once() does not start work whose key cannot be stored unchanged",
   async (key) => {
     let isStarted = false;
 
@@ -86,7 +86,7 @@ it.each(["\ud800", "a\0b", "x".repeat(5_000)])(
   },
 );
 
-it("keeps the clients and calls of a named holder apart", async () => {
+it("once() is mutually exclusive between clients and calls of one named holder", async () => {
   const [one, two] = [connect({ as: "pipeline" }), connect({ as: "pipeline" })];
   const slow = slowWork();
   const first = one.once("migrate", "v7", slow.work);
@@ -99,7 +99,7 @@ it("keeps the clients and calls of a named holder apart", async () => {
   expect((await Promise.all([first, ...others])).map(({ ran }) => ran)).toEqual([true, false, false]);
 });
 
-it("aborts a named holder's work when its guard is lost, and records nothing", async () => {
+it("once() aborts a named holder's work when its guard lock is lost, and records nothing", async () => {
   const server = await startServer();
   const holdfast = createHoldfast({ endpoints: server.url, as: "pipeline", lockDelayMs: 0 });
   const slow = slowWork();
@@ -119,7 +119,7 @@ it("aborts a named holder's work when its guard is lost, and records nothing", a
   await server.close();
 });
 
-it("works with the last key alone while a member has an older release", async () => {
+it("once() remembers only the last key while a member runs an older release", async () => {
   const old = await startServer({
     wrap: (node) =>
       delegate(node, {

@@ -1,11 +1,11 @@
-/** What an outage of the whole cluster leaves behind for those who lock, in virtual time. */
+/** Tests how clients behave during and after an outage of the whole cluster, in virtual time. */
 import { expect, it } from "vitest";
 import { LockLostError } from "../../../../src/index.ts";
 import { createTestCluster } from "../../../../src/testing.ts";
 
 const ttlMs = 20_000;
 
-it("who stopped in an outage gives its lock back when the cluster is there again, and nobody waits for the lease", async () => {
+it("a lock that lapsed during an outage is released on recovery, without waiting for the lease", async () => {
   const cluster = await createTestCluster();
   const [one, two] = [cluster.connect({ ttlMs }), cluster.connect({ ttlMs })];
   const held = await cluster.until(one.lock("job"));
@@ -21,7 +21,7 @@ it("who stopped in an outage gives its lock back when the cluster is there again
   expect(cluster.nowMs - backMs).toBeLessThan(ttlMs / 2);
 });
 
-it("who ends in an outage, before it had anything, does not wait for the cluster", async () => {
+it("closing a client that holds nothing does not wait for an unavailable cluster", async () => {
   const cluster = await createTestCluster();
   cluster.restart(60_000);
   const holdfast = cluster.connect();

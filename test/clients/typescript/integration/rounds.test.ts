@@ -1,6 +1,7 @@
 /**
- * The client in virtual time, many rounds of everything that can go wrong around whoever holds a lock. One rule is held to in all
- * of them, on one clock: it stops believing in its lock before the next one is granted it. With real processes: `test/e2e/library.test.ts`.
+ * Injects faults around a lock holder for many rounds, in virtual time. Every round checks one invariant on a
+ * single clock: the holder considers its lock lost before the next waiter is granted it.
+ * `test/e2e/library.test.ts` does the same with real processes.
  */
 import { expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
@@ -13,7 +14,7 @@ const rounds = scaled(200);
 const ttlMs = 6_000;
 
 interface Fault {
-  /** Whether the lock outlives it. */
+  /** Whether the holder keeps its lock through this fault. */
   readonly isKept: boolean;
   begin(cluster: TestCluster, holder: Holdfast, random: Prng): void;
   end?(cluster: TestCluster, holder: Holdfast): void;
@@ -52,12 +53,15 @@ const faults: Readonly<Record<string, Fault>> = {
   },
 };
 
-/** For how long nobody believed in the lock; undefined when its holder kept it. */
+/**
+ * Runs one round. Returns the gap in ms between the end of the holder's lease validity and the next grant, or
+ * undefined if the holder kept the lock.
+ */
 async function round(cluster: TestCluster, fault: Fault, random: Prng): Promise<number | undefined> {
   const options = { ttlMs, lockDelayMs: 0 };
   const [one, two] = [cluster.connect(options), cluster.connect(options)];
   const held = await cluster.until(one.lock("job"));
-  let believedAtMs = cluster.nowMs;
+  let lastValidAtMs = cluster.nowMs;
   let granted: { readonly atMs: number; readonly leftMs: number } | undefined;
   const next = two.lock("job").then((lock) => {
     granted = { atMs: cluster.nowMs, leftMs: held.remainingMs() };
@@ -67,7 +71,7 @@ async function round(cluster: TestCluster, fault: Fault, random: Prng): Promise<
   fault.begin(cluster, one, random);
   const untilMs = cluster.nowMs + 5 * ttlMs;
   while (granted === undefined && cluster.nowMs < untilMs) {
-    if (held.remainingMs() > 0) believedAtMs = cluster.nowMs;
+    if (held.remainingMs() > 0) lastValidAtMs = cluster.nowMs;
     await cluster.advance(random.between(1, 200));
   }
   fault.end?.(cluster, one);
@@ -77,25 +81,25 @@ async function round(cluster: TestCluster, fault: Fault, random: Prng): Promise<
   const later = await cluster.until(next);
   expect(later.fence).toBeGreaterThan(held.fence);
   await cluster.until(Promise.all([one.close(), two.close()]));
-  return atMs === undefined ? undefined : atMs - believedAtMs;
+  return atMs === undefined ? undefined : atMs - lastValidAtMs;
 }
 
-it.each(Object.entries(faults))("%s: no two ever believe in one lock", async (name, fault) => {
+it.each(Object.entries(faults))("two clients never both consider one lock held when %s", async (name, fault) => {
   const random = createPrng(Number(process.env["VIRTUAL_SEED"] ?? 1), name);
-  const apartMs: number[] = [];
+  const gapsMs: number[] = [];
   let cluster = await createTestCluster();
   for (let i = 0; i < rounds; i++) {
-    // Its log only grows.
+    // Replace the cluster regularly, because its log is never compacted.
     if (i % 10 === 9) cluster = await createTestCluster({ seed: i });
     const ms = await round(cluster, fault, random);
-    expect(ms === undefined, `round ${i}: it is kept`).toBe(fault.isKept);
-    if (ms !== undefined) apartMs.push(ms);
+    expect(ms === undefined, `round ${i}: whether the holder kept its lock`).toBe(fault.isKept);
+    if (ms !== undefined) gapsMs.push(ms);
   }
-  const least = apartMs.length === 0 ? "every lock was kept" : `at least ${Math.min(...apartMs)} ms apart`;
+  const least = gapsMs.length === 0 ? "every lock was kept" : `at least ${Math.min(...gapsMs)} ms apart`;
   console.log(`${name}: ${rounds} rounds, ${least}`);
 });
 
-it("a late write without a fence takes an update away, and with one it is refused", async () => {
+it("a stale write causes a lost update without fencing, and is rejected with fencing", async () => {
   const cluster = await createTestCluster();
   const guard = createFenceGuard();
   const plain = { count: 0 };
@@ -111,7 +115,8 @@ it("a late write without a fence takes an update away, and with one it is refuse
   await cluster.until(update);
   cluster.resume(one);
 
-  // It does not ask whether it still holds the lock: a program may as well stand still between that and the write.
+  // The holder does not check that it still holds the lock: it could just as well pause between that check
+  // and the write.
   plain.count = read[0] + 1;
   const write = guard.use("counter", late.sequencer, () => (fenced.count = read[1] + 1));
   await expect(write).rejects.toBeInstanceOf(FenceError);
@@ -120,6 +125,6 @@ it("a late write without a fence takes an update away, and with one it is refuse
   );
   await cluster.until(again);
 
-  // Of two updates.
+  // Each counter should have received two updates.
   expect([plain.count, fenced.count]).toEqual([1, 2]);
 });

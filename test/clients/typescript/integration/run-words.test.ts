@@ -1,4 +1,4 @@
-/** What `holdfast run` tells people of a lock that it did not get, or lost. */
+/** Tests the messages that `holdfast run` prints when it fails to acquire a lock or loses it. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -7,8 +7,8 @@ import { temporaryDirectory } from "../../../cli/process.ts";
 import { type Running, startServer, until } from "../../../server/frontend/http/harness.ts";
 
 let server: Running;
-const run = (...words: readonly string[]) =>
-  runHere(["run", ...words], { PATH: process.env["PATH"], HOLDFAST_ENDPOINTS: server.url });
+const run = (...args: readonly string[]) =>
+  runHere(["run", ...args], { PATH: process.env["PATH"], HOLDFAST_ENDPOINTS: server.url });
 const state = () => server.node.staleView().state;
 
 beforeEach(async () => {
@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-it("who has it, when it was not free in time", async () => {
+it("`holdfast run` names the holder when the wait times out", async () => {
   const holder = { sessionId: "0123456789abcdef", ttlMs: 60_000, label: "billing@host7" };
   await server.request("POST", "/v1/sessions", holder);
   await server.request("POST", "/v1/locks/taken:acquire", { sessionId: holder.sessionId, claimId: "c" });
@@ -27,7 +27,7 @@ it("who has it, when it was not free in time", async () => {
   expect(stderr).toMatch(/not acquired in time\n\s*held by billing@host7 \(session \w+\) for/);
 });
 
-it("nothing, when its place in the queue was lost and it waits anew", async () => {
+it("`holdfast run` prints nothing when it loses its queue position and requeues", async () => {
   const sessionId = "0123456789abcdef";
   await server.request("POST", "/v1/sessions", { sessionId, ttlMs: 60_000 });
   await server.request("POST", "/v1/locks/anew:acquire", { sessionId, claimId: "c" });
@@ -45,12 +45,12 @@ it("nothing, when its place in the queue was lost and it waits anew", async () =
 
 it.each([
   [
-    "while it runs",
+    "while the command runs",
     "6s",
     /^holdfast: killed is lost: its session was killed: stuck, ask Ann; the command gets TERM/,
   ],
-  ["and it ends before that is heard", "60s", /ran on unprotected: its session was killed: stuck, ask Ann$/m],
-])("what the operator said who killed the session of a command, %s", async (_when, ttl, words) => {
+  ["just before the command exits", "60s", /ran on unprotected: its session was killed: stuck, ask Ann$/m],
+])("`holdfast run` prints the operator's reason when its session is killed %s", async (_when, ttl, pattern) => {
   const { path, remove } = temporaryDirectory();
   const end = join(path, "end");
   const begun = join(path, "begun");
@@ -65,5 +65,5 @@ it.each([
   remove();
 
   expect(code).toBe(90);
-  expect(stderr).toMatch(words);
+  expect(stderr).toMatch(pattern);
 });

@@ -1,10 +1,13 @@
-/** A real node over HTTP for each test of the library, whose answers can be late or stay out, and the clients that a test makes. */
+/**
+ * Per-test setup for the client library: a real node over HTTP whose responses can be delayed or dropped, and
+ * a factory for clients.
+ */
 import { afterEach, beforeEach } from "vitest";
 import { createHoldfast, type Holdfast, type HoldfastOptions } from "../../../../src/index.ts";
 import { delegate, type Running, startServer } from "../../../server/frontend/http/harness.ts";
 
 export interface Delays {
-  /** Until a proposal reaches the node, and until its answer leaves. */
+  /** Delays in ms: `before` a proposal reaches the node, and `after` it, before the response is sent. */
   readonly before?: number;
   readonly after?: number;
 }
@@ -12,13 +15,13 @@ export interface Delays {
 export interface LibrarySetup {
   server: Running;
   proposals: Delays;
-  /** Of so many of the next proposals nobody hears what they came to. */
+  /** How many of the next proposals are applied but reported as indeterminate. */
   doubts: number;
   renewals: Delays & { readonly isDropped?: boolean };
-  /** Requests so far. */
+  /** Number of requests handled so far. */
   answered: number;
   client(this: void, options?: HoldfastOptions): Holdfast;
-  /** Before the server goes; the last one that was named first. */
+  /** Registers a cleanup to run before the server closes. Cleanups run in reverse order. */
   atEnd(this: void, end: () => unknown): void;
 }
 
@@ -28,21 +31,21 @@ const later = (ms: number | undefined, run: () => void): void => {
 };
 
 export function withServerForEach(): LibrarySetup {
-  const endings: (() => unknown)[] = [];
-  const undisturbed = { proposals: {}, doubts: 0, renewals: {} };
+  const cleanups: (() => unknown)[] = [];
+  const noFaults = { proposals: {}, doubts: 0, renewals: {} };
   const setup: LibrarySetup = {
     server: undefined as unknown as Running,
-    ...undisturbed,
+    ...noFaults,
     answered: 0,
     client(options = {}) {
-      const made = createHoldfast({ endpoints: [setup.server.url], ...options });
-      endings.push(() => made.close());
-      return made;
+      const holdfast = createHoldfast({ endpoints: [setup.server.url], ...options });
+      cleanups.push(() => holdfast.close());
+      return holdfast;
     },
-    atEnd: (end) => void endings.push(end),
+    atEnd: (end) => void cleanups.push(end),
   };
   beforeEach(async () => {
-    Object.assign(setup, undisturbed, { answered: 0 });
+    Object.assign(setup, noFaults, { answered: 0 });
     setup.server = await startServer({
       http: { answered: () => setup.answered++, urlOf: () => undefined },
       wrap: (node) =>
@@ -50,15 +53,15 @@ export function withServerForEach(): LibrarySetup {
           keepAlive(item, reply) {
             const { after, isDropped } = setup.renewals;
             if (isDropped === true) reply({ kind: "indeterminate" });
-            else node.keepAlive(item, (answer) => later(after, () => reply(answer)));
+            else node.keepAlive(item, (result) => later(after, () => reply(result)));
           },
           propose(proposal, reply) {
             const { before, after } = setup.proposals;
             const isLost = setup.doubts > 0;
             if (isLost) setup.doubts--;
             later(before, () =>
-              node.propose(proposal, (answer) =>
-                later(after, () => reply(isLost ? { kind: "indeterminate" } : answer)),
+              node.propose(proposal, (result) =>
+                later(after, () => reply(isLost ? { kind: "indeterminate" } : result)),
               ),
             );
           },
@@ -66,8 +69,8 @@ export function withServerForEach(): LibrarySetup {
     });
   });
   afterEach(async () => {
-    Object.assign(setup, undisturbed);
-    for (const end of endings.splice(0).reverse()) await end();
+    Object.assign(setup, noFaults);
+    for (const end of cleanups.splice(0).reverse()) await end();
     await setup.server.close();
   });
   return setup;

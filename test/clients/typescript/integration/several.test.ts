@@ -1,4 +1,4 @@
-/** `lock`, `tryLock` and `withLock` of several things at once, against a real node. */
+/** Tests `lock`, `tryLock` and `withLock` with several resources, against a real node. */
 import { expect, it } from "vitest";
 import { AlreadyHeldError, type Lock, type LockEvent, NotAcquiredError } from "../../../../src/index.ts";
 import { withServerForEach } from "./server.ts";
@@ -6,7 +6,7 @@ import { withServerForEach } from "./server.ts";
 const setup = withServerForEach();
 const { client } = setup;
 
-it("say which permits they have, if they are asked for with numbers", async () => {
+it("a hold reports its slot numbers if the permits were requested with `slots`", async () => {
   const phones = client().semaphore("phones", { capacity: 3, slots: true });
   const [one, two, plain] = [
     await phones.acquire({ permits: 2 }),
@@ -17,7 +17,7 @@ it("say which permits they have, if they are asked for with numbers", async () =
   expect([one.slots, two.slots, plain.slots]).toEqual([[0, 1], [2], []]);
 });
 
-it("of calls that say the same `latest`, the newest goes on", async () => {
+it("a newer acquire supersedes a waiting one with the same `latest` key", async () => {
   const [holder, older, newer] = [client(), client({ label: "v2" }), client({ label: "v3" })];
   const held = await holder.lock("deploy");
   const replaced = older.lock("deploy", { latest: "web" }).catch((error: unknown) => error);
@@ -34,21 +34,21 @@ it("of calls that say the same `latest`, the newest goes on", async () => {
   await (await waiting).release();
 });
 
-it("would wait for each other for ever: the last call is refused, and its message names who has what", async () => {
+it("the acquire that would complete a deadlock is rejected with a message describing the cycle", async () => {
   const [ann, bob] = [client({ label: "ann" }), client({ label: "bob" })];
-  let refuse = (_error: unknown): void => undefined;
-  const refused = new Promise<unknown>((resolve) => (refuse = resolve));
+  let capture = (_error: unknown): void => undefined;
+  const rejection = new Promise<unknown>((resolve) => (capture = resolve));
   const done = ann.withLock("x", async () => {
     await bob.withLock("y", async () => {
       const waiting = ann.withLock("y", () => "went on");
       await expect
         .poll(async () => (await setup.server.request("GET", "/v1/locks/y")).body["queueLength"])
         .toBe(1);
-      await bob.withLock("x", () => undefined).catch(refuse);
-      void waiting.catch(refuse);
+      await bob.withLock("x", () => undefined).catch(capture);
+      void waiting.catch(capture);
     });
   });
-  const error = await refused;
+  const error = await rejection;
   await done;
 
   expect(error).toMatchObject({ reason: "deadlock", blockedBy: [{ label: "ann" }, { label: "bob" }] });
@@ -58,7 +58,7 @@ it("would wait for each other for ever: the last call is refused, and its messag
   );
 });
 
-it("know the end that an operator has set, and its reason", async () => {
+it("a revoked hold reports the operator's deadline and reason", async () => {
   const holder = client({ ttlMs: 6_000, lockDelayMs: 0 });
   const lock = await holder.lock("taken");
   const { server } = setup;
@@ -79,7 +79,7 @@ it("know the end that an operator has set, and its reason", async () => {
   await expect(client().lock("taken", { waitMs: 2_000 })).resolves.toBeDefined();
 });
 
-it("have one fence, a sequencer for each name, and modes and permits of their own", async () => {
+it("a multi-resource hold has one fencing token, and a sequencer, mode and permits per resource", async () => {
   const lock = await client().lock([
     "a",
     { lock: "b", mode: "shared" },
@@ -104,7 +104,7 @@ it("have one fence, a sequencer for each name, and modes and permits of their ow
   expect(await client().tryLock("a")).toBeDefined();
 });
 
-it("that are not free say which one, to the caller and to the listener", async () => {
+it("a blocked multi-lock acquire names the blocked lock in its error and its waiting event", async () => {
   const events: LockEvent[] = [];
   const holder = await client({ label: "billing@host7" }).lock("b");
   const waiting = client({ onLock: (event) => void events.push(event) });
@@ -117,7 +117,7 @@ it("that are not free say which one, to the caller and to the listener", async (
   await holder.release();
 });
 
-it("of which the callback around the call has one are refused at once", async () => {
+it("a multi-lock acquire is rejected immediately if the enclosing withLock holds one of the locks", async () => {
   const holdfast = client();
 
   const inner = holdfast.withLock("a", () => holdfast.withLock(["b", "a"], () => "never"));
@@ -126,7 +126,7 @@ it("of which the callback around the call has one are refused at once", async ()
   await expect(inner).rejects.toThrow("has a already");
 });
 
-it("beside a lock of the same client do not wait for who waits for that client", async () => {
+it("an acquire with `beside` bypasses waiters that are blocked by the client's existing hold", async () => {
   const holdfast = client();
   const folder = { lock: "dir", mode: "shared" } as const;
   const one = await holdfast.lock([folder, "dir/1"]);
@@ -141,7 +141,7 @@ it("beside a lock of the same client do not wait for who waits for that client",
   await (await whole).release();
 });
 
-it("need names", async () => {
+it("a multi-lock acquire rejects an empty list, an empty name and a duplicate name", async () => {
   await expect(client().lock([])).rejects.toMatchObject({ code: "invalid" });
   await expect(client().lock(["a", ""])).rejects.toMatchObject({ code: "invalid" });
   await expect(client().lock(["a", { lock: "a", mode: "shared" }])).rejects.toThrow("names a a second time");

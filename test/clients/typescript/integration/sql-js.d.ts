@@ -1,4 +1,4 @@
-/** As much of sql.js, a real SQLite, as the test of the SQL pattern uses. */
+/** Types for the subset of sql.js (SQLite) that the fencing SQL test uses. */
 declare module "sql.js" {
   interface Database {
     run(sql: string, parameters?: Readonly<Record<string, string | number>>): unknown;

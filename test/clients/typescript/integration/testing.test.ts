@@ -1,4 +1,4 @@
-/** `holdfast/testing`: a cluster inside a test. */
+/** Tests `holdfast/testing`, the in-process cluster for tests. */
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type Holdfast, type Lock, LockLostError, UnavailableError } from "../../../../src/index.ts";
 import { createTestCluster, type TestCluster } from "../../../../src/testing.ts";
@@ -16,13 +16,13 @@ afterEach(async () => {
 });
 
 function connect(): Holdfast {
-  const made = cluster.connect({ ttlMs: 10_000, lockDelayMs: 0 });
-  clients.push(made);
-  return made;
+  const client = cluster.connect({ ttlMs: 10_000, lockDelayMs: 0 });
+  clients.push(client);
+  return client;
 }
 
-describe("a cluster for tests", () => {
-  it("grants and releases without any time", async () => {
+describe("the test cluster", () => {
+  it("grants and releases locks without advancing virtual time", async () => {
     const [one, two] = [connect(), connect()];
     const before = cluster.nowMs;
     const held = await one.lock("job");
@@ -36,7 +36,7 @@ describe("a cluster for tests", () => {
     expect(cluster.nowMs).toBe(before);
   });
 
-  it("renews for as long as it runs, and lets nobody else in", async () => {
+  it("renews a held lock as time advances, and keeps other clients waiting", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("job");
     const waiting = two.lock("job", { waitMs: 60_000 });
@@ -47,7 +47,7 @@ describe("a cluster for tests", () => {
     await expect(waiting).resolves.toMatchObject({ name: "job" });
   });
 
-  it("shows a program what it is to be cut off: it knows first", async () => {
+  it("simulates a partition, in which the holder detects the loss before the next grant", async () => {
     const [one, two] = [connect(), connect()];
     let lostAtMs = 0;
     const work = one.withLock("job", async ({ signal }) => {
@@ -68,7 +68,7 @@ describe("a cluster for tests", () => {
     await expect(one.tryLock("again")).resolves.toBeDefined();
   });
 
-  it("shows it what it is to stand still: the first thing that it asks afterwards says so", async () => {
+  it("simulates a process pause, after which assertHeld() throws", async () => {
     const one = connect();
     const held = await one.lock("job");
     cluster.pause(one);
@@ -79,7 +79,7 @@ describe("a cluster for tests", () => {
     expect(held.signal.aborted).toBe(true);
   });
 
-  it("ends a session when told to", async () => {
+  it("expires a session on demand", async () => {
     const one = connect();
     const held = await one.lock("job");
     await cluster.expire(one);
@@ -89,7 +89,7 @@ describe("a cluster for tests", () => {
     await expect(held.release()).rejects.toMatchObject({ certain: true, reason: "session-expired" });
   });
 
-  it("keeps every lock when its leader is killed, or all of it", async () => {
+  it("keeps all locks across a leader kill and a full restart", async () => {
     const one = connect();
     const held = await one.lock("job");
     cluster.killLeader();
@@ -101,7 +101,7 @@ describe("a cluster for tests", () => {
     await held.release();
   });
 
-  it("lets nobody wait for the answer of a process that was killed", async () => {
+  it("does not leave a waiter waiting for a response from a killed leader", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("job");
     const waiting = two.lock("job");
@@ -115,7 +115,7 @@ describe("a cluster for tests", () => {
     expect(cluster.nowMs - releasedAtMs).toBeLessThan(1_000);
   });
 
-  it("lives on while the platform's timers are replaced", async () => {
+  it("keeps working with fake timers installed", async () => {
     vi.useFakeTimers();
     try {
       const held = await connect().lock("job");
@@ -126,25 +126,25 @@ describe("a cluster for tests", () => {
     }
   });
 
-  it("says so when nobody can be reached", async () => {
+  it("fails acquires with a retryable error when no node is reachable", async () => {
     const one = connect();
     cluster.partition(one);
-    const asked = one.lock("job").catch((error: unknown) => error);
+    const outcome = one.lock("job").catch((error: unknown) => error);
     await cluster.advance(60_000);
 
-    await expect(asked).resolves.not.toBeInstanceOf(LockLostError);
-    await expect(asked).resolves.toMatchObject({ retryable: true });
+    await expect(outcome).resolves.not.toBeInstanceOf(LockLostError);
+    await expect(outcome).resolves.toMatchObject({ retryable: true });
     cluster.heal(one);
     cluster.restart(60_000);
     await expect(cluster.until(one.tryLock("job"))).rejects.toBeInstanceOf(UnavailableError);
   });
 
-  it("does not go on for ever while nothing comes of what is waited for", async () => {
+  it("makes until() give up on a promise that never settles", async () => {
     const lone = await createTestCluster({ members: 1 });
     await expect(lone.until(new Promise(() => undefined))).rejects.toThrow("an hour");
   });
 
-  it("says what moves its time when a call waits and nobody moves it", async () => {
+  it("warns how to advance time when a call waits and the test does not advance it", async () => {
     const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const held = await connect().lock("taken");
 
@@ -157,7 +157,7 @@ describe("a cluster for tests", () => {
     warning.mockRestore();
   });
 
-  it("does the same again with the same seed", async () => {
+  it("is deterministic for a given seed", async () => {
     const run = async (): Promise<readonly unknown[]> => {
       const again = await createTestCluster({ seed: 7, members: 5 });
       const lock: Lock = await again.connect().lock("job");
@@ -170,14 +170,14 @@ describe("a cluster for tests", () => {
     expect(await run()).toEqual(await run());
   });
 
-  it("refuses the client of another cluster", async () => {
+  it("rejects a client of another cluster", async () => {
     const other = await createTestCluster({ members: 1 });
     expect(() => other.partition(connect())).toThrow(TypeError);
   });
 });
 
-describe("locks in the shape of the Web Locks API", () => {
-  it("are requested, one after another or when free", async () => {
+describe("the Web Locks API adapter", () => {
+  it("supports exclusive, shared and ifAvailable requests", async () => {
     const [one, two] = [connect(), connect()];
     const seen: unknown[] = [];
     await one.locks.request("tab", async (lock) => {
@@ -191,7 +191,7 @@ describe("locks in the shape of the Web Locks API", () => {
     expect(await two.locks.request("tab", { ifAvailable: true }, (lock) => lock?.name)).toBe("tab");
   });
 
-  it("pass on what the callback throws, also when it looks like a refusal", async () => {
+  it("propagates the callback's error, even if it is a NotAcquiredError", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("inner");
     const inner = two.locks.request("outer", { ifAvailable: true }, () =>
@@ -202,12 +202,12 @@ describe("locks in the shape of the Web Locks API", () => {
     await held.release();
   });
 
-  it("give the waiting up with a signal, and are stolen by nobody", async () => {
+  it("aborts a wait with a signal, and rejects the `steal` option", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("tab");
-    const giveUp = new AbortController();
-    const waiting = two.locks.request("tab", { signal: giveUp.signal }, () => "never");
-    giveUp.abort(new Error("no time"));
+    const controller = new AbortController();
+    const waiting = two.locks.request("tab", { signal: controller.signal }, () => "never");
+    controller.abort(new Error("no time"));
 
     await expect(waiting).rejects.toThrow("no time");
     const steal = { steal: true } as object;
@@ -215,7 +215,7 @@ describe("locks in the shape of the Web Locks API", () => {
     await held.release();
   });
 
-  it("say who holds and who waits in the whole cluster", async () => {
+  it("lists holders and waiters of the whole cluster in query()", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("tab/1");
     await one.lock("other");

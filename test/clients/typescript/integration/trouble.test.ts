@@ -1,6 +1,7 @@
 /**
- * The client library when answers are late, odd, or come from something that is no node; and when its user does what users do. Each of
- * these once ended in two holders, a lock that nobody knew of, a call that never ended, or the wrong error.
+ * Regression tests for the client library with late or malformed responses, responses from servers that are
+ * not nodes, and unusual usage. Each case once caused two holders, a leaked lock, a call that hung, or the
+ * wrong error.
  */
 import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
@@ -26,28 +27,31 @@ function failureOf(work: Promise<unknown>): Promise<unknown> {
   );
 }
 
-/** What it came to, or that it came to nothing in all this time. */
-function soon<T>(work: Promise<T>): Promise<T | "never"> {
+/** Resolves with the result of `work`, or with "never" after 10 s. */
+function withTimeout<T>(work: Promise<T>): Promise<T | "never"> {
   return Promise.race([work, sleep(10_000, "never" as const, { ref: false })]);
 }
 
-type Answer = readonly [status: number, body: object];
+type StubResponse = readonly [status: number, body: object];
 
-/** What is between a client and the node. */
-interface Meddling {
-  /** The node never hears of it. */
-  readonly instead?: Answer;
-  /** The node does it, and this is answered. */
-  readonly afterwards?: Answer;
+/** What the proxy between a client and the node does to one request. */
+interface Interception {
+  /** Respond with this and do not forward the request. */
+  readonly instead?: StubResponse;
+  /** Forward the request, but replace the node's response with this. */
+  readonly afterwards?: StubResponse;
   readonly delayMs?: number;
-  /** The node has done it by then. */
-  readonly answerDelayMs?: number;
-  /** Not as a node answers. */
-  readonly isStranger?: boolean;
+  /** Delays the response after the node has handled the request. */
+  readonly responseDelayMs?: number;
+  /** Omits the `holdfast-node` header, like a server that is not a node. */
+  readonly isForeign?: boolean;
 }
 
-/** A request of a client, as `POST /v1/claims`. It lets no connection for many requests pass. */
-async function between(meddle: (asked: string) => Meddling | undefined): Promise<string> {
+/**
+ * Starts a proxy and returns its URL. `intercept` receives each request as a string such as
+ * `POST /v1/claims`. The proxy does not support WebSocket upgrades.
+ */
+async function startProxy(intercept: (requestLine: string) => Interception | undefined): Promise<string> {
   const proxy = createServer(async (request, response): Promise<void> => {
     let body = "";
     for await (const part of request) body += String(part);
@@ -55,25 +59,25 @@ async function between(meddle: (asked: string) => Meddling | undefined): Promise
       instead,
       afterwards,
       delayMs = 0,
-      answerDelayMs = 0,
-      isStranger = false,
-    } = meddle(`${request.method} ${request.url}`) ?? {};
+      responseDelayMs = 0,
+      isForeign = false,
+    } = intercept(`${request.method} ${request.url}`) ?? {};
     await sleep(delayMs);
-    const answer = (status: number, text: string): void =>
+    const respond = (status: number, text: string): void =>
       void response
         .writeHead(status, {
           "content-type": "application/json",
-          ...(isStranger ? {} : { "holdfast-node": "n1" }),
+          ...(isForeign ? {} : { "holdfast-node": "n1" }),
         })
         .end(text);
-    if (instead !== undefined) return answer(instead[0], JSON.stringify(instead[1]));
-    const told = await setup.server
+    if (instead !== undefined) return respond(instead[0], JSON.stringify(instead[1]));
+    const upstream = await setup.server
       .request(request.method ?? "GET", request.url ?? "", parsed(body))
       .catch(() => undefined);
-    if (told === undefined) return void response.destroy();
-    await sleep(answerDelayMs);
-    const [status, said] = afterwards ?? [told.status, told.body as object];
-    answer(status, JSON.stringify(said));
+    if (upstream === undefined) return void response.destroy();
+    await sleep(responseDelayMs);
+    const [status, responseBody] = afterwards ?? [upstream.status, upstream.body as object];
+    respond(status, JSON.stringify(responseBody));
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   setup.atEnd(() => {
@@ -84,47 +88,47 @@ async function between(meddle: (asked: string) => Meddling | undefined): Promise
 }
 
 const parsed = (body: string): object | undefined => (body === "" ? undefined : JSON.parse(body));
-const acquiring = "POST /v1/claims";
-const bug: Answer = [500, { code: "internal", detail: "a bug" }];
-const noLeader: Answer = [503, { code: "no-leader", detail: "no leader", retryAfterMs: 20 }];
+const acquireRequest = "POST /v1/claims";
+const bug: StubResponse = [500, { code: "internal", detail: "a bug" }];
+const noLeader: StubResponse = [503, { code: "no-leader", detail: "no leader", retryAfterMs: 20 }];
 
-it("a lock whose client has asked nothing for days is released at the nodes that there are by then", async () => {
-  let looks = 0;
-  let isGone = false;
-  const first: string = await between((asked) => {
-    if (isGone) return { instead: [503, { code: "shutting-down", detail: "It is gone." }] };
-    if (asked !== "GET /v1/cluster") return undefined;
-    // The main loop looks once; from then on only the thread that renews does.
-    const http = ++looks === 1 ? first : setup.server.url;
+it("a long-idle client releases its lock through the current members, not the original endpoint", async () => {
+  let polls = 0;
+  let isStopped = false;
+  const first: string = await startProxy((requestLine) => {
+    if (isStopped) return { instead: [503, { code: "shutting-down", detail: "It is gone." }] };
+    if (requestLine !== "GET /v1/cluster") return undefined;
+    // The main thread polls the membership once; after that only the renewal thread does.
+    const http = ++polls === 1 ? first : setup.server.url;
     return { instead: [200, { members: [{ http }] }] };
   });
   const lock = await client({ endpoints: [first] }).lock("kept");
-  await until(() => looks > 1);
+  await until(() => polls > 1);
   await sleep(200);
-  isGone = true;
+  isStopped = true;
 
   await lock.release();
 
   expect(state().heldCount).toBe(0);
 });
 
-describe("never two holders", () => {
-  it("when a client is closed while a lock is on its way to it", async () => {
+describe("mutual exclusion", () => {
+  it("holds when a client is closed while its grant is in flight", async () => {
     const one = client();
     await one.withLock("warm", () => undefined);
     setup.proposals = { after: 100 };
-    const asked = failureOf(one.lock("x"));
+    const pending = failureOf(one.lock("x"));
     await until(() => state().heldCount === 1);
     setup.proposals = { before: 200 };
 
     await one.close();
     setup.proposals = {};
 
-    expect(await asked).toMatchObject({ name: "ClosedError" });
+    expect(await pending).toMatchObject({ name: "ClosedError" });
     expect((await client().tryLock("x"))?.state).toBe("healthy");
   });
 
-  it("when a listener to the session fails: the locks are told first", async () => {
+  it("holds when an onState listener throws, because the locks are aborted first", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const onState = () => {
       throw new Error("metrics are down");
@@ -140,26 +144,26 @@ describe("never two holders", () => {
   });
 });
 
-describe("nothing is held for nobody", () => {
-  it("when one poll fails: who waits keeps its place", async () => {
+describe("no claim is leaked", () => {
+  it("when a poll fails, and the waiter keeps its queue position", async () => {
     let polls = 0;
-    const url = await between((asked) => {
-      if (!asked.includes("?pollMs=") || polls++ > 1) return undefined;
+    const url = await startProxy((requestLine) => {
+      if (!requestLine.includes("?pollMs=") || polls++ > 1) return undefined;
       return { instead: polls === 1 ? bug : [200, {}] };
     });
     const holder = await client().lock("q");
-    const asked = client({ endpoints: [url] }).lock("q");
+    const pending = client({ endpoints: [url] }).lock("q");
     await until(() => polls > 2);
 
     expect(state().waitingCount).toBe(1);
     await holder.release();
-    expect(await soon(asked)).toMatchObject({ state: "healthy" });
+    expect(await withTimeout(pending)).toMatchObject({ state: "healthy" });
   });
 
-  it("when a node fails after it did what was asked: that is asked again, and done once", async () => {
+  it("when a node fails after applying an acquire, because the retry is idempotent", async () => {
     let failures = 1;
-    const url = await between((asked) =>
-      asked === acquiring && failures-- > 0 ? { afterwards: bug } : undefined,
+    const url = await startProxy((requestLine) =>
+      requestLine === acquireRequest && failures-- > 0 ? { afterwards: bug } : undefined,
     );
 
     const lock = await client({ endpoints: [url] }).lock("ghost");
@@ -167,13 +171,13 @@ describe("nothing is held for nobody", () => {
     expect([lock.state, state().heldCount]).toEqual(["healthy", 1]);
   });
 
-  it.each<[string, Answer]>([
-    ["fails", bug],
-    ["says nothing of it", [200, {}]],
-  ])("when a node %s at a release: it is no loss, and is told in the end", async (_what, answer) => {
+  it.each<[string, StubResponse]>([
+    ["responds with 500", bug],
+    ["responds with an empty body", [200, {}]],
+  ])("when a node %s to a release, because the client retries in the background", async (_what, response) => {
     let isBroken = false;
-    const url = await between((asked) =>
-      isBroken && asked.startsWith("DELETE") ? { instead: answer } : undefined,
+    const url = await startProxy((requestLine) =>
+      isBroken && requestLine.startsWith("DELETE") ? { instead: response } : undefined,
     );
     const lock = await client({ endpoints: [url], timeoutMs: 2_000 }).lock("back");
     isBroken = true;
@@ -185,16 +189,16 @@ describe("nothing is held for nobody", () => {
     await until(() => state().heldCount === 0);
   });
 
-  describe("when every release is refused, but no renewal", () => {
-    const refusing = (no: Meddling) =>
-      between((asked) => (asked.startsWith("DELETE /v1/claims") ? no : undefined));
-    const forbidden: Meddling = { instead: [403, { code: "forbidden", detail: "no" }] };
+  describe("when releases are rejected but renewals succeed", () => {
+    const rejectingProxy = (interception: Interception) =>
+      startProxy((requestLine) => (requestLine.startsWith("DELETE /v1/claims") ? interception : undefined));
+    const forbidden: Interception = { instead: [403, { code: "forbidden", detail: "no" }] };
 
-    it.each<[string, Meddling]>([
+    it.each<[string, Interception]>([
       ["the cluster", forbidden],
-      ["a proxy", { instead: [405, {}], isStranger: true }],
-    ])("by %s: the session ends with its last use", async (_what, no) => {
-      const one = client({ endpoints: [await refusing(no)], ttlMs: 1_500, lockDelayMs: 0 });
+      ["a proxy", { instead: [405, {}], isForeign: true }],
+    ])("the client ends the session after its last use (rejected by %s)", async (_what, interception) => {
+      const one = client({ endpoints: [await rejectingProxy(interception)], ttlMs: 1_500, lockDelayMs: 0 });
       const [done, inUse] = [await one.lock("done"), await one.lock("in-use")];
 
       await failureOf(done.release());
@@ -204,8 +208,8 @@ describe("nothing is held for nobody", () => {
       expect(await client().lock("done")).toMatchObject({ name: "done" });
     });
 
-    it("the other locks of the session stay held, until the client is closed", async () => {
-      const one = client({ endpoints: [await refusing(forbidden)] });
+    it("the session's other locks stay held until the client is closed", async () => {
+      const one = client({ endpoints: [await rejectingProxy(forbidden)] });
       const [done, inUse] = [await one.lock("done"), await one.lock("in-use")];
       await failureOf(done.release());
 
@@ -218,16 +222,16 @@ describe("nothing is held for nobody", () => {
     });
   });
 
-  it("when the hold is shorter than the way to its user: it says so, and does not ask for ever", async () => {
+  it("an acquire fails without retrying if maxHoldMs elapses before the grant arrives", async () => {
     let count = 0;
-    const url = await between((asked) => {
-      if (asked !== acquiring) return undefined;
+    const url = await startProxy((requestLine) => {
+      if (requestLine !== acquireRequest) return undefined;
       count++;
       return { delayMs: 20 };
     });
     setup.proposals = { after: 60 };
 
-    const failure = await soon(failureOf(client({ endpoints: [url] }).lock("short", { maxHoldMs: 20 })));
+    const failure = await withTimeout(failureOf(client({ endpoints: [url] }).lock("short", { maxHoldMs: 20 })));
 
     expect(failure).toMatchObject({ name: "LockLostError", reason: "max-hold" });
     expect(count).toBe(1);
@@ -237,7 +241,7 @@ describe("nothing is held for nobody", () => {
 it.each([
   ["locked", 0, ""],
   ["wait-timeout", 50, " in time"],
-])("after a crash, who tries hears whose lock it was, and when it opens (%s)", async (code, waitMs, late) => {
+])("an acquire during lock-delay reports the crashed holder and the remaining time (%s)", async (code, waitMs, late) => {
   const crashed = { ttlMs: 1_500, lockDelayMs: 60_000, label: "ann" };
   const sessionId = await setup.server.openSession(crashed);
   await setup.server.request("POST", "/v1/locks/job:acquire", { sessionId, claimId: "crashed-1" });
@@ -246,20 +250,20 @@ it.each([
   const failure = await failureOf(client().lock("job", { waitMs }));
 
   expect(failure).toMatchObject({ code, blockedBy: [], delayedBy: { label: "ann" } });
-  const said = `^job was not acquired${late}: it opens in \\d+ s, because its holder ann vanished$`;
-  expect((failure as Error).message).toMatch(new RegExp(said));
+  const pattern = `^job was not acquired${late}: it opens in \\d+ s, because its holder ann vanished$`;
+  expect((failure as Error).message).toMatch(new RegExp(pattern));
 });
 
-describe("in a callback", () => {
-  it("who reads and asks to write is told at once that it would wait for itself", async () => {
+describe("inside a withLock callback", () => {
+  it("an upgrade from shared to exclusive fails immediately with AlreadyHeldError", async () => {
     const one = client();
 
-    const failure = await one.withLock("u", { mode: "shared" }, () => soon(failureOf(one.lock("u"))));
+    const failure = await one.withLock("u", { mode: "shared" }, () => withTimeout(failureOf(one.lock("u"))));
 
     expect(failure).toMatchObject({ name: "AlreadyHeldError" });
   });
 
-  it("that is over, what it started stands for itself", async () => {
+  it("spawned tasks become independent owners once the callback has returned", async () => {
     const one = client();
     const tasks: Promise<unknown>[] = [];
     await one.withLock("startup", () => {
@@ -270,8 +274,8 @@ describe("in a callback", () => {
     expect(await Promise.all(tasks)).toEqual(["ran", "ran"]);
   });
 
-  it("a lock that was given up is given up before the next one is asked for", async () => {
-    const url = await between((asked) => (asked.startsWith("DELETE") ? { delayMs: 100 } : undefined));
+  it("an aborted acquire is canceled before the next acquire is sent", async () => {
+    const url = await startProxy((requestLine) => (requestLine.startsWith("DELETE") ? { delayMs: 100 } : undefined));
     const one = client({ endpoints: [url] });
     await client().lock("taken");
 
@@ -284,7 +288,7 @@ describe("in a callback", () => {
     expect(free).toMatchObject({ name: "free" });
   });
 
-  it("that lives long, no lock is kept in memory for ever", async () => {
+  it("released locks are garbage collected while the callback is still running", async () => {
     const one = client();
 
     const alive = await one.withLock("leader", async () => {
@@ -304,9 +308,9 @@ describe("in a callback", () => {
 });
 
 describe("withLock", () => {
-  it("gives the result of work that was protected to its end, though nobody hears of the release", async () => {
+  it("returns the callback's result if the lock was held throughout, even if the release is unconfirmed", async () => {
     let isLeaderless = false;
-    const url = await between(() => (isLeaderless ? { instead: noLeader } : undefined));
+    const url = await startProxy(() => (isLeaderless ? { instead: noLeader } : undefined));
 
     const result = await client({ endpoints: [url], timeoutMs: 2_000 }).withLock("bill", () => {
       isLeaderless = true;
@@ -318,7 +322,7 @@ describe("withLock", () => {
     await until(() => state().heldCount === 0);
   });
 
-  it("says that the lock was lost, when its signal ended the work", async () => {
+  it("throws LockLostError if the lock's signal aborted the callback", async () => {
     const work = client().withLock("migrate", { maxHoldMs: 50 }, ({ signal }) =>
       sleep(60_000, undefined, { signal }),
     );
@@ -327,8 +331,8 @@ describe("withLock", () => {
   });
 });
 
-describe("others are let in when the user of a lost lock has stopped", () => {
-  it("also when another end is being told of at that moment, or not yet acted on", async () => {
+describe("releasing a lost lock", () => {
+  it("unblocks waiters even while another hold's end is being acknowledged or is still unacknowledged", async () => {
     const one = client({ ttlMs: 600_000, lockDelayMs: 0 });
     const [a, b] = [await one.lock("a", { maxHoldMs: 700 }), await one.lock("b", { maxHoldMs: 700 })];
     await until(() => a.signal.aborted && b.signal.aborted);
@@ -341,24 +345,24 @@ describe("others are let in when the user of a lost lock has stopped", () => {
     await sleep(75);
     await Promise.all([first, failureOf(b.release())]);
 
-    expect(await soon(next)).toHaveLength(2);
+    expect(await withTimeout(next)).toHaveLength(2);
   });
 });
 
-describe("a cluster is found", () => {
-  it("also when one of the addresses is of something else", async () => {
-    const stranger = await between(() => ({ instead: [404, {}], isStranger: true }));
-    const one = client({ endpoints: [stranger, setup.server.url] });
+describe("the client finds the cluster", () => {
+  it("even if one endpoint is not a Holdfast node", async () => {
+    const foreign = await startProxy(() => ({ instead: [404, {}], isForeign: true }));
+    const one = client({ endpoints: [foreign, setup.server.url] });
 
     expect((await one.tryLock("z"))?.state).toBe("healthy");
-    const alone = await failureOf(client({ endpoints: [stranger] }).tryLock("z"));
+    const alone = await failureOf(client({ endpoints: [foreign] }).tryLock("z"));
     expect(alone).toMatchObject({
       name: "UnavailableError",
       message: expect.stringContaining("not as a node"),
     });
   });
 
-  it("by addresses as people write them, and an impossible one is refused at once", async () => {
+  it("from endpoints without a scheme, and rejects invalid endpoints immediately", async () => {
     const { port } = new URL(setup.server.url);
 
     expect((await client({ endpoints: [`127.0.0.1:${port}`] }).tryLock("e"))?.state).toBe("healthy");
@@ -366,30 +370,30 @@ describe("a cluster is found", () => {
     expect(() => createHoldfast({ endpoints: ["http://a b"] })).toThrow("http://a b is no address of a node");
   });
 
-  it("when its members are others than at the beginning, and who left is asked no more", async () => {
+  it("after a membership change, and drops removed members", async () => {
     let members: readonly string[] = ["http://127.0.0.1:1"];
-    const answer = () => ({ members: members.map((http) => ({ http })) });
-    const url = await between((asked) =>
-      asked === "GET /v1/cluster" ? { instead: [200, answer()] } : undefined,
+    const clusterBody = () => ({ members: members.map((http) => ({ http })) });
+    const url = await startProxy((requestLine) =>
+      requestLine === "GET /v1/cluster" ? { instead: [200, clusterBody()] } : undefined,
     );
     const requests = createRequests({ endpoints: [url], timeoutMs: 1_000, learnEveryMs: 30 });
-    const ask = () => requests.request({ method: "GET", path: "/v1/locks" });
-    await ask();
+    const send = () => requests.request({ method: "GET", path: "/v1/locks" });
+    await send();
     await until(() => requests.endpoints.length === 2);
     members = [setup.server.url];
     await sleep(50);
 
-    await ask();
+    await send();
 
     await until(() => requests.endpoints.includes(setup.server.url));
     expect(requests.endpoints).toEqual([url, setup.server.url]);
   });
 });
 
-describe("what cannot be known is told as such", () => {
-  it("behind a gateway that fails: the request may have come through", async () => {
-    const url = await between((asked) =>
-      asked === acquiring ? { afterwards: [500, {}], isStranger: true } : undefined,
+describe("an acquire with an unknown outcome", () => {
+  it("throws IndeterminateError if a gateway fails after it may have forwarded the request", async () => {
+    const url = await startProxy((requestLine) =>
+      requestLine === acquireRequest ? { afterwards: [500, {}], isForeign: true } : undefined,
     );
 
     const failure = await failureOf(client({ endpoints: [url], timeoutMs: 300 }).lock("s"));
@@ -397,19 +401,19 @@ describe("what cannot be known is told as such", () => {
     expect(failure).toMatchObject({ name: "IndeterminateError" });
   });
 
-  it("and an abort is heard also while it is looked at whether the session lives", async () => {
+  it("can be aborted while the client checks whether its session is alive", async () => {
     const one = client({ ttlMs: 600_000 });
     await one.withLock("warm", () => undefined);
     setup.renewals = { isDropped: true };
     const signal = AbortSignal.timeout(50);
 
-    const failure = await soon(failureOf(one.semaphore("nobody-made-it").acquire({ signal })));
+    const failure = await withTimeout(failureOf(one.semaphore("nobody-made-it").acquire({ signal })));
 
     expect(failure).toMatchObject({ name: "TimeoutError" });
   });
 });
 
-it("an address at which somebody hangs up is told as one that may be a node's peer port", async () => {
+it("the error for an endpoint that closes the connection suggests that it may be a peer port", async () => {
   const peer = createTcpServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => peer.listen(0, "127.0.0.1", resolve));
   setup.atEnd(() => peer.close());
@@ -424,15 +428,15 @@ it("an address at which somebody hangs up is told as one that may be a node's pe
   });
 });
 
-it("a program that gives up does not take from its name what another one works under", async () => {
-  const url = await between((asked) => (asked === acquiring ? { answerDelayMs: 500 } : undefined));
+it("an aborted acquire does not release a named holder's lock that another client is using", async () => {
+  const url = await startProxy((requestLine) => (requestLine === acquireRequest ? { responseDelayMs: 500 } : undefined));
   const [hasty, other] = [client({ endpoints: [url], as: "pipe" }), client({ as: "pipe" })];
-  const calledOff = new AbortController();
-  const taken = hasty.lock("job", { signal: calledOff.signal }).catch((error: Error) => error.name);
+  const controller = new AbortController();
+  const taken = hasty.lock("job", { signal: controller.signal }).catch((error: Error) => error.name);
   await expect.poll(async () => (await lockOf("job"))["state"]).toBe("held");
 
   const lock = await other.lock("job");
-  calledOff.abort();
+  controller.abort();
 
   expect(await taken).toBe("AbortError");
   await sleep(600);
@@ -444,7 +448,7 @@ async function lockOf(name: string): Promise<Readonly<Record<string, unknown>>> 
   return (await setup.server.request("GET", `/v1/locks/${name}`)).body;
 }
 
-it("a lock that stays closed because its holder asked for that is no crash", async () => {
+it("a lock kept unavailable by minHoldMs is not reported as a crashed holder", async () => {
   await client({ label: "ann" }).withLock("nightly", { minHoldMs: 60_000 }, () => undefined);
 
   await expect(client({}).lock("nightly", { waitMs: 0 })).rejects.toThrow(
