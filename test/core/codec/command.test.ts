@@ -1,4 +1,4 @@
-/** Commands as bytes: exact round trips, and nothing but DecodeError for anything else. */
+/** Command encoding: round trips are exact, and invalid input throws only DecodeError. */
 import fc from "fast-check";
 import { Packr } from "msgpackr";
 import { expect, it } from "vitest";
@@ -29,7 +29,7 @@ const resource: fc.Arbitrary<ResourceRequest> = fc.oneof(
 );
 
 const lease = fc.option(positive, { nil: undefined });
-const fate = fc.oneof(
+const keyOutcome = fc.oneof(
   fc.record({
     fate: fc.constantFrom("same" as const, "freed" as const),
     value: fc.constant([]),
@@ -43,7 +43,7 @@ const fate = fc.oneof(
   fc.record({ fate: fc.constant("new" as const), value: metadata, leaseMs: lease }),
 );
 const keys = fc
-  .uniqueArray(fc.tuple(name, number, fate), { selector: ([key]) => key, maxLength: 8 })
+  .uniqueArray(fc.tuple(name, number, keyOutcome), { selector: ([key]) => key, maxLength: 8 })
   .map((all) => all.map(([key, seen, rest]) => ({ name: key, seen, ...rest })));
 
 const command: fc.Arbitrary<Command> = fc.oneof(
@@ -155,7 +155,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   }),
 );
 
-it("every command comes back exactly as it was", () => {
+it("every command round-trips exactly", () => {
   check(
     fc.property(command, (value) => {
       expect(decodeCommand(encodeCommand(value))).toEqual(value);
@@ -164,7 +164,7 @@ it("every command comes back exactly as it was", () => {
   );
 });
 
-it("the bytes are their own: packing the next command does not change them", () => {
+it("an encoded command is not overwritten by encoding later commands", () => {
   const first = encodeCommand({ kind: "close-session", wallMs: 1, sessionId: "a" });
   const copy = Uint8Array.from(first);
   for (let i = 0; i < 100; i++)
@@ -173,7 +173,7 @@ it("the bytes are their own: packing the next command does not change them", () 
   expect(first).toEqual(copy);
 });
 
-function decodesOrRefuses(bytes: Uint8Array): boolean {
+function isDecodable(bytes: Uint8Array): boolean {
   try {
     decodeCommand(bytes);
     return true;
@@ -183,7 +183,7 @@ function decodesOrRefuses(bytes: Uint8Array): boolean {
   }
 }
 
-it("a new version is told as the decoder reads it, however its bytes are written", () => {
+it("versionRaisedBy agrees with the decoder for any msgpack encoding of a command", () => {
   for (const bytes of [
     "94030e0102",
     "dc0004030e0102",
@@ -206,10 +206,10 @@ it("a new version is told as the decoder reads it, however its bytes are written
   );
 });
 
-it("hostile bytes: whatever comes, it decodes to a command or is a DecodeError", () => {
+it("arbitrary bytes either decode to a command or throw DecodeError", () => {
   check(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-      decodesOrRefuses(bytes);
+      isDecodable(bytes);
     }),
     20_000,
   );
@@ -217,27 +217,27 @@ it("hostile bytes: whatever comes, it decodes to a command or is a DecodeError",
     fc.property(command, fc.nat(), fc.nat(255), (value, at, byte) => {
       const bytes = encodeCommand(value);
       bytes[at % bytes.length] = byte;
-      decodesOrRefuses(bytes);
-      decodesOrRefuses(bytes.subarray(0, at % bytes.length));
+      isDecodable(bytes);
+      isDecodable(bytes.subarray(0, at % bytes.length));
     }),
     20_000,
   );
 });
 
-it("values that msgpack could carry and a command never holds are refused", () => {
+it("valid msgpack values that are not valid commands are rejected", () => {
   const pack = (value: unknown): Uint8Array => new Packr({ useRecords: false, moreTypes: true }).pack(value);
   const acquire = (
     resources: unknown,
     more: readonly unknown[] = [0, null, null, null, [], true],
   ): unknown => [3, 6, 0, "s", "c", resources, ...more];
-  // What is refused below is refused for the one thing that is wrong with it.
-  for (const sound of [
+  // These valid cases show that each case below is rejected only for its single defect.
+  for (const valid of [
     [0, "a"],
     [1, "a"],
     [2, "a", 1, null],
     [2, "a", 1, 5],
   ]) {
-    expect(decodesOrRefuses(pack(acquire(sound))), JSON.stringify(sound)).toBe(true);
+    expect(isDecodable(pack(acquire(valid))), JSON.stringify(valid)).toBe(true);
   }
   const hostile: readonly unknown[] = [
     null,
@@ -280,16 +280,16 @@ it("values that msgpack could carry and a command never holds are refused", () =
     [3, 13, 0, [0]],
   ];
 
-  for (const value of hostile) expect(decodesOrRefuses(pack(value)), JSON.stringify(value)).toBe(false);
+  for (const value of hostile) expect(isDecodable(pack(value)), JSON.stringify(value)).toBe(false);
 });
 
-it("deep nesting and huge declared lengths are refused without harm", () => {
-  expect(decodesOrRefuses(new Uint8Array(100_000).fill(0x91))).toBe(false);
-  expect(decodesOrRefuses(Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff))).toBe(false);
-  expect(decodesOrRefuses(Uint8Array.of(0xdb, 0xff, 0xff, 0xff, 0xff, 0x41))).toBe(false);
+it("deep nesting and huge declared lengths are rejected safely", () => {
+  expect(isDecodable(new Uint8Array(100_000).fill(0x91))).toBe(false);
+  expect(isDecodable(Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff))).toBe(false);
+  expect(isDecodable(Uint8Array.of(0xdb, 0xff, 0xff, 0xff, 0xff, 0x41))).toBe(false);
 });
 
-it("whatever a JavaScript string may hold is read as it was written, or as UTF-8 has it", () => {
+it("any JavaScript string decodes unchanged, or with lone surrogates replaced as in UTF-8", () => {
   const unit = fc.oneof(
     fc.integer({ min: 0, max: 0xffff }),
     fc.constantFrom(0xd800, 0xdfff, 0xfeff, 0x7f, 0x80),
@@ -300,7 +300,7 @@ it("whatever a JavaScript string may hold is read as it was written, or as UTF-8
       const command: Command = { kind: "kill-session", wallMs: 1, sessionRef: "r", note };
       const read = decodeCommand(encodeCommand(command));
 
-      // The packer itself replaces halves of surrogate pairs in long texts.
+      // The packer itself replaces lone surrogates in long strings.
       const asUtf8 = Buffer.from(note).toString();
       expect([note, asUtf8]).toContain(read.kind === "kill-session" ? read.note : undefined);
     }),

@@ -1,4 +1,4 @@
-/** Entries as bytes: exact round trips; every flipped bit is noticed. */
+/** Log entry encoding: round trips are exact, and every bit flip is detected. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { DecodeError, decodeEntry, encodeEntry } from "../../../src/core/codec/entry.ts";
@@ -15,7 +15,7 @@ const entry: fc.Arbitrary<Entry> = fc.record({
   chain: fc.nat(Number.MAX_SAFE_INTEGER),
 });
 
-it("every entry comes back exactly as it was", () => {
+it("every log entry round-trips exactly", () => {
   check(
     fc.property(entry, (value) => {
       expect(decodeEntry(encodeEntry(value))).toEqual(value);
@@ -24,7 +24,7 @@ it("every entry comes back exactly as it was", () => {
   );
 });
 
-it("every single flipped bit and every truncation is a DecodeError", () => {
+it("any single bit flip or truncation of a log entry throws DecodeError", () => {
   const bytes = encodeEntry({
     index: 7,
     term: 3,
@@ -43,7 +43,7 @@ it("every single flipped bit and every truncation is a DecodeError", () => {
   }
 });
 
-it("hostile bytes are a DecodeError and nothing else", () => {
+it("decoding random bytes as a log entry throws only DecodeError", () => {
   check(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       expect(() => decodeEntry(bytes)).toThrow(DecodeError);

@@ -8,13 +8,13 @@ import { scaled } from "../../support/scale.ts";
 const payloads = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 20 });
 
 describe("frames", () => {
-  it("come out of any cutting of the stream as they went in", () => {
+  it("round-trip regardless of how the stream is split into chunks", () => {
     fc.assert(
       fc.property(payloads, fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }), (sent, cuts) => {
         const stream = join(sent.map((payload) => encodeFrame([payload])));
         const decoder = createFrameDecoder(300);
 
-        const received = cut(stream, cuts).flatMap((chunk) => decoder.push(chunk));
+        const received = split(stream, cuts).flatMap((chunk) => decoder.push(chunk));
 
         expect(received).toEqual(sent);
       }),
@@ -22,13 +22,13 @@ describe("frames", () => {
     );
   });
 
-  it("join their parts into one payload", () => {
+  it("concatenate their parts into one payload", () => {
     const frame = encodeFrame([Uint8Array.of(1), Uint8Array.of(), Uint8Array.of(2, 3)]);
 
     expect(createFrameDecoder(3).push(frame)).toEqual([Uint8Array.of(1, 2, 3)]);
   });
 
-  it("begin with length and CRC, big-endian", () => {
+  it("begin with a big-endian length and CRC", () => {
     const payload = Uint8Array.of(9, 8, 7);
     const view = new DataView(encodeFrame([payload]).buffer);
 
@@ -37,7 +37,7 @@ describe("frames", () => {
     expect(frameHeaderBytes).toBe(8);
   });
 
-  it("are copies: writing into the receive buffer afterwards changes nothing", () => {
+  it("are copied, so reusing the receive buffer does not change a decoded payload", () => {
     const chunk = encodeFrame([Uint8Array.of(1, 2, 3)]);
     const [payload] = createFrameDecoder(10).push(chunk);
 
@@ -47,18 +47,18 @@ describe("frames", () => {
   });
 
   it.each([
-    ["length 0", header(0, 0), "length 0"],
-    ["one byte more than allowed", header(101, 0), "101 bytes, allowed are 100"],
-    ["4 GiB", header(0xffffffff, 0), "4294967295 bytes"],
+    ["a length of 0", header(0, 0), "length 0"],
+    ["a length one byte over the limit", header(101, 0), "101 bytes, allowed are 100"],
+    ["a length of 4 GiB", header(0xffffffff, 0), "4294967295 bytes"],
     ["a wrong CRC", join([header(1, 0), Uint8Array.of(5)]), "wrong CRC"],
-  ])("are refused with %s, and so is everything after", (_name, bytes, message) => {
+  ])("with %s are rejected, along with the rest of the stream", (_name, bytes, message) => {
     const decoder = createFrameDecoder(100);
 
     expect(() => decoder.push(bytes)).toThrow(message);
     expect(() => decoder.push(encodeFrame([Uint8Array.of(1)]))).toThrow(DecodeError);
   });
 
-  it("follow a raised cap from the next header on", () => {
+  it("are subject to a raised size limit from the next header on", () => {
     const decoder = createFrameDecoder(10);
     const large = encodeFrame([new Uint8Array(11)]);
     decoder.allow(11);
@@ -66,7 +66,7 @@ describe("frames", () => {
     expect(decoder.push(large)).toHaveLength(1);
   });
 
-  it("cost the same in a million single bytes as in one chunk: no byte is copied twice", () => {
+  it("decode in linear time when delivered one byte at a time", () => {
     const payload = new Uint8Array(1_000_000).fill(7);
     const stream = encodeFrame([payload]);
     const decoder = createFrameDecoder(payload.length);
@@ -78,7 +78,7 @@ describe("frames", () => {
     expect(crc32(complete[0] as Uint8Array)).toBe(crc32(payload));
   });
 
-  it("answer random and mutated bytes with payloads or DecodeError only", () => {
+  it("either decode or throw DecodeError for random and mutated bytes", () => {
     const good = join([encodeFrame([Uint8Array.of(1, 2, 3)]), encodeFrame([new Uint8Array(50)])]);
     const hostile = fc.oneof(
       fc.uint8Array({ maxLength: 64 }),
@@ -113,7 +113,7 @@ function join(parts: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(parts.flatMap((part) => [...part]));
 }
 
-function cut(stream: Uint8Array, sizes: readonly number[]): Uint8Array[] {
+function split(stream: Uint8Array, sizes: readonly number[]): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   for (let at = 0, i = 0; at < stream.length; i++) {
     const size = sizes[i % sizes.length] as number;

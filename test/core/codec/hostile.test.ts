@@ -1,6 +1,7 @@
 /**
- * More than half a million hostile inputs to everything that reads bytes of others: whatever comes, it is read or it is a
- * DecodeError; nothing else is thrown, nothing hangs. Seeded: `HOSTILE_SEED` replays a failure, which names its bytes.
+ * Fuzzes every decoder of untrusted bytes with more than 500,000 inputs. Each input must decode or throw
+ * DecodeError; no other exception or hang is allowed. A failure prints its bytes, and `HOSTILE_SEED` replays
+ * it.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { encodeSequencer, parseSequencer } from "../../../src/api/sequencer.ts";
@@ -20,7 +21,7 @@ import { busy } from "../locks/histories.ts";
 
 const seed = Number(process.env["HOSTILE_SEED"] ?? 31);
 const wallMs = 1_790_000_000_000;
-const who = { wallMs, sessionId: "a-session-of-mine", claimId: "c_1" };
+const claimFields = { wallMs, sessionId: "a-session-of-mine", claimId: "c_1" };
 const echo = { round: 7, sentTick: 70_000 };
 
 const commands: readonly Command[] = [
@@ -41,7 +42,7 @@ const commands: readonly Command[] = [
   { kind: "kill-session", wallMs, sessionRef: "0123456789abcdef", note: "stuck" },
   {
     kind: "acquire",
-    ...who,
+    ...claimFields,
     resources: [{ kind: "lock", name: "billing/close", mode: "shared" }],
     waitMs: 70_000,
     lockDelayMs: 5,
@@ -53,7 +54,7 @@ const commands: readonly Command[] = [
   },
   {
     kind: "acquire",
-    ...who,
+    ...claimFields,
     resources: [{ kind: "semaphore", name: "pool", permits: 3, capacity: 5 }],
     waitMs: 0,
     lockDelayMs: undefined,
@@ -63,10 +64,10 @@ const commands: readonly Command[] = [
     metadata: [["k", "v"]],
     cancelOnDisconnect: false,
   },
-  { kind: "release", ...who },
-  { kind: "shrink", ...who, permits: 2 },
-  { kind: "write-note", ...who, name: "deploy", text: "done", seen: 7 },
-  { kind: "reserve-note", ...who, name: "deploy", text: "done", isKey: true, bytesMax: 7 },
+  { kind: "release", ...claimFields },
+  { kind: "shrink", ...claimFields, permits: 2 },
+  { kind: "write-note", ...claimFields, name: "deploy", text: "done", seen: 7 },
+  { kind: "reserve-note", ...claimFields, name: "deploy", text: "done", isKey: true, bytesMax: 7 },
   { kind: "remove-notes", wallMs: 1, notes: [{ name: "deploy", wallMs: 7 }] },
   { kind: "cancel", wallMs, claimId: "c_1", fence: 2 ** 40 },
   { kind: "set-semaphore", wallMs, name: "pool", capacity: 9 },
@@ -119,14 +120,14 @@ const messages: readonly Message[] = [
   { kind: "timeout-now", term: 3 },
 ];
 
-/** Bytes that mean much in msgpack: lengths, nesting, extensions, nil, floats. */
-const telling = [
+/** Bytes with special meaning in msgpack: lengths, nesting, extensions, nil, floats. */
+const specialBytes = [
   0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc4, 0xc6, 0xc7, 0xc9, 0xca, 0xcb, 0xcf, 0xd3, 0xd4, 0xd8,
   0xd9, 0xdb, 0xdc, 0xdd, 0xde, 0xdf, 0xff, 0, 1, 0x7f,
 ];
 
 function randomByte(random: Prng): number {
-  return random.chance(0.5) ? random.pick(telling) : random.between(0, 255);
+  return random.chance(0.5) ? random.pick(specialBytes) : random.between(0, 255);
 }
 
 function randomBytes(random: Prng, lengthMax: number): Uint8Array {
@@ -135,7 +136,10 @@ function randomBytes(random: Prng, lengthMax: number): Uint8Array {
   return bytes;
 }
 
-/** A sample that was cut, overwritten in places, or grown by a piece of another; seldom nothing of it is left. */
+/**
+ * Returns a sample that is partly overwritten, truncated, or spliced with another sample. Sometimes returns
+ * purely random bytes.
+ */
 function mutated(random: Prng, samples: readonly Uint8Array[]): Uint8Array {
   if (random.chance(0.2)) return randomBytes(random, 64);
   let bytes = random.pick(samples).slice();
@@ -157,7 +161,9 @@ function mutated(random: Prng, samples: readonly Uint8Array[]): Uint8Array {
 
 const counts = new Map<string, number>();
 
-/** `read` gets `count` inputs in the deep run; the share of them that it took for sound. */
+/**
+ * Feeds mutated samples to `read` (`deepCount` of them in a deep run). Returns the fraction that it accepted.
+ */
 function feed(
   what: string,
   deepCount: number,
@@ -166,12 +172,12 @@ function feed(
 ): number {
   const random = createPrng(seed, what);
   const count = scaled(deepCount);
-  let sound = 0;
+  let accepted = 0;
   for (let i = 0; i < count; i++) {
     const bytes = mutated(random, samples);
     try {
       read(bytes);
-      sound++;
+      accepted++;
     } catch (error) {
       if (error instanceof DecodeError) continue;
       const hex = Buffer.from(bytes).toString("hex");
@@ -179,18 +185,18 @@ function feed(
     }
   }
   counts.set(what, count);
-  return sound / count;
+  return accepted / count;
 }
 
-describe("hostile bytes", () => {
-  const traces = Error.stackTraceLimit;
-  // Half a million refusals: their traces would cost more than all the reading.
+describe("decoder fuzzing", () => {
+  const stackTraceLimit = Error.stackTraceLimit;
+  // Capturing stack traces for half a million errors would cost more than the decoding.
   beforeAll(() => {
     Error.stackTraceLimit = 0;
   });
 
   afterAll(() => {
-    Error.stackTraceLimit = traces;
+    Error.stackTraceLimit = stackTraceLimit;
     const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
     console.log(
       `hostile inputs to the decoders: ${total} (${[...counts].map(([what, count]) => `${what} ${count}`).join(", ")})`,
@@ -198,54 +204,54 @@ describe("hostile bytes", () => {
     expect(total).toBeGreaterThanOrEqual(scaled(500_000));
   });
 
-  it("for a command: read, and then it is the same after a round trip, or refused", () => {
+  it("a mutated command either decodes and round-trips, or is rejected", () => {
     const samples = commands.map((command) => Uint8Array.from(encodeCommand(command)));
 
-    const sound = feed("command", 170_000, samples, (bytes) => {
+    const accepted = feed("command", 170_000, samples, (bytes) => {
       const command = decodeCommand(bytes);
       expect(decodeCommand(encodeCommand(command))).toEqual(command);
     });
 
-    expect(sound).toBeGreaterThan(0.01);
-    expect(sound).toBeLessThan(0.7);
+    expect(accepted).toBeGreaterThan(0.01);
+    expect(accepted).toBeLessThan(0.7);
   });
 
-  it("for a record of an image: the same", () => {
+  it("a mutated image record either decodes and round-trips, or is rejected", () => {
     const samples = [...imageOf(busy())].map((record) => Uint8Array.from(encodeImageRecord(record)));
 
-    const sound = feed("image", 60_000, samples, (bytes) => {
+    const accepted = feed("image", 60_000, samples, (bytes) => {
       const record = decodeImageRecord(new Source(bytes));
       expect(decodeImageRecord(new Source(Uint8Array.from(encodeImageRecord(record))))).toEqual(record);
     });
 
-    expect(sound).toBeGreaterThan(1 / 60);
-    expect(sound).toBeLessThan(2 / 3);
+    expect(accepted).toBeGreaterThan(1 / 60);
+    expect(accepted).toBeLessThan(2 / 3);
   });
 
-  it("for a message: the same", () => {
+  it("a mutated peer message either decodes or is rejected", () => {
     const samples = messages.map((message) => Uint8Array.from(encodeMessage(message)));
 
-    const sound = feed("message", 130_000, samples, (bytes) => void decodeMessage(bytes));
+    const accepted = feed("message", 130_000, samples, (bytes) => void decodeMessage(bytes));
 
-    expect(sound).toBeGreaterThan(0.01);
+    expect(accepted).toBeGreaterThan(0.01);
   });
 
-  it("for an entry: refused, as its checksum says; with a true checksum its command is read or refused", () => {
+  it("a mutated log entry fails its checksum; with a valid checksum, its command decodes or is rejected", () => {
     const samples = entries.map((entry) => Uint8Array.from(encodeEntry(entry)));
     const sample = entries[0] as Entry;
 
-    const sound = feed("entry", 100_000, samples, (bytes) => void decodeEntry(bytes));
+    const accepted = feed("entry", 100_000, samples, (bytes) => void decodeEntry(bytes));
     feed("entry with a true checksum", 20_000, samples, (data) => {
       const entry = decodeEntry(encodeEntry({ ...sample, data }));
       if (Buffer.compare(entry.data, data) !== 0) throw new Error("the data changed");
       decodeCommand(entry.data);
     });
 
-    // Those that were overwritten with what they had.
-    expect(sound).toBeLessThan(0.01);
+    // Only inputs that the mutation left unchanged are accepted.
+    expect(accepted).toBeLessThan(0.01);
   });
 
-  it("for a stream of frames, in pieces: read or refused, and never more than was sent", () => {
+  it("a mutated, chunked frame stream decodes or is rejected, and never yields more bytes than were sent", () => {
     const samples = messages.map((message) => Uint8Array.from(encodeFrame([encodeMessage(message)])));
     const random = createPrng(seed, "cuts");
 
@@ -260,23 +266,23 @@ describe("hostile bytes", () => {
     });
   });
 
-  it("for a sequencer: none, or just what it says", () => {
-    const made = encodeSequencer({
+  it("a mutated sequencer is rejected or re-encodes to the same string", () => {
+    const valid = encodeSequencer({
       clusterId: "c-1",
       mode: "shared",
       fence: 2 ** 50,
       claimId: "c_1",
       name: "a/b",
     });
-    const samples = [new TextEncoder().encode(made)];
+    const samples = [new TextEncoder().encode(valid)];
 
-    const sound = feed("sequencer", 30_000, samples, (bytes) => {
+    const accepted = feed("sequencer", 30_000, samples, (bytes) => {
       const text = Buffer.from(bytes).toString("latin1");
       const found = parseSequencer(text);
       if (found === undefined) throw new DecodeError("none");
       expect(encodeSequencer(found)).toBe(text);
     });
 
-    expect(sound).toBeLessThan(1 / 30);
+    expect(accepted).toBeLessThan(1 / 30);
   });
 });

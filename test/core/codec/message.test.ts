@@ -28,7 +28,7 @@ const lastLog = fc.tuple(number, number, number).map(([term, below, lastLogIndex
   lastLogIndex,
 }));
 
-/** Steps of at most 100 up from a base, so that a whole run stays a safe integer. */
+/** Increments from the base are at most 100, so that all values in a run of entries remain safe integers. */
 const entries = fc
   .tuple(
     number,
@@ -134,12 +134,12 @@ const messages: fc.Arbitrary<PeerMessage> = fc.oneof(
 );
 
 const packr = new Packr({ useRecords: false, mapsAsObjects: true });
-/** A copy of its own, so that a mutation harms nothing else. */
+/** Copies the packer's output, so that mutating it affects nothing else. */
 const bytesOf = (value: unknown): Uint8Array => Uint8Array.from(packr.pack(value));
 const encoded = (message: PeerMessage): Uint8Array => Uint8Array.from(encodeMessage(message));
 
-describe("messages", () => {
-  it("come back exactly as they were sent", () => {
+describe("peer messages", () => {
+  it("round-trip exactly", () => {
     fc.assert(
       fc.property(messages, (message) => {
         expect(decodeMessage(encoded(message))).toStrictEqual(message);
@@ -148,7 +148,7 @@ describe("messages", () => {
     );
   });
 
-  it("carry the longest entries and member ids that are allowed", () => {
+  it("carry entries and member IDs of the maximum allowed size", () => {
     const data = new Uint8Array(70_000).fill(3);
     const entry: Entry = { index: 1, term: 1, time: 0, kind: "command", chain: 0, data };
     const append: Message = { ...appendOf([entry]), term: 1 };
@@ -170,66 +170,66 @@ describe("messages", () => {
   const append = (...packed: unknown[]): unknown => [5, 3, 7, 2, 0, packed, 0, 0, 0];
 
   it.each([
-    ["no array", 5],
+    ["a value that is not an array", 5],
     ["null", null],
     ["an empty array", []],
     ["an unknown type", [12, 1]],
     ["a type that is a string", ["1", 1]],
-    ["a field too few", [10]],
-    ["a field too many", [10, 1, 1]],
+    ["a missing field", [10]],
+    ["an extra field", [10, 1, 1]],
     ["a negative term", [10, -1]],
     ["a fraction", [10, 1.5]],
-    ["a number beyond the safe integers", [10, 2 ** 53]],
+    ["a number above the safe integer range", [10, 2 ** 53]],
     ["NaN", [10, Number.NaN]],
     ["infinity", [10, Number.POSITIVE_INFINITY]],
-    ["a boolean as a number", [10, true]],
-    ["a number as a boolean", [4, 1, 1]],
+    ["a boolean instead of a number", [10, true]],
+    ["a number instead of a boolean", [4, 1, 1]],
     ["a bigint", [10, 2n ** 62n]],
     ["a date", [10, new Date(0)]],
     ["a map", [10, new Map([[1, 2]])]],
     ["an object", { term: 1 }],
-    ["bytes as a number", [10, new Uint8Array(8)]],
+    ["bytes instead of a number", [10, new Uint8Array(8)]],
     ["a hint of the wrong length", [3, 1, 0, 0, false, ["a"]]],
     ["a hint without a name", [3, 1, 0, 0, false, ["", 1]]],
-    ["a hint with too long a name", [3, 1, 0, 0, false, ["n".repeat(129), 1]]],
+    ["a hint whose name is too long", [3, 1, 0, 0, false, ["n".repeat(129), 1]]],
     ["a hint that is false", [3, 1, 0, 0, false, false]],
     ["a last log term above the term", [3, 1, 5, 2, false, null]],
-    ["entries that are no array", [5, 1, 0, 0, 0, "x", 0, 0, 0]],
-    ["an entry that is no bytes", append("x")],
-    ["an entry of no bytes", append(new Uint8Array(0))],
+    ["entries that are not an array", [5, 1, 0, 0, 0, "x", 0, 0, 0]],
+    ["an entry that is not a byte array", append("x")],
+    ["an empty entry", append(new Uint8Array(0))],
     ["a gap after prevLogIndex", append(entryAt(9, 2))],
     ["an entry at prevLogIndex", append(entryAt(7, 2))],
     ["a gap between entries", append(entryAt(8, 2), entryAt(10, 2))],
     ["a term below prevLogTerm", append(entryAt(8, 1))],
-    ["a falling term", append(entryAt(8, 3), entryAt(9, 2))],
-    ["a falling time", append(entryAt(8, 3, 5), entryAt(9, 3, 4))],
+    ["a decreasing term", append(entryAt(8, 3), entryAt(9, 2))],
+    ["a decreasing timestamp", append(entryAt(8, 3, 5), entryAt(9, 3, 4))],
     ["an entry above the message's term", append(entryAt(8, 4))],
-  ])("are refused: %s", (_name, value) => {
+  ])("are rejected: %s", (_name, value) => {
     expect(() => decodeMessage(bytesOf(value))).toThrow(DecodeError);
   });
 
   it.each([
-    ["nothing", []],
-    ["minus zero", [0x92, 10, 0xcb, 0x80, 0, 0, 0, 0, 0, 0, 0]],
-    ["a bigint of 64 bits", [0x92, 10, 0xcf, 0, 0, 0, 0, 0, 0, 0, 1]],
-    ["a float of 32 bits", [0x92, 10, 0xca, 0, 0, 0, 0]],
+    ["empty input", []],
+    ["negative zero", [0x92, 10, 0xcb, 0x80, 0, 0, 0, 0, 0, 0, 0]],
+    ["a 64-bit bigint", [0x92, 10, 0xcf, 0, 0, 0, 0, 0, 0, 0, 1]],
+    ["a 32-bit float", [0x92, 10, 0xca, 0, 0, 0, 0]],
     ["an extension", [0x92, 10, 0xd4, 0x73, 0x90]],
     ["a set", [0x92, 10, 0xc7, 1, 0x73, 0x90]],
     ["a regular expression", [0x92, 10, 0xc7, 3, 0x78, 0x92, 0xa0, 0xa0]],
     ["a record definition", [0x92, 10, 0xd4, 0x72, 0x40]],
-    ["the marker that is never used", [0x92, 10, 0xc1]],
-    ["bytes after the value", [0x92, 10, 1, 1]],
-    ["an array of four thousand million", [0xdd, 255, 255, 255, 255]],
-    ["large arrays nested in each other", Array.from({ length: 64 }, () => [0xdd, 0, 255, 255, 255]).flat()],
+    ["the reserved marker 0xc1", [0x92, 10, 0xc1]],
+    ["trailing bytes", [0x92, 10, 1, 1]],
+    ["an array of four billion elements", [0xdd, 255, 255, 255, 255]],
+    ["large nested arrays", Array.from({ length: 64 }, () => [0xdd, 0, 255, 255, 255]).flat()],
     ["arrays nested a million deep", Array.from({ length: 1_000_000 }, () => 0x91)],
-    ["bytes longer than the message", [0x92, 10, 0xc6, 255, 255, 255, 255]],
+    ["a byte array longer than the message", [0x92, 10, 0xc6, 255, 255, 255, 255]],
     ["a string longer than the message", [0x92, 10, 0xdb, 0, 0, 0, 9]],
-    ["half a length", [0xdc, 0]],
-  ])("are refused in raw bytes: %s", (_name, bytes) => {
+    ["a truncated length", [0xdc, 0]],
+  ])("with invalid msgpack are rejected: %s", (_name, bytes) => {
     expect(() => decodeMessage(Uint8Array.from(bytes))).toThrow(DecodeError);
   });
 
-  it("answer hostile inputs with a valid message or DecodeError, nothing else", () => {
+  it("either decode and round-trip or throw DecodeError for fuzzed input", () => {
     const samples = fc.sample(messages, { numRuns: 300, seed: 7 }).map(encoded);
     let decoded = 0;
     const hostile = fc.oneof(

@@ -1,10 +1,10 @@
-/** Small arrays that share memory and nothing else. */
+/** Small byte arrays that share a backing buffer but never overlap. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Slab } from "../../../src/core/codec/slab.ts";
 import { check } from "../../support/prop.ts";
 
-it("gives each its own zeros, whatever was written to the others", () => {
+it("Slab.take returns zeroed arrays that do not overlap", () => {
   check(
     fc.property(fc.array(fc.nat(6_000), { maxLength: 40 }), (lengths) => {
       const slab = new Slab();
@@ -18,7 +18,7 @@ it("gives each its own zeros, whatever was written to the others", () => {
   );
 });
 
-it("copies", () => {
+it("Slab.copyOf returns an independent copy", () => {
   const bytes = Uint8Array.of(1, 2, 3);
   const copy = new Slab().copyOf(bytes);
   bytes[0] = 9;

@@ -43,13 +43,13 @@ function snapshotOf(records: Iterable<ImageRecord>, hash: string): Uint8Array {
   return new Uint8Array(Buffer.concat([...chunks, ...encoder.end(hash)]));
 }
 
-interface Read {
+interface DecodedSnapshot {
   readonly header: SnapshotHeader | undefined;
   readonly records: readonly ImageRecord[];
   readonly stateHash: string;
 }
 
-function read(bytes: Uint8Array, pieceBytes: (at: number) => number): Read {
+function read(bytes: Uint8Array, pieceBytes: (at: number) => number): DecodedSnapshot {
   let seen: SnapshotHeader | undefined;
   const records: ImageRecord[] = [];
   const decoder = new SnapshotDecoder({
@@ -58,7 +58,7 @@ function read(bytes: Uint8Array, pieceBytes: (at: number) => number): Read {
   });
   for (let at = 0; at < bytes.length; ) {
     const next = at + Math.max(1, pieceBytes(at));
-    // A buffer that is used again, as a reader of files does.
+    // Overwrites the buffer after use, like a file reader that reuses it.
     const piece = Buffer.from(bytes.slice(at, next));
     decoder.add(piece);
     piece.fill(0xee);
@@ -68,7 +68,7 @@ function read(bytes: Uint8Array, pieceBytes: (at: number) => number): Read {
 }
 
 describe("a snapshot", () => {
-  it("gives back the state and where it stood, in pieces of any size", () => {
+  it("restores the state and log position when read in pieces of any size", () => {
     check(
       fc.property(history, fc.integer({ min: 1, max: 5_000 }), (steps, pieceBytes) => {
         const { state } = play(steps, {}).bench;
@@ -76,7 +76,7 @@ describe("a snapshot", () => {
         const found = read(bytesOf(state), () => pieceBytes);
 
         const reader = new ImageReader();
-        // The version is in the header, and not in the records.
+        // The version is stored in the header, not in the records.
         reader.begin(state.version);
         for (const record of found.records) reader.add(record);
         const copy = reader.end();
@@ -88,7 +88,7 @@ describe("a snapshot", () => {
     );
   });
 
-  /** A first chunk with these fields. */
+  /** Builds a header chunk with these fields. */
   function headerChunk(fields: Row): Uint8Array {
     const packed = packRow(fields).slice();
     const chunk = new Uint8Array(5 + packed.length + 4);
@@ -98,10 +98,10 @@ describe("a snapshot", () => {
     view.setUint32(5 + packed.length, crc32(chunk, 0, 5 + packed.length), true);
     return chunk;
   }
-  const place = [header.last.index, header.last.term, header.last.time, header.last.chain];
+  const lastFields = [header.last.index, header.last.term, header.last.time, header.last.chain];
 
-  it("of a later format is no damaged one", () => {
-    const chunk = headerChunk(["holdfast-snapshot", 4, 1, header.clusterId, ...place, "whatever"]);
+  it("in a newer format is reported as newer, not as corrupt", () => {
+    const chunk = headerChunk(["holdfast-snapshot", 4, 1, header.clusterId, ...lastFields, "whatever"]);
 
     expect(() => new SnapshotDecoder({ header: () => {}, record: () => {} }).add(chunk)).toThrow(
       NewerFormatError,
@@ -109,32 +109,32 @@ describe("a snapshot", () => {
     expect(() => new SnapshotReader().add(chunk)).toThrow(NewerVersionError);
   });
 
-  it("with a valid checksum and an unknown record layout is not reported as damaged", () => {
+  it("with a valid checksum and an unknown record layout is not reported as corrupt", () => {
     const chunks = chunksOf(bytesOf(busy())).map((chunk) => chunk.slice());
     // The kind of the first record, after the chunk's head, the record's length and its array tag.
     (chunks[1] as Uint8Array)[10] = 0x7f;
-    const records = summed(chunks).subarray(0, (chunks[0]?.length ?? 0) + (chunks[1]?.length ?? 0));
+    const records = withChecksums(chunks).subarray(0, (chunks[0]?.length ?? 0) + (chunks[1]?.length ?? 0));
 
-    const fault = damageOr(() => new SnapshotReader().add(records));
+    const error = damageOr(() => new SnapshotReader().add(records));
 
-    expect(fault).toBeInstanceOf(NewerVersionError);
-    const { exitCode, text } = newerVersionFailure("/data", fault as Error);
+    expect(error).toBeInstanceOf(NewerVersionError);
+    const { exitCode, text } = newerVersionFailure("/data", error as Error);
     expect(exitCode).toBe(78);
     expect(text).toContain("valid checksum and an unknown layout");
     expect(text).not.toMatch(/damaged|replace/);
   });
 
-  it("of format 1, which named the founders in the place of a configuration, is read still", () => {
-    const founders = ["n1@a", "n2@b"];
-    const chunk = headerChunk(["holdfast-snapshot", 1, 1, header.clusterId, ...place, founders]);
+  it("in format 1, which lists the initial members instead of a configuration, is still readable", () => {
+    const initialMembers = ["n1@a", "n2@b"];
+    const chunk = headerChunk(["holdfast-snapshot", 1, 1, header.clusterId, ...lastFields, initialMembers]);
     const found: SnapshotHeader[] = [];
     new SnapshotDecoder({ header: (one) => found.push(one), record: () => {} }).add(chunk);
     expect(found).toStrictEqual([
-      { ...header, configuration: { index: 0, configuration: createConfiguration(founders) } },
+      { ...header, configuration: { index: 0, configuration: createConfiguration(initialMembers) } },
     ]);
   });
 
-  it("whose configuration is none, or is newer than itself, is refused", () => {
+  it("is rejected if its configuration is invalid or newer than its last entry", () => {
     const bad = [
       { index: 0, configuration: { voters: [], outgoing: [], wished: [] } },
       { index: 0, configuration: { voters: ["b@1", "a@1"], outgoing: [], wished: [] } },
@@ -147,17 +147,17 @@ describe("a snapshot", () => {
     }
   });
 
-  it("is made of many chunks when it is large, and none is much larger than what a turn can handle", () => {
+  it("of a large state is split into chunks small enough for one event loop turn", () => {
     const sizes = chunksOf(largeSnapshot()).map(({ length }) => length);
     expect(sizes.length).toBeGreaterThan(7);
     expect(Math.max(...sizes)).toBeLessThan(66_000);
   });
 });
 
-describe("a damaged snapshot is refused", () => {
+describe("a corrupt snapshot is rejected", () => {
   const bytes = bytesOf(busy());
 
-  it("wherever one bit is flipped", () => {
+  it("if any bit is flipped", () => {
     for (let at = 0; at < bytes.length; at++) {
       const damaged = bytes.slice();
       damaged[at] = (damaged[at] as number) ^ (1 << (at % 8));
@@ -165,19 +165,19 @@ describe("a damaged snapshot is refused", () => {
     }
   });
 
-  it("wherever it is cut off", () => {
+  it("if it is truncated at any offset", () => {
     for (let length = 0; length < bytes.length; length++) {
       expect(() => read(bytes.slice(0, length), () => bytes.length), `${length} bytes`).toThrow(DecodeError);
     }
   });
 
-  it("when something follows it, or it is there twice", () => {
+  it("if it has trailing bytes or is repeated", () => {
     const extra = (more: Uint8Array): Uint8Array => new Uint8Array(Buffer.concat([bytes, more]));
     expect(() => read(extra(new Uint8Array(1)), () => bytes.length)).toThrow(DecodeError);
     expect(() => read(extra(bytes), () => bytes.length)).toThrow(DecodeError);
   });
 
-  it("when chunks are lost, doubled or change places", () => {
+  it("if chunks are missing, duplicated or reordered", () => {
     const chunks = chunksOf(largeSnapshot());
     expect(chunks.length).toBeGreaterThan(5);
     const orders: readonly (readonly number[])[] = [
@@ -192,34 +192,34 @@ describe("a damaged snapshot is refused", () => {
     }
   });
 
-  it("when it is of a later format, or none at all", () => {
+  it("if it is not a snapshot at all", () => {
     expect(() => read(new TextEncoder().encode("not a snapshot at all, is it?"), () => 7)).toThrow(
       DecodeError,
     );
   });
 });
 
-it("whatever bytes come with right sums, they are read or refused, and nothing else is thrown", () => {
+it("a mutated snapshot with valid checksums either decodes or throws DecodeError", () => {
   const random = createPrng(Number(process.env["HOSTILE_SEED"] ?? 17), "snapshot");
   const chunks = chunksOf(bytesOf(busy()));
-  let refused = 0;
+  let rejected = 0;
   for (let i = 0; i < scaled(8_000); i++) {
     const copies = chunks.map((chunk) => chunk.slice());
     const chunk = random.pick(copies);
     for (let changes = random.between(1, 4); changes > 0; changes--)
       chunk[random.between(4, chunk.length - 5)] = random.between(0, 255);
     try {
-      read(summed(copies), () => 1 << 20);
+      read(withChecksums(copies), () => 1 << 20);
     } catch (error) {
       expect(error).toBeInstanceOf(DecodeError);
-      refused++;
+      rejected++;
     }
   }
-  expect(refused).toBeGreaterThan(scaled(4_000));
+  expect(rejected).toBeGreaterThan(scaled(4_000));
 });
 
-/** The same chunks with sums that fit. */
-function summed(chunks: readonly Uint8Array[]): Uint8Array {
+/** Recomputes the checksums and concatenates the chunks. */
+function withChecksums(chunks: readonly Uint8Array[]): Uint8Array {
   let sum = 0;
   for (const chunk of chunks) {
     sum = crc32(chunk, 0, chunk.length - 4, sum);
@@ -246,7 +246,7 @@ function chunksOf(bytes: Uint8Array): readonly Uint8Array[] {
   return chunks;
 }
 
-it("a token in a snapshot has what was set of it, and no more fields than before if nothing was", () => {
+it("a token record round-trips its optional fields, and keeps the old layout if none is set", () => {
   const plain = { kind: "token", name: "ci", hash: "h", grants: [], createdWallMs: 1, revision: 2 } as const;
   const none = {
     expiresWallMs: undefined,
@@ -270,11 +270,11 @@ it("a token in a snapshot has what was set of it, and no more fields than before
   const bytes = records.map((record) => Buffer.from(encodeImageRecord(record)));
 
   expect(bytes.map((each) => decodeImageRecord(new Source(each)))).toEqual(records);
-  // Kind and six fields, as before version 4.
+  // The kind and six fields, as before version 4.
   expect(bytes[0]?.[0]).toBe(0x97);
 });
 
-describe("the end of a claim's record", () => {
+describe("the optional tail of a claim record", () => {
   const plain = [...imageOf(busy())].find((record) => record.kind === "claim") as ClaimImage;
   const choices = {
     latestNumber: 7,
@@ -294,7 +294,7 @@ describe("the end of a claim's record", () => {
     expect(bytes.map((each) => decodeImageRecord(new Source(each)))).toEqual(combinations);
   });
 
-  it("has no position for latestNumber below version 8, because older members do not know it", () => {
+  it("has no position for latestNumber before version 8, which older members do not support", () => {
     const record = { ...(combinations[0] as ClaimImage), slots: [[1]], turn: 3 };
 
     const [first, second] = [7, 8].map((version) => unpack(encodeImageRecord(record, version)));
