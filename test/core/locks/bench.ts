@@ -1,4 +1,7 @@
-/** A lock machine with a log of its own: each call is one entry, at the time that the test says. */
+/**
+ * A test harness that drives a lock machine from its own log. Each call applies one entry, at a time that the
+ * test controls.
+ */
 
 import { present } from "../../../src/base/assert.ts";
 import { barrierEnd } from "../../../src/core/locks/barriers.ts";
@@ -21,17 +24,17 @@ import { checkIndexes } from "../../tools/sim/index-check.ts";
 
 export const firstFence = 1_000;
 
-/** With the longest ttl that version 1 of the machine knows. */
+/** The default settings, with the longest TTL that lock machine version 1 supports. */
 export const firstSettings: Settings = { ...defaultSettings, ttlMsMax: 86_400_000 };
 
-/** Of an exclusive lock `a` when nothing is said. */
+/** Defaults to an exclusive lock named `a`. */
 export interface AcquireOptions {
   readonly lock?: string;
   readonly mode?: LockMode;
   readonly semaphore?: string;
   readonly permits?: number;
   readonly capacity?: number;
-  /** Several things, in place of these. */
+  /** Several resources; overrides the single-resource fields above. */
   readonly resources?: readonly ResourceRequest[];
   readonly beside?: string;
   readonly latest?: string;
@@ -65,14 +68,17 @@ export class Bench {
   changes: readonly ClaimChange[] = [];
   /** Cluster time of the next entry. */
   time = 0;
-  /** Off, for a state of many thousand records: a check reads all of them. */
+  /**
+   * Whether to check invariants after each entry. Turn it off for large states, because a check reads every
+   * record.
+   */
   checksEach = true;
 
-  /** Holds are packed at once, and unpacked all the time. */
-  constructor(settings: Partial<Settings> = {}, isFounded = true, table: TableOptions = { idleEntries: 2 }) {
+  /** By default, holds are packed almost immediately, so tests constantly exercise packing and unpacking. */
+  constructor(settings: Partial<Settings> = {}, isBootstrapped = true, table: TableOptions = { idleEntries: 2 }) {
     this.state = createLockState(table);
     this.term();
-    if (isFounded) {
+    if (isBootstrapped) {
       this.do({
         kind: "found",
         clusterId: "test",
@@ -82,7 +88,10 @@ export class Bench {
     }
   }
 
-  /** The empty entry that opens a term. It repeats the last stamp: what time was not logged is forgotten. */
+  /**
+   * Applies the no-op entry that starts a term. It repeats the last timestamp, so time that was not logged is
+   * lost.
+   */
   term(): void {
     this.time = this.state.now;
     this.#apply(undefined);
@@ -104,18 +113,18 @@ export class Bench {
     return applied;
   }
 
-  /** Lets time pass and logs it. */
+  /** Advances cluster time and applies an `advance-time` entry. */
   pass(ms: number): void {
     this.time += ms;
     this.do({ kind: "advance-time" });
   }
 
-  /** Raises the machine to its newest version. */
+  /** Raises the lock machine to the newest version. */
   raise(): void {
     this.do({ kind: "raise-version", version: newestVersion });
   }
 
-  /** Makes a token, or gives it other limits. Returns its realm. */
+  /** Creates a token or updates its limits. Returns its realm. */
   token(name: string, limits: { sessionsMax?: number; claimsMax?: number } = {}): string {
     const grants = [["*", "acquire"]] as const;
     const hash = name.padEnd(64, "0");
@@ -193,7 +202,7 @@ export class Bench {
     return this.do({ kind: "release", sessionId, claimId });
   }
 
-  /** Writes the note of the lock. */
+  /** Writes the lock's note. */
   note(sessionId: string, claimId: string, text: string, of: NoteOptions = {}): Outcome {
     return this.do({ kind: "write-note", sessionId, claimId, text, ...of, name: of.name, seen: of.seen });
   }
@@ -212,13 +221,13 @@ export class Bench {
     return this.do({ kind: "shrink", sessionId, claimId, permits });
   }
 
-  /** `isGone`: the operator vouches that nobody works under it any more. */
+  /** Kills a session. With `isGone`, the operator asserts that the holder has stopped working. */
   kill(sessionId: string, isGone = false): Outcome {
     const kind = isGone ? "kill-gone-session" : "kill-session";
     return this.do({ kind, sessionRef: this.session(sessionId).ref, note: "a test" });
   }
 
-  /** Sets a semaphore; without a capacity, deletes it. */
+  /** Creates or resizes a semaphore, or deletes it if `capacity` is undefined. */
   semaphore(name: string, capacity: number | undefined): Outcome {
     return capacity === undefined
       ? this.do({ kind: "delete-semaphore", name })
@@ -235,7 +244,7 @@ export class Bench {
     return claim;
   }
 
-  /** What keeps a name back, in the order of the ends that left it. */
+  /** Returns the barriers on a resource, in the order in which the holds that left them ended. */
   barriers(name: string): readonly { readonly until: number; readonly reason: string }[] {
     return Array.from(this.state.resources.get(name)?.barriers ?? [], (barrier) => ({
       until: barrierEnd(barrier),
@@ -243,7 +252,7 @@ export class Bench {
     }));
   }
 
-  /** `state` of a claim, with the reason when it ended. */
+  /** Returns a claim's `state`, plus the reason if it has ended. */
   how(id: string): string {
     const claim = this.claim(id);
     return claim.end === undefined ? claim.state : `ended: ${claim.end.reason}`;

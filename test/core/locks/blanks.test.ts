@@ -1,14 +1,16 @@
-/** `nightly ` means `nightly`: no two programs get a lock each because of a blank. */
+/**
+ * Names are trimmed: `nightly ` means `nightly`, so stray whitespace cannot give two clients separate locks.
+ */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
-/** A machine whose version reads names so. */
+/** Creates a lock machine at a version that trims names. */
 function bench(): Bench {
-  const made = new Bench({ lockDelayMs: 0 });
-  made.raise();
-  made.open("one");
-  made.open("two");
-  return made;
+  const b = new Bench({ lockDelayMs: 0 });
+  b.raise();
+  b.open("one");
+  b.open("two");
+  return b;
 }
 
 function names({ state }: Bench): readonly string[] {
@@ -18,7 +20,7 @@ function names({ state }: Bench): readonly string[] {
 const claim = (state: string) => ({ kind: "claim", claim: { state } });
 
 it.each(["nightly ", " nightly", "\u00a0nightly\u3000", "\ufeffnightly"])(
-  "%j is the lock nightly",
+  "the name %j refers to the lock \"nightly\"",
   (name) => {
     const b = bench();
     expect(b.acquire("one", "c", { lock: name })).toMatchObject(claim("held"));
@@ -27,7 +29,7 @@ it.each(["nightly ", " nightly", "\u00a0nightly\u3000", "\ufeffnightly"])(
   },
 );
 
-it("also in the middle of a path, and for semaphores", () => {
+it("whitespace is also trimmed around path segments and in semaphore names", () => {
   const b = bench();
   b.acquire("one", "c", { lock: "prod /web" });
   expect(b.acquire("two", "d", { lock: "prod/ web" })).toMatchObject(claim("ended"));
@@ -36,20 +38,20 @@ it("also in the middle of a path, and for semaphores", () => {
   expect(b.acquire("two", "f", { semaphore: "pool " })).toMatchObject(claim("ended"));
 });
 
-it.each([" ", "a/ /b", " _x", "a/.. "])("%j stays as it is, because nothing valid would be left", (name) => {
+it.each([" ", "a/ /b", " _x", "a/.. "])("the name %j is not trimmed, because the result would be invalid", (name) => {
   const b = bench();
   b.acquire("one", "c", { lock: name });
   expect(names(b)).toEqual([name]);
 });
 
-it("a lock of the spelling with blanks, from an earlier version, stays as long as somebody has it", () => {
+it("an untrimmed lock name from an earlier version stays in effect while the lock is held", () => {
   const b = new Bench({ lockDelayMs: 0 });
   for (const id of ["one", "two"]) b.open(id);
   b.acquire("one", "c", { lock: "nightly " });
   b.raise();
 
   expect(b.acquire("two", "d", { lock: "nightly " })).toMatchObject(claim("ended"));
-  // A repeated request is the same one, whatever its name means by now.
+  // A retry is the same request, even if its name now resolves to a different lock.
   b.release("one", "c");
   expect(b.acquire("two", "d", { lock: "nightly " })).toMatchObject(claim("ended"));
   expect(b.acquire("two", "e", { lock: "nightly " })).toMatchObject(claim("held"));
@@ -63,14 +65,14 @@ describe("a Redis key with whitespace around its name", () => {
       keys: [{ name: "job ", seen: 0, fate: "new", value: [["value", "x"]], leaseMs: 5_000 }],
     });
 
-  it("is not created any more", () => {
+  it("can no longer be created", () => {
     const b = bench();
 
     expect(setKey(b).kind).toBe("keys-moved");
     expect(names(b)).toEqual([]);
   });
 
-  it("from an earlier version does not split the lock of that spelling in two", () => {
+  it("from an earlier version does not split the lock of the same name in two", () => {
     const b = new Bench({ lockDelayMs: 0 });
     b.do({ kind: "raise-version", version: 8 });
     for (const id of ["one", "two"]) b.open(id, { ttlMs: 60_000 });

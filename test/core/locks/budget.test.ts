@@ -1,12 +1,15 @@
 /**
- * SEMANTICS §1 rule 4: the work budget changes when something is noticed, never an outcome. A decision about a claim must first see what has
- * happened around it.
+ * SEMANTICS §1 rule 4: the sweep budget affects when an expiry is noticed, never an outcome. Before deciding
+ * on a claim, the machine must process the expiries that affect it.
  */
 import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/core/locks/settings.ts";
 import { Bench } from "./bench.ts";
 
-/** `s0` holds `a` and is due, together with others that are swept before it; `w` waits for `a` as owner x. */
+/**
+ * `s0` holds `a` and has expired, along with other sessions that are swept first. `w` waits for `a` as owner
+ * x.
+ */
 function arrange(sweepBudget: number): Bench {
   const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 500 });
   for (const id of ["e1", "e2", "s0"]) bench.open(id, { ttlMs: 6_000, lockDelayMs: 0 });
@@ -20,18 +23,18 @@ function arrange(sweepBudget: number): Bench {
 const both = (act: (bench: Bench) => string): readonly string[] =>
   [1, 1_000_000].map((sweepBudget) => act(arrange(sweepBudget)));
 
-describe("the same log with another budget says the same", () => {
-  it("to an owner that asks for something else", () => {
+describe("the outcome does not depend on the sweep budget", () => {
+  it("when a waiting owner requests another lock", () => {
     const [slow, fast] = both((bench) => bench.acquire("w", "d", { lock: "b", owner: "x" }).kind);
     expect(slow).toBe(fast);
   });
 
-  it("to an owner that asks for the same name again", () => {
+  it("when a waiting owner requests the same lock again", () => {
     const [slow, fast] = both((bench) => bench.acquire("w", "d", { lock: "a", owner: "x" }).kind);
     expect(slow).toBe(fast);
   });
 
-  it("to who releases what it waits for", () => {
+  it("when a waiter releases its claim", () => {
     const [slow, fast] = both((bench) => {
       const outcome = bench.release("w", "c");
       return `${outcome.kind} ${bench.how("c")} ${bench.claim("c").grant !== undefined}`;
@@ -39,7 +42,7 @@ describe("the same log with another budget says the same", () => {
     expect(slow).toBe(fast);
   });
 
-  it("to who repeats its acquire", () => {
+  it("when a waiter retries its acquire", () => {
     const [slow, fast] = both((bench) => {
       bench.acquire("w", "c", { waitMs: 19_000, owner: "x" });
       return bench.how("c");
@@ -47,7 +50,7 @@ describe("the same log with another budget says the same", () => {
     expect(slow).toBe(fast);
   });
 
-  it("when its client goes away", () => {
+  it("when a waiter's client disconnects", () => {
     const [slow, fast] = both((bench) => {
       bench.cancel("c");
       for (let i = 0; i < 5; i++) bench.do({ kind: "advance-time" });
@@ -56,7 +59,7 @@ describe("the same log with another budget says the same", () => {
     expect(slow).toBe(fast);
   });
 
-  it("to who is killed while it waits: with or without a hand-back", () => {
+  it("when a waiting session is killed, including whether a hand-back follows", () => {
     const [slow, fast] = both((bench) => {
       bench.kill("w");
       for (let i = 0; i < 5; i++) bench.do({ kind: "advance-time" });
@@ -65,7 +68,7 @@ describe("the same log with another budget says the same", () => {
     expect(slow).toBe(fast);
   });
 
-  it("to who kept a place in a semaphore of which permits cooled", () => {
+  it("when a waiter shrinks its claim on a semaphore whose holder has expired", () => {
     const [slow, fast] = [1, 1_000_000].map((sweepBudget) => {
       const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 500 });
       bench.semaphore("p", 2);
@@ -74,13 +77,13 @@ describe("the same log with another budget says the same", () => {
       bench.acquire("s0", "h", { semaphore: "p", permits: 2 });
       bench.acquire("w", "c", { semaphore: "p", permits: 2, waitMs: 19_000 });
       bench.time += 7_000;
-      const said = bench.shrink("w", "c", 1).kind;
-      return said;
+      const kind = bench.shrink("w", "c", 1).kind;
+      return kind;
     });
     expect(slow).toBe(fast);
   });
 
-  it("to a session that lost a hold before grace extended it", () => {
+  it("when a session lost a hold before an election grace period extended its lease", () => {
     const [slow, fast] = [1, 1_000_000].map((sweepBudget) => {
       const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 1_000 });
       bench.open("s", { ttlMs: 6_000, lockDelayMs: 0 });
@@ -88,7 +91,7 @@ describe("the same log with another budget says the same", () => {
       bench.acquire("s", "first", { lock: "a", maxHoldMs: 500 });
       bench.acquire("s", "second", { lock: "b", maxHoldMs: 500 });
       bench.term();
-      // Its hold of b is handed back by now, the end of the lease under which it ended.
+      // The hand-back for b is over by now: it ends with the lease that was current when the hold ended.
       bench.time = 6_000;
       bench.acquire("s", "again", { lock: "b" });
       return bench.how("again");
@@ -97,7 +100,7 @@ describe("the same log with another budget says the same", () => {
   });
 });
 
-it("a wait that runs out while the sweep is behind times out: time never stands still for it", () => {
+it("a wait times out if its deadline passes while the sweep is behind", () => {
   const [slow, fast] = [1, 1_000_000].map((sweepBudget) => {
     const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 500 });
     for (const id of ["e1", "s0"]) bench.open(id, { ttlMs: 6_000, lockDelayMs: 0 });
@@ -111,8 +114,11 @@ it("a wait that runs out while the sweep is behind times out: time never stands 
   expect([slow, fast]).toEqual(["ended: wait-timeout", "held"]);
 });
 
-describe("what is due is in nobody's way, although the budget is used up by an earlier end", () => {
-  /** A session without claims is due at 6 000. All that is due later is left over. */
+describe("after an earlier expiry has used up the sweep budget", () => {
+  /**
+   * A session without claims expires at 6,000 ms and uses up the budget. Anything that expires later is left
+   * unswept.
+   */
   function usedUp(settings: Partial<Settings> = {}): Bench {
     const bench = new Bench({ sweepBudget: 1, electionTimeoutMaxMs: 500, ...settings });
     bench.raise();
@@ -121,7 +127,7 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     return bench;
   }
 
-  it("a wait does not count towards the limit of claims", () => {
+  it("an expired wait does not count toward the claim limit", () => {
     const bench = usedUp({ claims: 2, claimsPerSession: 2 });
     bench.open("n", { ttlMs: 60_000 });
     bench.acquire("h", "hold");
@@ -131,7 +137,7 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     expect(bench.acquire("n", "new", { lock: "b" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("a wait does not count towards the limit of keys", () => {
+  it("an expired wait does not count toward the limit for a new Redis key", () => {
     const bench = usedUp({ claims: 2, claimsPerSession: 2 });
     bench.acquire("h", "hold");
     bench.acquire("h", "wait", { waitMs: 6_500 });
@@ -141,13 +147,13 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     expect(bench.do({ kind: "change-keys", keys: [key] }).kind).toBe("keys-changed");
   });
 
-  it("a session does not count towards the limits of sessions", () => {
+  it("an expired session does not count toward the session limits", () => {
     const outcomes = [{ sessions: 4 }, { sessions: 100 }].map((settings) => {
       const bench = usedUp(settings);
       const realm = bench.token("t", { sessionsMax: 2 });
       for (const id of ["x", "y"]) bench.open(id, { ttlMs: 6_001, realm });
       bench.acquire("h", "hold");
-      // This one is due before the sessions.
+      // This wait expires before the sessions.
       bench.acquire("h", "wait", { waitMs: 5_000 });
       bench.time = 6_001;
       return bench.open("new", { realm }).kind;
@@ -156,7 +162,7 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     expect(outcomes).toEqual(["session", "session"]);
   });
 
-  it("a lock-delay keeps nobody out", () => {
+  it("an elapsed lock-delay does not block an acquire", () => {
     const bench = usedUp();
     bench.open("gone", { ttlMs: 60_000, lockDelayMs: 5_000 });
     bench.acquire("gone", "hold");
@@ -167,7 +173,7 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     expect(bench.acquire("h", "new")).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("an operator who takes back a hold learns that it was lost before", () => {
+  it("revoking an expired hold reports that it was already lost", () => {
     const bench = usedUp();
     bench.open("late", { ttlMs: 6_500 });
     bench.acquire("late", "hold");
@@ -176,7 +182,7 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     expect(bench.revoke("hold", 1_000)).toMatchObject({ kind: "claim-lost", reason: "session-expired" });
   });
 
-  it("a lock leaves its name to a semaphore", () => {
+  it("an expired lock's name can be reused for a semaphore", () => {
     const bench = usedUp();
     bench.open("late", { ttlMs: 6_500, lockDelayMs: 0 });
     bench.acquire("late", "hold");
@@ -185,11 +191,11 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     expect(bench.semaphore("a", 1).kind).toBe("semaphore");
   });
 
-  it("a wait is over before another program of its name gets the lock", () => {
+  it("an expired wait times out before another claim of the same named holder is granted", () => {
     const bench = usedUp();
     const name = `as.${"0".repeat(40)}`;
     bench.open(name, { ttlMs: 60_000 });
-    // It is due before "first", so the budget ends it alone.
+    // This session expires before "first", so it is the only one that the budget covers.
     bench.open("early", { ttlMs: 6_000, lockDelayMs: 0 });
     bench.acquire("early", "hold");
     bench.acquire(name, "long", { waitMs: 60_000 });
@@ -199,14 +205,14 @@ describe("what is due is in nobody's way, although the budget is used up by an e
     expect([bench.how("long"), bench.how("short")]).toEqual(["held", "ended: wait-timeout"]);
   });
 
-  it("a session is over whose grace ends at this very moment", () => {
+  it("a session whose grace period ends exactly now is treated as expired", () => {
     const bench = usedUp();
     bench.open("s", { ttlMs: 6_000 });
     bench.acquire("h", "hold");
     bench.acquire("h", "wait", { waitMs: 5_500 });
     bench.pass(5_000);
     bench.term();
-    // Grace lasts for three election timeouts from the start of the term.
+    // The grace period lasts three election timeouts from the start of the term.
     bench.time = 6_500;
 
     expect(bench.keep("s")).toMatchObject({ items: [{ kind: "session-ended" }] });

@@ -1,4 +1,7 @@
-/** SEMANTICS §6: what a resource is told of a grant. Anything but `current` means no. */
+/**
+ * SEMANTICS §6: the status that a protected resource gets when it checks a grant. Any status but `current`
+ * means reject.
+ */
 import { describe, expect, it } from "vitest";
 import { checkGrant, type GrantAsked } from "../../../src/core/locks/check.ts";
 import { Bench } from "./bench.ts";
@@ -6,19 +9,19 @@ import { Bench } from "./bench.ts";
 const wait = { waitMs: 60_000 } as const;
 
 function bench(): Bench {
-  const made = new Bench();
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 20_000, lockDelayMs: 0 });
-  return made;
+  const b = new Bench();
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 20_000, lockDelayMs: 0 });
+  return b;
 }
 
-/** The grant of a claim, as its holder could show it. */
+/** Returns the grant of a claim, as its holder would present it. */
 function grantOf(b: Bench, claimId: string, mode: GrantAsked["mode"] = "exclusive", name = "a"): GrantAsked {
   const fence = b.claim(claimId).grant?.fence ?? 0;
   return { clusterId: "test", name, mode, fence, claimId };
 }
 
-describe("a grant is", () => {
-  it("current while that claim holds that name in that mode under that fence, and not otherwise", () => {
+describe("a grant check returns", () => {
+  it("`current` only if cluster, claim, name, mode and fencing token all match a hold", () => {
     const b = bench();
     b.acquire("s", "c");
     const grant = grantOf(b, "c");
@@ -35,7 +38,7 @@ describe("a grant is", () => {
     }
   });
 
-  it("unknown in another cluster, and when nothing is remembered of it", () => {
+  it("`unknown` for another cluster's grant, or one that is no longer remembered", () => {
     const b = bench();
     b.acquire("s", "c");
 
@@ -48,7 +51,7 @@ describe("a grant is", () => {
     );
   });
 
-  it("superseded when a later grant that excludes it is known, and the newest fence is shown", () => {
+  it("`superseded` with the newest fencing token after a later conflicting grant", () => {
     const b = bench();
     b.acquire("s", "c");
     const first = grantOf(b, "c");
@@ -60,7 +63,7 @@ describe("a grant is", () => {
     expect(checkGrant(b.state, second).status).toBe("current");
   });
 
-  it("of a reader superseded by a later writer, not by another reader", () => {
+  it("`superseded` for a reader after a later writer, but not after another reader", () => {
     const b = bench();
     b.acquire("s", "r1", { mode: "shared" });
     b.acquire("t", "r2", { mode: "shared" });
@@ -74,7 +77,7 @@ describe("a grant is", () => {
     expect(checkGrant(b.state, r2).status).toBe("superseded");
   });
 
-  it("of a writer superseded by later readers", () => {
+  it("`superseded` for a writer after later readers", () => {
     const b = bench();
     b.acquire("s", "w");
     const writer = grantOf(b, "w");
@@ -84,7 +87,7 @@ describe("a grant is", () => {
     expect(checkGrant(b.state, writer).status).toBe("superseded");
   });
 
-  it("released when its holder let it go, expired when it was taken", () => {
+  it("`released` if the holder released the lock, and `expired` if it lost the lock", () => {
     const b = bench();
     b.acquire("s", "released", { lock: "l1" });
     b.acquire("s", "max", { lock: "l2", maxHoldMs: 1_000 });
@@ -106,7 +109,7 @@ describe("a grant is", () => {
     ]);
   });
 
-  it("of permits never superseded: their holders have no order", () => {
+  it("`released`, never `superseded`, for permits, because their holders are unordered", () => {
     const b = bench();
     b.semaphore("a", 1);
     b.acquire("s", "c", { semaphore: "a" });

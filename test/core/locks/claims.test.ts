@@ -1,22 +1,22 @@
-/** SEMANTICS §3 and §4 as far as they exist: claims, queues, lock-delay, idempotent ids. One named test for each rule. */
+/** SEMANTICS §3 and §4: claims, queues, lock-delay and idempotent IDs. One test per rule. */
 import { describe, expect, it } from "vitest";
 import { Bench, firstFence } from "./bench.ts";
 
 function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const made = new Bench(settings);
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 60_000 });
-  return made;
+  const b = new Bench(settings);
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
+  return b;
 }
 
 describe("acquire", () => {
-  it("a free lock is held at once, with the next fence", () => {
+  it("grants a free lock immediately, with the next fencing token", () => {
     const b = bench();
 
     expect(b.acquire("s", "c")).toMatchObject({ kind: "claim", claim: { state: "held" } });
     expect(b.claim("c").grant?.fence).toBe(firstFence + 1);
   });
 
-  it("a try-lock of a held one is refused, and says who holds it", () => {
+  it("rejects a try-lock of a held lock and reports the holder", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d");
@@ -29,7 +29,7 @@ describe("acquire", () => {
     });
   });
 
-  it("waits in the order of arrival and is granted in that order", () => {
+  it("queues waiters and grants them in arrival order", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -41,7 +41,7 @@ describe("acquire", () => {
     expect(b.how("e")).toBe("held");
   });
 
-  it("release and the next grant are one step: exactly one waiter is woken", () => {
+  it("grants exactly one waiter in the same entry as the release", () => {
     const b = bench();
     b.acquire("s", "c");
     for (let i = 0; i < 1_000; i++) b.acquire("t", `w${i}`, { waitMs: 1_000 });
@@ -51,13 +51,13 @@ describe("acquire", () => {
     expect(b.changes.filter(({ state }) => state === "held").map(({ claim }) => claim.id)).toEqual(["w0"]);
   });
 
-  it("a newcomer never passes the queue, not even when the lock is free this instant (no barging)", () => {
+  it("never lets a new claim bypass the queue, even while the lock has no holder (no barging)", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
     b.acquire("t", "d", { waitMs: 60_000 });
     b.pass(6_500);
-    // Free but delayed: d has its place.
+    // The lock has no holder but is in lock-delay; d keeps its queue position.
     b.acquire("u", "e");
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "lock-delay" });
     b.pass(500);
@@ -65,7 +65,7 @@ describe("acquire", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("a wait ends at its deadline, with one definite outcome", () => {
+  it("ends a wait at its deadline with a final outcome", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -77,7 +77,7 @@ describe("acquire", () => {
     expect(b.how("d")).toBe("ended: wait-timeout");
   });
 
-  it("a wait that is due is not granted, although the release comes in the same entry", () => {
+  it("does not grant an expired wait, even if the release is in the same entry", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -89,7 +89,7 @@ describe("acquire", () => {
     expect([b.how("d"), b.how("e")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
-  it("a dead waiter in the middle of the queue does not promote the one behind it", () => {
+  it("does not grant the next waiter when a waiter ahead of it expires and the lock is still held", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
@@ -102,7 +102,7 @@ describe("acquire", () => {
     expect(b.how("e")).toBe("held");
   });
 
-  it("for a session that is ended, due or unknown grants nothing (I5, etcd #11456)", () => {
+  it("grants nothing to an ended, expired or unknown session (I5, etcd #11456)", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.time += 6_000;
@@ -112,7 +112,7 @@ describe("acquire", () => {
     expect(b.state.resources.size).toBe(0);
   });
 
-  it("several freed in one step: the oldest waiting is granted first, its fence is lower", () => {
+  it("grants the oldest waiter first, with the lower fencing token, when one entry frees several locks", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "x", { lock: "x" });
@@ -125,8 +125,8 @@ describe("acquire", () => {
   });
 });
 
-describe("ends that cause ends", () => {
-  it("sessions that wait for each other's locks and are due together end, and the one behind them too", () => {
+describe("cascading expiry", () => {
+  it("ends sessions that expire together while waiting for each other's locks, and the waiter behind them", () => {
     const b = new Bench();
     for (const id of ["a", "s", "w"]) b.open(id, { lockDelayMs: 0 });
     b.acquire("s", "s1", { lock: "1" });
@@ -142,11 +142,11 @@ describe("ends that cause ends", () => {
   });
 });
 
-describe("whoever is due is settled before anybody is told of it, however far the sweep has come", () => {
+describe("regardless of sweep progress", () => {
   for (const sweepBudget of [1, 1_000]) {
     const settings = { sweepBudget };
 
-    it(`a grant given back after its session's deadline ends by the deadline, with its lock-delay (budget ${sweepBudget})`, () => {
+    it(`canceling a grant after its session expired ends it as expired, with lock-delay (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       b.open("a", { ttlMs: 6_000 });
       b.open("z", { ttlMs: 6_000, lockDelayMs: 5_000 });
@@ -158,7 +158,7 @@ describe("whoever is due is settled before anybody is told of it, however far th
       expect(b.barriers("a")).toEqual([{ until: 11_000, reason: "lock-delay" }]);
     });
 
-    it(`releasing a wait that is due ends it as timed out (budget ${sweepBudget})`, () => {
+    it(`releasing an expired wait ends it as timed out (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       b.open("a", { ttlMs: 6_000 });
       for (const id of ["h", "w"]) b.open(id, { ttlMs: 60_000 });
@@ -171,7 +171,7 @@ describe("whoever is due is settled before anybody is told of it, however far th
       expect(b.acquire("w", "w1", { waitMs: 6_000 })).toMatchObject({ kind: "claim" });
     });
 
-    it(`waiters and sessions that are due fill no limit and no queue (budget ${sweepBudget})`, () => {
+    it(`expired waiters and sessions count toward no limit or queue length (budget ${sweepBudget})`, () => {
       const b = new Bench({ ...settings, waitersPerName: 3, sessions: 6 });
       for (const id of ["h", "n", "s0", "s1", "s2"]) b.open(id, { ttlMs: 60_000 });
       b.open("x", { ttlMs: 6_000 });
@@ -187,7 +187,7 @@ describe("whoever is due is settled before anybody is told of it, however far th
       expect(b.open("another")).toMatchObject({ kind: "session" });
     });
 
-    it(`what was due in one term is not revived by the grace of the next (budget ${sweepBudget})`, () => {
+    it(`a session that expired in one term is not revived by the next term's grace period (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       for (const id of ["a", "b", "z"]) b.open(id, { ttlMs: 6_000 });
       b.pass(6_000);
@@ -199,8 +199,8 @@ describe("whoever is due is settled before anybody is told of it, however far th
   }
 });
 
-describe("ids of the safe form", () => {
-  it("releasing a forgotten one says that it is forgotten, and remembers nothing", () => {
+describe("a session-scoped claim ID (<ref>_<n>)", () => {
+  it("that was forgotten is reported as forgotten on release, and leaves no record", () => {
     const b = bench({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
@@ -212,7 +212,7 @@ describe("ids of the safe form", () => {
     expect(b.state.claims.get(`${ref}_1`)).toBeUndefined();
   });
 
-  it("belong to the session that they name: nobody else can occupy them", () => {
+  it("cannot be used by another session", () => {
     const b = bench();
     const { ref } = b.session("s");
 
@@ -222,8 +222,8 @@ describe("ids of the safe form", () => {
   });
 });
 
-describe("idempotent ids", () => {
-  it("the same claim again is the same claim, with no second place in the queue (zk-ruby#54)", () => {
+describe("idempotent claim IDs", () => {
+  it("a retried acquire returns the same claim and does not queue twice (zk-ruby#54)", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 5_000 });
@@ -234,7 +234,7 @@ describe("idempotent ids", () => {
     expect(b.acquire("s", "c")).toMatchObject({ claim: { id: "c", state: "held" } });
   });
 
-  it("an id of another session, or for another lock, is a conflict", () => {
+  it("reusing an ID for another session or another lock is a conflict", () => {
     const b = bench();
     b.acquire("s", "c");
 
@@ -242,7 +242,7 @@ describe("idempotent ids", () => {
     expect(b.acquire("s", "c", { lock: "b" })).toEqual({ kind: "claim-conflict", forgotten: false });
   });
 
-  it("a refused or timed-out id gives the same refusal again, also when the lock is free now", () => {
+  it("retrying a rejected or timed-out claim returns the same result, even if the lock is now free", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d");
@@ -258,7 +258,7 @@ describe("idempotent ids", () => {
     });
   });
 
-  it("an id that its caller released or cancelled is over", () => {
+  it("retrying a released or canceled claim returns claim-ended", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 100 });
@@ -269,7 +269,7 @@ describe("idempotent ids", () => {
     expect(b.acquire("t", "d", { waitMs: 100 })).toMatchObject({ kind: "claim-ended" });
   });
 
-  it("releasing an id never heard of makes a late acquire under it end at once: no ghost grant", () => {
+  it("releasing an unknown ID prevents a delayed acquire with that ID from being granted", () => {
     const b = bench();
 
     expect(b.release("s", "c")).toMatchObject({ kind: "released", claim: { end: { reason: "cancelled" } } });
@@ -277,7 +277,7 @@ describe("idempotent ids", () => {
     expect(b.state.heldCount).toBe(0);
   });
 
-  it("of ids <ref>_<n> even a forgotten one is never executed again", () => {
+  it("an ID of the form <ref>_<n> is never executed again, even after it is forgotten", () => {
     const b = bench({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
@@ -291,7 +291,7 @@ describe("idempotent ids", () => {
     expect(b.acquire("s", `${ref}_6`)).toMatchObject({ kind: "claim", claim: { state: "held" } });
   });
 
-  it("what is remembered is bounded, over all sessions too", () => {
+  it("the number of remembered claims is bounded across all sessions", () => {
     const b = bench({ rememberedClaims: 10, rememberedClaimsPerSession: 100 });
     for (let i = 0; i < 50; i++) {
       b.acquire("s", `c${i}`);
@@ -304,7 +304,7 @@ describe("idempotent ids", () => {
 });
 
 describe("release", () => {
-  it("names a claim: a late repetition cannot free a newer hold of the same lock (etcd #22082)", () => {
+  it("targets one claim, so a late retry cannot free a newer hold of the same lock (etcd #22082)", () => {
     const b = bench();
     b.acquire("s", "c");
     b.release("s", "c");
@@ -314,7 +314,7 @@ describe("release", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("by another session is refused and changes nothing", () => {
+  it("by another session is rejected and changes nothing", () => {
     const b = bench();
     b.acquire("s", "c");
 
@@ -322,7 +322,7 @@ describe("release", () => {
     expect(b.how("c")).toBe("held");
   });
 
-  it("of a lost hold says that it was lost, and why, also after the session's end", () => {
+  it("of a lost hold reports the loss and its reason, even after the session has ended", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("dead", "c");
@@ -332,7 +332,7 @@ describe("release", () => {
     expect(b.release("dead", "unheard")).toMatchObject({ kind: "session-ended" });
   });
 
-  it("of what the closed session let go is no loss", () => {
+  it("after the session was closed succeeds instead of reporting a loss", () => {
     const b = bench();
     b.acquire("s", "c");
     b.close("s");
@@ -343,7 +343,7 @@ describe("release", () => {
     });
   });
 
-  it("leaves nothing behind: idle locks vanish", () => {
+  it("removes idle locks from the state", () => {
     const b = bench();
     for (let i = 0; i < 100; i++) {
       b.acquire("s", `c${i}`, { lock: `lock-${i}` });
@@ -353,7 +353,7 @@ describe("release", () => {
     expect(b.state.resources.size).toBe(0);
   });
 
-  it("fences rise over the life of a name, whatever happened to it between", () => {
+  it("does not reset a lock's fencing tokens, which increase across release and reacquire", () => {
     const b = bench();
     const fences: number[] = [];
     for (let i = 0; i < 5; i++) {
@@ -369,13 +369,13 @@ describe("release", () => {
 
 describe("lock-delay", () => {
   const cases = [
-    { of: "the claim", session: 9_000, claim: 2_000, expected: 2_000 },
-    { of: "the session", session: 3_000, claim: undefined, expected: 3_000 },
-    { of: "the settings", session: undefined, claim: undefined, expected: 5_000 },
-    { of: "zero, which means zero", session: 9_000, claim: 0, expected: 0 },
+    { of: "the claim's setting", session: 9_000, claim: 2_000, expected: 2_000 },
+    { of: "the session's setting", session: 3_000, claim: undefined, expected: 3_000 },
+    { of: "the cluster default", session: undefined, claim: undefined, expected: 5_000 },
+    { of: "a claim's explicit zero", session: 9_000, claim: 0, expected: 0 },
   ];
   for (const { of, session, claim, expected } of cases) {
-    it(`after an unclean end is that of ${of}, counted from the end`, () => {
+    it(`after a session expiry uses ${of}, measured from the expiry`, () => {
       const b = bench();
       b.open("dead", { ttlMs: 6_000, ...(session === undefined ? {} : { lockDelayMs: session }) });
       b.acquire("dead", "c", claim === undefined ? {} : { lockDelayMs: claim });
@@ -388,7 +388,7 @@ describe("lock-delay", () => {
     });
   }
 
-  it("counts from the deadline, not from the entry that noticed it", () => {
+  it("starts at the session's deadline, not at the entry that noticed the expiry", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
@@ -400,7 +400,7 @@ describe("lock-delay", () => {
     expect(b.acquire("t", "e")).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("never follows a clean release, a close, or the end of a waiter", () => {
+  it("does not apply after a clean release or a waiter's expiry", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
@@ -411,7 +411,7 @@ describe("lock-delay", () => {
     expect(b.acquire("t", "d")).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("passes by itself, and then the lock leaves nothing behind", () => {
+  it("ends on its own, after which the idle lock is removed", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
@@ -423,8 +423,8 @@ describe("lock-delay", () => {
   });
 });
 
-describe("the leader's cancel", () => {
-  it("ends a waiting claim and leaves a held one alone", () => {
+describe("a cancel proposed by the leader", () => {
+  it("ends a waiting claim but not a held one", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -435,7 +435,7 @@ describe("the leader's cancel", () => {
     expect([b.how("c"), b.how("d")]).toEqual(["held", "ended: cancelled"]);
   });
 
-  it("with a fence gives back that very grant, cleanly, and no other", () => {
+  it("with a fencing token cleanly releases exactly that grant", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -447,8 +447,8 @@ describe("the leader's cancel", () => {
   });
 });
 
-describe("limits are refused loudly", () => {
-  it("waiters of a name", () => {
+describe("an acquire fails with a quota error", () => {
+  it("when the lock has waitersPerName waiters", () => {
     const b = bench({ waitersPerName: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -461,7 +461,7 @@ describe("limits are refused loudly", () => {
     expect(b.acquire("u", "e", { waitMs: 0 })).toMatchObject({ kind: "claim" });
   });
 
-  it("claims of a session, with its unacknowledged ends, and claims in all", () => {
+  it("at the per-session claim limit, counting unacknowledged ends, and at the cluster-wide limit", () => {
     const b = bench({ claimsPerSession: 2, claims: 3 });
     b.acquire("s", "1", { lock: "1" });
     b.acquire("s", "2", { lock: "2" });

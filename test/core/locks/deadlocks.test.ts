@@ -1,4 +1,4 @@
-/** SEMANTICS §3: a wait that would never end is refused (I7). */
+/** SEMANTICS §3: a wait that could never be granted is rejected as a deadlock (I7). */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
@@ -9,17 +9,17 @@ import { type AcquireOptions, Bench } from "./bench.ts";
 const waits = { waitMs: 60_000 } as const;
 
 function bench(): Bench {
-  const made = new Bench();
-  made.raise();
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 60_000 });
-  return made;
+  const b = new Bench();
+  b.raise();
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
+  return b;
 }
 
-function refusalOf(b: Bench, claim: string) {
+function rejectionOf(b: Bench, claim: string) {
   return b.state.claims.get(claim)?.end?.refusal;
 }
 
-it("names the circle: who has what the one before waits for, and at last the own hold", () => {
+it("a deadlock rejection lists the wait-for cycle in order, ending with the caller's own hold", () => {
   const b = bench();
   b.acquire("s", "a", { lock: "a", owner: "x" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
@@ -33,7 +33,7 @@ it("names the circle: who has what the one before waits for, and at last the own
     "waiting",
     "ended: refused",
   ]);
-  expect(refusalOf(b, "c then a")).toMatchObject({
+  expect(rejectionOf(b, "c then a")).toMatchObject({
     reason: "deadlock",
     blockedBy: [
       { claimId: "a", name: "a" },
@@ -41,12 +41,12 @@ it("names the circle: who has what the one before waits for, and at last the own
       { claimId: "c", name: "c" },
     ],
   });
-  // Nobody lost anything, and the others go on.
+  // No hold was lost, and the other owners can proceed.
   b.release("u", "c");
   expect(b.how("b then c")).toBe("held");
 });
 
-it("lets somebody wait whose other tasks have what is waited for: only an owner stands still", () => {
+it("deadlock detection ignores claims without an owner, because only an owner blocks while it waits", () => {
   const b = bench();
   b.acquire("s", "a", { lock: "a" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
@@ -56,15 +56,15 @@ it("lets somebody wait whose other tasks have what is waited for: only an owner 
   expect(b.how("b then a")).toBe("waiting");
 });
 
-it("finds two readers that both want to write", () => {
+it("upgrading a shared lock that two owners hold is rejected as a deadlock", () => {
   const b = bench();
   for (const id of ["s", "t"]) b.acquire(id, `${id} reads`, { lock: "a", mode: "shared", owner: "x" });
   b.acquire("s", "s writes", { ...waits, lock: "a", owner: "x" });
 
-  expect(refusalOf(b, "s writes")).toMatchObject({ reason: "deadlock", blockedBy: [{ claimId: "s reads" }] });
+  expect(rejectionOf(b, "s writes")).toMatchObject({ reason: "deadlock", blockedBy: [{ claimId: "s reads" }] });
 });
 
-it("is no deadlock as long as one holder of enough permits can go on", () => {
+it("a semaphore wait is not a deadlock while a holder of enough permits can still proceed", () => {
   const b = bench();
   b.semaphore("p", 2);
   for (const id of ["s", "t"]) b.acquire(id, `${id} has`, { semaphore: "p", owner: "x" });
@@ -74,13 +74,13 @@ it("is no deadlock as long as one holder of enough permits can go on", () => {
   b.acquire("t", "p then a too", { ...waits, lock: "a", owner: "x" });
 
   expect([b.how("p then a"), b.how("p then a too")]).toEqual(["waiting", "ended: refused"]);
-  expect(refusalOf(b, "p then a too")?.blockedBy).toMatchObject([
+  expect(rejectionOf(b, "p then a too")?.blockedBy).toMatchObject([
     { claimId: "a", name: "a" },
     { claimId: "t has", name: "p" },
   ]);
 });
 
-it("does not replace an older claim by a newer one that is refused", () => {
+it("a newer claim that is rejected as a deadlock does not supersede the older one", () => {
   const b = bench();
   b.acquire("s", "a", { lock: "a", owner: "x" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
@@ -91,7 +91,7 @@ it("does not replace an older claim by a newer one that is refused", () => {
   expect([b.how("older"), b.how("newer")]).toEqual(["waiting", "ended: refused"]);
 });
 
-it("finds a circle behind a crowd that waits for one lock, and admits the crowd itself", () => {
+it("deadlock detection finds a cycle behind 3,000 waiters of one lock, and rejects none of them", () => {
   const b = bench();
   b.checksEach = false;
   b.acquire("s", "a", { lock: "a", owner: "x" });
@@ -103,7 +103,7 @@ it("finds a circle behind a crowd that waits for one lock, and admits the crowd 
   expect([b.how("2999"), b.how("b then a")]).toEqual(["waiting", "ended: refused"]);
 });
 
-it("waits as before until all members know the rule", () => {
+it("deadlock detection is off until the cluster version is raised", () => {
   const b = new Bench();
   for (const id of ["s", "t"]) b.open(id);
   b.acquire("s", "a", { lock: "a", owner: "x" });
@@ -114,13 +114,13 @@ it("waits as before until all members know the rule", () => {
   expect(b.how("b then a")).toBe("waiting");
 });
 
-// ---- random ones -----------------------------------------------------------------------------------------------------
+// ---- property tests ----
 
 type Step =
   | { readonly kind: "release"; readonly claim: number }
   | { readonly kind: "acquire"; readonly session: string; readonly options: AcquireOptions };
 
-const thing: fc.Arbitrary<ResourceRequest> = fc.oneof(
+const resource: fc.Arbitrary<ResourceRequest> = fc.oneof(
   fc.record({
     kind: fc.constant("lock" as const),
     name: fc.constantFrom("a", "b", "c", "d", "e"),
@@ -134,7 +134,7 @@ const thing: fc.Arbitrary<ResourceRequest> = fc.oneof(
   }),
 );
 const options: fc.Arbitrary<AcquireOptions> = fc.record({
-  resources: fc.uniqueArray(thing, { minLength: 1, maxLength: 3, selector: ({ name }) => name }),
+  resources: fc.uniqueArray(resource, { minLength: 1, maxLength: 3, selector: ({ name }) => name }),
   owner: fc.constantFrom("x", "x", "x", "y"),
   waitMs: fc.constantFrom(0, 60_000, 60_000),
 });
@@ -153,12 +153,12 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
   { maxLength: 30, size: "max" },
 );
 
-/** Plays the steps on a machine that refuses no wait, except those claims that are named. */
-function unchecked(played: readonly Step[], refused: ReadonlySet<number>): Bench {
+/** Replays the steps on a machine without deadlock detection, skipping the claims in `rejected`. */
+function unchecked(played: readonly Step[], rejected: ReadonlySet<number>): Bench {
   const b = new Bench();
   b.checksEach = false;
   setUp(b);
-  for (const [i, step] of played.entries()) if (!refused.has(i)) take(b, step, i);
+  for (const [i, step] of played.entries()) if (!rejected.has(i)) applyStep(b, step, i);
   return b;
 }
 
@@ -167,46 +167,49 @@ function setUp(b: Bench): void {
   for (const name of ["p", "q"]) b.semaphore(name, 3);
 }
 
-function take(b: Bench, step: Step, i: number): void {
+function applyStep(b: Bench, step: Step, i: number): void {
   if (step.kind === "acquire") b.acquire(step.session, `${i}`, step.options);
   else {
     const held = [...b.state.claims.values()].filter(({ state }) => state === "held").map(({ id }) => id);
-    if (held.length > 0) giveBack(b, held.sort()[step.claim % held.length] ?? "");
+    if (held.length > 0) tryRelease(b, held.sort()[step.claim % held.length] ?? "");
   }
 }
 
-function giveBack(b: Bench, id: string): boolean {
+function tryRelease(b: Bench, id: string): boolean {
   const claim = b.state.claims.get(id);
   if (claim?.state !== "held" || (ownerOf(claim)?.waits.size ?? 0) > 0) return false;
   b.release(claim.session.id, id);
   return true;
 }
 
-/** True when the claim still waits after everybody who does not wait has given back all, again and again. */
+/**
+ * Returns true if the claim still waits after every owner that is not waiting has released its holds,
+ * repeated to a fixed point.
+ */
 function hangs(b: Bench, id: string): boolean {
   for (let isDone = false; !isDone; ) {
     isDone = true;
-    for (const { id: each } of b.state.claims.values()) if (giveBack(b, each)) isDone = false;
+    for (const { id: each } of b.state.claims.values()) if (tryRelease(b, each)) isDone = false;
   }
   return b.how(id) === "waiting";
 }
 
-it("refuses a wait exactly when it would never end, whoever gives back what he can (I7)", () => {
+it("a wait is rejected as a deadlock exactly when no sequence of releases could grant it (I7)", () => {
   let count = 0;
   check(
     fc.property(steps, (all) => {
       const b = new Bench();
       b.raise();
       setUp(b);
-      const refused = new Set<number>();
+      const rejected = new Set<number>();
       for (const [i, step] of all.entries()) {
-        take(b, step, i);
+        applyStep(b, step, i);
         if (step.kind === "release") continue;
-        const isRefused = refusalOf(b, `${i}`)?.reason === "deadlock";
-        if (!isRefused && b.how(`${i}`) !== "waiting") continue;
-        expect(hangs(unchecked(all.slice(0, i + 1), refused), `${i}`), `claim ${i}`).toBe(isRefused);
-        if (isRefused) {
-          refused.add(i);
+        const isRejected = rejectionOf(b, `${i}`)?.reason === "deadlock";
+        if (!isRejected && b.how(`${i}`) !== "waiting") continue;
+        expect(hangs(unchecked(all.slice(0, i + 1), rejected), `${i}`), `claim ${i}`).toBe(isRejected);
+        if (isRejected) {
+          rejected.add(i);
           count++;
         }
       }
@@ -216,26 +219,26 @@ it("refuses a wait exactly when it would never end, whoever gives back what he c
   expect(count).toBeGreaterThan(10);
 });
 
-/** Two names among them, whose programs wait side by side. */
+/** Includes two named holders, whose clients wait concurrently. */
 const holders = ["s", "t", `as.${"1".repeat(40)}`, `as.${"2".repeat(40)}`] as const;
 
-it("leaves nobody waiting for ever, also not the programs of a name (I7)", () => {
+it("no claim waits forever, including those of named holders (I7)", () => {
   let count = 0;
-  let refused = 0;
+  let rejected = 0;
   check(
-    fc.property(steps, fc.infiniteStream(fc.nat(3)), (all, places) => {
+    fc.property(steps, fc.infiniteStream(fc.nat(3)), (all, holderIndexes) => {
       const b = new Bench();
       b.raise();
       for (const id of holders) b.open(id, { ttlMs: 60_000 });
       for (const name of ["p", "q"]) b.semaphore(name, 3);
       for (const [i, step] of all.entries()) {
-        const session = holders[places.next().value as number] ?? "s";
-        take(b, step.kind === "acquire" ? { ...step, session } : step, i);
-        if (refusalOf(b, `${i}`)?.reason === "deadlock") refused++;
+        const session = holders[holderIndexes.next().value as number] ?? "s";
+        applyStep(b, step.kind === "acquire" ? { ...step, session } : step, i);
+        if (rejectionOf(b, `${i}`)?.reason === "deadlock") rejected++;
       }
       for (let isDone = false; !isDone; ) {
         isDone = true;
-        for (const { id } of b.state.claims.values()) if (giveBack(b, id)) isDone = false;
+        for (const { id } of b.state.claims.values()) if (tryRelease(b, id)) isDone = false;
       }
       const waiting = [...b.state.claims.values()].filter(({ state }) => state === "waiting");
       expect(waiting.map(({ id }) => id)).toEqual([]);
@@ -243,5 +246,5 @@ it("leaves nobody waiting for ever, also not the programs of a name (I7)", () =>
     }),
     300,
   );
-  expect(refused).toBeGreaterThan(count / 100);
+  expect(rejected).toBeGreaterThan(count / 100);
 });

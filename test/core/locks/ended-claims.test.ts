@@ -1,4 +1,4 @@
-/** Claims that have ended: nobody can tell in which form they are kept. */
+/** Ended claims: the packed representation must not be observable. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../../../src/base/assert.ts";
@@ -9,17 +9,17 @@ import { check } from "../../support/prop.ts";
 import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
 
-/** A forgotten id may come again. */
+/** Includes the revision, because a forgotten ID may be reused. */
 function keyOf({ id, revision }: Claim): string {
   return `${id} ${revision}`;
 }
 
-function factsOf({ session, ...facts }: Claim): object {
-  return { ...facts, session: session.id };
+function fieldsOf({ session, ...fields }: Claim): object {
+  return { ...fields, session: session.id };
 }
 
-describe("a claim that ended", () => {
-  it("is told as it was, for as long as it is remembered", () => {
+describe("an ended claim", () => {
+  it("reads back unchanged for as long as it is remembered", () => {
     check(
       fc.property(history, (steps) => {
         const { bench } = play(steps, { rememberedClaimsPerSession: 3, rememberedClaims: 5 });
@@ -31,17 +31,17 @@ describe("a claim that ended", () => {
           const remembered = new Set(state.remembered.ids());
           for (const claim of state.claims.values()) {
             if (!remembered.has(claim.id)) continue;
-            const was = ended.get(keyOf(claim));
-            // Nobody could wait for a claim that was over before it began.
-            if (was === undefined) expect(claim).toMatchObject({ grant: undefined, waitDeadline: undefined });
-            else expect(factsOf(claim)).toStrictEqual(factsOf(was));
+            const original = ended.get(keyOf(claim));
+            // A claim that ended on arrival was never waiting or held, so it produced no change.
+            if (original === undefined) expect(claim).toMatchObject({ grant: undefined, waitDeadline: undefined });
+            else expect(fieldsOf(claim)).toStrictEqual(fieldsOf(original));
           }
         }
       }),
     );
   });
 
-  it("is of a session that is known", () => {
+  it("fails the invariant check if its session is unknown", () => {
     const b = new Bench();
     b.open("s");
     b.acquire("s", "c");
@@ -51,7 +51,7 @@ describe("a claim that ended", () => {
     expect(() => tableOf(b.state).ended.check([])).toThrow(InvariantError);
   });
 
-  it("keeps the terms that it was asked for with, whatever others of its session had", () => {
+  it("keeps its own request terms, whatever other claims of its session used", () => {
     const b = new Bench();
     b.open("s");
     const metadata = [

@@ -1,11 +1,15 @@
 /**
- * Every history of the lock machine up to a length: two sessions, two locks and a semaphore, with the time that passes. After each command the
- * machine must say and show what its naive model does, and keep its invariants.
+ * Exhaustively explores lock machine histories up to a given length, with two sessions, two locks, a
+ * semaphore and advancing time. After each command, the machine's outcome and visible state must match the
+ * naive model, and its invariants must hold.
  */
 import type { ModelAcquire, ModelThing } from "./model.ts";
 import { Pair } from "./pair.ts";
 
-/** `turn`: the number of the command. False when it does not apply, so that its histories would repeat others. */
+/**
+ * `turn` is the command's position in the history. Returns false if the command does not apply, so that
+ * duplicate histories are skipped.
+ */
 type Command = (pair: Pair, turn: number) => boolean;
 
 const sessions = ["s1", "s2"];
@@ -17,7 +21,7 @@ function lock(name: string, mode: "exclusive" | "shared"): ModelThing {
 
 const permit: ModelThing = { name: "pool", mode: "permits", permits: 1, capacity: 1, isNumbered: true };
 
-const wanted: readonly (readonly ModelThing[])[] = [
+const requests: readonly (readonly ModelThing[])[] = [
   [lock("a", "exclusive")],
   [lock("a", "shared")],
   [lock("b", "exclusive")],
@@ -25,8 +29,11 @@ const wanted: readonly (readonly ModelThing[])[] = [
   [lock("a", "exclusive"), lock("b", "exclusive")],
 ];
 
-/** Waits if it must. The claims of a session have one owner, so that circles are found. */
-function acquire(session: string, things: readonly ModelThing[]): Command {
+/**
+ * Returns an acquire that waits if necessary. A session's claims share one owner, so that deadlocks are
+ * detected.
+ */
+function acquire(session: string, resources: readonly ModelThing[]): Command {
   const none = {
     beside: undefined,
     latest: undefined,
@@ -36,7 +43,7 @@ function acquire(session: string, things: readonly ModelThing[]): Command {
     maxHold: undefined,
   };
   return (pair, turn) => {
-    const request = { session, claim: `c${turn}`, things, waitMs: 6_000, owner: session, ...none };
+    const request = { session, claim: `c${turn}`, resources, waitMs: 6_000, owner: session, ...none };
     lastAcquire.set(pair, request);
     pair.acquire(request);
     return true;
@@ -45,14 +52,14 @@ function acquire(session: string, things: readonly ModelThing[]): Command {
 
 const lastAcquire = new WeakMap<Pair, ModelAcquire>();
 
-/** A late copy of the last acquire. */
-const repeat: Command = (pair) => {
+/** A delayed duplicate of the last acquire. */
+const retry: Command = (pair) => {
   const request = lastAcquire.get(pair);
   if (request !== undefined) pair.acquire(request);
   return request !== undefined;
 };
 
-/** Gives back the oldest claim. Nothing comes of it if that belongs to somebody else. */
+/** Releases the oldest live claim of `whose`. Has no effect if that is another session. */
 function release(session: string, whose = session): Command {
   return (pair) => {
     const claim = pair.model.claims.find((one) => one.session.id === whose && one.state !== "ended");
@@ -67,8 +74,8 @@ function release(session: string, whose = session): Command {
   };
 }
 
-/** Renews the lease, and says that all ends so far were seen. */
-function keep(session: string): Command {
+/** Renews the lease and acknowledges all ended holds so far. */
+function keepAlive(session: string): Command {
   return (pair) => {
     const seen = pair.model.sessions.find(({ id }) => id === session)?.lastRenewal ?? 0;
     pair.do(
@@ -92,7 +99,7 @@ function end(session: string, how: "closed" | "killed"): Command {
   };
 }
 
-/** An operator takes the oldest hold back. */
+/** An operator revokes the oldest hold. */
 const revoke: Command = (pair) => {
   const hold = pair.model.claims.find(({ state }) => state === "held");
   if (hold === undefined) return false;
@@ -104,7 +111,7 @@ const revoke: Command = (pair) => {
   return true;
 };
 
-function pass(ms: number): Command {
+function advance(ms: number): Command {
   return (pair) => {
     pair.bench.time += ms;
     pair.do(
@@ -118,37 +125,42 @@ function pass(ms: number): Command {
 
 function commandsOf(session: string): readonly Command[] {
   return [
-    ...wanted.map((things) => acquire(session, things)),
+    ...requests.map((resources) => acquire(session, resources)),
     release(session),
-    keep(session),
+    keepAlive(session),
     end(session, "closed"),
     end(session, "killed"),
   ];
 }
 
 const [first, second] = sessions.map(commandsOf) as [readonly Command[], readonly Command[]];
-/** Of nobody. `pass`: less than a lease, and a whole one. */
-const others = [revoke, repeat, release("s2", "s1"), pass(1_000), pass(ttlMs)];
+/**
+ * Commands that belong to neither session's list. Time advances by less than a lease, or by a whole lease.
+ */
+const others = [revoke, retry, release("s2", "s1"), advance(1_000), advance(ttlMs)];
 const commands = [...first, ...second, ...others];
 
-/** Plays all histories of so many commands, and returns how many there are. Throws, with the history, where machine and model differ. */
+/**
+ * Plays all histories of up to `length` commands and returns their count. Throws, with the history, if the
+ * machine and the model differ.
+ */
 export function playEveryHistory(length: number): number {
   let count = 0;
-  const goOn = (history: readonly Command[]): void => {
+  const explore = (history: readonly Command[]): void => {
     if (history.length === length) return;
     for (const next of commands) {
-      // The sessions are alike, so the one that does something before the other is always the first one.
+      // The sessions are symmetric, so only explore histories in which the first session acts first.
       const isTooEarly = second.includes(next) && !history.some((one) => first.includes(one));
       if (isTooEarly || !playOne([...history, next])) continue;
       count++;
-      goOn([...history, next]);
+      explore([...history, next]);
     }
   };
-  goOn([]);
+  explore([]);
   return count;
 }
 
-/** False when the last command does not apply. */
+/** Returns false if the last command does not apply. */
 function playOne(history: readonly Command[]): boolean {
   const pair = new Pair();
   for (const id of sessions)

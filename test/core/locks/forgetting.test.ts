@@ -1,8 +1,11 @@
-/** What is remembered of ended holds, for how long, and what it counts as. SEMANTICS §2 (`ended`), §3, §10. */
+/**
+ * Which ended holds are remembered, for how long, and which limits they count toward. SEMANTICS §2 (`ended`),
+ * §3, §10.
+ */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
-/** `c` was held by `s` and ended by its max-hold; `s` has not said that it knows; then others made it old. */
+/** `s` held `c` until its max-hold and has not acknowledged the loss. Many newer claims have ended since. */
 function lostAndOld(): Bench {
   const b = new Bench({ rememberedClaimsPerSession: 4, rememberedClaims: 10 });
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
@@ -13,21 +16,21 @@ function lostAndOld(): Bench {
   return b;
 }
 
-describe("a hold that was lost is remembered until its session says that it knows", () => {
-  it("releasing it says that it was lost, however much ended since", () => {
+describe("a lost hold that its session has not acknowledged", () => {
+  it("is reported as lost on release, however many claims have ended since", () => {
     const b = lostAndOld();
 
     expect(b.release("s", "c")).toMatchObject({ kind: "claim-lost", reason: "max-hold" });
   });
 
-  it("its id is not granted again while `ended` says that it ended", () => {
+  it("prevents its ID from being granted again", () => {
     const b = lostAndOld();
 
     expect(b.acquire("s", "c", { lock: "z" })).toEqual({ kind: "claim-conflict", forgotten: false });
     expect(b.acquire("s", "c", { maxHoldMs: 100 })).toMatchObject({ kind: "claim-lost" });
   });
 
-  it("from then on it is one of those that are forgotten in time, the newest of them", () => {
+  it("becomes the newest remembered claim once acknowledged, and is eventually forgotten", () => {
     const b = lostAndOld();
     b.keep("s");
     b.keep("s", b.state.revision);
@@ -43,7 +46,7 @@ describe("a hold that was lost is remembered until its session says that it know
     expect(b.session("s").forgottenRevision).toBeGreaterThan(0);
   });
 
-  it("with the session's end it is kept with what the tombstone keeps", () => {
+  it("is still remembered by the tombstone after the session ends", () => {
     const b = lostAndOld();
     b.close("s");
 
@@ -51,31 +54,31 @@ describe("a hold that was lost is remembered until its session says that it know
   });
 });
 
-it("what ended holds leave behind counts among the claims: no client can make it grow beyond them", () => {
+it("barriers left by ended holds count toward the claim limit, so no client can grow them without bound", () => {
   const b = new Bench({ claims: 20, claimsPerSession: 20, tombstones: 1, rememberedClaims: 20 });
-  let refused = 0;
+  let rejected = 0;
   for (let round = 0; round < 10; round++) {
     const id = `session-${round}`;
     b.open(id, { ttlMs: 86_400_000 });
     for (let i = 0; i < 20; i++) {
       const lock = `l${round}.${i}`;
       const outcome = b.acquire(id, `c${round}.${i}`, { lock, maxHoldMs: 1, lockDelayMs: 0 });
-      if (outcome.kind === "quota") refused++;
+      if (outcome.kind === "quota") rejected++;
     }
     b.pass(2);
     b.close(id);
   }
 
   expect(b.state.barriers.size).toBe(20);
-  expect(refused).toBe(180);
-  // When they are over there is room again.
+  expect(rejected).toBe(180);
+  // Once the barriers expire, there is capacity again.
   b.pass(86_400_000);
   b.open("later");
   expect(b.acquire("later", "c", { lock: "l" })).toMatchObject({ claim: { state: "held" } });
 });
 
-describe("how long a semaphore keeps somebody out", () => {
-  it("is until enough permits have cooled, whatever the order in which they ended, also after one was acknowledged", () => {
+describe("the availableAt of a semaphore rejection", () => {
+  it("is when enough permits leave lock-delay, in any end order and also after an acknowledgment", () => {
     const b = new Bench();
     b.semaphore("p", 3);
     b.open("s", { ttlMs: 60_000 });
@@ -91,7 +94,7 @@ describe("how long a semaphore keeps somebody out", () => {
       const { reason, availableAt } = b.claim(id).end?.refusal ?? {};
       return [reason, availableAt];
     };
-    // All of them wait for the lease as it stood at the end.
+    // All three hand-backs last until the lease that was current when the holds ended.
     expect(whenFree(1)).toEqual(["hand-back", 60_000]);
     b.keep("s");
     b.keep("s", b.state.revision);
@@ -108,57 +111,57 @@ describe("how long a semaphore keeps somebody out", () => {
   });
 });
 
-describe("an acquire that was refused for good is remembered under its id, so that a copy that comes late grants nothing", () => {
-  it("of an owner that had it, or waited: again while that is so, ended afterwards, never granted", () => {
+describe("a permanently rejected acquire is remembered, so a late duplicate is not granted", () => {
+  it("after already-waiting: it repeats that error while the wait lasts, then returns claim-ended", () => {
     const b = new Bench();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs");
     b.acquire("s", "waits", { owner: "me", waitMs: 5_000 });
-    const refused = { owner: "me", lock: "free" } as const;
-    expect(b.acquire("s", "late", refused)).toMatchObject({
+    const options = { owner: "me", lock: "free" } as const;
+    expect(b.acquire("s", "late", options)).toMatchObject({
       kind: "already-waiting",
       claim: { id: "waits" },
     });
-    expect(b.acquire("s", "late", refused)).toMatchObject({
+    expect(b.acquire("s", "late", options)).toMatchObject({
       kind: "already-waiting",
       claim: { id: "waits" },
     });
 
     b.release("s", "waits");
 
-    expect(b.acquire("s", "late", refused)).toMatchObject({ kind: "claim-ended", claim: { id: "late" } });
+    expect(b.acquire("s", "late", options)).toMatchObject({ kind: "claim-ended", claim: { id: "late" } });
     expect(b.release("s", "late")).toMatchObject({ kind: "released" });
     expect(b.state.heldCount).toBe(1);
   });
 
-  it("of a name of the other kind: the same refusal again, also when the name is free by then", () => {
+  it("after kind-mismatch, even if the name has since become free", () => {
     const b = new Bench();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs", { lock: "x" });
-    const refused = { semaphore: "x", permits: 1, capacity: 3 } as const;
-    expect(b.acquire("s", "late", refused)).toMatchObject({ kind: "kind-mismatch" });
+    const options = { semaphore: "x", permits: 1, capacity: 3 } as const;
+    expect(b.acquire("s", "late", options)).toMatchObject({ kind: "kind-mismatch" });
 
     b.release("t", "theirs");
 
-    expect(b.acquire("s", "late", refused)).toMatchObject({ kind: "kind-mismatch" });
-    expect(b.acquire("s", "new", refused)).toMatchObject({ claim: { state: "held" } });
+    expect(b.acquire("s", "late", options)).toMatchObject({ kind: "kind-mismatch" });
+    expect(b.acquire("s", "new", options)).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("of more permits than there are, of another capacity, of a semaphore that is not there", () => {
+  it("after exceeds-capacity, capacity-conflict or semaphore-unknown", () => {
     const b = new Bench();
     b.open("s");
     b.acquire("s", "first", { semaphore: "x", permits: 1, capacity: 2 });
-    const asked = {
+    const requests = {
       unknown: { semaphore: "y" },
       other: { semaphore: "x", capacity: 9 },
       more: { semaphore: "x", permits: 5 },
     };
-    for (const [id, what] of Object.entries(asked)) b.acquire("s", id, what);
+    for (const [id, what] of Object.entries(requests)) b.acquire("s", id, what);
     b.release("s", "first");
     b.acquire("s", "second", { semaphore: "y", permits: 1, capacity: 9 });
 
-    expect(b.acquire("s", "unknown", asked.unknown)).toEqual({ kind: "semaphore-unknown", name: "y" });
-    expect(b.acquire("s", "other", asked.other)).toMatchObject({ kind: "capacity-conflict" });
-    expect(b.acquire("s", "more", asked.more)).toMatchObject({ kind: "exceeds-capacity" });
+    expect(b.acquire("s", "unknown", requests.unknown)).toEqual({ kind: "semaphore-unknown", name: "y" });
+    expect(b.acquire("s", "other", requests.other)).toMatchObject({ kind: "capacity-conflict" });
+    expect(b.acquire("s", "more", requests.more)).toMatchObject({ kind: "exceeds-capacity" });
   });
 });

@@ -1,4 +1,4 @@
-/** Random histories of the lock machine, for whatever must hold over all of them. */
+/** Random histories of the lock machine, for property tests. */
 import fc from "fast-check";
 
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
@@ -14,7 +14,10 @@ import {
 import { type AcquireOptions, Bench } from "./bench.ts";
 
 export type Step =
-  /** Only as the first step: all others then run in the newest version, where some sessions belong to tokens. */
+  /**
+   * Only as the first step. The remaining steps then run at the newest version, where some sessions belong to
+   * tokens.
+   */
   | { readonly kind: "raise" }
   | { readonly kind: "pass"; readonly ms: number; readonly logged: boolean }
   | { readonly kind: "term" }
@@ -23,7 +26,7 @@ export type Step =
       readonly kind: "acquire";
       readonly session: number;
       readonly claim: number;
-      /** Of a lock; of a semaphore of three permits from 2 on. */
+      /** 0 and 1 are locks; 2 is a semaphore with three permits. */
       readonly name: number;
       readonly mode: "exclusive" | "shared";
       readonly permits: number;
@@ -31,17 +34,17 @@ export type Step =
       readonly maxHoldMs: number | undefined;
       readonly minHoldMs: number | undefined;
       readonly owner: string | undefined;
-      /** Further things, where the machine knows claims of several. */
+      /** Additional resources, used only at versions that support multi-resource claims. */
       readonly also: readonly number[];
       readonly isNumbered: boolean;
-      /** Only where the machine knows it. */
+      /** Used only at versions that support it. */
       readonly latest: string | undefined;
-      /** A claim that may be held by the same session. */
+      /** A claim that the same session may hold. */
       readonly beside: number | undefined;
     }
   | { readonly kind: "resize"; readonly capacity: number }
   | { readonly kind: "release"; readonly session: number; readonly claim: number }
-  /** Only where the machine knows it. */
+  /** Applied only at versions that support it. */
   | { readonly kind: "revoke"; readonly claim: number; readonly inMs: number; readonly isGone: boolean }
   | {
       readonly kind: "note";
@@ -53,14 +56,14 @@ export type Step =
 
 const session = fc.nat(4);
 const claim = fc.nat(25);
-/** 0 is an id never used before. */
+/** 0 stands for a fresh ID. */
 const newClaim = fc.oneof({ weight: 4, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: claim });
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({
       kind: fc.constant("pass" as const),
-      // The constants make deadlines fall together, which is where the order of ends matters.
+      // The constants make deadlines coincide, which is when the order of expiries matters.
       ms: fc.oneof(fc.nat(4_000), fc.constantFrom(0, 500, 700, 1_200, 3_000, 6_000)),
       logged: fc.constantFrom(true, false, false, false),
     }),
@@ -130,23 +133,23 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-/** Plays the steps and tells what each said, without what only the budget may change. */
+/** Plays the steps and returns their outcomes, omitting details that may depend on the sweep budget. */
 export function play(
   steps: readonly Step[],
   settings: Partial<Settings>,
-): { readonly bench: Bench; readonly said: readonly string[] } {
+): { readonly bench: Bench; readonly outcomes: readonly string[] } {
   const bench = new Bench(settings);
   bench.semaphore("p", 3);
-  const said: string[] = [];
+  const outcomes: string[] = [];
   let fresh = 0;
   const realms: string[] = [];
   if (steps[0]?.kind === "raise") {
     bench.raise();
     realms.push(bench.token("few", { sessionsMax: 1, claimsMax: 2 }), bench.token("many"));
   }
-  // The last session is that of a name, which begins anew again and again.
+  // The last session belongs to a named holder, so it can be reopened repeatedly.
   const idOf = (i: number): string => (i === 4 && realms.length > 0 ? `as.${"0".repeat(40)}` : `s${i}`);
-  // The fourth session, and the fifth, which a step may open, are of tokens that have one already.
+  // The fourth session, and the fifth that a step may open, belong to tokens that already have a session.
   const open = (i: number): Outcome =>
     bench.open(idOf(i), { ttlMs: 6_000, lockDelayMs: (i % 2) * 700, realm: realms[i % 3] });
   for (let i = 0; i < 4; i++) open(i);
@@ -155,9 +158,10 @@ export function play(
       case "raise":
         break;
       case "pass":
-        // As the leader does: what the budget left over is proposed at once. Time that passes meanwhile may run out for
-        // a wait, or move a grant: that is "when" (see `budget.test.ts`), and no two budgets could agree on it.
-        sweepOut(bench);
+        // Finish the sweep before advancing time, as the leader does. Otherwise a wait could time out or a
+        // grant could move while the sweep is behind, and those timings legitimately differ between budgets
+        // (see `budget.test.ts`).
+        finishSweep(bench);
         bench.time += s.ms;
         if (s.logged) bench.do({ kind: "advance-time" });
         break;
@@ -165,93 +169,95 @@ export function play(
         bench.term();
         break;
       case "open":
-        said.push(open(s.session).kind);
+        outcomes.push(open(s.session).kind);
         break;
       case "keep":
-        said.push(...renewals(bench.keep(idOf(s.session))));
+        outcomes.push(...renewals(bench.keep(idOf(s.session))));
         break;
       case "seen": {
-        // What the answer before told it; told again as long as it was not the newest.
+        // Acknowledges the previous renewal response. Ends after that response are reported again.
         const seen = bench.state.sessions.get(idOf(s.session))?.lastRenewal ?? 0;
-        said.push(...renewals(bench.keep(idOf(s.session), seen)));
+        outcomes.push(...renewals(bench.keep(idOf(s.session), seen)));
         break;
       }
       case "kill":
       case "kill gone":
         if (!bench.isKnown(idOf(s.session))) break;
-        said.push(bench.kill(idOf(s.session), s.kind === "kill gone").kind);
+        outcomes.push(bench.kill(idOf(s.session), s.kind === "kill gone").kind);
         break;
       case "resize":
-        said.push(bench.semaphore("p", s.capacity).kind);
+        outcomes.push(bench.semaphore("p", s.capacity).kind);
         break;
       case "close":
-        said.push(bench.close(idOf(s.session)).kind);
+        outcomes.push(bench.close(idOf(s.session)).kind);
         break;
       case "acquire": {
         const id = `c${s.claim === 0 ? ++fresh : s.claim}`;
         const isNewest = bench.state.version >= severalVersion;
-        const outcome = bench.acquire(idOf(s.session), id, isNewest ? severalOf(s) : optionsOf(s));
-        said.push(
-          outcome.kind === "claim" ? `claim ${bench.how(id)} ${whyNot(outcome.claim)}` : outcome.kind,
+        const outcome = bench.acquire(idOf(s.session), id, isNewest ? multiResourceOptionsOf(s) : optionsOf(s));
+        outcomes.push(
+          outcome.kind === "claim" ? `claim ${bench.how(id)} ${formatRejection(outcome.claim)}` : outcome.kind,
         );
         break;
       }
       case "release":
-        said.push(releaseText(bench.release(idOf(s.session), `c${s.claim}`)));
+        outcomes.push(formatRelease(bench.release(idOf(s.session), `c${s.claim}`)));
         break;
       case "revoke":
         if (bench.state.version >= revokeVersion)
-          said.push(bench.revoke(`c${s.claim}`, s.inMs, s.isGone).kind);
+          outcomes.push(bench.revoke(`c${s.claim}`, s.inMs, s.isGone).kind);
         break;
       case "note": {
         const by = bench.state.claims.get(`c${s.claim}`)?.session.id ?? idOf(0);
         const how = bench.state.version >= onceVersion && s.text !== "" ? s.how : undefined;
-        if (how === "reserve") said.push(bench.reserve(by, `c${s.claim}`, s.text).kind);
+        if (how === "reserve") outcomes.push(bench.reserve(by, `c${s.claim}`, s.text).kind);
         else if (bench.state.version >= notesVersion)
-          said.push(bench.note(by, `c${s.claim}`, s.text, how === "key" ? { isKey: true } : {}).kind);
+          outcomes.push(bench.note(by, `c${s.claim}`, s.text, how === "key" ? { isKey: true } : {}).kind);
         break;
       }
       case "cancel": {
-        // Whoever knows a fence was told of the grant, so it was made.
-        if (s.isFenced) sweepOut(bench);
+        // A caller that knows the fencing token has seen the grant, so the grant must have been applied.
+        if (s.isFenced) finishSweep(bench);
         const fence = bench.state.claims.get(`c${s.claim}`)?.grant?.fence;
-        said.push(bench.cancel(`c${s.claim}`, s.isFenced ? fence : undefined).kind);
+        outcomes.push(bench.cancel(`c${s.claim}`, s.isFenced ? fence : undefined).kind);
         break;
       }
     }
   }
-  // What was left over is swept now, and every end must be the same one.
+  // Finish the sweep. Every claim must then have ended the same way under any budget.
   bench.do({ kind: "advance-time" });
-  sweepOut(bench);
+  finishSweep(bench);
   const ends = [...bench.state.claims.values()].flatMap(({ id, end }) =>
     end ? [`${id} ${end.reason} at ${end.at}`] : [],
   );
-  return { bench, said: [...said, ...ends.sort()] };
+  return { bench, outcomes: [...outcomes, ...ends.sort()] };
 }
 
-/** Entries without a command until nothing that was due is left; cluster time stands still. */
-function sweepOut(bench: Bench): void {
+/** Applies `advance-time` entries, without advancing cluster time, until nothing is due. */
+function finishSweep(bench: Bench): void {
   while (bench.state.deadlines.isBehind(bench.state.now)) bench.do({ kind: "advance-time" });
 }
 
-/** A time-out is explained by what stood in the way when it was noticed, which is the budget's; a refusal is not. */
-function whyNot({ end }: Claim): string {
-  const refusal = end?.reason === "refused" ? end.refusal : undefined;
-  return `${refusal?.reason} ${refusal?.queueLength}`;
+/**
+ * Describes a rejection. Timeouts are omitted, because their details depend on when the sweep noticed them.
+ */
+function formatRejection({ end }: Claim): string {
+  const rejection = end?.reason === "refused" ? end.refusal : undefined;
+  return `${rejection?.reason} ${rejection?.queueLength}`;
 }
 
-function releaseText(outcome: Outcome): string {
+function formatRelease(outcome: Outcome): string {
   if (outcome.kind !== "released" && outcome.kind !== "claim-lost") return outcome.kind;
   return `${outcome.kind} ${outcome.claim.end?.reason}`;
 }
 
-function severalOf(s: Extract<Step, { readonly kind: "acquire" }>): AcquireOptions {
+function multiResourceOptionsOf(s: Extract<Step, { readonly kind: "acquire" }>): AcquireOptions {
   const { name, also, mode, permits, beside, isNumbered, latest } = s;
   const resources = [...new Set([name, ...also])].map(
     (each, i): ResourceRequest =>
       each === 2
         ? { kind: "semaphore", name: "p", permits, capacity: undefined, ...(isNumbered && { isNumbered }) }
-        : // Readers of one lock often write another.
+        : // A reader of one lock often writes another.
           {
             kind: "lock",
             name: `l${each}`,
@@ -277,7 +283,10 @@ function optionsOf(s: Extract<Step, { readonly kind: "acquire" }>): AcquireOptio
   };
 }
 
-/** With what each was told of ended holds; in which order they were noticed is the budget's. */
+/**
+ * Describes each renewal with the ended holds it reported, sorted because their order depends on the sweep
+ * budget.
+ */
 function renewals(outcome: Outcome): readonly string[] {
   if (outcome.kind !== "keep-alive") return [outcome.kind];
   return outcome.items.map((item) =>
@@ -290,12 +299,17 @@ function renewals(outcome: Outcome): readonly string[] {
   );
 }
 
-/** Up to 120 steps, as often long as short: by default ten would be usual, and hardly anybody would ever wait to the end. */
+/**
+ * Up to 120 steps, with evenly distributed lengths. With fast-check's default of about ten, waits would
+ * rarely reach their deadline.
+ */
 export const history: fc.Arbitrary<readonly Step[]> = fc
   .tuple(fc.boolean(), fc.array(step, { minLength: 1, maxLength: 120, size: "max" }))
   .map(([isNewest, steps]) => (isNewest ? [{ kind: "raise" }, ...steps] : steps));
 
-/** Of a machine in which everything is: holders, waiters, ended holds, barriers, tombstones. */
+/**
+ * Returns a state that contains every kind of record: holders, waiters, ended holds, barriers and tombstones.
+ */
 export function busy(): LockState {
   const { bench } = play(
     [

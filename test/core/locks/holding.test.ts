@@ -1,4 +1,4 @@
-/** SEMANTICS §2–§4: ends that the holder did not ask for, hand-back, max-hold, kill, owners. One test for each rule. */
+/** SEMANTICS §2–§4: involuntary ends of holds, hand-back, max-hold, kill and owners. One test per rule. */
 import { describe, expect, it } from "vitest";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { Bench } from "./bench.ts";
@@ -6,13 +6,13 @@ import { Bench } from "./bench.ts";
 const wait = { waitMs: 60_000 } as const;
 
 function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const made = new Bench(settings);
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 20_000, lockDelayMs: 1_000 });
-  return made;
+  const b = new Bench(settings);
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 20_000, lockDelayMs: 1_000 });
+  return b;
 }
 
-/** What a renewal tells of ended holds. */
-function told(b: Bench, session: string, seen = 0): unknown {
+/** Renews the session and returns the ended holds that the response reports. */
+function reportedEnds(b: Bench, session: string, seen = 0): unknown {
   const outcome = b.keep(session, seen);
   return outcome.kind === "keep-alive" && outcome.items[0]?.kind === "renewed"
     ? outcome.items[0].unseenEnds.map(({ id, end }) => [id, end?.reason])
@@ -20,7 +20,7 @@ function told(b: Bench, session: string, seen = 0): unknown {
 }
 
 describe("min-hold", () => {
-  it("keeps everybody out for so long after the grant, whoever releases and however soon", () => {
+  it("keeps the lock unavailable to all sessions for minHoldMs after the grant, even if released early", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 60_000 });
     b.release("s", "c");
@@ -43,7 +43,7 @@ describe("min-hold", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("is over with a hold that lasted longer, and a lock-delay that is longer stays as it is", () => {
+  it("has no effect after a longer hold, and does not shorten a longer lock-delay", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 3_000 });
     b.pass(3_000);
@@ -52,7 +52,7 @@ describe("min-hold", () => {
       claim: { state: "held" },
     });
     b.pass(1_000);
-    expect(told(b, "t")).toEqual([["d", "max-hold"]]);
+    expect(reportedEnds(b, "t")).toEqual([["d", "max-hold"]]);
     b.keep("t", b.state.revision);
     b.acquire("s", "e", wait);
     b.pass(999);
@@ -62,7 +62,7 @@ describe("min-hold", () => {
     expect(b.how("e")).toBe("held");
   });
 
-  it("also holds when the session is closed at once: a job that took no time runs once", () => {
+  it("applies even if the session closes immediately, so a very short job runs only once", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 10_000 });
     b.do({ kind: "close-session", sessionId: "s" });
@@ -75,7 +75,7 @@ describe("min-hold", () => {
 });
 
 describe("max-hold", () => {
-  it("ends the hold at its time, whatever is renewed", () => {
+  it("ends the hold on time, regardless of renewals", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.pass(2_999);
@@ -87,7 +87,7 @@ describe("max-hold", () => {
     expect(b.claim("c").end?.at).toBe(3_000);
   });
 
-  it("counts from the grant, not from the beginning of the wait", () => {
+  it("is measured from the grant, not from the start of the wait", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { ...wait, maxHoldMs: 3_000 });
@@ -100,7 +100,7 @@ describe("max-hold", () => {
     expect(b.how("d")).toBe("ended: max-hold");
   });
 
-  it("that was released in time leaves nothing behind", () => {
+  it("leaves no barrier if the hold is released in time", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.release("s", "c");
@@ -110,7 +110,7 @@ describe("max-hold", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("released too late says that it was lost, and why", () => {
+  it("is reported as the reason for the loss when the hold is released too late", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.time += 3_000;
@@ -119,19 +119,19 @@ describe("max-hold", () => {
     expect(b.acquire("s", "c", { maxHoldMs: 3_000 })).toMatchObject({ kind: "claim-lost" });
   });
 
-  it("is told with every renewal until it was seen, and the answer is complete however far the sweep has come", () => {
+  it("expiries are all reported in every renewal until acknowledged, regardless of sweep progress", () => {
     const b = bench({ sweepBudget: 1 });
     for (let i = 0; i < 5; i++) b.acquire("s", `c${i}`, { lock: `l${i}`, maxHoldMs: 3_000 });
     b.time += 3_000;
 
     const all = Array.from({ length: 5 }, (_, i) => [`c${i}`, "max-hold"]);
-    expect(told(b, "s")).toEqual(all);
+    expect(reportedEnds(b, "s")).toEqual(all);
     const seen = b.state.revision;
-    expect(told(b, "s")).toEqual(all);
-    expect(told(b, "s", seen)).toEqual([]);
+    expect(reportedEnds(b, "s")).toEqual(all);
+    expect(reportedEnds(b, "s", seen)).toEqual([]);
   });
 
-  it("counts among the claims of its session until it was seen", () => {
+  it("expiries count toward the session's claim limit until acknowledged", () => {
     const b = bench({ claimsPerSession: 2 });
     b.acquire("s", "c1", { lock: "l1", maxHoldMs: 1_000 });
     b.acquire("s", "c2", { lock: "l2", maxHoldMs: 1_000 });
@@ -143,7 +143,7 @@ describe("max-hold", () => {
     expect(b.acquire("s", "c3", { lock: "l3" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("before its session's deadline in the same entry ends by its own, after it by the session's", () => {
+  it("is the end reason only if it precedes the session's deadline, when one entry passes both", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "first", { lock: "l1", maxHoldMs: 5_000 });
@@ -153,13 +153,13 @@ describe("max-hold", () => {
 
     expect(b.how("first")).toBe("ended: max-hold");
     expect(b.how("later")).toBe("ended: session-expired");
-    // Of equal deadlines the session's is handled first.
+    // For equal deadlines, the session's is handled first.
     expect(b.how("same")).toBe("ended: session-expired");
   });
 });
 
 describe("hand-back", () => {
-  function taken(): Bench {
+  function afterMaxHold(): Bench {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.acquire("t", "d", wait);
@@ -167,8 +167,8 @@ describe("hand-back", () => {
     return b;
   }
 
-  it("keeps others out after the end, longer than the lock-delay, and says why", () => {
-    const b = taken();
+  it("blocks other claims beyond the lock-delay, and is reported as the rejection reason", () => {
+    const b = afterMaxHold();
     b.pass(5_000);
     expect(b.how("d")).toBe("waiting");
     expect(b.barriers("a")).toEqual([{ until: 20_000, reason: "hand-back" }]);
@@ -177,8 +177,8 @@ describe("hand-back", () => {
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
   });
 
-  it("is over as soon as the session says that it knows", () => {
-    const b = taken();
+  it("ends as soon as the session acknowledges the loss", () => {
+    const b = afterMaxHold();
     b.pass(2_000);
     b.keep("s");
     const seen = b.state.revision;
@@ -188,8 +188,8 @@ describe("hand-back", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("ends with the lease as it stood at the end, although the session was renewed since", () => {
-    const b = taken();
+  it("ends with the lease that was current at the loss, even if the session was renewed since", () => {
+    const b = afterMaxHold();
     b.pass(10_000);
     b.keep("s");
     b.keep("t");
@@ -200,8 +200,8 @@ describe("hand-back", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("acknowledged before the lock-delay is over leaves the lock-delay: the later counts", () => {
-    const b = taken();
+  it("leaves the remaining lock-delay in place when acknowledged early", () => {
+    const b = afterMaxHold();
     b.keep("s");
     b.keep("s", b.state.revision);
     expect(b.barriers("a")).toEqual([{ until: 4_000, reason: "lock-delay" }]);
@@ -211,7 +211,7 @@ describe("hand-back", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("is not shortened by a `seen` of before the end", () => {
+  it("is not ended by a `seen` revision from before the loss", () => {
     const b = bench();
     b.keep("s");
     const before = b.state.revision;
@@ -223,7 +223,7 @@ describe("hand-back", () => {
     expect(b.how("d")).toBe("waiting");
   });
 
-  it("of permits keeps those permits back, and no others", () => {
+  it("of permits blocks only those permits", () => {
     const b = bench();
     b.semaphore("p", 3);
     b.acquire("s", "c", { semaphore: "p", permits: 2, maxHoldMs: 3_000 });
@@ -234,7 +234,7 @@ describe("hand-back", () => {
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
   });
 
-  it("of a shared hold lets shared claims in", () => {
+  it("of a shared hold admits shared claims but not exclusive ones", () => {
     const b = bench();
     b.acquire("s", "c", { mode: "shared", maxHoldMs: 3_000 });
     b.pass(3_000);
@@ -245,8 +245,8 @@ describe("hand-back", () => {
     expect(b.claim("w").end?.refusal).toMatchObject({ reason: "hand-back" });
   });
 
-  it("outlives the end of its session, clean or not", () => {
-    const b = taken();
+  it("continues after its session is closed", () => {
+    const b = afterMaxHold();
     b.close("s");
     b.pass(15_000);
     expect(b.how("d")).toBe("waiting");
@@ -258,7 +258,7 @@ describe("hand-back", () => {
 });
 
 describe("killing a session", () => {
-  it("ends it for good, uncleanly, with the reason for whoever finds it gone", () => {
+  it("ends it permanently, and later requests report the kill and its reason", () => {
     const b = bench();
     b.acquire("s", "c");
 
@@ -270,7 +270,7 @@ describe("killing a session", () => {
     expect(b.release("s", "c")).toMatchObject({ kind: "claim-lost", reason: "session-killed" });
   });
 
-  it("grants nothing of it before its lease is over: its holder may not know yet", () => {
+  it("blocks its locks until its lease expires, because the holder may not know yet", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", wait);
@@ -283,7 +283,7 @@ describe("killing a session", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("frees the places of its waiters at once", () => {
+  it("removes its waiters from their queues immediately", () => {
     const b = bench();
     b.acquire("s", "c", { mode: "shared" });
     b.acquire("t", "w", wait);
@@ -293,7 +293,7 @@ describe("killing a session", () => {
     expect([b.how("w"), b.how("r")]).toEqual(["ended: session-killed", "held"]);
   });
 
-  it("again says the same; one that had ended otherwise says that", () => {
+  it("is idempotent, and reports a session that already ended otherwise or is unknown", () => {
     const b = bench();
     b.kill("s");
     b.close("t");
@@ -305,7 +305,7 @@ describe("killing a session", () => {
     });
   });
 
-  it("whose holder is gone leaves the lock-delay and no hand-back, also when it was killed before", () => {
+  it("with holderIsGone skips the hand-back but keeps the lock-delay, even after an earlier kill", () => {
     const b = bench();
     b.acquire("s", "c", { lockDelayMs: 2_000 });
     b.acquire("s", "other", { lock: "b", lockDelayMs: 0 });
@@ -321,7 +321,7 @@ describe("killing a session", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("whose holder is gone opens its locks at once, or says that it does not know them any more", () => {
+  it("with holderIsGone frees its locks immediately, or returns session-unknown if its claims are forgotten", () => {
     const b = bench({ rememberedClaims: 1 });
     for (const lock of ["a", "b", "c"]) b.acquire("s", `of-${lock}`, { lock, lockDelayMs: 0 });
     b.kill("s", true);
@@ -334,7 +334,7 @@ describe("killing a session", () => {
     expect(b.barriers("a")[0]?.reason).toBe("hand-back");
   });
 
-  it("whose holder is gone leaves no more to do when that is said again and again", () => {
+  it("with holderIsGone adds no deadlines when repeated", () => {
     const b = bench();
     b.acquire("s", "c", { lockDelayMs: 60_000 });
     b.kill("s", true);
@@ -345,7 +345,7 @@ describe("killing a session", () => {
     expect(b.state.deadlines.size).toBe(marks);
   });
 
-  it("whose holder is gone ends what its max-hold had left to be handed back", () => {
+  it("with holderIsGone ends the hand-back of an earlier max-hold expiry", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 100, lockDelayMs: 0 });
     b.acquire("t", "d", wait);
@@ -357,7 +357,7 @@ describe("killing a session", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("that was due expired, with its lock-delay and no hand-back", () => {
+  it("past its deadline ends it as expired, with lock-delay and no hand-back", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.time += 20_000;
@@ -368,7 +368,7 @@ describe("killing a session", () => {
 });
 
 describe("an owner", () => {
-  it("that asks for what it holds is told so, instead of waiting for itself", () => {
+  it("that requests a lock it holds gets already-held instead of waiting for itself", () => {
     const b = bench();
     b.acquire("s", "c", { owner: "me" });
 
@@ -381,7 +381,7 @@ describe("an owner", () => {
     expect(b.state.heldCount + b.state.waitingCount).toBe(1);
   });
 
-  it("holds shared and asks for exclusive: that is more than it has", () => {
+  it("with a shared hold gets already-held for a shared request, but not for an exclusive one", () => {
     const b = bench();
     b.acquire("s", "c", { owner: "me", mode: "shared" });
 
@@ -389,7 +389,7 @@ describe("an owner", () => {
     expect(b.acquire("s", "r", { owner: "me", mode: "shared" })).toMatchObject({ kind: "already-held" });
   });
 
-  it("waits for one thing at a time", () => {
+  it("can have only one waiting claim", () => {
     const b = bench();
     b.acquire("t", "c");
     b.acquire("s", "d", { owner: "me", ...wait });
@@ -402,7 +402,7 @@ describe("an owner", () => {
     expect(b.acquire("s", "f", { owner: "me", lock: "b" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("is one of its session only, and without one every claim is its own", () => {
+  it("is scoped to its session, and claims without an owner are independent", () => {
     const b = bench();
     b.acquire("s", "c", { owner: "me" });
     b.acquire("t", "d", { owner: "me", ...wait });
@@ -412,7 +412,7 @@ describe("an owner", () => {
     expect([b.how("d"), b.how("e"), b.how("f")]).toEqual(["waiting", "waiting", "waiting"]);
   });
 
-  it("whose hold is due does not hold it any more", () => {
+  it("can request a lock again once its hold has expired", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c", { owner: "me", maxHoldMs: 3_000 });
     b.time += 3_000;
@@ -423,7 +423,7 @@ describe("an owner", () => {
     });
   });
 
-  it("is part of the request: another one under the same id is a conflict", () => {
+  it("is part of the request, so reusing a claim ID with another owner is a conflict", () => {
     const b = bench();
     b.acquire("s", "c", { owner: "me" });
 
@@ -431,7 +431,7 @@ describe("an owner", () => {
     expect(b.acquire("s", "c", { owner: "me" })).toMatchObject({ kind: "claim" });
   });
 
-  it("may hold permits of a semaphore many times", () => {
+  it("can hold several claims on one semaphore", () => {
     const b = bench();
     b.semaphore("p", 2);
     b.acquire("s", "c", { owner: "me", semaphore: "p" });
@@ -440,8 +440,8 @@ describe("an owner", () => {
   });
 });
 
-describe("settings", () => {
-  it("change by an entry, all or none, and what was granted stays granted", () => {
+describe("cluster settings", () => {
+  it("change atomically in one entry and do not affect existing holds", () => {
     const b = bench();
     b.acquire("s", "c");
     const before = stateHash(b.state);
@@ -470,7 +470,7 @@ describe("settings", () => {
     expect(stateHash(b.state)).not.toBe(before);
   });
 
-  it("lowered below what there is refuse newcomers, end nobody, and are reached step by step", () => {
+  it("lowered below current usage reject new requests, end nothing, and are reached gradually", () => {
     const b = bench();
     for (let i = 0; i < 40; i++) {
       b.acquire("s", `c${i}`);

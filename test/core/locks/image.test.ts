@@ -1,4 +1,4 @@
-/** A machine built from an image goes on as the one that it was taken of. */
+/** A lock machine restored from an image behaves exactly like the original. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Source } from "../../../src/core/codec/fields.ts";
@@ -15,17 +15,19 @@ import { check } from "../../support/prop.ts";
 import { Bench } from "./bench.ts";
 import { busy, history, play } from "./histories.ts";
 
-/** Through bytes, as a file would: nothing can be shared with the state that it was taken of. */
+/**
+ * Copies records by encoding and decoding them, so that the copy shares no objects with the original state.
+ */
 function copyOf(records: Iterable<ImageRecord>): readonly ImageRecord[] {
   return [...records].map((record) =>
     decodeImageRecord(new Source(Uint8Array.from(encodeImageRecord(record)))),
   );
 }
 
-/** As a file is read. */
-function built(records: Iterable<ImageRecord>, version = 1): LockState {
+/** Restores a state from records through the snapshot encoder and decoder. */
+function restore(records: Iterable<ImageRecord>, version = 1): LockState {
   const reader = new ImageReader();
-  // The version is in the header of a snapshot, and not in the image.
+  // The version is stored in the snapshot header, not in the image.
   reader.begin(version);
   const decoder = new SnapshotDecoder({
     header: () => {},
@@ -40,12 +42,12 @@ function built(records: Iterable<ImageRecord>, version = 1): LockState {
   return reader.end();
 }
 
-/** All that an outcome says, without the records that it points to. */
-function said(outcome: unknown): string {
+/** Serializes an outcome, without the records that it references. */
+function formatOutcome(outcome: unknown): string {
   const seen = new Set<unknown>();
   return JSON.stringify(outcome, (key, value: unknown) => {
     if (key === "session" || key === "resources" || key === "holders" || key === "queue") return undefined;
-    // What follows from the barriers and holders, and is made when somebody asks for it.
+    // Caches that are derived lazily from the barriers and holders.
     if (key === "byEnd" || key === "freeSlots" || key === "holdersOf") return undefined;
     if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
     if (seen.size === seen.add(value).size) return "again";
@@ -53,8 +55,8 @@ function said(outcome: unknown): string {
   });
 }
 
-describe("an image", () => {
-  it("gives the same state back, which then says the same to whatever comes (I12)", () => {
+describe("a state image", () => {
+  it("restores an identical state that gives the same outcomes for all later entries (I12)", () => {
     check(
       fc.property(history, fc.nat(), (steps, at) => {
         const { bench } = play(steps, { sweepBudget: 1 + (at % 7), rememberedClaimsPerSession: 3 });
@@ -62,32 +64,33 @@ describe("an image", () => {
         const cut = at % (bench.log.length + 1);
         for (const entry of bench.log.slice(0, cut)) apply(first, entry);
 
-        const second = built(imageOf(first), first.version);
+        const second = restore(imageOf(first), first.version);
 
         expect(stateHash(second)).toBe(stateHash(first));
         for (const entry of bench.log.slice(cut)) {
           const before = apply(first, entry);
           const after = apply(second, entry);
-          expect(said(after.outcome)).toBe(said(before.outcome));
+          expect(formatOutcome(after.outcome)).toBe(formatOutcome(before.outcome));
           expect(after.changes.map(({ claim, state }) => [claim.id, state])).toEqual(
             before.changes.map(({ claim, state }) => [claim.id, state]),
           );
         }
         expect(stateHash(second)).toBe(stateHash(first));
-        // Record for record: a transfer that began at one member may go on at another.
+        // The records must be identical, because a transfer that started from one member may resume from
+        // another.
         expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(first)));
       }),
       400,
     );
   });
 
-  it("is the same, record for record, whether its state was built from one before or not", () => {
+  it("has identical records whether or not its state was itself restored from an image", () => {
     const { bench } = play([], {});
     const names = Array.from({ length: 150 }, (_, i) => `name ${i}`);
     names.forEach((name, i) => bench.acquire(`s${i % 2}`, `first in ${name}`, { lock: name }));
-    const second = built(copyOf(imageOf(bench.state)));
+    const second = restore(copyOf(imageOf(bench.state)));
     const { length } = bench.log;
-    // Until now each was in the record of its holder; most are in one of their own now.
+    // So far each lock was stored in its holder's record. A waiter gives most of them their own record.
     for (const name of names.slice(0, 100))
       bench.acquire("s2", `second in ${name}`, { lock: name, waitMs: 60_000 });
 
@@ -96,16 +99,17 @@ describe("an image", () => {
     expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(bench.state)));
   });
 
-  it("is the same when only one of two states remembers a deadline that has gone", () => {
+  it("is identical even if only one of two states still has a stale deadline", () => {
     const b = new Bench({ sweepBudget: 1 });
     for (const id of ["s0", "s1"]) b.open(id, { ttlMs: 100_000 });
     b.open("s2", { ttlMs: 4_000 });
     b.acquire("s0", "first");
     b.acquire("s1", "second", { waitMs: 7_000 });
     b.release("s0", "first");
-    const second = built(copyOf(imageOf(b.state)));
+    const second = restore(copyOf(imageOf(b.state)));
     const { length } = b.log;
-    // The end of s2 takes all of the budget. Only the older state still has a mark for the wait that came to its end.
+    // Expiring s2 uses up the budget. Only the original state still has a deadline for the wait that was
+    // granted.
     b.pass(8_000);
 
     b.term();
@@ -114,7 +118,7 @@ describe("an image", () => {
     expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(b.state)));
   });
 
-  it("gives sessions and claims the shape that the machine gives them: their fields in one order", () => {
+  it("restores sessions and claims with the same property order that the lock machine uses", () => {
     const shapes = (state: LockState): readonly string[] => {
       const sessions = [...state.sessions.values(), ...state.tombstones.values()];
       const records = [...sessions, ...state.claims.values()];
@@ -123,27 +127,27 @@ describe("an image", () => {
     check(
       fc.property(history, (steps) => {
         const { bench } = play(steps, { rememberedClaimsPerSession: 3 });
-        const made = shapes(bench.state);
+        const originalShapes = shapes(bench.state);
 
-        expect(made.length).toBeLessThanOrEqual(2);
-        expect([...shapes(built(copyOf(imageOf(bench.state))))].sort()).toEqual([...made].sort());
+        expect(originalShapes.length).toBeLessThanOrEqual(2);
+        expect([...shapes(restore(copyOf(imageOf(bench.state))))].sort()).toEqual([...originalShapes].sort());
       }),
     );
   });
 
-  it("of a long queue is in many records, and keeps its order", () => {
+  it("splits a long queue across several records and preserves its order", () => {
     const { bench } = play([], { claimsPerSession: 10_000, waitersPerName: 10_000 });
     for (let i = 0; i < 1_100; i++) bench.acquire("s0", `w${i}`, { lock: "long", waitMs: 60_000 });
 
     const records = copyOf(imageOf(bench.state));
 
-    const shares = records.flatMap((record) => (record.kind === "queue" ? [record.claimIds.length] : []));
-    expect(shares).toEqual([1_000, 99]);
-    const ids = Array.from(built(records).resources.get("long")?.queue ?? [], ({ id }) => id);
+    const batchSizes = records.flatMap((record) => (record.kind === "queue" ? [record.claimIds.length] : []));
+    expect(batchSizes).toEqual([1_000, 99]);
+    const ids = Array.from(restore(records).resources.get("long")?.queue ?? [], ({ id }) => id);
     expect(ids).toEqual(Array.from({ length: 1_099 }, (_, i) => `w${i + 1}`));
   });
 
-  it("in which two holds that nobody else has to do with have one id, or one lock, is refused", () => {
+  it("is rejected if two uncontended holds have the same ID or the same lock", () => {
     const b = new Bench();
     b.open("s0", {});
     for (const i of [0, 1, 2]) b.acquire("s0", `c${i}`, { lock: `l${i}` });
@@ -154,17 +158,17 @@ describe("an image", () => {
       );
 
     const sameLock = [{ kind: "lock", name: "l0", mode: "exclusive" }] as const;
-    expect(tableOf(built(withClaim(() => ({})))).held.size).toBe(3);
-    // One with a limit is not packed: then one of the two is, and the other is not.
+    expect(tableOf(restore(withClaim(() => ({})))).held.size).toBe(3);
+    // A hold with a max-hold is not packed, so this covers one packed and one unpacked hold.
     for (const maxHoldMs of [undefined, 60_000]) {
       const limited = ({ terms }: ClaimImage) => ({ terms: { ...terms, maxHoldMs } });
-      expect(built(withClaim(limited)).heldCount).toBe(3);
-      expect(() => built(withClaim((claim) => ({ ...limited(claim), id: "c0" })))).toThrow(ImageError);
-      expect(() => built(withClaim((claim) => ({ ...limited(claim), asked: sameLock })))).toThrow(ImageError);
+      expect(restore(withClaim(limited)).heldCount).toBe(3);
+      expect(() => restore(withClaim((claim) => ({ ...limited(claim), id: "c0" })))).toThrow(ImageError);
+      expect(() => restore(withClaim((claim) => ({ ...limited(claim), asked: sameLock })))).toThrow(ImageError);
     }
   });
 
-  it("in which two live claims of a session came with one entry is refused", () => {
+  it("is rejected if two live claims of a session have the same enqueue revision", () => {
     const b = new Bench();
     b.open("s0", {});
     for (const i of [0, 1]) b.acquire("s0", `c${i}`, { lock: `l${i}` });
@@ -172,10 +176,10 @@ describe("an image", () => {
       record.kind === "claim" ? { ...record, enqueuedRevision: 3 } : record,
     );
 
-    expect(() => built(records)).toThrow(/the claim c1 is not younger/);
+    expect(() => restore(records)).toThrow(/the claim c1 is not younger/);
   });
 
-  it("in which one fence was given twice is refused, however far apart the others are", () => {
+  it("is rejected if a fencing token appears twice, however far apart the tokens are", () => {
     const b = new Bench();
     b.open("s0", {});
     for (const i of [0, 1, 2]) b.acquire("s0", `c${i}`, { lock: `l${i}` });
@@ -190,15 +194,15 @@ describe("an image", () => {
       });
     };
 
-    expect(built(withFences([7, 900_000, 8])).heldCount).toBe(3);
+    expect(restore(withFences([7, 900_000, 8])).heldCount).toBe(3);
     for (const fences of [
       [7, 8, 7],
       [7, 900_000, 7],
     ])
-      expect(() => built(withFences(fences))).toThrow(/a fence was given twice/);
+      expect(() => restore(withFences(fences))).toThrow(/a fence was given twice/);
   });
 
-  it("has ended claims as they are, however odd, but for one that has not ended or has another's fence", () => {
+  it("accepts unusual ended claims, but rejects a live state or a duplicate fencing token among them", () => {
     const b = new Bench();
     b.open("s0", {});
     b.acquire("s0", "held");
@@ -220,21 +224,21 @@ describe("an image", () => {
       withEnded(() => ({ grant: undefined })),
       withFence(0),
     ])
-      expect(copyOf(imageOf(built(odd)))).toEqual(odd);
+      expect(copyOf(imageOf(restore(odd)))).toEqual(odd);
     for (const state of ["held", "waiting"] as const)
-      expect(() => built(withEnded(() => ({ state })))).toThrow(
+      expect(() => restore(withEnded(() => ({ state })))).toThrow(
         /the place of the claim c contradict each other/,
       );
-    expect(() => built(withFence(b.claim("held").grant?.fence ?? 0))).toThrow(/a fence was given twice/);
+    expect(() => restore(withFence(b.claim("held").grant?.fence ?? 0))).toThrow(/a fence was given twice/);
   });
 
-  it("of a claim that changed before it came, or after the newest entry, is refused", () => {
+  it("is rejected if a claim's revision precedes its enqueue or exceeds the latest entry", () => {
     const b = new Bench();
     b.open("s0", {});
     b.acquire("s0", "is packed", { lock: "a" });
     b.acquire("s0", "is not packed", { lock: "b", maxHoldMs: 1_000 });
     const records = copyOf(imageOf(b.state));
-    const state = built(records);
+    const state = restore(records);
     const { revision } = b.state;
     const withGrant = (id: string, of: Partial<ClaimImage>, at: number): readonly ImageRecord[] =>
       records.map((record) =>
@@ -245,32 +249,32 @@ describe("an image", () => {
 
     expect(stateHash(state)).toBe(stateHash(b.state));
     for (const id of ["is packed", "is not packed"]) {
-      expect(() => built(withGrant(id, { enqueuedRevision: 0 }, 0)), id).toThrow(ImageError);
-      expect(() => built(withGrant(id, {}, 1)), id).toThrow(ImageError);
-      expect(() => built(withGrant(id, {}, revision + 1)), id).toThrow(ImageError);
+      expect(() => restore(withGrant(id, { enqueuedRevision: 0 }, 0)), id).toThrow(ImageError);
+      expect(() => restore(withGrant(id, {}, 1)), id).toThrow(ImageError);
+      expect(() => restore(withGrant(id, {}, revision + 1)), id).toThrow(ImageError);
     }
   });
 
-  it("with a record too few, too many or out of order is refused, or is the same state", () => {
+  it("with a missing, duplicated or reordered record either restores or throws ImageError", () => {
     const state = busy();
     const records = copyOf(imageOf(state));
     expect(new Set(records.map(({ kind }) => kind))).toEqual(
       new Set(["head", "lock", "semaphore", "session", "claim", "remembered", "holders", "queue", "barrier"]),
     );
-    let refused = 0;
-    const judge = (changed: readonly ImageRecord[], what: string): void => {
+    let rejected = 0;
+    const tryRestore = (changed: readonly ImageRecord[], what: string): void => {
       try {
-        expect(stateHash(built(changed)), what).not.toBe("");
+        expect(stateHash(restore(changed)), what).not.toBe("");
       } catch (error) {
         expect(error, what).toBeInstanceOf(ImageError);
-        refused++;
+        rejected++;
       }
     };
     records.forEach((record, i) => {
-      judge(records.toSpliced(i, 1), `without ${i} ${record.kind}`);
-      judge(records.toSpliced(i, 0, record), `twice ${i} ${record.kind}`);
-      judge([...records.toSpliced(i, 1), record], `late ${i} ${record.kind}`);
+      tryRestore(records.toSpliced(i, 1), `without ${i} ${record.kind}`);
+      tryRestore(records.toSpliced(i, 0, record), `twice ${i} ${record.kind}`);
+      tryRestore([...records.toSpliced(i, 1), record], `late ${i} ${record.kind}`);
     });
-    expect(refused).toBeGreaterThan(records.length);
+    expect(rejected).toBeGreaterThan(records.length);
   });
 });

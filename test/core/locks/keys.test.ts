@@ -1,4 +1,6 @@
-/** Keys of Redis clients in the machine: they are locks like others, change together or not at all, and leave nothing behind. */
+/**
+ * Redis keys in the lock machine: they are ordinary locks, change atomically, and leave no records behind.
+ */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Source } from "../../../src/core/codec/fields.ts";
@@ -15,18 +17,18 @@ import { check } from "../../support/prop.ts";
 import { scaled } from "../../support/scale.ts";
 import { Bench } from "./bench.ts";
 
-type Wanted = Pick<KeyFate, "name" | "fate"> & {
+type KeyChangeSpec = Pick<KeyFate, "name" | "fate"> & {
   readonly value?: string;
   readonly leaseMs?: KeyFate["leaseMs"];
 };
 
-function fateOf(bench: Bench, { name, fate, value, leaseMs }: Wanted): KeyFate {
+function keyChangeOf(bench: Bench, { name, fate, value, leaseMs }: KeyChangeSpec): KeyFate {
   const seen = bench.state.resources.get(name)?.revision ?? 0;
   return { name, seen, fate, value: value === undefined ? [] : [["value", value]], leaseMs };
 }
 
-function change(bench: Bench, ...keys: readonly Wanted[]): Outcome {
-  return bench.do({ kind: "change-keys", keys: keys.map((key) => fateOf(bench, key)) });
+function change(bench: Bench, ...keys: readonly KeyChangeSpec[]): Outcome {
+  return bench.do({ kind: "change-keys", keys: keys.map((key) => keyChangeOf(bench, key)) });
 }
 
 function holdOf({ state }: Bench, name: string) {
@@ -45,8 +47,8 @@ function copyOf(state: LockState): LockState {
 
 const taken = { fate: "new", value: "me", leaseMs: 5_000 } as const;
 
-describe("a key", () => {
-  it("is a lock that keeps others out, until its lease is over, and then nothing is left of it", () => {
+describe("a Redis key", () => {
+  it("blocks other claims until its lease expires, and then leaves no record", () => {
     const bench = new Bench();
     const before = bench.state.claims.size;
     change(bench, { name: "a", ...taken });
@@ -62,7 +64,7 @@ describe("a key", () => {
     expect(bench.state.remembered.size).toBe(0);
   });
 
-  it("keeps its fence while its value and lease change, and a key in its place has another", () => {
+  it("keeps its fencing token when its value or lease changes, and gets a new one when replaced", () => {
     const bench = new Bench();
     change(bench, { name: "a", ...taken });
     const first = holdOf(bench, "a")?.grant?.fence ?? 0;
@@ -80,7 +82,7 @@ describe("a key", () => {
     expect(holdOf(bench, "a")?.grant?.fence).toBeGreaterThan(first);
   });
 
-  it("that is freed goes to whoever waits over HTTP, in the same entry", () => {
+  it("that is deleted is granted to an HTTP waiter in the same entry", () => {
     const bench = new Bench();
     change(bench, { name: "a", ...taken });
     bench.open("s");
@@ -92,7 +94,7 @@ describe("a key", () => {
     expect(bench.state.claims.get("c")?.state).toBe("held");
   });
 
-  it("belongs to a session that nobody can kill, and that a restored cluster keeps", () => {
+  it("belongs to a session that cannot be killed and that survives a restore", () => {
     const bench = new Bench();
     change(bench, { name: "a", ...taken });
 
@@ -103,7 +105,7 @@ describe("a key", () => {
     expect(holdOf(bench, "a")?.state).toBe("held");
   });
 
-  it("makes that time is logged often enough for its lease", () => {
+  it("makes the leader log time often enough to expire its lease", () => {
     const bench = new Bench();
     change(bench, { name: "a", ...taken });
 
@@ -111,29 +113,29 @@ describe("a key", () => {
   });
 });
 
-describe("a change of keys does nothing", () => {
+describe("a change-keys command has no effect", () => {
   const cases: readonly (readonly [string, (bench: Bench) => void])[] = [
     [
-      "when one of the locks that it looked at has changed",
+      "if one of the locks that it read has changed",
       (bench) => void bench.acquire("s", "c", { lock: "b" }),
     ],
-    ["when one is held over HTTP meanwhile", (bench) => void bench.acquire("s", "c", { lock: "a" })],
+    ["if one of its locks has since been acquired over HTTP", (bench) => void bench.acquire("s", "c", { lock: "a" })],
   ];
-  it.each(cases)("%s", (_, happens) => {
+  it.each(cases)("%s", (_, interfere) => {
     const bench = new Bench();
     bench.open("s");
     const keys = [
-      fateOf(bench, { name: "a", ...taken }),
-      fateOf(bench, { name: "b", fate: "same" }),
-      fateOf(bench, { name: "c", ...taken }),
+      keyChangeOf(bench, { name: "a", ...taken }),
+      keyChangeOf(bench, { name: "b", fate: "same" }),
+      keyChangeOf(bench, { name: "c", ...taken }),
     ];
-    happens(bench);
+    interfere(bench);
 
     expect(bench.do({ kind: "change-keys", keys })).toEqual({ kind: "keys-moved" });
     expect(bench.state.resources.get("c")).toBeUndefined();
   });
 
-  it("that would take a lock from its holder, or pass those who wait for it", () => {
+  it("if it would take a lock from its holder or bypass waiters", () => {
     const bench = new Bench();
     bench.open("s");
     bench.acquire("s", "c", { lock: "http" });
@@ -153,7 +155,7 @@ describe("a change of keys does nothing", () => {
     expect(bench.state.fence).toBe(fence);
   });
 
-  it("when the cluster would hold more than it may; what is over by then does not count", () => {
+  it("if it would exceed the claim limit, not counting expired keys", () => {
     const bench = new Bench({ claims: 2 });
     change(bench, { name: "a", ...taken }, { name: "b", ...taken });
 
@@ -167,18 +169,18 @@ describe("a change of keys does nothing", () => {
   });
 });
 
-/** The same, with a fate that the lock can have. */
-function possible(bench: Bench, key: Wanted): Wanted {
+/** Returns `key`, adjusted to a change that is valid for the lock's current state. */
+function toValidChange(bench: Bench, key: KeyChangeSpec): KeyChangeSpec {
   const { holders, queue } = bench.state.resources.get(key.name) ?? {};
   const holder = holders?.first();
   if (holder === undefined)
     return { ...key, fate: queue === undefined && key.fate !== "same" ? "new" : "same" };
-  const isPassing = key.fate === "new" && (queue?.size ?? 0) > 0;
-  return holder.id.startsWith("key:") && !isPassing ? key : { ...key, fate: "same" };
+  const isBypassing = key.fate === "new" && (queue?.size ?? 0) > 0;
+  return holder.id.startsWith("key:") && !isBypassing ? key : { ...key, fate: "same" };
 }
 
-/** Each entry is followed by the checks of every invariant. */
-it("keys and other claims in any order: a snapshot is the same state, and goes on alike", () => {
+/** The harness checks every invariant after each entry. */
+it("any mix of Redis keys and other claims survives a snapshot and evolves identically afterward", () => {
   const name = fc.constantFrom("a", "b", "c", "d");
   const step = fc.oneof(
     fc.record({
@@ -202,7 +204,7 @@ it("keys and other claims in any order: a snapshot is the same state, and goes o
       bench.open("s", { ttlMs: 1_000_000 });
       steps.forEach((each, i) => {
         if ("keys" in each) {
-          if (change(bench, ...each.keys.map((key) => possible(bench, key))).kind === "keys-changed")
+          if (change(bench, ...each.keys.map((key) => toValidChange(bench, key))).kind === "keys-changed")
             changed++;
         } else if ("acquire" in each)
           bench.acquire("s", `c${i}`, { lock: each.acquire, waitMs: each.waitMs });

@@ -1,6 +1,7 @@
 /**
- * The machine against the naive model: 100 000 random operations from several seeds, compared after each one in what
- * was said and in everything that can be seen. A disagreement prints the history that led to it.
+ * Compares the lock machine with the naive model over 100,000 random operations from several seeds. The
+ * outcome and all visible state are compared after each operation. A mismatch prints the history that caused
+ * it.
  */
 import fc from "fast-check";
 import { expect, it } from "vitest";
@@ -11,14 +12,14 @@ import { Pair } from "./pair.ts";
 const named = `as.${"0".repeat(40)}`;
 const names = ["lock-a", "lock-a", "lock-b", "pool-a", "pool-a", "pool-b", "either"];
 
-/** What a step does is decided by its numbers, so that fast-check can make a failing history short. */
+/** A step is described by plain numbers, so that fast-check can shrink a failing history. */
 interface Step {
   readonly kind: (typeof kinds)[number];
-  /** Which session, claim, name. */
+  /** Indexes that select the session, claim and name. */
   readonly session: number;
   readonly claim: number;
   readonly name: number;
-  /** Freely used. */
+  /** General-purpose random numbers. */
   readonly n: number;
   readonly m: number;
 }
@@ -50,18 +51,18 @@ const step: fc.Arbitrary<Step> = fc.record({
   m: fc.nat(1_000),
 });
 
-/** Round numbers, so that deadlines fall together: there the order of ends matters. */
+/** Round numbers make deadlines coincide, which is when the order of expiries matters. */
 const pauses = [0, 1, 250, 500, 500, 1_000, 1_000, 2_000];
 
 class Play {
   readonly pair = new Pair();
-  /** Sessions opened in each slot; an ended one is followed by the next. */
+  /** Number of sessions opened in each slot. An ended session is replaced by the next one. */
   readonly #opened = [0, 0, 0, 0];
 
   take(s: Step): void {
     const { pair } = this;
     const { bench, model } = pair;
-    // Mostly one opens a session before one uses it.
+    // Usually open a session before using it.
     const current = this.#idOf(s.session);
     const isLive = model.sessions.some(({ id, end }) => id === current && end === undefined);
     if (!isLive && s.kind !== "time" && s.m % 5 > 0) return this.#open(s);
@@ -187,7 +188,7 @@ class Play {
     }
   }
 
-  /** The last slot is that of a name, which always has the same session. */
+  /** The last slot is a named holder, whose session ID never changes. */
   #idOf(slot: number): string {
     return slot === 3 ? named : `s${slot}.${this.#opened[slot]}`;
   }
@@ -208,7 +209,7 @@ class Play {
     );
   }
 
-  /** Often a live claim with the session that it belongs to. */
+  /** Picks a session and claim ID, usually a live claim and its own session. */
   #aim(s: Step, session: string): readonly [session: string, claim: string] {
     const live = [...this.pair.bench.state.claims.values()].filter(({ state }) => state !== "ended");
     if (s.n % 4 === 0 || live.length === 0) return [session, `c${s.claim}`];
@@ -218,13 +219,13 @@ class Play {
 
   #acquire(s: Step, session: string): void {
     const { model } = this.pair;
-    // A third asks for two or three things.
+    // A third of the acquires request two or three resources.
     const count = at([1, 1, 1, 1, 2, 3], s.claim >> 3);
-    const things = new Map<string, ModelThing>();
+    const resources = new Map<string, ModelThing>();
     for (let i = 0; i < count; i++) {
       const name = at(names, s.name + 2 * i + (s.m % 2) * i);
       const isSemaphore = name.startsWith("pool") || (name === "either" && s.m % 2 === 0);
-      things.set(name, {
+      resources.set(name, {
         name,
         mode: isSemaphore ? "permits" : (s.n >> i) % 2 === 0 ? "shared" : "exclusive",
         permits: isSemaphore ? 1 + ((s.n + i) % 3) : 1,
@@ -236,7 +237,7 @@ class Play {
     const request: ModelAcquire = {
       session,
       claim: `c${s.claim}`,
-      things: [...things.values()],
+      resources: [...resources.values()],
       beside: at([undefined, undefined, undefined, hold], s.n >> 3),
       waitMs: at([0, 500, 1_000, 3_000, 20_000], s.m),
       owner: at([undefined, undefined, "x", "y"], s.n),
@@ -255,26 +256,26 @@ function at<T>(items: readonly T[], n: number): T {
 }
 
 let operations = 0;
-const said = new Map<string, number>();
+const outcomeCounts = new Map<string, number>();
 
-it.each([1, 2, 3, 4, 5])("agrees with the naive model over random operations (seed %i)", (seed) => {
+it.each([1, 2, 3, 4, 5])("the lock machine matches the naive model over random operations (seed %i)", (seed) => {
   const before = operations;
   const property = fc.property(fc.array(step, { minLength: 250, maxLength: 250 }), (steps) => {
     const play = new Play();
     for (const s of steps) play.take(s);
     operations += play.pair.operations;
-    for (const [kind, times] of play.pair.said) said.set(kind, (said.get(kind) ?? 0) + times);
+    for (const [kind, times] of play.pair.said) outcomeCounts.set(kind, (outcomeCounts.get(kind) ?? 0) + times);
   });
   fc.assert(property, { numRuns: scaled(90), seed });
 
   expect(operations - before).toBeGreaterThanOrEqual(scaled(20_000));
 });
 
-it("was asked everything and met everything", () => {
-  const met = [...said.keys()].sort();
+it("the random operations produced every kind of outcome", () => {
+  const kindsSeen = [...outcomeCounts.keys()].sort();
 
   expect(operations).toBeGreaterThanOrEqual(scaled(100_000));
-  expect(met).toEqual([
+  expect(kindsSeen).toEqual([
     "already-held",
     "already-waiting",
     "capacity-conflict",

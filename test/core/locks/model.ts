@@ -1,7 +1,7 @@
 /**
- * The lock machine once more, as simply as the rules can be said: lists, searched from the start every time. It knows
- * no marks, no counters, no budget and no bounds. What it and the real machine disagree about is a fault in one of
- * them. Shares no code with src/core/locks; reads SEMANTICS §1 (rules 4, 6), §2–§5.
+ * A naive reference model of the lock machine: plain lists, searched linearly every time, with no deadline
+ * heap, counters, sweep budget or limits. Any disagreement with the real machine is a bug in one of them.
+ * Shares no code with src/core/locks; written from SEMANTICS §1 (rules 4, 6), §2–§5.
  */
 
 import type { NoteOptions } from "./bench.ts";
@@ -21,34 +21,37 @@ interface ModelSession {
     readonly fence: number;
   }[];
   end: string | undefined;
-  /** The end took holds from a name. Opened again, it would hide that from the next who says that name. */
-  lost: "untold" | "told" | undefined;
+  /**
+   * Set if a named holder lost holds when its session ended. Reopening the session would hide the loss from
+   * the holder's next client.
+   */
+  lost: "unreported" | "reported" | undefined;
 }
 
-/** One of the things that a claim asks for. */
+/** One of the resources that a claim requests. */
 interface ModelPart {
   readonly name: string;
   readonly mode: "exclusive" | "shared" | "permits";
   readonly asked: number;
   kept: number;
-  /** The numbers of its permits. Undefined when it did not ask for them. */
+  /** Slot numbers of the permits. Undefined if slots were not requested. */
   slots: readonly number[] | undefined;
 }
 
 interface ModelClaim {
   readonly id: string;
   readonly session: ModelSession;
-  /** None for an id that was cancelled before its acquire came. */
+  /** Empty for an ID that was canceled before its acquire arrived. */
   readonly parts: readonly ModelPart[];
   readonly order: number;
-  /** Its place in the queues: its own order, or that of the claim that it has replaced. */
+  /** Queue position: the claim's own `order`, or that of the claim it superseded. */
   turn: number;
   readonly latest: string | undefined;
-  /** How new its wish is. */
+  /** The revision that determines how new the request is, for `latest`. */
   readonly since: number;
-  /** The same, by the number of a build. */
+  /** The build number for `latest`. Takes precedence over `since`. */
   readonly number: number | undefined;
-  /** The revision of its last change, if it is live. */
+  /** Revision of the last change, while the claim is live. */
   changedAt: number;
   readonly isBeside: boolean;
   readonly owner: string | undefined;
@@ -60,9 +63,9 @@ interface ModelClaim {
   grantedAt: number;
   grantedRevision: number;
   reason: string;
-  /** When an operator ends it, and whether he vouches that its holder is gone. */
+  /** When an operator's revoke takes effect, and whether the operator asserted that the holder is gone. */
   revoked?: { readonly until: number; readonly isGone: boolean };
-  /** The refusal of one that came to no place in any queue. */
+  /** The outcome of a claim that was rejected before it could queue. */
   denial?: string;
 }
 
@@ -77,7 +80,7 @@ interface ModelNote {
   text: string;
   fence: number;
   keys: string[];
-  /** The hold that has reserved it. */
+  /** The hold that has reserved the note. */
   reservedBy?: ModelClaim;
   isProgress: boolean;
 }
@@ -93,7 +96,7 @@ export interface ModelThing {
 export interface ModelAcquire {
   readonly session: string;
   readonly claim: string;
-  readonly things: readonly ModelThing[];
+  readonly resources: readonly ModelThing[];
   readonly beside: string | undefined;
   readonly waitMs: number;
   readonly owner: string | undefined;
@@ -106,7 +109,7 @@ export interface ModelAcquire {
 
 const handedBack = ["session-killed", "max-hold", "revoked"];
 const lostReasons = ["session-expired", ...handedBack];
-const refusedReasons = ["refused", "deadlock", "wait-timeout", "exceeds-capacity", "superseded"];
+const rejectedReasons = ["refused", "deadlock", "wait-timeout", "exceeds-capacity", "superseded"];
 
 export class Model {
   readonly #graceMs: number;
@@ -140,7 +143,10 @@ export class Model {
     this.termStart = this.now;
   }
 
-  /** An entry stamped `time`: first whatever is due, then `command`, then what it freed. */
+  /**
+   * Applies an entry with timestamp `time`: handles expired deadlines, runs `command`, then grants whatever
+   * became available.
+   */
   entry(time: number, command: () => string): string {
     this.revision++;
     this.now = time;
@@ -148,12 +154,12 @@ export class Model {
       due();
       this.#grantAll();
     }
-    const said = command();
+    const outcome = command();
     this.#grantAll();
-    return said;
+    return outcome;
   }
 
-  // ---- deadlines ---------------------------------------------------------------------------------------------------
+  // ---- deadlines ----
 
   #firstDue(): (() => void) | undefined {
     const due: {
@@ -195,7 +201,7 @@ export class Model {
     this.#endSession(s, "expired", s.expiresAt);
   }
 
-  /** Ends the claim if it is due: by its own deadline or its session's, whichever is first. */
+  /** Ends the claim if its own deadline or its session's has passed, whichever is earlier. */
   #settle(c: ModelClaim): void {
     const own = c.state === "waiting" ? c.waitUntil : maxHoldEnd(c);
     if (c.session.expiresAt <= Math.min(own, this.now)) this.#sessionDue(c.session);
@@ -210,11 +216,11 @@ export class Model {
 
   #endSession(s: ModelSession, how: "expired" | "closed" | "killed", at: number): void {
     s.end = how;
-    s.lost = isName(s.id) && s.unseen.length > 0 && how !== "closed" ? "untold" : undefined;
+    s.lost = isNamedHolder(s.id) && s.unseen.length > 0 && how !== "closed" ? "unreported" : undefined;
     s.unseen = [];
     for (const c of this.claims.filter((claim) => claim.session === s && claim.state !== "ended")) {
       const own = c.state === "waiting" ? c.waitUntil : maxHoldEnd(c);
-      if (isName(s.id) && c.state === "held" && how !== "closed") s.lost = "untold";
+      if (isNamedHolder(s.id) && c.state === "held" && how !== "closed") s.lost = "unreported";
       if (own < at || (own === at && how !== "expired")) this.#endOwn(c, own);
       else this.#end(c, `session-${how}`, at);
     }
@@ -225,8 +231,8 @@ export class Model {
     c.state = "ended";
     c.reason = reason;
     if (!wasHeld || !lostReasons.includes(reason)) return;
-    const isTold = handedBack.includes(reason);
-    const isBack = isTold && !(reason === "revoked" && c.revoked?.isGone === true);
+    const isReported = handedBack.includes(reason);
+    const isBack = isReported && !(reason === "revoked" && c.revoked?.isGone === true);
     const barrier: ModelBarrier = {
       parts: c.parts.map((part) => ({ ...part })),
       fence: c.fence,
@@ -234,12 +240,12 @@ export class Model {
       handUntil: isBack ? c.session.expiresAt : 0,
     };
     if (Math.max(barrier.delayUntil, barrier.handUntil) > this.now) this.barriers.push(barrier);
-    if (isTold && c.session.end === undefined) {
+    if (isReported && c.session.end === undefined) {
       c.session.unseen.push({ claim: c.id, reason, revision: this.revision, fence: c.fence });
     }
   }
 
-  // ---- queues ------------------------------------------------------------------------------------------------------
+  // ---- queues ----
 
   queue(name: string): readonly ModelClaim[] {
     return this.claims
@@ -267,20 +273,22 @@ export class Model {
     return isUsed ? "lock" : undefined;
   }
 
-  /** Nobody holds it or keeps it back in a way that excludes this. */
+  /** Returns true if no holder or barrier conflicts with this request. */
   #isClear({ name, mode, asked }: ModelPart): boolean {
     if (mode === "permits") return this.free(name) >= asked;
     const others = [...this.holders(name), ...this.barriers].flatMap((one) => partOf(one, name) ?? []);
     return others.every((other) => mode === "shared" && other.mode === "shared");
   }
 
-  /** Everything that it asks for is clear, and nobody is passed who must not be. */
+  /**
+   * Returns true if all requested resources are available and the claim would not wrongly bypass a waiter.
+   */
   #mayGo(c: ModelClaim): boolean {
     return c.parts.every((part) => {
       const { name, mode } = part;
       const ahead = this.queue(name).filter((other) => other.turn < c.turn);
       const isPassing = ahead.some((other) => !(mode === "shared" && partOf(other, name)?.mode === "shared"));
-      // Those who are ahead wait for a hold that the same session has shared since before.
+      // The waiters ahead are blocked by a shared hold that the same session already had.
       const isJoined =
         c.isBeside &&
         mode === "shared" &&
@@ -289,7 +297,10 @@ export class Model {
     });
   }
 
-  /** Again and again: whoever could go and is due ends; then the oldest that could go is granted. */
+  /**
+   * Repeats until nothing is grantable: ends a grantable claim that has expired, or else grants the oldest
+   * one.
+   */
   #grantAll(): void {
     for (;;) {
       const ready = this.claims
@@ -299,7 +310,7 @@ export class Model {
       const [oldest] = ready;
       if (due !== undefined) {
         this.#settle(due);
-        // Grace may have kept it alive; then it is due no more.
+        // A grace period may have extended the session, in which case the claim is no longer due.
         continue;
       }
       if (oldest === undefined) break;
@@ -323,14 +334,14 @@ export class Model {
     }
   }
 
-  /** The waits of a name for what it has by now. */
+  /** Returns the named holder's waiting claims that `hold` already covers. */
   #servedBy(hold: ModelClaim): readonly ModelClaim[] {
     return this.claims.filter(
-      (c) => c.session === hold.session && c.state === "waiting" && isOfName(hold) && covers(hold, c.parts),
+      (c) => c.session === hold.session && c.state === "waiting" && isSharedByNamedHolder(hold) && covers(hold, c.parts),
     );
   }
 
-  /** The lowest numbers that nobody has, and no barrier keeps back. */
+  /** Returns the lowest slot numbers that no holder or barrier occupies. */
   #lowest({ name, kept }: ModelPart): readonly number[] {
     const taken = [...this.holders(name), ...this.barriers].flatMap((one) => partOf(one, name)?.slots ?? []);
     const free: number[] = [];
@@ -338,7 +349,7 @@ export class Model {
     return free;
   }
 
-  // ---- commands: each says what the machine should say ----------------------------------------------------------------
+  // ---- commands: each returns the outcome expected from the machine ----
 
   #live(id: string): ModelSession | string {
     const s = this.sessions.find((session) => session.id === id);
@@ -353,7 +364,7 @@ export class Model {
     const isUsed =
       former !== undefined &&
       (former.unseen.length > 0 || this.claims.some((c) => c.session === former && c.state !== "ended"));
-    if (isName(id) && former !== undefined && !isUsed && former.lost !== "untold") {
+    if (isNamedHolder(id) && former !== undefined && !isUsed && former.lost !== "unreported") {
       Object.assign(former, { ttl: granted, delay, budget: granted, end: undefined, lost: undefined });
       former.lastRenewal = this.revision;
       former.expiresAt = Math.max(former.expiresAt, this.now + granted);
@@ -361,7 +372,7 @@ export class Model {
     }
     if (known === "session-ended") return known;
     if (typeof known !== "string") {
-      if (isName(id)) known.ttl = Math.max(known.ttl, granted);
+      if (isNamedHolder(id)) known.ttl = Math.max(known.ttl, granted);
       this.#renew(known);
       return "session";
     }
@@ -392,16 +403,16 @@ export class Model {
     if (seen > s.lastRenewal) return "seen-ahead";
     if (seen > s.seen) {
       s.seen = seen;
-      // Of a hold that was taken back from a name, not all who work under it may know.
+      // When a named holder's hold is revoked, one acknowledgment does not mean that all of its clients know.
       for (const end of s.unseen)
-        if (end.revision <= seen && !(isName(s.id) && end.reason === "revoked")) this.#handBack(end.fence);
+        if (end.revision <= seen && !(isNamedHolder(s.id) && end.reason === "revoked")) this.#handBack(end.fence);
       s.unseen = s.unseen.filter(({ revision }) => revision > seen);
     }
     this.#renew(s);
     return `renewed ${s.unseen.map(({ claim, reason }) => `${claim}:${reason}`).join()}`;
   }
 
-  /** Nobody believes in that hold any more. */
+  /** Ends the hand-back of a hold that no client considers valid anymore. */
   #handBack(fence: number): void {
     for (const b of this.barriers.filter((barrier) => barrier.fence === fence)) {
       b.handUntil = 0;
@@ -409,34 +420,34 @@ export class Model {
     }
   }
 
-  /** Of a session whose holder is gone. */
+  /** Kills a session whose holder is known to be gone. */
   killGone(id: string): string {
     const live = this.#live(id);
     if (typeof live !== "string") live.expiresAt = this.now;
-    const said = this.endSession(id, "killed");
-    if (said === "session-killed")
+    const outcome = this.endSession(id, "killed");
+    if (outcome === "session-killed")
       for (const { fence } of this.claims.filter(({ session }) => session.id === id)) this.#handBack(fence);
-    return said;
+    return outcome;
   }
 
   endSession(id: string, how: "closed" | "killed"): string {
     const s = this.#live(id);
     if (typeof s !== "string") {
       this.#endSession(s, how, this.now);
-      if (how === "closed" && isName(id)) this.#handBackAll(s);
+      if (how === "closed" && isNamedHolder(id)) this.#handBackAll(s);
       return `session-${how}`;
     }
     const ended = this.sessions.find((session) => session.id === id);
-    if (how === "closed" && isName(id) && ended !== undefined) this.#handBackAll(ended);
+    if (how === "closed" && isNamedHolder(id) && ended !== undefined) this.#handBackAll(ended);
     if (ended?.end === how) return `session-${how}`;
-    if (how === "closed" && isName(id) && ended !== undefined) {
+    if (how === "closed" && isNamedHolder(id) && ended !== undefined) {
       if (ended.lost === undefined) return "session-closed";
-      ended.lost = "told";
+      ended.lost = "reported";
     }
     return s;
   }
 
-  /** Nobody works under that name any more. */
+  /** Ends all hand-backs of a named holder that no client is using anymore. */
   #handBackAll(s: ModelSession): void {
     s.seen = this.revision;
     for (const { fence } of this.claims.filter(({ session }) => session === s)) this.#handBack(fence);
@@ -450,27 +461,27 @@ export class Model {
       const isSame =
         known.session === s &&
         known.owner === a.owner &&
-        known.parts.length === a.things.length &&
+        known.parts.length === a.resources.length &&
         known.parts.every(({ name, mode, asked, slots }, i) => {
-          const thing = a.things[i];
+          const resource = a.resources[i];
           const isNumbered = slots !== undefined;
           return (
-            name === thing?.name &&
-            mode === thing.mode &&
-            asked === thing.permits &&
-            isNumbered === thing.isNumbered
+            name === resource?.name &&
+            mode === resource.mode &&
+            asked === resource.permits &&
+            isNumbered === resource.isNumbered
           );
         });
       if (known.parts.length > 0 ? !isSame : known.session !== s) return "claim-conflict";
       return this.#again(known);
     }
     const lost = this.claims.filter(({ id }) => s.unseen.some(({ claim }) => claim === id));
-    if (isName(a.session) && lost.some((c) => a.things.some(({ name }) => partOf(c, name) !== undefined)))
+    if (isNamedHolder(a.session) && lost.some((c) => a.resources.some(({ name }) => partOf(c, name) !== undefined)))
       return "claim-lost";
-    if (isName(a.session)) {
-      const ofName = this.claims.filter((c) => c.session === s && c.state === "held" && isOfName(c));
+    if (isNamedHolder(a.session)) {
+      const namedHolds = this.claims.filter((c) => c.session === s && c.state === "held" && isSharedByNamedHolder(c));
       const wanted = partsOf(a);
-      const parts = wanted.map((part) => ofName.filter((c) => covers(c, [part])));
+      const parts = wanted.map((part) => namedHolds.filter((c) => covers(c, [part])));
       const whole = parts[0]?.find((c) => covers(c, wanted));
       const isPart = (c: ModelClaim): boolean => wanted.some(({ name }) => partOf(c, name) === undefined);
       const had = whole ?? parts.flat().find(isPart);
@@ -479,14 +490,14 @@ export class Model {
       const own = this.claims.filter((c) => c.session === s && c.owner === a.owner);
       const waiting = own.find((c) => c.state === "waiting");
       if (waiting !== undefined) return this.#deny(s, a, `already-waiting ${waiting.id}`);
-      for (const { name, mode } of a.things) {
+      for (const { name, mode } of a.resources) {
         const held = own.find((c) => c.state === "held" && mode !== "permits" && partOf(c, name));
         const had = held && partOf(held, name)?.mode;
         if (held !== undefined && (had === "exclusive" || had === mode))
           return this.#deny(s, a, `already-held ${held.id}`);
       }
     }
-    for (const { name, mode, permits, capacity: named } of a.things) {
+    for (const { name, mode, permits, capacity: named } of a.resources) {
       const kind = this.#kindOf(name);
       if (kind !== undefined && kind !== (mode === "permits" ? "semaphore" : "lock"))
         return this.#deny(s, a, "kind-mismatch");
@@ -526,14 +537,17 @@ export class Model {
       else if (this.#closesCircle(claim)) this.#end(claim, "deadlock", this.now);
       else this.#replaceOlder(claim);
     }
-    // What can go goes at once, before anybody asks what became of it.
+    // Grant what is available before reporting the claim's state.
     this.#grantAll();
     return describe(claim);
   }
 
-  /** True when the wait would never end, although everybody gives back what he can; and it would, if its own owner did so too. */
+  /**
+   * Returns true if the claim would wait forever even after all other owners release what they can, but not
+   * if its own owner released too.
+   */
   #closesCircle(claim: ModelClaim): boolean {
-    if (claim.owner === undefined && !isName(claim.session.id)) return false;
+    if (claim.owner === undefined && !isNamedHolder(claim.session.id)) return false;
     const older = this.#olderOf(claim);
     if (older !== undefined && !isNewer(claim, older)) return false;
     const { barriers } = this;
@@ -541,7 +555,7 @@ export class Model {
     const restore = (): void => {
       for (const { c, was } of before) Object.assign(c, was);
     };
-    // Barriers are over in time.
+    // Ignore barriers, because they expire eventually.
     this.barriers = [];
     const hangs = (isOwnKept: boolean): boolean => {
       if (older !== undefined) {
@@ -551,8 +565,8 @@ export class Model {
       for (let isDone = false; !isDone; ) {
         isDone = true;
         for (const c of this.claims) {
-          const waits = this.claims.filter((one) => one.state === "waiting" && keeps(one, c));
-          const isKept = waits.length > 0 && (isOwnKept || !keeps(claim, c));
+          const waits = this.claims.filter((one) => one.state === "waiting" && blocksRelease(one, c));
+          const isKept = waits.length > 0 && (isOwnKept || !blocksRelease(claim, c));
           if (c.state === "held" && !isKept) c.state = "ended";
           else if (c.state === "waiting" && this.#mayGo(c)) {
             c.state = "held";
@@ -570,20 +584,23 @@ export class Model {
     return isClosed;
   }
 
-  /** The waiting claim that wants the same, if both say the same word. */
+  /** Returns the waiting claim with the same resources and the same `latest` key. */
   #olderOf(claim: ModelClaim): ModelClaim | undefined {
-    const wishOf = (c: ModelClaim): string =>
+    const requestKeyOf = (c: ModelClaim): string =>
       c.parts
         .map(({ name, mode, asked }) => `${name} ${mode} ${asked}`)
         .sort()
         .join();
     if (claim.latest === undefined) return undefined;
     return this.claims.find(
-      (c) => c !== claim && c.state === "waiting" && c.latest === claim.latest && wishOf(c) === wishOf(claim),
+      (c) => c !== claim && c.state === "waiting" && c.latest === claim.latest && requestKeyOf(c) === requestKeyOf(claim),
     );
   }
 
-  /** The newest takes the place of the older one. */
+  /**
+   * Supersedes the older of two claims with the same `latest` key. The newer one takes the earlier queue
+   * position.
+   */
   #replaceOlder(claim: ModelClaim): void {
     const older = this.#olderOf(claim);
     if (older === undefined) return;
@@ -592,7 +609,7 @@ export class Model {
     this.#end(older, "superseded", this.now);
   }
 
-  /** Refused before it could wait, and remembered as that. */
+  /** Rejects a claim before it can queue, and remembers the rejection. */
   #deny(session: ModelSession, a: ModelAcquire, denial: string): string {
     this.#noteEnded(session, {
       id: a.claim,
@@ -608,11 +625,11 @@ export class Model {
     if (c.denial !== undefined) {
       const [what, id] = c.denial.split(" ");
       if (id === undefined) return c.denial;
-      // What it named may have moved on: nobody is sent there any more.
+      // The claim that the rejection referred to may have changed state, so do not refer callers to it.
       const state = what === "already-held" ? "held" : "waiting";
       return this.claims.some((other) => other.id === id && other.state === state) ? c.denial : "claim-ended";
     }
-    if (c.state !== "ended" || refusedReasons.includes(c.reason)) return describe(c);
+    if (c.state !== "ended" || rejectedReasons.includes(c.reason)) return describe(c);
     return lostReasons.includes(c.reason) && c.fence > 0 ? "claim-lost" : "claim-ended";
   }
 
@@ -640,13 +657,13 @@ export class Model {
     });
   }
 
-  /** A claim that was over before it began. */
+  /** Records a claim that ended on arrival. */
   #noteEnded(
     session: ModelSession,
-    facts: Pick<ModelClaim, "id" | "parts" | "owner" | "reason" | "denial">,
+    fields: Pick<ModelClaim, "id" | "parts" | "owner" | "reason" | "denial">,
   ): void {
     this.claims.push({
-      ...facts,
+      ...fields,
       session,
       order: this.revision,
       turn: this.revision,
@@ -665,7 +682,7 @@ export class Model {
     });
   }
 
-  /** The live claim of this session, or what its caller is told. */
+  /** Returns the session's live claim, or the error outcome. */
   #own(session: string, claim: string): ModelClaim | string {
     const s = this.#live(session);
     if (s === "session-unknown") return s;
@@ -677,7 +694,7 @@ export class Model {
     return c;
   }
 
-  /** The hold and the note of its lock, or what the caller is told. */
+  /** Returns the hold and its lock's note, or the error outcome. */
   #noted(session: string, claim: string, name: string | undefined): [ModelClaim, ModelNote] | string {
     const c = this.#own(session, claim);
     if (typeof c === "string") return c;
@@ -788,18 +805,20 @@ function partOf<P extends ModelPart>(
   return parts.find((part) => part.name === name);
 }
 
-/** True when all programs of a name have what this claim has, and not only the one that asked. */
-function isOfName({ session, owner, parts }: ModelClaim): boolean {
-  return isName(session.id) && (owner === undefined || parts.some(({ mode }) => mode !== "permits"));
+/**
+ * Returns true if the claim is shared by all clients of a named holder, not only the one that requested it.
+ */
+function isSharedByNamedHolder({ session, owner, parts }: ModelClaim): boolean {
+  return isNamedHolder(session.id) && (owner === undefined || parts.some(({ mode }) => mode !== "permits"));
 }
 
-/** True when the hold is not given back while the other claim waits. */
-function keeps(waiting: ModelClaim, hold: ModelClaim): boolean {
+/** Returns true if `hold` will not be released while `waiting` waits. */
+function blocksRelease(waiting: ModelClaim, hold: ModelClaim): boolean {
   if (waiting.session !== hold.session) return false;
-  return isOfName(hold) || (waiting.owner !== undefined && waiting.owner === hold.owner);
+  return isSharedByNamedHolder(hold) || (waiting.owner !== undefined && waiting.owner === hold.owner);
 }
 
-/** True when whoever has the first claim has all of these parts. */
+/** Returns true if the first claim includes all of the `wanted` parts. */
 function covers({ parts }: ModelClaim, wanted: readonly ModelPart[]): boolean {
   return wanted.every(({ name, mode, asked, slots }) => {
     const had = parts.find((part) => part.name === name);
@@ -809,8 +828,8 @@ function covers({ parts }: ModelClaim, wanted: readonly ModelPart[]): boolean {
   });
 }
 
-function partsOf({ things }: ModelAcquire): readonly ModelPart[] {
-  return things.map(({ name, mode, permits, isNumbered }) => ({
+function partsOf({ resources }: ModelAcquire): readonly ModelPart[] {
+  return resources.map(({ name, mode, permits, isNumbered }) => ({
     name,
     mode,
     asked: permits,
@@ -825,17 +844,17 @@ function isNewer(claim: ModelClaim, older: ModelClaim): boolean {
   return claim.since > older.since;
 }
 
-/** By its own limit or an operator's. */
+/** Returns when the hold ends by its max-hold or by a revoke, whichever is earlier. */
 function maxHoldEnd(c: ModelClaim): number {
   return Math.min(c.grantedAt + (c.maxHold ?? Infinity), c.revoked?.until ?? Infinity);
 }
 
-/** Sessions of a name may begin anew. */
-function isName(sessionId: string): boolean {
+/** Returns true for a named holder's session, which can be reopened. */
+function isNamedHolder(sessionId: string): boolean {
   return sessionId.startsWith("as.");
 }
 
-/** A claim as both sides show it. */
+/** Formats a claim the same way for the model and the real machine. */
 export function describe(c: {
   readonly id: string;
   readonly state: string;

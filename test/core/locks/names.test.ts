@@ -1,4 +1,4 @@
-/** SEMANTICS §9: sessions that belong to a name. The naive model tries random ones (`model.test.ts`). */
+/** SEMANTICS §9: sessions of named holders. `model.test.ts` covers random cases against the naive model. */
 import { expect, it } from "vitest";
 import type { Session } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
@@ -7,20 +7,20 @@ const name = `as.${"a".repeat(40)}`;
 
 const waits = { waitMs: 50_000 } as const;
 const lock = (of: string) => ({ kind: "lock", name: of, mode: "exclusive" }) as const;
-const sentTo = (id: string) => ({ kind: "already-held", claim: { id } });
+const alreadyHeld = (id: string) => ({ kind: "already-held", claim: { id } });
 
 function bench(): Bench {
-  const made = new Bench({ lockDelayMs: 0 });
-  made.raise();
-  made.open(name, { ttlMs: 60_000, label: "first" });
-  return made;
+  const b = new Bench({ lockDelayMs: 0 });
+  b.raise();
+  b.open(name, { ttlMs: 60_000, label: "first" });
+  return b;
 }
 
 function ended(b: Bench): Session["end"] {
   return b.session(name).end;
 }
 
-it("are renewed by whoever says the name, whatever else is asked for, as long as they have claims", () => {
+it("reopening a named holder's session that has claims only renews it, ignoring the new options", () => {
   const b = bench();
   b.acquire(name, "c");
   b.pass(30_000);
@@ -29,7 +29,7 @@ it("are renewed by whoever says the name, whatever else is asked for, as long as
   expect(b.session(name)).toMatchObject({ ttlMs: 60_000, label: "first", expiresAt: 90_000 });
 });
 
-it("begin anew when they have none, but never expire sooner than somebody was told", () => {
+it("a named holder's session without claims is recreated on open, but never expires earlier than promised", () => {
   const b = bench();
 
   expect(b.open(name, { ttlMs: 7_000, label: "second" })).toMatchObject({ kind: "session", created: true });
@@ -39,7 +39,7 @@ it("begin anew when they have none, but never expire sooner than somebody was to
   expect(b.session(name)).toMatchObject({ end: undefined, expiresAt: 60_000 });
 });
 
-it("remember their claims when they begin anew, so no late copy of a request grants anything", () => {
+it("a reopened named holder remembers its old claims, so a delayed duplicate grants nothing", () => {
   const b = bench();
   b.acquire(name, "c");
   b.close(name);
@@ -48,7 +48,7 @@ it("remember their claims when they begin anew, so no late copy of a request gra
   expect(b.acquire(name, "c")).toMatchObject({ kind: "claim-ended" });
 });
 
-it("stay ended after an end that took holds away, until somebody has closed them", () => {
+it("a named holder that lost holds on expiry cannot be reopened until it is closed", () => {
   const b = bench();
   b.acquire(name, "c");
   b.pass(60_000);
@@ -61,7 +61,7 @@ it("stay ended after an end that took holds away, until somebody has closed them
   expect(b.open(name)).toMatchObject({ kind: "session", created: true });
 });
 
-it("stay ended too if a hold had ended by itself, and nobody has learned that", () => {
+it("an expired named holder cannot be reopened if a max-hold loss is still unreported", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.pass(70_000);
@@ -69,7 +69,7 @@ it("stay ended too if a hold had ended by itself, and nobody has learned that", 
   expect([b.open(name).kind, ended(b)?.lost]).toEqual(["session-ended", "untold"]);
 });
 
-it("give back at their end what others still waited for", () => {
+it("closing a named holder ends its hand-backs and unblocks waiters", () => {
   const b = bench();
   b.open("other", { ttlMs: 90_000 });
   b.acquire(name, "c", { maxHoldMs: 10_000 });
@@ -81,7 +81,7 @@ it("give back at their end what others still waited for", () => {
   expect([before, b.claim("next").state]).toEqual(["waiting", "held"]);
 });
 
-it("may be used again at once after an end that took nothing away", () => {
+it("an expired named holder can be reopened immediately if it has no unreported loss", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.pass(10_000);
@@ -93,7 +93,7 @@ it("may be used again at once after an end that took nothing away", () => {
   expect([b.close(name).kind, b.open(name).kind]).toEqual(["session-closed", "session"]);
 });
 
-it("tell of a hold that ended by itself before they may begin anew", () => {
+it("opening a named holder reports a max-hold loss instead of recreating the session", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.pass(10_000);
@@ -104,7 +104,7 @@ it("tell of a hold that ended by itself before they may begin anew", () => {
   });
 });
 
-it("get a lock that they lost again only after somebody has acknowledged the loss", () => {
+it("a named holder can reacquire a lost lock only after acknowledging the loss", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.pass(10_000);
@@ -115,7 +115,7 @@ it("get a lock that they lost again only after somebody has acknowledged the los
   expect(b.acquire(name, "d")).toMatchObject({ kind: "claim", claim: { state: "held" } });
 });
 
-it("are not ended by a late copy of a request that was about what they were before", () => {
+it("a delayed close of an earlier incarnation does not end a reopened named holder", () => {
   const b = bench();
   b.acquire(name, "c");
   const { createdWallMs } = b.session(name);
@@ -128,28 +128,28 @@ it("are not ended by a late copy of a request that was about what they were befo
   expect(b.close(name, b.session(name).createdWallMs).kind).toBe("session-closed");
 });
 
-it("have what one of their programs got: the others are sent to that hold, also past a queue", () => {
+it("a named holder's request for a lock it already holds returns that hold, even if others are queued", () => {
   const b = bench();
   b.open("other", { ttlMs: 90_000 });
   b.acquire(name, "c", { resources: [lock("a"), lock("b")] });
   b.acquire("other", "next", { ...waits, lock: "b" });
 
-  expect(b.acquire(name, "d", { ...waits, lock: "b", mode: "shared" })).toMatchObject(sentTo("c"));
+  expect(b.acquire(name, "d", { ...waits, lock: "b", mode: "shared" })).toMatchObject(alreadyHeld("c"));
 });
 
-it("ask once for permits, and have their numbers", () => {
+it("a named holder reuses permits that cover a request, and gets new slots for a larger one", () => {
   const b = bench();
   const slots = (permits: number) =>
     ({ kind: "semaphore", name: "phones", permits, capacity: 3, isNumbered: true }) as const;
   b.acquire(name, "c", { resources: [slots(1)] });
 
-  expect(b.acquire(name, "d", { resources: [slots(1)] })).toMatchObject(sentTo("c"));
+  expect(b.acquire(name, "d", { resources: [slots(1)] })).toMatchObject(alreadyHeld("c"));
   expect(b.acquire(name, "e", { resources: [slots(2)] })).toMatchObject({
     claim: { resources: [{ slots: [1, 2] }] },
   });
 });
 
-it("leave a program the permits that it took for itself, and a pool limits their programs", () => {
+it("a named holder's clients with distinct owners get separate permits, limited by the capacity", () => {
   const b = bench();
   const phone = { kind: "semaphore", name: "phones", permits: 1, capacity: 2, isNumbered: true } as const;
   const take = (id: string, owner?: string) =>
@@ -163,22 +163,23 @@ it("leave a program the permits that it took for itself, and a pool limits their
   b.release(name, "c");
   b.release(name, "d");
   expect([b.how("e"), take("all")]).toMatchObject(["held", { claim: { state: "held" } }]);
-  expect(take("f", "run-4")).toMatchObject(sentTo("all"));
+  expect(take("f", "run-4")).toMatchObject(alreadyHeld("all"));
 });
 
-it("are told what they have of several things, because one claim has one fence", () => {
+it("a named holder's multi-lock request that overlaps an existing hold gets already-held", () => {
   const b = bench();
   b.acquire(name, "c", { lock: "b" });
   b.acquire(name, "both", { resources: [lock("x"), { ...lock("y"), mode: "shared" }] });
 
-  expect(b.acquire(name, "d", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject(sentTo("c"));
-  // A program that is sent to a claim of both would take it for what it has asked for.
+  expect(b.acquire(name, "d", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject(alreadyHeld("c"));
+  // The client would mistake a hold that has both names for the one it requested, so this is a deadlock
+  // instead.
   expect(b.acquire(name, "e", { ...waits, resources: [lock("x"), lock("y")] })).toMatchObject({
     claim: { end: { refusal: { reason: "deadlock" } } },
   });
 });
 
-it("wait side by side, each program at its own place, and all go on with the first grant", () => {
+it("a named holder's clients queue independently, and the first grant serves all of them", () => {
   const b = bench();
   b.open("other", { ttlMs: 90_000 });
   b.acquire("other", "held");
@@ -194,10 +195,10 @@ it("wait side by side, each program at its own place, and all go on with the fir
     "waiting",
     "ended: cancelled",
   ]);
-  expect(b.acquire(name, "second", waits)).toMatchObject(sentTo("first"));
+  expect(b.acquire(name, "second", waits)).toMatchObject(alreadyHeld("first"));
 });
 
-it("are refused what they keep from themselves", () => {
+it("an upgrade of a named holder's shared lock is rejected as a deadlock", () => {
   const b = bench();
   b.acquire(name, "c", { mode: "shared" });
 
@@ -207,7 +208,7 @@ it("are refused what they keep from themselves", () => {
   });
 });
 
-it("live as long as the longest ttl that anybody has asked for", () => {
+it("a named holder's session uses the longest TTL that any of its clients requested", () => {
   const b = bench();
   b.acquire(name, "c");
   b.open(name, { ttlMs: 7_200_000 });
@@ -216,7 +217,7 @@ it("live as long as the longest ttl that anybody has asked for", () => {
   expect(b.session(name)).toMatchObject({ ttlMs: 7_200_000, expiresAt: 7_200_000 });
 });
 
-it("have owners in version 5, and are one holder from the entry on that ends it", () => {
+it("a named holder's owners are limited to one wait in version 5, but not after the version is raised", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   b.open("other", { ttlMs: 90_000 });
@@ -234,7 +235,7 @@ it("have owners in version 5, and are one holder from the entry on that ends it"
   expect(b.how("first")).toBe("held");
 });
 
-it("are sessions like any other before version 5", () => {
+it("a named holder's session is an ordinary session before version 5", () => {
   const b = new Bench();
   b.open(name, { ttlMs: 60_000 });
 
@@ -243,7 +244,7 @@ it("are sessions like any other before version 5", () => {
   expect(b.open(name, { ttlMs: 60_000 }).kind).toBe("session-ended");
 });
 
-it("may have a ttl of three weeks, but not before all members know that", () => {
+it("a maximum TTL of three weeks is accepted only after the cluster version is raised", () => {
   const weeks = { kind: "set-settings", changes: [["ttlMsMax", 21 * 86_400_000]] } as const;
   const [older, newer] = [new Bench({ ttlMsMax: 86_400_000 }), new Bench({ ttlMsMax: 86_400_000 })];
   newer.raise();

@@ -1,4 +1,4 @@
-/** The note of a lock (SEMANTICS §4). `model.test.ts` compares the rule with a naive one over random operations. */
+/** Lock notes (SEMANTICS §4). `model.test.ts` compares them with the naive model over random operations. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
@@ -12,7 +12,7 @@ function held(): Bench {
 
 const noteOf = ({ state }: Bench, name = "a"): string | undefined => state.notes.get(name)?.text;
 
-it("a note stays when its hold is over, and only the next holder can change it", () => {
+it("a note outlives its hold, and only the next holder can change it", () => {
   const b = held();
   b.note("s", "c", "one");
   b.release("s", "c");
@@ -24,7 +24,7 @@ it("a note stays when its hold is over, and only the next holder can change it",
   expect(b.state.notes.get("a")).toMatchObject({ text: "two", fence: b.claim("d").grant?.fence });
 });
 
-it("a late copy of an earlier write changes nothing, also when the note was removed since", () => {
+it("a delayed duplicate of a note write changes nothing, even if the note was cleared since", () => {
   const b = held();
   const seen = b.claim("c").revision;
   b.note("s", "c", "one", { seen });
@@ -34,7 +34,7 @@ it("a late copy of an earlier write changes nothing, also when the note was remo
   expect(noteOf(b)).toBeUndefined();
 });
 
-it("a late write with another text does not come after one that changed nothing", () => {
+it("a no-op note write still makes a delayed write with the same `seen` revision conflict", () => {
   const b = held();
   b.note("s", "c", "a");
   const seen = b.claim("c").revision;
@@ -42,7 +42,7 @@ it("a late write with another text does not come after one that changed nothing"
   expect(b.note("s", "c", "b", { seen }).kind).toBe("note-conflict");
 });
 
-it("who holds several locks names one, and who shares a lock writes nothing", () => {
+it("a note write must name the lock in a multi-lock hold, and is rejected for a shared hold", () => {
   const b = held();
   const mode = "exclusive" as const;
   b.acquire("s", "two", { resources: ["x", "y"].map((name) => ({ kind: "lock", name, mode })) });
@@ -54,8 +54,8 @@ it("who holds several locks names one, and who shares a lock writes nothing", ()
   expect([noteOf(b, "x"), noteOf(b, "y")]).toEqual([undefined, "here"]);
 });
 
-describe("a note counts as a claim", () => {
-  it("of the cluster, and a full cluster still changes the notes that it has", () => {
+describe("a note counts toward the claim limit", () => {
+  it("of the cluster, but existing notes can still be changed at the limit", () => {
     const b = held();
     for (const name of ["x", "y"]) b.acquire("s", name, { lock: name });
     expect(b.note("s", "c", "fits").kind).toBe("noted");
@@ -87,8 +87,8 @@ describe("a note counts as a claim", () => {
   });
 });
 
-describe("a job that runs once", () => {
-  /** Runs the job under a new hold, and returns whether it was due. */
+describe("a run-once job", () => {
+  /** Runs the job under a new hold and returns whether it was due. */
   function job(b: Bench, key: string, work = (_claim: string): boolean => true): boolean {
     const id = `c${b.state.revision}`;
     b.acquire("s", id, { lock: "job" });
@@ -99,7 +99,7 @@ describe("a job that runs once", () => {
     return isDue;
   }
 
-  it("is done while its key is among the last 400, whatever progress failed jobs leave", () => {
+  it("counts as done while its key is among the last 400, regardless of progress notes from failed jobs", () => {
     const b = held();
     b.checksEach = false;
     for (let day = 0; day < 400; day++) {
@@ -125,7 +125,7 @@ describe("a job that runs once", () => {
     expect([job(b, "tuesday"), job(b, "monday")]).toEqual([true, false]);
   });
 
-  it("keeps the keys when it clears its progress, and an empty note outside of a job forgets them", () => {
+  it("keeps its keys when it clears its progress, but an empty note outside a job clears them", () => {
     const b = held();
     job(b, "monday");
     job(b, "tuesday", (id) => b.note("s", id, "").kind !== "noted");
@@ -137,7 +137,7 @@ describe("a job that runs once", () => {
     expect(b.state.notes.size).toBe(0);
   });
 
-  it("is recorded although the limits were reached while it ran, and leaves nothing if it fails", () => {
+  it("is recorded even if limits are reached while it runs, and leaves no note if it fails", () => {
     const b = held();
     job(b, "fails", () => false);
     expect([b.state.notes.size, b.state.noteBytes]).toEqual([0, 0]);
@@ -150,7 +150,7 @@ describe("a job that runs once", () => {
   });
 });
 
-it("a write that names the note it replaces changes no other one, and is idempotent", () => {
+it("a note write with `replaces` is an idempotent compare-and-set", () => {
   const b = held();
   const writes = [
     ["1", ""],
@@ -165,7 +165,7 @@ it("a write that names the note it replaces changes no other one, and is idempot
   expect(noteOf(b)).toBe("2");
 });
 
-describe("the memory budget of notes", () => {
+describe("the memory budget for notes", () => {
   const bytesMax = 4_000;
   const long = "x".repeat(1_500);
 
@@ -179,7 +179,7 @@ describe("the memory budget of notes", () => {
     return b;
   }
 
-  it("gives one token half, and all together the whole", () => {
+  it("limits each token to half, and all tokens together to the whole", () => {
     const b = tokens();
     const write = (id: string, lock: string) => b.note(id, `${id}/${lock}`, long, { bytesMax });
 
@@ -199,7 +199,7 @@ describe("the memory budget of notes", () => {
   });
 });
 
-it("an operator's removal spares a note that was written since it was selected", () => {
+it("an operator's note removal skips a note that was written after it was selected", () => {
   const b = held();
   b.note("s", "c", "new");
   const { wallMs = 0 } = b.state.notes.get("a") ?? {};
@@ -211,7 +211,7 @@ it("an operator's removal spares a note that was written since it was selected",
   expect(b.state.notes.size).toBe(0);
 });
 
-it("the note of a lock with whitespace in its name moves to the name that the next holder gets", () => {
+it("the note of a lock with whitespace in its name moves to the trimmed name on upgrade", () => {
   const b = new Bench();
   b.open("s");
   b.acquire("s", "c", { lock: "job " });
@@ -225,7 +225,7 @@ it("the note of a lock with whitespace in its name moves to the name that the ne
   expect([moved, noteOf(b, "job"), b.state.notes.size]).toEqual(["before", "after", 1]);
 });
 
-it("of those who wait with one `latest`, the highest number stays, whoever asked last", () => {
+it("among waiters with the same `latest`, the highest number wins, regardless of arrival order", () => {
   const b = held();
   const wait = { waitMs: 9_000, latest: "web" };
   b.acquire("s", "two", { ...wait, latestNumber: 2 });

@@ -9,21 +9,21 @@ import { check } from "../../support/prop.ts";
 import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
 
-it("what is closed after a lost holder is what nobody holds and nobody gets", () => {
+it("the list of resources blocked by a lost hold matches a full scan", () => {
   let compared = 0;
   check(
     fc.property(history, (steps) => {
       const state = createLockState({ idleEntries: 0 });
       for (const entry of play(steps, {}).bench.log) apply(state, entry);
-      // `minHoldMs` keeps a lock closed whose holder has given it back.
+      // Exclude barriers from `minHoldMs`, which also follow a clean release.
       const isLost = ({ fence }: Barrier): boolean => {
         const claim = [...state.claims.values()].find(({ grant }) => grant?.fence === fence);
         return claim?.end?.reason !== "released" && claim?.end?.reason !== "session-closed";
       };
-      const isClosed = ({ holders, barriers }: Resource): boolean =>
+      const isBlocked = ({ holders, barriers }: Resource): boolean =>
         holders.size === 0 &&
         [...barriers].some((barrier) => barrierEnd(barrier) > state.now && isLost(barrier));
-      const expected = [...state.resources.values()].filter(isClosed).map(({ name }) => name);
+      const expected = [...state.resources.values()].filter(isBlocked).map(({ name }) => name);
 
       const found = closedResources(state, { count: 100, isWanted: () => true }).map(({ name }) => name);
 
@@ -37,7 +37,7 @@ it("what is closed after a lost holder is what nobody holds and nobody gets", ()
   expect(compared).toBeGreaterThan(10);
 });
 
-it("the oldest holds and waits are those that a look at every claim finds, packed or not", () => {
+it("the oldest holds and waits match a full scan of all claims, packed or not", () => {
   let compared = 0;
   check(
     fc.property(history, fc.integer({ min: 1, max: 3 }), fc.boolean(), (steps, count, isAll) => {
@@ -55,11 +55,11 @@ it("the oldest holds and waits are those that a look at every claim finds, packe
         ["held", oldestHolds(state, { count, isWanted })],
         ["waiting", oldestWaits(state, { count, isWanted })],
       ] as const) {
-        // A claim may wait at the place of one that came earlier.
-        const placeOf = kind === "waiting" ? turnOf : sinceOf;
+        // A claim may have taken over the queue position of an earlier one.
+        const positionOf = kind === "waiting" ? turnOf : sinceOf;
         const expected = all
           .filter((claim) => claim.state === kind)
-          .sort((a, b) => placeOf(a) - placeOf(b))
+          .sort((a, b) => positionOf(a) - positionOf(b))
           .filter(isFirst)
           .sort((a, b) => sinceOf(a) - sinceOf(b));
         expect(since(found)).toEqual(since(expected.slice(0, count)));
@@ -73,7 +73,7 @@ it("the oldest holds and waits are those that a look at every claim finds, packe
 });
 
 it.each([0, 1_000])(
-  "a sorted set of Redis clients is no old hold, and other keys are (%s idle entries)",
+  "the oldest holds include Redis string keys but not sorted sets (idleEntries: %s)",
   (idleEntries) => {
     const bench = new Bench();
     for (const [name, kind] of [

@@ -1,11 +1,11 @@
-/** The order in which claims wait. */
+/** The ordered set that implements wait queues. */
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { LinkedList } from "../../../src/base/linked-list.ts";
 import { OrderedSet } from "../../../src/core/locks/ordered-set.ts";
 import { check } from "../../support/prop.ts";
 
-it("tells every position, whatever was added, removed or put in the place of another", () => {
+it("OrderedSet reports correct positions after any adds, removes, inserts and replacements", () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "add", "remove", "replace", "insert"),
     at: fc.nat(),
@@ -16,16 +16,16 @@ it("tells every position, whatever was added, removed or put in the place of ano
       const model: object[] = [];
       for (const { kind, at } of steps) {
         const item = {};
-        const place = at % (model.length + 1);
-        const gone = kind === "remove" || kind === "replace" ? model.splice(place, 1)[0] : undefined;
-        if (gone !== undefined) set.remove(gone);
+        const index = at % (model.length + 1);
+        const removed = kind === "remove" || kind === "replace" ? model.splice(index, 1)[0] : undefined;
+        if (removed !== undefined) set.remove(removed);
         if (kind !== "remove") {
-          const to = kind === "add" ? model.length : place;
+          const to = kind === "add" ? model.length : index;
           set.add(item, model[to]);
           model.splice(to, 0, item);
         }
-        const asked = model[at % Math.max(1, model.length)];
-        if (asked !== undefined) expect(set.position(asked)).toBe(model.indexOf(asked) + 1);
+        const probe = model[at % Math.max(1, model.length)];
+        if (probe !== undefined) expect(set.position(probe)).toBe(model.indexOf(probe) + 1);
       }
 
       expect([...set]).toEqual(model);
@@ -34,15 +34,15 @@ it("tells every position, whatever was added, removed or put in the place of ano
   );
 });
 
-it("finds a position without a walk, once it has been asked for one", () => {
+it("OrderedSet finds a position without iterating after the first lookup", () => {
   const set = new OrderedSet<object>();
   const items = Array.from({ length: 1_000 }, () => ({}));
   for (const item of items) set.add(item);
   const last = items[999] as object;
   set.position(last);
-  const walks = vi.spyOn(LinkedList.prototype, Symbol.iterator);
+  const iterations = vi.spyOn(LinkedList.prototype, Symbol.iterator);
 
   set.remove(items[0] as object);
 
-  expect([set.position(last), walks.mock.calls.length]).toEqual([999, 0]);
+  expect([set.position(last), iterations.mock.calls.length]).toEqual([999, 0]);
 });

@@ -1,4 +1,4 @@
-/** Packed holds: nobody can tell, whatever happens to them. */
+/** Packing a hold must not be observable, whatever happens to the hold. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { apply } from "../../../src/core/locks/machine.ts";
@@ -12,15 +12,18 @@ import { checkIndexes } from "../../tools/sim/index-check.ts";
 import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
 
-const packedAtOnce = { idleEntries: 0 };
+const packImmediately = { idleEntries: 0 };
 
 function packedIn(state: LockState): number {
   return tableOf(state).held.size;
 }
 
-/** The locks `l0` …, held by turns by sessions `s0` and `s1` with the claims `c0` …, all of them packed. */
+/**
+ * Creates locks `l0`, `l1`, … held by claims `c0`, `c1`, … that alternate between sessions `s0` and `s1`. All
+ * holds are packed.
+ */
 function packed(locks: number): Bench {
-  const b = new Bench({ claimsPerSession: 100_000 }, true, packedAtOnce);
+  const b = new Bench({ claimsPerSession: 100_000 }, true, packImmediately);
   for (const id of ["s0", "s1"]) b.open(id, { ttlMs: 60_000 });
   for (let i = 0; i < locks; i++) b.acquire(`s${i % 2}`, `c${i}`, { lock: `l${i}` });
   for (let i = 0; i < 3; i++) b.pass(1);
@@ -29,23 +32,23 @@ function packed(locks: number): Bench {
 }
 
 describe("a packed hold", () => {
-  it("is the same to everybody as one that is not packed", () => {
-    let most = 0;
+  it("gives the same outcomes, hashes and images as an unpacked one", () => {
+    let maxPacked = 0;
     check(
       fc.property(history, (steps) => {
         const { bench } = play(steps, { rememberedClaimsPerSession: 3 });
-        const eager = createLockState(packedAtOnce);
+        const eager = createLockState(packImmediately);
         const never = createLockState({ idleEntries: Infinity });
         for (const entry of bench.log) {
-          const told = apply(eager, entry);
+          const actual = apply(eager, entry);
           const expected = apply(never, entry);
-          expect(told.outcome.kind).toBe(expected.outcome.kind);
-          expect(told.changes.map(({ claim, state }) => [claim.id, state])).toEqual(
+          expect(actual.outcome.kind).toBe(expected.outcome.kind);
+          expect(actual.changes.map(({ claim, state }) => [claim.id, state])).toEqual(
             expected.changes.map(({ claim, state }) => [claim.id, state]),
           );
           expect(stateHash(eager)).toBe(stateHash(never));
           checkIndexes(eager);
-          most = Math.max(most, packedIn(eager));
+          maxPacked = Math.max(maxPacked, packedIn(eager));
         }
         expect(packedIn(never)).toBe(0);
         expect([...imageOf(eager)]).toEqual([...imageOf(never)]);
@@ -53,11 +56,11 @@ describe("a packed hold", () => {
       100,
       100,
     );
-    // Both of the locks that the histories know.
-    expect(most).toBe(2);
+    // The histories use two locks, and both were packed at some point.
+    expect(maxPacked).toBe(2);
   });
 
-  it("is found when it is released, waited for or asked about", () => {
+  it("is found by a release, a new waiter or a lookup", () => {
     const b = packed(5);
 
     expect(b.release("s1", "c1").kind).toBe("released");
@@ -69,8 +72,8 @@ describe("a packed hold", () => {
     expect(b.acquire("s1", "c3", { lock: "other" }).kind).toBe("claim-conflict");
   });
 
-  it("still has its owner, who cannot ask for the same lock again", () => {
-    const b = new Bench({}, true, packedAtOnce);
+  it("keeps its owner, so requesting the same lock again returns already-held", () => {
+    const b = new Bench({}, true, packImmediately);
     b.open("s");
     b.acquire("s", "c", { lock: "l", owner: "thread" });
     b.pass(1);
@@ -83,7 +86,7 @@ describe("a packed hold", () => {
     expect(b.how("next")).toBe("ended: refused");
   });
 
-  it("ends with its session, the oldest first, whichever had been unpacked", () => {
+  it("ends with its session in age order, even if some holds were unpacked", () => {
     const b = packed(8);
     for (const id of ["c6", "c2"]) b.state.table.claim(id);
 
@@ -93,7 +96,7 @@ describe("a packed hold", () => {
     expect(b.state.resources.size).toBe(4);
   });
 
-  it("is found among a thousand, which come and go in any order", () => {
+  it("is found among 1,000 holds that are unpacked and repacked in any order", () => {
     const b = packed(1_000);
     for (let i = 0; i < 1_000; i += 3) b.state.table.claim(`c${(i * 7) % 1_000}`);
     checkIndexes(b.state);
@@ -106,8 +109,8 @@ describe("a packed hold", () => {
     expect(packedIn(b.state)).toBe(1_000);
   });
 
-  it("keeps nothing in memory of its neighbours, once it is unpacked", () => {
-    const b = new Bench({ claimsPerSession: 100_000 }, true, packedAtOnce);
+  it("does not retain its neighbors' strings in memory once unpacked", () => {
+    const b = new Bench({ claimsPerSession: 100_000 }, true, packImmediately);
     b.checksEach = false;
     for (const id of ["s", "waits"]) b.open(id, { ttlMs: 60_000 });
     const nameOf = (i: number): string => `${i}/`.padEnd(500, "x");
@@ -121,12 +124,12 @@ describe("a packed hold", () => {
     }
 
     expect(b.state.heldCount).toBe(80);
-    // With the names of a hundred others each, it would be 5 MB.
+    // If each hold retained the names of a hundred others, this would be 5 MB.
     expect(heapUsed() - before).toBeLessThan(3_000_000);
   });
 
-  it("is never one with a deadline, with company or of a semaphore", () => {
-    const b = new Bench({}, true, packedAtOnce);
+  it("never has a max-hold, waiters, other holders or permits", () => {
+    const b = new Bench({}, true, packImmediately);
     b.open("s");
     b.open("t");
     b.acquire("s", "limited", { lock: "a", maxHoldMs: 5_000 });

@@ -1,4 +1,7 @@
-/** The lock machine beside its naive model: each step is done to both, and what they say and show must be equal. */
+/**
+ * Runs the lock machine and its naive model in lockstep. After each step, their outcomes and visible state
+ * must be equal.
+ */
 import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { countKeys } from "../../../src/core/locks/once-keys.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
@@ -31,9 +34,9 @@ export class Pair {
     this.operations++;
     this.history.push(`${this.bench.time} ${what}`);
     const expected = this.model.entry(this.bench.time, model);
-    const said = textOf(real());
-    if (said !== expected) this.#differ(`${said} instead of ${expected}`);
-    const [kind = ""] = said.replace(/^c\d+ (ended (?=deadlock))?/, "").split(" ");
+    const actual = formatOutcome(real());
+    if (actual !== expected) this.#differ(`expected outcome ${expected}, got ${actual}`);
+    const [kind = ""] = actual.replace(/^c\d+ (ended (?=deadlock))?/, "").split(" ");
     this.said.set(kind, (this.said.get(kind) ?? 0) + 1);
     this.compare();
   }
@@ -55,12 +58,12 @@ export class Pair {
 
   compare(): void {
     const { state } = this.bench;
-    const real = seenIn(state).join("\n");
-    const model = seenInModel(this.model).join("\n");
-    if (real !== model) this.#differ(`what is seen differs:\n${real}\ninstead of\n${model}`);
+    const real = visibleStateOf(state).join("\n");
+    const model = visibleStateOfModel(this.model).join("\n");
+    if (real !== model) this.#differ(`visible state differs. Machine:\n${real}\nModel:\n${model}`);
     const numbers = [state.fence, state.revision, state.now].join();
     const expected = [this.model.fence, this.model.revision, this.model.now].join();
-    if (numbers !== expected) this.#differ(`fence, revision, time: ${numbers} instead of ${expected}`);
+    if (numbers !== expected) this.#differ(`expected fence, revision and time ${expected}, got ${numbers}`);
   }
 
   #differ(what: string): never {
@@ -68,13 +71,13 @@ export class Pair {
   }
 }
 
-/** Everything that can be seen of live things, in a form that both sides have. */
-function seenIn(state: LockState): readonly string[] {
+/** Describes all visible live state, in a format that the model can also produce. */
+function visibleStateOf(state: LockState): readonly string[] {
   const seen: string[] = [];
   for (const s of state.sessions.values()) {
     const unseen = s.unseenEnds.map(({ id, end }) => `${id}:${end?.reason}`).join();
     seen.push(`session ${s.id} ${s.expiresAt} ${s.graceLeftMs} ${unseen}`);
-    for (const claim of s.claims.values()) seen.push(`claim ${ofClaim(claim)}`);
+    for (const claim of s.claims.values()) seen.push(`claim ${formatClaim(claim)}`);
   }
   for (const { name, queue, barriers, ...rest } of state.resources.values()) {
     const kept = [...barriers]
@@ -91,7 +94,7 @@ function seenIn(state: LockState): readonly string[] {
   return seen.sort();
 }
 
-function seenInModel(model: Model): readonly string[] {
+function visibleStateOfModel(model: Model): readonly string[] {
   const seen: string[] = [];
   for (const s of model.sessions.filter(({ end }) => end === undefined)) {
     const unseen = s.unseen.map(({ claim, reason }) => `${claim}:${reason}`).join();
@@ -125,7 +128,7 @@ function seenInModel(model: Model): readonly string[] {
   return seen.sort();
 }
 
-function ofClaim(claim: Claim): string {
+function formatClaim(claim: Claim): string {
   return describeClaim({
     id: claim.id,
     state: claim.state,
@@ -141,11 +144,11 @@ function reasonOf({ end }: Claim): string {
   return end?.refusal?.reason === "deadlock" ? "deadlock" : (end?.reason ?? "");
 }
 
-function textOf(outcome: Outcome): string {
+function formatOutcome(outcome: Outcome): string {
   if (outcome.kind === "note-reserved") return `note-reserved ${outcome.isDone ? "done" : "due"}`;
   switch (outcome.kind) {
     case "claim":
-      return ofClaim(outcome.claim);
+      return formatClaim(outcome.claim);
     case "released":
       return `released ${reasonOf(outcome.claim)}`;
     case "already-held":
@@ -162,9 +165,9 @@ function textOf(outcome: Outcome): string {
 }
 
 function optionsOf(request: ModelAcquire): AcquireOptions {
-  const { things, beside, waitMs, owner, latest, since, number, delay, maxHold } = request;
+  const { resources, beside, waitMs, owner, latest, since, number, delay, maxHold } = request;
   return {
-    resources: things.map(({ mode, name, permits, capacity, isNumbered }) =>
+    resources: resources.map(({ mode, name, permits, capacity, isNumbered }) =>
       mode === "permits"
         ? { kind: "semaphore", name, permits, capacity, ...(isNumbered && { isNumbered }) }
         : { kind: "lock", name, mode },

@@ -1,4 +1,4 @@
-/** Properties of the machine over random histories: what must hold whatever happens. */
+/** Property tests of the lock machine over random histories. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { apply } from "../../../src/core/locks/machine.ts";
@@ -8,7 +8,7 @@ import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { check } from "../../support/prop.ts";
 import { history, play } from "./histories.ts";
 
-it("every invariant holds after every entry of any history, and replaying it gives the same state (I1–I6, I12)", () => {
+it("all invariants hold after every entry, and replaying the log gives the same state (I1–I6, I12)", () => {
   check(
     fc.property(history, (steps) => {
       const { bench } = play(steps, {});
@@ -20,18 +20,18 @@ it("every invariant holds after every entry of any history, and replaying it giv
   );
 });
 
-it("the work budget changes when a deadline is handled, never what anybody is told", () => {
+it("the sweep budget changes when a deadline is handled, but never an outcome", () => {
   check(
     fc.property(history, (steps) => {
       const limits = { waitersPerName: 2, sessions: 4 };
-      const slow = play(steps, { ...limits, sweepBudget: 1 }).said;
-      expect(slow).toEqual(play(steps, { ...limits, sweepBudget: 1_000_000 }).said);
+      const slow = play(steps, { ...limits, sweepBudget: 1 }).outcomes;
+      expect(slow).toEqual(play(steps, { ...limits, sweepBudget: 1_000_000 }).outcomes);
     }),
     400,
   );
 });
 
-it("grants of one name follow the order of arrival, but for shared ones (I3, I6)", () => {
+it("a resource is granted in arrival order, except among shared multi-lock claims (I3, I6)", () => {
   check(
     fc.property(history, (steps) => {
       const { bench } = play(steps, {});
@@ -58,7 +58,7 @@ it("grants of one name follow the order of arrival, but for shared ones (I3, I6)
   );
 });
 
-it("everything ends: when all sessions are gone no claim lives and no lock is left", () => {
+it("no claims or resources remain after all sessions have expired", () => {
   check(
     fc.property(history, (steps) => {
       const { bench } = play(steps, { tombstoneMs: 1 });

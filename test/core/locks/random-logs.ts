@@ -1,6 +1,7 @@
 /**
- * Random logs of the lock machine, with a small work budget, low limits, and many deadlines at the same time. They are drawn from seeds and
- * from the state alone, so a log is the same for as long as the machine comes to the same states.
+ * Random lock machine logs with a small sweep budget, low limits and many coinciding deadlines. A log depends
+ * only on its seed and the machine's state, so it stays the same as long as the machine reaches the same
+ * states.
  */
 import { createHasher, hashHex } from "../../../src/base/hash.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -27,7 +28,7 @@ const entriesMax = 120;
 const named = [`as.${"0".repeat(40)}`, `as.${"1".repeat(40)}`];
 const names = ["a", "b", "c", "p", "q"];
 
-/** Plays the log of a seed. Returns a hash over the states after all of its entries. */
+/** Plays the log for a seed. Returns a hash over the state after each entry. */
 export function playRandomLog(seed: number, version: number): string {
   const log = new RandomLog(createPrng(seed, `log of version ${version}`), version);
   const hasher = createHasher();
@@ -44,7 +45,7 @@ class RandomLog {
   readonly #version: number;
   readonly #sessions: readonly string[];
   readonly #claims: string[] = [];
-  /** How often time passes. If it does so seldom, more is due at once. */
+  /** Probability that a step advances time. The lower it is, the more deadlines expire together. */
   readonly #pace: number;
   readonly #ttlMs: number | undefined;
 
@@ -123,7 +124,7 @@ class RandomLog {
     return { kind: "advance-time" };
   }
 
-  /** Most often by a claim that holds its lock alone. */
+  /** Builds a note command, usually from a claim that holds its lock exclusively. */
   #writeNote(): Proposal {
     const { pick, chance } = this.#random;
     const { claims, revision } = this.bench.state;
@@ -147,14 +148,14 @@ class RandomLog {
     return { kind: "write-note", ...fields, seen, replaces: pick([undefined, undefined, "x"]) };
   }
 
-  /** Most often a live one. */
+  /** Picks a session, usually a live one. */
   #session(): string {
     const { pick, chance } = this.#random;
     const live = this.#sessions.filter((id) => this.bench.state.sessions.has(id));
     return live.length > 0 && chance(0.9) ? pick(live) : pick(this.#sessions);
   }
 
-  /** One of the newest claims, most often with its own session. */
+  /** Picks one of the newest claims, usually with its own session. */
   #ofClaim(): { readonly claimId: string; readonly sessionId: string } {
     const { pick, chance } = this.#random;
     const claimId = this.#claims.length === 0 ? "none" : pick(this.#claims.slice(-10));
@@ -195,12 +196,12 @@ class RandomLog {
     this.#claims.push(claimId);
     const count = version >= severalVersion && chance(0.4) ? between(1, 3) : 1;
     const isNumbered = version >= slotsVersion && chance(0.3);
-    const asked = new Set(Array.from({ length: count }, () => pick(names)));
+    const requested = new Set(Array.from({ length: count }, () => pick(names)));
     return {
       kind: "acquire",
       sessionId,
       claimId,
-      resources: [...asked].map((name) => this.#request(name, isNumbered)),
+      resources: [...requested].map((name) => this.#request(name, isNumbered)),
       waitMs: pick([0, 500, 1_000, 3_000, 10_000, 20_000]),
       lockDelayMs: pick([undefined, undefined, 0, 300]),
       maxHoldMs: pick([undefined, undefined, 300, 1_000, 1_900]),

@@ -1,4 +1,4 @@
-/** Reading changes nothing in memory: a packed hold is still packed, whoever has asked for it. */
+/** Reads must not change the in-memory representation: a packed hold stays packed after any lookup. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { routes } from "../../../src/api/routes.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
@@ -23,7 +23,7 @@ function propose(proposal: Proposal): Promise<void> {
 }
 
 beforeAll(async () => {
-  // A hold that is unpacked stays so for some entries: long enough to be seen.
+  // An unpacked hold stays unpacked for 30 entries, long enough for the tests to notice.
   member = startMember({}, { idleEntries: 30 });
   await until(() => member.node.status().isServing);
   ({ app } = appFor(member.node));
@@ -55,7 +55,7 @@ beforeAll(async () => {
 afterAll(() => member.stop());
 
 const paths = Object.entries(routes).flatMap(([id, { method, path }]) => {
-  // A backup waits for a snapshot, which this member never makes.
+  // A backup waits for a snapshot, which this member never takes.
   if (method !== "GET" || !(id in handlers) || id === "get-backup" || id === "connect") return [];
   const own = path.startsWith("/v1/sessions") ? "s" : claimId;
   return [path.replace("{name}", "l3").replace("{id}", own)];
@@ -70,7 +70,7 @@ it.each(paths)("GET %s leaves all holds packed", async (url) => {
   }
 });
 
-it("a batch, a check of a sequencer and the end of a request leave all holds packed", async () => {
+it("a batch get, a sequencer check and request cleanup leave all holds packed", async () => {
   const found = await app.inject({ method: "GET", url: `/v1/claims/${claimId}` });
   const { sequencer } = found.json<{ resources: [{ sequencer: string }] }>().resources[0];
 

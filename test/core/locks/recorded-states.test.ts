@@ -1,6 +1,7 @@
 /**
- * Each version of the machine still comes to the states that it came to when they were recorded. Members of different releases apply the
- * same log, and one that comes to another state ends. So a recorded state never changes: `UPDATE=1` only adds those of new versions.
+ * Every lock machine version must still reach the states that were recorded for it. Members on different
+ * releases apply the same log, and a member whose state diverges exits. Recorded states therefore never
+ * change: `UPDATE=1` only adds new versions.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
@@ -12,7 +13,7 @@ const recorded = JSON.parse(readFileSync(file, "utf8")) as Record<string, readon
 const seeds = Array.from({ length: 70 }, (_, i) => i + 1);
 
 for (let version = 1; version <= newestVersion; version++) {
-  it(`version ${version} of the machine comes to the recorded states`, () => {
+  it(`lock machine version ${version} reaches the recorded states`, () => {
     const states = seeds.map((seed) => playRandomLog(seed, version));
     if (process.env["UPDATE"] === "1" && recorded[version] === undefined) {
       recorded[version] = states;

@@ -1,4 +1,4 @@
-/** The state of a backup as a new cluster begins with it. */
+/** The initial state of a cluster that is restored from a backup. */
 import { expect, it } from "vitest";
 import { apply, isFounded } from "../../../src/core/locks/machine.ts";
 import { checkLockState } from "../../../src/core/locks/packed/invariants.ts";
@@ -7,7 +7,7 @@ import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { fenceLeap, prepareRestore } from "../../../src/core/locks/snapshot/restored.ts";
 import { Bench, firstSettings } from "./bench.ts";
 
-/** A holder, one that waits behind it, permits of a semaphore, and a session that ended. */
+/** Creates a state with a holder, a waiter behind it, held permits and a closed session. */
 function backedUp(): Bench {
   const bench = new Bench();
   for (const id of ["b", "a", "gone"]) bench.open(id);
@@ -18,7 +18,7 @@ function backedUp(): Bench {
   return bench;
 }
 
-it("nobody of the old cluster holds or waits, and what there is beside them stays", () => {
+it("a restore ends all sessions, holds and waits, but keeps settings and semaphores", () => {
   const { state } = backedUp();
   prepareRestore(state);
 
@@ -30,7 +30,7 @@ it("nobody of the old cluster holds or waits, and what there is beside them stay
   expect(state.resources.get("gpu")).toMatchObject({ capacity: 3 });
 });
 
-it("a lock that was held comes free when its holder must have noticed, with a fence above all of the old ones", () => {
+it("after a restore, a held lock is granted only after the old lease, with a higher fencing token", () => {
   const bench = backedUp();
   const before = bench.state.fence;
   prepareRestore(bench.state);
@@ -48,7 +48,7 @@ it("a lock that was held comes free when its holder must have noticed, with a fe
   expect(bench.state.claims.get("c-2")?.grant?.fence).toBeGreaterThan(before + fenceLeap);
 });
 
-it("all who begin with one backup come to one state", () => {
+it("all members that restore one backup reach the same state", () => {
   const [one, two] = [backedUp().state, backedUp().state];
   prepareRestore(one);
   prepareRestore(two);
@@ -57,7 +57,7 @@ it("all who begin with one backup come to one state", () => {
   expect(one.revision).toBe(backedUp().state.revision + 2);
 });
 
-it("two restores of one backup never give the same fence (SEMANTICS §6)", () => {
+it("two restores of one backup never issue the same fencing token (SEMANTICS §6)", () => {
   const restoredAt = (seconds: number): Bench["state"] => {
     const { state } = backedUp();
     prepareRestore(state);
@@ -79,6 +79,6 @@ it("two restores of one backup never give the same fence (SEMANTICS §6)", () =>
   expect(second.settings).toEqual(firstSettings);
 });
 
-it("of a cluster that was never founded there is nothing to begin with", () => {
+it("a restore rejects the state of a cluster that was never bootstrapped", () => {
   expect(() => prepareRestore(new Bench({}, false).state)).toThrow("founded");
 });

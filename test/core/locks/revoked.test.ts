@@ -1,4 +1,4 @@
-/** What a renewal tells of holds that operators end later. */
+/** How renewals report holds that an operator has revoked with a grace period. */
 import { expect, it } from "vitest";
 import { Source } from "../../../src/core/codec/fields.ts";
 import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/image.ts";
@@ -8,7 +8,7 @@ import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { revokesOf } from "../../../src/server/frontend/handlers/render/views.ts";
 import { Bench } from "./bench.ts";
 
-/** Sessions `s` and `t`. The holds `c0` … of `s` end in an hour. */
+/** Creates sessions `s` and `t`. The holds `c0`, `c1`, … of `s` are revoked, effective in an hour. */
 function revoked(holds: number, note: string): Bench {
   const b = new Bench();
   b.raise();
@@ -21,31 +21,31 @@ function revoked(holds: number, note: string): Bench {
   return b;
 }
 
-it("a renewal looks at no hold of another session", () => {
+it("a renewal does not read the revoked holds of other sessions", () => {
   const b = revoked(20, "maintenance");
-  let looks = 0;
+  let reads = 0;
   for (let i = 0; i < 20; i++) {
     const claim = b.claim(`c${i}`);
     const { session } = claim;
-    Object.defineProperty(claim, "session", { get: () => (looks++, session) });
+    Object.defineProperty(claim, "session", { get: () => (reads++, session) });
   }
 
-  const told = revokesOf(b.session("t"), { state: b.state, clusterTimeMs: 0, revision: 1 });
+  const revokes = revokesOf(b.session("t"), { state: b.state, clusterTimeMs: 0, revision: 1 });
 
-  expect([told, looks]).toEqual([[], 0]);
+  expect([revokes, reads]).toEqual([[], 0]);
 });
 
-it("a renewal names all that end, but its length is bounded when their reasons are long", () => {
+it("a renewal lists every pending revoke, but bounds the response size if the reasons are long", () => {
   const b = revoked(5_000, "x".repeat(1_000));
 
-  const told = revokesOf(b.session("s"), { state: b.state, clusterTimeMs: 0, revision: 1 });
+  const revokes = revokesOf(b.session("s"), { state: b.state, clusterTimeMs: 0, revision: 1 });
 
-  expect(new Set(told.map(({ claimId }) => claimId)).size).toBe(5_000);
-  expect(told[0]?.reason).toHaveLength(1_000);
-  expect(JSON.stringify(told).length).toBeLessThan(1_500_000);
+  expect(new Set(revokes.map(({ claimId }) => claimId)).size).toBe(5_000);
+  expect(revokes[0]?.reason).toHaveLength(1_000);
+  expect(JSON.stringify(revokes).length).toBeLessThan(1_500_000);
 });
 
-it("a named holder's clients learn of a revoke after a start from a snapshot, even if the claim is forgotten", () => {
+it("a named holder learns of a revoke after a restart from a snapshot, even if the claim is forgotten", () => {
   const b = new Bench({ rememberedClaimsPerSession: 1 });
   const name = `as.${"0".repeat(40)}`;
   b.raise();

@@ -1,4 +1,4 @@
-/** Rows: what they are worth is that an engine hardly sees them. */
+/** Packed rows exist to keep records out of the JavaScript object heap. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type ChainEnds, emptyChain, RowChain, Rows } from "../../../src/core/locks/packed/rows.ts";
@@ -9,18 +9,18 @@ import { heapUsed } from "../../support/garbage.ts";
 import { check } from "../../support/prop.ts";
 import { Bench } from "./bench.ts";
 
-describe("what a row costs", () => {
-  /** Bytes for two short texts and the keys in two maps. A hold that is kept as objects takes about 1 000. */
-  const most = 250;
+describe("heap usage per packed row", () => {
+  /** Enough bytes for two short strings and their keys in two maps. An unpacked hold takes about 1,000. */
+  const bytesMax = 250;
 
-  /** Bytes on the heap that `make` leaves behind for each of so many. */
-  function bytesEach(count: number, make: (i: number) => void): number {
+  /** Returns the heap bytes retained per call of `create`, over `count` calls. */
+  function bytesEach(count: number, create: (i: number) => void): number {
     const before = heapUsed();
-    for (let i = 0; i < count; i++) make(i);
+    for (let i = 0; i < count; i++) create(i);
     return (heapUsed() - before) / count;
   }
 
-  /** Sessions `s0` … `s9`. */
+  /** Creates a lock machine with sessions `s0` to `s9`. */
   function benchOfTen(): Bench {
     const b = new Bench({ claimsPerSession: 100_000 }, true, { idleEntries: 0 });
     b.checksEach = false;
@@ -28,7 +28,7 @@ describe("what a row costs", () => {
     return b;
   }
 
-  it("a packed hold is no object, in whatever order sessions take theirs", () => {
+  it("stays under 250 bytes for a hold, even when sessions acquire in interleaved order", () => {
     const b = benchOfTen();
     const each = bytesEach(50_000, (i) => {
       b.acquire(`s${i % 10}`, `claim-${i}`, { lock: `lock-${i}` });
@@ -36,10 +36,10 @@ describe("what a row costs", () => {
     });
 
     expect(tableOf(b.state).held.size).toBeGreaterThan(49_990);
-    expect(each).toBeLessThan(most);
+    expect(each).toBeLessThan(bytesMax);
   });
 
-  it("nor is a claim that has ended", () => {
+  it("stays under 250 bytes for an ended claim", () => {
     const b = benchOfTen();
     const each = bytesEach(10_000, (i) => {
       b.acquire(`s${i % 10}`, `claim-${i}`, { lock: `lock-${i}` });
@@ -48,10 +48,10 @@ describe("what a row costs", () => {
     });
 
     expect(b.state.remembered.size).toBe(10_000);
-    expect(each).toBeLessThan(most);
+    expect(each).toBeLessThan(bytesMax);
   });
 
-  it("nor is a refusal that names eight holders", () => {
+  it("stays under 250 bytes for a rejection that lists eight holders", () => {
     const b = benchOfTen();
     for (let i = 0; i < 8; i++) b.acquire(`s${i}`, `h${i}`, { mode: "shared" });
     const each = bytesEach(10_000, (i) => {
@@ -60,10 +60,10 @@ describe("what a row costs", () => {
     });
 
     expect(b.claim("claim-9999").end?.refusal?.blockedBy).toHaveLength(8);
-    expect(each).toBeLessThan(most);
+    expect(each).toBeLessThan(bytesMax);
   });
 
-  it("nor is a claim of an owner that has the lock already", () => {
+  it("stays under 250 bytes for an already-held rejection", () => {
     const b = benchOfTen();
     for (let i = 0; i < 10; i++) b.acquire(`s${i}`, `h${i}`, { lock: `l${i}`, owner: "o" });
     const each = bytesEach(10_000, (i) => {
@@ -72,11 +72,11 @@ describe("what a row costs", () => {
     });
 
     expect(b.claim("claim-9999").end?.denial).toEqual({ kind: "already-held", claimId: "h9" });
-    expect(each).toBeLessThan(most);
+    expect(each).toBeLessThan(bytesMax);
   });
 });
 
-it("refusals share the records of those in the way, though each meets others, and also after a start", () => {
+it("rejections with overlapping blockers share the blocker records, even after a restore from an image", () => {
   const b = new Bench();
   b.checksEach = false;
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
@@ -96,7 +96,7 @@ it("refusals share the records of those in the way, though each meets others, an
   }
 });
 
-it("one that comes and goes where a page begins makes no page each time", () => {
+it("adding and removing a row at a page boundary reuses the page", () => {
   const rows = new Rows<number>(1);
   for (let i = 1; i <= 256; i++) rows.push("", "", i);
   const page = rows.push("", "", 257);
@@ -106,7 +106,7 @@ it("one that comes and goes where a page begins makes no page each time", () => 
   expect(rows.record(257)).toBe(258);
 });
 
-it("a chain has its oldest at hand, whatever went before it, and wherever its rows moved", () => {
+it("a row chain stays ordered from its oldest row across removals and row moves", () => {
   const push = { weight: 3, arbitrary: fc.constant(undefined) };
   const steps = fc.array(fc.oneof(push, { weight: 1, arbitrary: fc.nat() }), {
     minLength: 300,
@@ -118,8 +118,8 @@ it("a chain has its oldest at hand, whatever went before it, and wherever its ro
       const chain = new RowChain(rows, 0);
       const all = [emptyChain(), emptyChain()] as const;
       const model: number[][] = [[], []];
-      const placeOf = (item: number): number => {
-        for (let place = 1; ; place++) if (rows.record(place).item === item) return place;
+      const indexOf = (item: number): number => {
+        for (let index = 1; ; index++) if (rows.record(index).item === item) return index;
       };
       let size = 0;
       steps.forEach((step, item) => {
@@ -131,16 +131,16 @@ it("a chain has its oldest at hand, whatever went before it, and wherever its ro
           items.push(item);
           return;
         }
-        const [gone] = items.splice(step % items.length, 1);
-        const place = placeOf(gone as number);
-        chain.remove(ends, place);
-        rows.remove(place);
-        if (place !== size--) chain.moved(rows.record(place).ends, place);
+        const [removed] = items.splice(step % items.length, 1);
+        const index = indexOf(removed as number);
+        chain.remove(ends, index);
+        rows.remove(index);
+        if (index !== size--) chain.moved(rows.record(index).ends, index);
       });
       for (const [i, ends] of all.entries()) {
         const items: number[] = [];
-        for (let place = ends.oldest; place !== 0; place = chain.newerThan(place))
-          items.push(rows.record(place).item);
+        for (let index = ends.oldest; index !== 0; index = chain.newerThan(index))
+          items.push(rows.record(index).item);
         expect(items).toEqual(model[i]);
         expect(ends.size).toBe(items.length);
       }

@@ -1,12 +1,12 @@
-/** SEMANTICS §5: semaphores. One named test for each rule. */
+/** SEMANTICS §5: semaphores. One test per rule. */
 import { describe, expect, it } from "vitest";
 import type { Semaphore } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
 
 function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const made = new Bench(settings);
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 60_000 });
-  return made;
+  const b = new Bench(settings);
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
+  return b;
 }
 
 const pool = { semaphore: "p", waitMs: 60_000 } as const;
@@ -20,8 +20,8 @@ function used({ state }: Bench): {
   return { capacity, held, cooling };
 }
 
-describe("the capacity", () => {
-  it("is the cluster's: set once, no acquire needs to know it", () => {
+describe("a semaphore", () => {
+  it("stores its capacity in the cluster, so an acquire need not specify it", () => {
     const b = bench();
 
     expect(b.semaphore("p", 3)).toMatchObject({ kind: "semaphore", created: true });
@@ -29,7 +29,7 @@ describe("the capacity", () => {
     expect(used(b)).toEqual({ capacity: 3, held: 1, cooling: 0 });
   });
 
-  it("named by the first acquire makes a semaphore that lives while it is used", () => {
+  it("created by an acquire with a capacity exists only while it is in use", () => {
     const b = bench();
     b.acquire("s", "c", { ...pool, capacity: 2 });
     expect(used(b)).toEqual({ capacity: 2, held: 1, cooling: 0 });
@@ -39,7 +39,7 @@ describe("the capacity", () => {
     expect(b.acquire("s", "d", pool)).toEqual({ kind: "semaphore-unknown", name: "p" });
   });
 
-  it("cannot be disagreed about: another one in an acquire is a conflict, the same one is none", () => {
+  it("rejects an acquire that specifies a different capacity, and accepts the same one", () => {
     const b = bench();
     b.semaphore("p", 3);
 
@@ -50,7 +50,7 @@ describe("the capacity", () => {
     expect(b.acquire("s", "d", { ...pool, capacity: 3 })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("stays until it is deleted, also when nobody uses it", () => {
+  it("created explicitly persists until deleted, even while unused", () => {
     const b = bench();
     b.semaphore("p", 1);
     b.pass(86_400_000);
@@ -60,7 +60,7 @@ describe("the capacity", () => {
     expect(b.semaphore("p", undefined)).toEqual({ kind: "semaphore-unknown", name: "p" });
   });
 
-  it("is not deleted under those who hold or wait", () => {
+  it("cannot be deleted while it has holders or waiters", () => {
     const b = bench();
     b.semaphore("p", 1);
     b.acquire("s", "c", pool);
@@ -72,7 +72,7 @@ describe("the capacity", () => {
     expect(b.semaphore("p", undefined)).toMatchObject({ kind: "semaphore-deleted" });
   });
 
-  it("of a semaphore that an acquire made becomes lasting when it is set", () => {
+  it("created by an acquire becomes persistent once its capacity is set explicitly", () => {
     const b = bench();
     b.acquire("s", "c", { ...pool, capacity: 2 });
     expect(b.semaphore("p", 2)).toMatchObject({ created: false });
@@ -81,7 +81,7 @@ describe("the capacity", () => {
     expect(b.state.resources.get("p")).toBeDefined();
   });
 
-  it("is bounded in number: set semaphores are a setting", () => {
+  it("cannot be created explicitly beyond the `semaphores` limit", () => {
     const b = bench({ semaphores: 2 });
     b.semaphore("p", 1);
     b.semaphore("q", 1);
@@ -94,7 +94,7 @@ describe("the capacity", () => {
 });
 
 describe("permits", () => {
-  it("are granted together or not at all", () => {
+  it("are granted all or nothing", () => {
     const b = bench();
     b.semaphore("p", 3);
     b.acquire("s", "c", { ...pool, permits: 2 });
@@ -104,7 +104,7 @@ describe("permits", () => {
     expect(used(b).held).toBe(2);
   });
 
-  it("more than there are can never be granted, and are refused at once", () => {
+  it("in excess of the capacity are rejected immediately", () => {
     const b = bench();
     b.semaphore("p", 3);
 
@@ -119,7 +119,7 @@ describe("permits", () => {
     expect(b.state.resources.get("new")).toBeUndefined();
   });
 
-  it("are handed out first come, first served: a small request never passes a big one", () => {
+  it("are granted in FIFO order, so a small request never bypasses a large one", () => {
     const b = bench();
     b.semaphore("p", 3);
     b.acquire("s", "c", { ...pool, permits: 2 });
@@ -133,7 +133,7 @@ describe("permits", () => {
     expect([b.how("big"), b.how("small")]).toEqual(["held", "waiting"]);
   });
 
-  it("that are freed go to as many as fit, in one step", () => {
+  it("that are released go to as many waiters as fit, in the same entry", () => {
     const b = bench();
     b.semaphore("p", 4);
     b.acquire("s", "c", { ...pool, permits: 4 });
@@ -143,7 +143,7 @@ describe("permits", () => {
     expect(["w0", "w1", "w2", "w3"].map((id) => b.how(id))).toEqual(["held", "held", "waiting", "waiting"]);
   });
 
-  it("die with their session: a crash leaks none", () => {
+  it("are freed when their session expires", () => {
     const b = bench();
     b.semaphore("p", 2);
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
@@ -155,7 +155,7 @@ describe("permits", () => {
     expect(used(b)).toEqual({ capacity: 2, held: 2, cooling: 0 });
   });
 
-  it("cannot be released twice, nor by somebody else", () => {
+  it("cannot be released twice or by another session", () => {
     const b = bench();
     b.semaphore("p", 2);
     b.acquire("s", "c", pool);
@@ -167,7 +167,7 @@ describe("permits", () => {
     expect(used(b)).toEqual({ capacity: 2, held: 1, cooling: 0 });
   });
 
-  it("of one claim have one fence, and each grant its own", () => {
+  it("of one claim share a fencing token, and each grant gets a new one", () => {
     const b = bench();
     b.semaphore("p", 5);
     b.acquire("s", "c", { ...pool, permits: 3 });
@@ -176,7 +176,7 @@ describe("permits", () => {
     expect(b.claim("d").grant?.fence).toBe((b.claim("c").grant?.fence ?? 0) + 1);
   });
 
-  it("asked for again in another number under the same id are another request", () => {
+  it("requested again under the same claim ID with a different count cause a conflict", () => {
     const b = bench();
     b.semaphore("p", 5);
     b.acquire("s", "c", { ...pool, permits: 3 });
@@ -197,7 +197,7 @@ describe("shrinking a claim", () => {
     return b;
   }
 
-  it("says what the claim keeps, and hands the rest on in the same step", () => {
+  it("sets how many permits it keeps, and grants the rest in the same entry", () => {
     const b = held();
 
     expect(b.shrink("s", "c", 1)).toMatchObject({ kind: "shrunk" });
@@ -205,7 +205,7 @@ describe("shrinking a claim", () => {
     expect(used(b)).toEqual({ capacity: 3, held: 3, cooling: 0 });
   });
 
-  it("again changes nothing, and never grows", () => {
+  it("is idempotent and cannot increase its permits", () => {
     const b = held();
     b.shrink("s", "c", 2);
 
@@ -214,7 +214,7 @@ describe("shrinking a claim", () => {
     expect(used(b).held).toBe(2);
   });
 
-  it("leaves the claim's identity alone: the acquire can still be repeated", () => {
+  it("does not affect a retry of the original acquire", () => {
     const b = held();
     b.shrink("s", "c", 1);
 
@@ -224,7 +224,7 @@ describe("shrinking a claim", () => {
     });
   });
 
-  it("is for the holder of permits: not for locks, waiters, others, or the unknown", () => {
+  it("fails for a lock, a waiter, another session, and an unknown or ended claim", () => {
     const b = held();
     b.acquire("s", "lock");
 
@@ -237,8 +237,8 @@ describe("shrinking a claim", () => {
   });
 });
 
-describe("resizing", () => {
-  it("up grants the heads that fit now, in the same step", () => {
+describe("resizing a semaphore", () => {
+  it("up grants the waiters that now fit, in the same entry", () => {
     const b = bench();
     b.semaphore("p", 1);
     b.acquire("s", "c", pool);
@@ -248,7 +248,7 @@ describe("resizing", () => {
     expect(["w0", "w1", "w2"].map((id) => b.how(id))).toEqual(["held", "held", "waiting"]);
   });
 
-  it("below use takes nothing away: the rest is negative until enough is released", () => {
+  it("below its usage revokes nothing, and blocks waiters until enough permits are released", () => {
     const b = bench();
     b.semaphore("p", 3);
     for (let i = 0; i < 3; i++) b.acquire("s", `c${i}`, pool);
@@ -263,7 +263,7 @@ describe("resizing", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("down tells those who wait for more than there are, and lets the ones behind them go", () => {
+  it("down ends waits that exceed the new capacity, and grants the waiters behind them", () => {
     const b = bench();
     b.semaphore("p", 4);
     b.acquire("s", "c", pool);
@@ -272,14 +272,14 @@ describe("resizing", () => {
     b.semaphore("p", 2);
 
     expect([b.how("big"), b.how("small")]).toEqual(["ended: exceeds-capacity", "held"]);
-    // The same acquire has the same answer for ever.
+    // A retry of the acquire always gets the same outcome.
     expect(b.acquire("t", "big", { ...pool, permits: 4 })).toMatchObject({
       kind: "claim",
       claim: { end: { reason: "exceeds-capacity" } },
     });
   });
 
-  it("to nothing lets nobody in, and is no deletion", () => {
+  it("to zero blocks all acquires without deleting it", () => {
     const b = bench();
     b.semaphore("p", 0);
 
@@ -288,7 +288,7 @@ describe("resizing", () => {
   });
 });
 
-describe("cooling", () => {
+describe("lock-delay on a semaphore", () => {
   function lost(lockDelayMs: number): Bench {
     const b = bench();
     b.semaphore("p", 3);
@@ -298,7 +298,7 @@ describe("cooling", () => {
     return b;
   }
 
-  it("keeps the permits of an unclean end back, and no others", () => {
+  it("blocks only the permits of the lost hold", () => {
     const b = lost(2_000);
     expect(used(b)).toEqual({ capacity: 3, held: 0, cooling: 2 });
 
@@ -307,7 +307,7 @@ describe("cooling", () => {
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 8_000 });
   });
 
-  it("ends by itself, and then who waits is granted", () => {
+  it("ends on its own, and then waiters are granted", () => {
     const b = lost(2_000);
     b.acquire("s", "d", { ...pool, permits: 3 });
     b.pass(1_999);
@@ -317,7 +317,7 @@ describe("cooling", () => {
     expect(b.how("d")).toBe("held");
   });
 
-  it("counts only what a shrunk claim had kept", () => {
+  it("covers only the permits that a shrunk claim kept", () => {
     const b = bench();
     b.semaphore("p", 3);
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 2_000 });
@@ -328,7 +328,7 @@ describe("cooling", () => {
     expect(used(b)).toEqual({ capacity: 3, held: 0, cooling: 1 });
   });
 
-  it("outlives a deletion: a semaphore made anew under the name does not give these permits out", () => {
+  it("survives deleting and recreating the semaphore", () => {
     const b = lost(2_000);
     expect(b.semaphore("p", undefined)).toMatchObject({ kind: "semaphore-deleted" });
     b.semaphore("p", 3);
@@ -339,7 +339,7 @@ describe("cooling", () => {
     expect(b.state.resources.get("p")).toBeUndefined();
   });
 
-  it("never follows a clean end", () => {
+  it("does not apply after a clean close", () => {
     const b = bench();
     b.acquire("s", "c", { ...pool, capacity: 1 });
     b.close("s");
@@ -348,8 +348,8 @@ describe("cooling", () => {
   });
 });
 
-describe("a name", () => {
-  it("is bound to its kind while it has state, and free for the other afterwards", () => {
+describe("a resource name", () => {
+  it("belongs to either a lock or a semaphore while it has state, and can be reused afterward", () => {
     const b = bench();
     b.acquire("s", "lock", { lock: "p" });
     expect(b.acquire("s", "c", { ...pool, capacity: 1 })).toEqual({
@@ -369,7 +369,7 @@ describe("a name", () => {
     });
   });
 
-  it("is free again when whoever used it is due, although nobody swept it yet", () => {
+  it("can be reused once its holder has expired, even before the sweep", () => {
     const b = bench({ sweepBudget: 1 });
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     for (let i = 0; i < 5; i++) b.acquire("dead", `other${i}`, { lock: `other${i}` });
@@ -379,10 +379,10 @@ describe("a name", () => {
     expect(b.acquire("s", "c", { ...pool, capacity: 1 })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("is not in use by who is due, although nobody swept it yet", () => {
+  it("is not kept in use by an expired holder, even before the sweep", () => {
     const b = bench({ sweepBudget: 1 });
     b.semaphore("p", 1);
-    // The deadlines of the first two use the budget up.
+    // The first two sessions' deadlines use up the sweep budget.
     for (const id of ["a", "b", "z"]) b.open(id, { ttlMs: 6_000, lockDelayMs: 0 });
     for (const id of ["a", "b"]) b.acquire(id, `c-${id}`, { lock: id });
     b.acquire("z", "c-z", pool);

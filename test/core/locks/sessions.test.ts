@@ -1,4 +1,6 @@
-/** SEMANTICS §1 and §2: time, sessions, keepalives, grace, ends. One named test for each rule. */
+/**
+ * SEMANTICS §1 and §2: cluster time, sessions, keepalives, grace periods and session ends. One test per rule.
+ */
 import { describe, expect, it } from "vitest";
 import { nextDeadline } from "../../../src/core/locks/expiry.ts";
 import { apply, timeLogIntervalMs } from "../../../src/core/locks/machine.ts";
@@ -7,14 +9,14 @@ import { defaultSettings, marginMs } from "../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { Bench, firstSettings } from "./bench.ts";
 
-describe("founding", () => {
-  it("no command is accepted before it", () => {
+describe("cluster bootstrap", () => {
+  it("must precede every other command", () => {
     const bench = new Bench({}, false);
 
     expect(bench.open("s")).toEqual({ kind: "not-founded" });
   });
 
-  it("takes effect once: a second Found changes nothing", () => {
+  it("takes effect only once", () => {
     const bench = new Bench();
     const { fence } = bench.state;
 
@@ -31,7 +33,7 @@ describe("founding", () => {
 });
 
 describe("opening a session", () => {
-  it("raises a ttl below eight election timeouts B, and caps one above a day", () => {
+  it("clamps the TTL between four maximum election timeouts and one day", () => {
     const bench = new Bench();
     bench.open("short", { ttlMs: 1 });
     bench.open("long", { ttlMs: 10 ** 12 });
@@ -50,7 +52,7 @@ describe("opening a session", () => {
     expect(bench.session("s").lastRenewal).toBe(bench.state.revision);
   });
 
-  it("again with another body is a conflict and renews nothing", () => {
+  it("again with a different body is a conflict and does not renew it", () => {
     const bench = new Bench();
     bench.open("s");
     bench.time += 5_000;
@@ -59,7 +61,7 @@ describe("opening a session", () => {
     expect(bench.session("s").expiresAt).toBe(10_000);
   });
 
-  it("of an ended id says that it ended: an expired session never silently becomes a new one (P5)", () => {
+  it("with an expired session's ID reports the expiry instead of creating a new session (P5)", () => {
     const bench = new Bench();
     bench.open("s");
     bench.pass(10_000);
@@ -67,7 +69,7 @@ describe("opening a session", () => {
     expect(bench.open("s")).toMatchObject({ kind: "session-ended", session: { end: { reason: "expired" } } });
   });
 
-  it("beyond the limit is refused", () => {
+  it("beyond the session limit is rejected", () => {
     const bench = new Bench({ sessions: 1 });
     bench.open("s");
 
@@ -76,7 +78,7 @@ describe("opening a session", () => {
 });
 
 describe("keepalives", () => {
-  it("extend by a whole ttl from the entry's stamp, and never shorten", () => {
+  it("extend the lease to a full TTL from the entry's timestamp", () => {
     const bench = new Bench();
     bench.open("s");
     bench.time += 4_000;
@@ -85,7 +87,7 @@ describe("keepalives", () => {
     expect(bench.session("s").expiresAt).toBe(14_000);
   });
 
-  it("of an ended session say when and why, of an unknown one that it is unknown", () => {
+  it("report when and why a session ended, or that it is unknown", () => {
     const bench = new Bench();
     bench.open("s");
     bench.pass(10_000);
@@ -96,7 +98,7 @@ describe("keepalives", () => {
     expect(bench.keep("never")).toEqual({ kind: "keep-alive", items: [{ kind: "session-unknown" }] });
   });
 
-  it("many in one entry are answered one by one", () => {
+  it("batched in one entry each get their own result", () => {
     const bench = new Bench();
     bench.open("s");
 
@@ -114,7 +116,7 @@ describe("keepalives", () => {
     });
   });
 
-  it("cannot bring back a session that is due in the same entry", () => {
+  it("cannot revive a session that expires in the same entry", () => {
     const bench = new Bench();
     bench.open("s");
     bench.time = 10_000;
@@ -122,7 +124,7 @@ describe("keepalives", () => {
     expect(bench.keep("s")).toMatchObject({ items: [{ kind: "session-ended" }] });
   });
 
-  it("repeat an end that was not the session's own until it was seen", () => {
+  it("keep reporting an involuntary end of a hold until it is acknowledged", () => {
     const bench = new Bench();
     bench.open("s");
     bench.acquire("s", "c");
@@ -132,11 +134,11 @@ describe("keepalives", () => {
       items: [{ unseenEnds: [{ id: "c", end: { reason: "cancelled" } }] }],
     });
     expect(bench.keep("s")).toMatchObject({ items: [{ unseenEnds: [{ id: "c" }] }] });
-    const answered = bench.session("s").lastRenewal;
-    expect(bench.keep("s", answered)).toMatchObject({ items: [{ unseenEnds: [] }] });
+    const lastRenewal = bench.session("s").lastRenewal;
+    expect(bench.keep("s", lastRenewal)).toMatchObject({ items: [{ unseenEnds: [] }] });
   });
 
-  it("with a `seen` above the last answer are refused and renew nothing", () => {
+  it("with a `seen` beyond the last renewal are rejected and do not renew", () => {
     const bench = new Bench();
     bench.open("s");
     const { lastRenewal, expiresAt } = bench.session("s");
@@ -147,8 +149,8 @@ describe("keepalives", () => {
   });
 });
 
-describe("the end of a session", () => {
-  it("by its deadline is dated at the deadline, however late the entry", () => {
+describe("a session", () => {
+  it("that expires is recorded as ending at its deadline, however late the entry", () => {
     const bench = new Bench();
     bench.open("s");
     bench.pass(60_000);
@@ -156,7 +158,7 @@ describe("the end of a session", () => {
     expect(bench.session("s").end).toMatchObject({ reason: "expired", at: 10_000 });
   });
 
-  it("by closing cancels what waits and releases what is held, without lock-delay", () => {
+  it("that is closed releases its holds without lock-delay", () => {
     const bench = new Bench();
     bench.open("s");
     bench.open("t");
@@ -169,7 +171,7 @@ describe("the end of a session", () => {
     expect(bench.how("waiting")).toBe("held");
   });
 
-  it("closing again says the same; closing an expired one says that it expired", () => {
+  it("can be closed twice, but closing an expired one reports that it ended", () => {
     const bench = new Bench();
     bench.open("s");
     bench.open("t");
@@ -180,7 +182,7 @@ describe("the end of a session", () => {
     expect(bench.close("t")).toMatchObject({ kind: "session-ended" });
   });
 
-  it("is remembered for an hour, then forgotten", () => {
+  it("is remembered for an hour after it ends, then forgotten", () => {
     const bench = new Bench();
     bench.open("s");
     bench.close("s");
@@ -191,7 +193,7 @@ describe("the end of a session", () => {
     expect(bench.state.tombstones.size + bench.state.sessionsByRef.size + bench.state.claims.size).toBe(0);
   });
 
-  it("only the newest ends are remembered beyond the limit", () => {
+  it("tombstone is evicted oldest first beyond the tombstone limit", () => {
     const bench = new Bench({ tombstones: 2 });
     for (const id of ["s", "t", "u"]) {
       bench.open(id);
@@ -203,8 +205,8 @@ describe("the end of a session", () => {
   });
 });
 
-describe("grace after a fail-over (rule 6)", () => {
-  it("a session that was renewed before the fail-over gets up to three election timeouts from the new term on", () => {
+describe("the grace period after a failover (rule 6)", () => {
+  it("extends a session to three election timeouts after the start of the new term", () => {
     const bench = new Bench();
     bench.open("s");
     bench.pass(9_900);
@@ -215,7 +217,7 @@ describe("grace after a fail-over (rule 6)", () => {
     expect(bench.session("s").expiresAt).toBe(9_900 + 3 * defaultSettings.electionTimeoutMaxMs);
   });
 
-  it("its budget is one ttl: leaders that flap cannot keep a dead session for ever (T4)", () => {
+  it("totals at most one TTL, so repeated elections cannot keep a dead session alive (T4)", () => {
     const bench = new Bench();
     bench.open("s");
     for (let i = 0; i < 100 && bench.session("s").end === undefined; i++) {
@@ -226,7 +228,7 @@ describe("grace after a fail-over (rule 6)", () => {
     expect(bench.session("s").end?.at).toBe(20_000);
   });
 
-  it("a keepalive makes the budget whole again", () => {
+  it("has its budget reset by a keepalive", () => {
     const bench = new Bench();
     bench.open("s");
     bench.pass(9_900);
@@ -239,7 +241,7 @@ describe("grace after a fail-over (rule 6)", () => {
     expect(bench.session("s").graceLeftMs).toBe(10_000);
   });
 
-  it("the first entry of a term ends nothing, it only notes when the term began", () => {
+  it("starts with the term's first entry, which records the time and expires nothing", () => {
     const bench = new Bench();
     bench.open("s");
     bench.pass(5_000);
@@ -253,7 +255,7 @@ describe("grace after a fail-over (rule 6)", () => {
 });
 
 describe("cluster time", () => {
-  it("never runs back, and entries apply in order", () => {
+  it("never goes backward, and entries must be applied in order", () => {
     const bench = new Bench();
     bench.pass(10);
 
@@ -265,7 +267,7 @@ describe("cluster time", () => {
     ).toThrow(/in order/);
   });
 
-  it("nobody depends on it while there is no session and no delay: an idle cluster writes nothing", () => {
+  it("has no deadline without sessions or lock-delays, so an idle cluster writes nothing", () => {
     const bench = new Bench();
     expect(nextDeadline(bench.state)).toBeUndefined();
     bench.open("s");
@@ -276,7 +278,7 @@ describe("cluster time", () => {
     expect(nextDeadline(bench.state)).toBeUndefined();
   });
 
-  it("is logged at least every quarter of the shortest ttl, within 1 s and 60 s", () => {
+  it("is logged every quarter of the shortest TTL, clamped between 1 s and 60 s", () => {
     const bench = new Bench();
     bench.open("long", { ttlMs: 86_400_000 });
     expect(timeLogIntervalMs(bench.state)).toBe(60_000);
@@ -287,7 +289,7 @@ describe("cluster time", () => {
     expect(timeLogIntervalMs(bench.state)).toBe(60_000);
   });
 
-  it("deadlines of one entry happen in the order of their times", () => {
+  it("processes the deadlines within one entry in chronological order", () => {
     const bench = new Bench();
     bench.open("holder", { ttlMs: 20_000 });
     bench.open("short", { ttlMs: 6_000 });
@@ -295,7 +297,7 @@ describe("cluster time", () => {
     bench.acquire("short", "first", { waitMs: 60_000 });
     bench.open("late", { ttlMs: 60_000 });
     bench.acquire("late", "second", { waitMs: 60_000 });
-    // Both the first waiter's session and the holder's are due; the waiter's was first and must not be granted.
+    // Both sessions have expired. The first waiter's expired before the holder's, so it must not be granted.
     bench.pass(26_000);
 
     expect(bench.how("first")).toBe("ended: session-expired");
@@ -304,8 +306,8 @@ describe("cluster time", () => {
   });
 });
 
-describe("the client's margin (rule 9)", () => {
-  it("is a tenth of the ttl, at least half a second", () => {
+describe("the client's lease safety margin (rule 9)", () => {
+  it("is a tenth of the TTL, and at least 500 ms", () => {
     expect(marginMs(6_000)).toBe(600);
     expect(marginMs(1_000)).toBe(500);
     expect(marginMs(15_001)).toBe(1_501);

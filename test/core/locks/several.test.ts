@@ -1,4 +1,7 @@
-/** SEMANTICS §7: claims of several things. One named test for each rule. The naive model tries random ones (`model.test.ts`). */
+/**
+ * SEMANTICS §7: claims on several resources. One test per rule. `model.test.ts` covers random cases against
+ * the naive model.
+ */
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
@@ -20,13 +23,13 @@ function all(...resources: readonly ResourceRequest[]): AcquireOptions {
 }
 
 function bench(settings = {}): Bench {
-  const made = new Bench(settings);
-  made.raise();
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 60_000 });
-  return made;
+  const b = new Bench(settings);
+  b.raise();
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
+  return b;
 }
 
-it("are granted together, with one fence, and released together", () => {
+it("a multi-lock claim is granted and released atomically, with one fencing token", () => {
   const b = bench();
   b.acquire("s", "c", all(lock("a"), lock("b", "shared"), permits("p", 2)));
 
@@ -39,7 +42,7 @@ it("are granted together, with one fence, and released together", () => {
   expect([b.how("d"), b.how("e")]).toEqual(["held", "held"]);
 });
 
-it("hold nothing while they wait, so two that name the same things in another order cannot block each other", () => {
+it("a multi-lock claim holds nothing while it waits, so opposite lock orders cannot deadlock", () => {
   const b = bench();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "ab", all(lock("a"), lock("b")));
@@ -52,7 +55,7 @@ it("hold nothing while they wait, so two that name the same things in another or
   expect(b.how("ba")).toBe("held");
 });
 
-it("keep a free thing for the oldest claim that waits for it, and the refusal of others says so", () => {
+it("a waiting multi-lock claim reserves its free locks, and try-locks get queue-ahead", () => {
   const b = bench();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "ab", all(lock("a"), lock("b")));
@@ -65,7 +68,7 @@ it("keep a free thing for the oldest claim that waits for it, and the refusal of
   expect(b.state.resources.get("c")).toBeUndefined();
 });
 
-it("that only share a lock let others share it, and no one who wants it alone", () => {
+it("a waiting multi-lock claim lets readers, but not writers, take a lock it wants shared", () => {
   const b = bench();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "reader", all(lock("a", "shared"), lock("b")));
@@ -76,7 +79,7 @@ it("that only share a lock let others share it, and no one who wants it alone", 
   expect([b.how("r2"), b.how("writer"), b.how("r3")]).toEqual(["held", "waiting", "waiting"]);
 });
 
-it("leave one barrier, which closes all of their things until it is over", () => {
+it("a lost multi-lock hold leaves one barrier that blocks all of its resources", () => {
   const b = bench();
   b.acquire("s", "c", { ...all(lock("a"), permits("p", 3)), maxHoldMs: 1_000, lockDelayMs: 5_000 });
   b.acquire("t", "d", { ...waits, lock: "a" });
@@ -90,7 +93,7 @@ it("leave one barrier, which closes all of their things until it is over", () =>
   expect([b.state.barriers.size, b.how("d"), b.how("e")]).toEqual([0, "held", "held"]);
 });
 
-it("are passed by who only shares what they share, when an older claim takes their other thing", () => {
+it("a reader bypasses a multi-lock reader that is blocked on another lock by an older claim", () => {
   const b = bench();
   b.acquire("s", "x", { resources: [lock("a"), lock("b", "exclusive")] });
   b.acquire("t", "old", { ...waits, lock: "b" });
@@ -101,19 +104,19 @@ it("are passed by who only shares what they share, when an older claim takes the
   expect([b.how("old"), b.how("both"), b.how("reader")]).toEqual(["held", "waiting", "held"]);
 });
 
-it("a wait that is due is not granted when the claim before it leaves the queue", () => {
+it("an expired wait is not granted when the multi-lock claim ahead of it leaves the queue", () => {
   const b = bench();
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
   b.acquire("s", "both", all(lock("a"), permits("p", 1)));
   b.acquire("t", "due", { semaphore: "p", waitMs: 150 });
-  // The lock-delay comes due before the wait, and lets `both` go.
+  // The lock-delay ends before the wait's deadline and unblocks `both`.
   b.pass(200);
 
   expect([b.how("both"), b.how("due")]).toEqual(["held", "ended: wait-timeout"]);
 });
 
-/** A grant lets the next claim go in two queues, and the next claim of the other queue is due. */
+/** One grant unblocks the next claim in two queues, and one of those claims has expired. */
 function dueBeside(b: Bench): void {
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
@@ -123,14 +126,14 @@ function dueBeside(b: Bench): void {
   b.pass(200);
 }
 
-it("let the next claim of each queue go, also when that of another queue is due", () => {
+it("granting a multi-lock claim unblocks each of its queues, even if another queue's head has expired", () => {
   const b = bench();
   dueBeside(b);
 
   expect([b.how("both"), b.how("next"), b.how("due")]).toEqual(["held", "held", "ended: wait-timeout"]);
 });
 
-it("left one of these claims waiting before version 6: a snapshot keeps it, and the new version lets it go", () => {
+it("a grantable waiter left queued by version 5 survives a snapshot and is granted on upgrade", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
@@ -146,7 +149,7 @@ it("left one of these claims waiting before version 6: a snapshot keeps it, and 
   expect(b.how("next")).toBe("held");
 });
 
-it("beside a hold join what its session shares, past those who wait for that session", () => {
+it("a claim with `beside` joins its session's shared lock ahead of waiters blocked by that session", () => {
   const b = bench();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("t", "whole", { ...waits, lock: "dir" });
@@ -166,7 +169,7 @@ it("beside a hold join what its session shares, past those who wait for that ses
   expect(b.how("whole")).toBe("held");
 });
 
-it("beside a hold that is released meanwhile still go past the queue while their session shares the lock", () => {
+it("a claim with `beside` still bypasses the queue after that hold ends, if its session shares the lock", () => {
   const b = bench();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("s", "two", { resources: [lock("dir", "shared"), lock("dir/2")] });
@@ -179,11 +182,11 @@ it("beside a hold that is released meanwhile still go past the queue while their
   expect([b.how("three"), b.how("whole")]).toEqual(["held", "waiting"]);
 });
 
-it("take as much room among the remembered claims as their things would alone", () => {
+it("an ended multi-lock claim counts once per resource toward the remembered-claims limit", () => {
   const b = bench({ rememberedClaimsPerSession: 10 });
-  const things = Array.from({ length: 4 }, (_, i) => lock(`l${i}`));
+  const resources = Array.from({ length: 4 }, (_, i) => lock(`l${i}`));
   for (const id of ["c1", "c2", "c3"]) {
-    b.acquire("s", id, { resources: things });
+    b.acquire("s", id, { resources });
     b.release("s", id);
   }
 
@@ -194,15 +197,15 @@ it("take as much room among the remembered claims as their things would alone", 
   ]);
 });
 
-it("count their further names as texts, also in the barrier that they leave", () => {
+it("the extra names of a multi-lock claim count toward string memory, also in its barrier", () => {
   const b = bench();
   const before = b.state.textLength;
   b.acquire("s", "c", { resources: [lock("a"), lock("bcd")], maxHoldMs: 1_000 });
   const held = b.state.textLength;
   b.pass(1_000);
-  const closed = b.state.textLength;
+  const withBarrier = b.state.textLength;
   b.pass(120_000);
 
-  expect([held - before, closed - before]).toEqual([259, 259]);
+  expect([held - before, withBarrier - before]).toEqual([259, 259]);
   expect(b.state.barriers.size).toBe(0);
 });

@@ -1,4 +1,4 @@
-/** SEMANTICS §4: shared mode, and lock-delay in it. One named test for each rule. */
+/** SEMANTICS §4: shared mode and its lock-delay. One test per rule. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
@@ -6,13 +6,13 @@ const reader = { mode: "shared", waitMs: 60_000 } as const;
 const writer = { mode: "exclusive", waitMs: 60_000 } as const;
 
 function bench(): Bench {
-  const made = new Bench();
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 60_000 });
-  return made;
+  const b = new Bench();
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
+  return b;
 }
 
 describe("shared mode", () => {
-  it("is held by many at once, each with its own fence", () => {
+  it("allows several concurrent holders, each with its own fencing token", () => {
     const b = bench();
     for (const [i, session] of ["s", "t", "u"].entries()) b.acquire(session, `r${i}`, reader);
 
@@ -20,7 +20,7 @@ describe("shared mode", () => {
     expect(new Set(["r0", "r1", "r2"].map((id) => b.claim(id).grant?.fence)).size).toBe(3);
   });
 
-  it("and exclusive mode exclude each other, both ways, and the refusal says who", () => {
+  it("conflicts with exclusive mode in both directions, and the rejection names the holder", () => {
     const b = bench();
     b.acquire("s", "r", reader);
     b.acquire("t", "w");
@@ -32,7 +32,7 @@ describe("shared mode", () => {
     expect(b.claim("r2").end?.refusal).toMatchObject({ reason: "held", blockedBy: [{ claimId: "w2" }] });
   });
 
-  it("does not starve writers: a reader that comes after a waiting writer waits behind it", () => {
+  it("does not starve writers, because a new reader queues behind a waiting writer", () => {
     const b = bench();
     b.acquire("s", "r1", reader);
     b.acquire("t", "w", writer);
@@ -48,7 +48,7 @@ describe("shared mode", () => {
     expect([b.how("w"), b.how("r2")]).toEqual(["held", "waiting"]);
   });
 
-  it("does not starve readers: those before the next writer are granted together, as one batch", () => {
+  it("does not starve readers, because all readers ahead of the next writer are granted together", () => {
     const b = bench();
     b.acquire("s", "w1", writer);
     for (let i = 0; i < 50; i++) b.acquire("t", `r${i}`, reader);
@@ -62,7 +62,7 @@ describe("shared mode", () => {
     expect([b.how("w2"), b.how("r50")]).toEqual(["waiting", "waiting"]);
   });
 
-  it("a writer that gives up lets the readers behind it join at once", () => {
+  it("grants queued readers immediately when the writer ahead of them times out", () => {
     const b = bench();
     b.acquire("s", "r1", reader);
     b.acquire("t", "w", { mode: "exclusive", waitMs: 1_000 });
@@ -72,7 +72,7 @@ describe("shared mode", () => {
     expect([b.how("w"), b.how("r2")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
-  it("the writer behind readers is granted when the last of them is gone, and not before", () => {
+  it("grants a waiting writer only after the last reader releases", () => {
     const b = bench();
     b.acquire("s", "r1", reader);
     b.acquire("u", "r2", reader);
@@ -84,7 +84,7 @@ describe("shared mode", () => {
     expect(b.how("w")).toBe("held");
   });
 
-  it("asked for again in another mode under the same id is another request", () => {
+  it("is part of the request, so reusing a claim ID with another mode is a conflict", () => {
     const b = bench();
     b.acquire("s", "c", { mode: "shared" });
 
@@ -95,7 +95,7 @@ describe("shared mode", () => {
     });
   });
 
-  it("counts towards the waiters of a name", () => {
+  it("waiters count toward waitersPerName", () => {
     const b = new Bench({ waitersPerName: 1 });
     b.open("s", { ttlMs: 60_000 });
     b.acquire("s", "w", writer);
@@ -105,7 +105,7 @@ describe("shared mode", () => {
   });
 });
 
-describe("lock-delay in shared mode", () => {
+describe("lock-delay after a lost shared hold", () => {
   function lostReader(): Bench {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 2_000 });
@@ -115,20 +115,20 @@ describe("lock-delay in shared mode", () => {
     return b;
   }
 
-  it("keeps exclusive claims out, and says for how long", () => {
+  it("blocks exclusive claims and reports when it ends", () => {
     const b = lostReader();
     b.acquire("s", "w");
 
     expect(b.claim("w").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 8_000 });
   });
 
-  it("lets shared claims in", () => {
+  it("admits shared claims", () => {
     const b = lostReader();
 
     expect(b.acquire("s", "r2", reader)).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("a writer that waits for it to pass keeps its place before later readers", () => {
+  it("keeps a waiting writer ahead of later readers", () => {
     const b = lostReader();
     b.acquire("s", "w", writer);
     b.acquire("t", "r2", reader);
@@ -138,7 +138,7 @@ describe("lock-delay in shared mode", () => {
     expect([b.how("w"), b.how("r2")]).toEqual(["held", "waiting"]);
   });
 
-  it("after several readers lasts until the last of their delays is over", () => {
+  it("lasts until the longest delay ends if several readers were lost", () => {
     const b = bench();
     for (const [id, lockDelayMs] of [
       ["d1", 3_000],

@@ -1,46 +1,46 @@
-/** SEMANTICS §10: what one token may have of the cluster, from version 4 of the machine on. */
+/** SEMANTICS §10: per-token quotas, available from lock machine version 4. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
 function bench(settings = {}): Bench {
-  const made = new Bench(settings);
-  made.raise();
-  return made;
+  const b = new Bench(settings);
+  b.raise();
+  return b;
 }
 
 const day = { ttlMs: 86_400_000 };
 
-describe("the sessions of a token", () => {
-  it("take nine tenths of all at most: there is room for others, and for callers without a token", () => {
+describe("a token's sessions", () => {
+  it("are limited to 90% of the cluster limit, leaving capacity for other callers", () => {
     const b = bench({ sessions: 10 });
     const greedy = { ...day, realm: b.token("greedy") };
 
     const opened = Array.from({ length: 11 }, (_, i) => b.open(`g${i}`, greedy));
 
-    const refusal = { kind: "quota", limit: "sessionsMax", max: 9, token: "greedy" };
+    const rejection = { kind: "quota", limit: "sessionsMax", max: 9, token: "greedy" };
     expect(opened.map(({ kind }) => kind)).toEqual([...Array(9).fill("session"), "quota", "quota"]);
-    expect(opened.at(-1)).toEqual(refusal);
+    expect(opened.at(-1)).toEqual(rejection);
     expect(b.open("o", { realm: b.token("other") })).toMatchObject({ kind: "session" });
     expect(b.open("late")).toMatchObject({ kind: "quota", limit: "sessions" });
   });
 
-  it("have a limit of their own, which can be changed while they live, and taken away", () => {
+  it("can have their own limit, which can be changed or removed while they are open", () => {
     const b = bench();
     const realm = b.token("ci", { sessionsMax: 1 });
     b.open("one", { realm });
-    const refused = b.open("two", { realm });
+    const rejected = b.open("two", { realm });
     b.token("ci", { sessionsMax: 2 });
     const more = b.open("two", { realm });
     b.token("ci", { sessionsMax: 0 });
     const none = b.open("three", { realm });
     b.token("ci");
 
-    expect([refused, more, none]).toMatchObject([{ max: 1 }, { kind: "session" }, { max: 0 }]);
+    expect([rejected, more, none]).toMatchObject([{ max: 1 }, { kind: "session" }, { max: 0 }]);
     expect(b.open("one", { realm })).toMatchObject({ kind: "session", created: false });
     expect(b.open("three", { realm })).toMatchObject({ kind: "session" });
   });
 
-  it("do not count once they are due, also where the work budget left them", () => {
+  it("stop counting once they expire, even before the sweep", () => {
     const b = bench({ sweepBudget: 1 });
     const realm = b.token("ci", { sessionsMax: 3 });
     for (const id of ["a", "b", "c"]) b.open(id, { realm });
@@ -49,7 +49,7 @@ describe("the sessions of a token", () => {
     expect(b.open("d", { realm })).toMatchObject({ kind: "session" });
   });
 
-  it("are not opened after its deletion, and belong to no later token of its name", () => {
+  it("cannot be opened after the token is deleted, and do not count toward a new token of the same name", () => {
     const b = bench({ sessions: 10 });
     const realm = b.token("ci");
     b.open("old", { ...day, realm });
@@ -64,8 +64,8 @@ describe("the sessions of a token", () => {
   });
 });
 
-describe("the claims of a token", () => {
-  it("take nine tenths of all at most, over all its sessions, held or waiting", () => {
+describe("a token's claims", () => {
+  it("are limited to 90% of the cluster limit, counting holds and waits across all its sessions", () => {
     const b = bench({ claims: 10, claimsPerSession: 10 });
     const realm = b.token("greedy");
     for (const id of ["a", "b"]) b.open(id, { realm });
@@ -73,14 +73,14 @@ describe("the claims of a token", () => {
 
     for (let i = 0; i < 9; i++) b.acquire(i % 2 === 0 ? "a" : "b", `c${i}`, { waitMs: 1_000 });
 
-    const refusal = { kind: "quota", limit: "claimsMax", max: 9, token: "greedy" };
-    expect(b.acquire("b", "c9", { lock: "z" })).toEqual(refusal);
+    const rejection = { kind: "quota", limit: "claimsMax", max: 9, token: "greedy" };
+    expect(b.acquire("b", "c9", { lock: "z" })).toEqual(rejection);
     expect(b.acquire("o", "o1", { lock: "o" })).toMatchObject({ kind: "claim" });
     b.release("a", "c0");
     expect(b.acquire("b", "c9", { lock: "z" })).toMatchObject({ kind: "claim" });
   });
 
-  it("count while their ended holds keep locks closed: else short holds could take all the room", () => {
+  it("include the barriers of ended holds, so that short holds cannot exhaust the cluster", () => {
     const b = bench();
     const realm = b.token("ci", { claimsMax: 1 });
     b.open("a", { ttlMs: 60_000, realm });
@@ -97,7 +97,7 @@ describe("the claims of a token", () => {
   });
 });
 
-it("all keys of Redis clients together have the share of one token", () => {
+it("all Redis keys together have the quota of one token", () => {
   const b = bench({ claims: 10, claimsPerSession: 10 });
   b.open("s", { realm: b.token("ci") });
   const key = (name: string) => ({ name, seen: 0, fate: "new", value: [], leaseMs: undefined }) as const;
@@ -109,7 +109,7 @@ it("all keys of Redis clients together have the share of one token", () => {
   expect(b.do({ kind: "change-keys", keys: [key("k9")] })).toMatchObject({ kind: "quota" });
 });
 
-it("a token that has nothing left has no share, so deleted tokens take no memory", () => {
+it("a token's usage record is dropped when it reaches zero, so deleted tokens use no memory", () => {
   const b = bench();
   const realm = b.token("ci");
   b.open("a", { realm });

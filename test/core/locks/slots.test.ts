@@ -1,15 +1,15 @@
-/** SEMANTICS §5: permits with numbers. The naive model tries random ones (`model.test.ts`). */
+/** SEMANTICS §5: numbered permits (slots). `model.test.ts` covers random cases against the naive model. */
 import { expect, it } from "vitest";
 import { FreeSlots } from "../../../src/core/locks/free-slots.ts";
 import { Bench } from "./bench.ts";
 
 function bench(capacity: number): Bench {
-  const made = new Bench({ lockDelayMs: 1_000 });
-  made.raise();
-  made.open("s", { ttlMs: 60_000 });
-  made.open("t", { ttlMs: 10_000 });
-  made.semaphore("phones", capacity);
-  return made;
+  const b = new Bench({ lockDelayMs: 1_000 });
+  b.raise();
+  b.open("s", { ttlMs: 60_000 });
+  b.open("t", { ttlMs: 10_000 });
+  b.semaphore("phones", capacity);
+  return b;
 }
 
 const numbered = (permits: number) => ({
@@ -22,7 +22,7 @@ function slots(b: Bench, id: string): readonly number[] | undefined {
   return claimed?.mode === "permits" ? claimed.slots : undefined;
 }
 
-it("gives the lowest numbers that are free, also beside claims without numbers", () => {
+it("a semaphore assigns the lowest free slots, even alongside claims without slots", () => {
   const b = bench(5);
   b.acquire("s", "a", numbered(2));
   b.acquire("s", "plain", { semaphore: "phones", permits: 1 });
@@ -35,7 +35,7 @@ it("gives the lowest numbers that are free, also beside claims without numbers",
   expect(slots(b, "waits")).toEqual([0]);
 });
 
-it("keeps a number back as long as its permit", () => {
+it("a lost slot stays unavailable for the lock-delay of its permit", () => {
   const b = bench(2);
   b.acquire("t", "gone", numbered(1));
   b.pass(10_000);
@@ -48,7 +48,7 @@ it("keeps a number back as long as its permit", () => {
   expect(slots(b, "second")).toEqual([0]);
 });
 
-it("lets a holder that gives some back keep the lowest, and one keep its own when the capacity falls", () => {
+it("a shrunk hold keeps its lowest slots, and holds keep their slots when the capacity drops", () => {
   const b = bench(4);
   b.acquire("s", "a", numbered(3));
   b.acquire("s", "b", numbered(1));
@@ -59,7 +59,7 @@ it("lets a holder that gives some back keep the lowest, and one keep its own whe
   expect(["a", "b", "c"].map((id) => slots(b, id))).toEqual([[0], [3], [1]]);
 });
 
-it("finds the lowest free numbers among ten thousand", () => {
+it("FreeSlots finds the lowest free slots among 10,000", () => {
   const taken = Array.from({ length: 10_000 }, (_, i) => i).filter((i) => i !== 7);
   const free = new FreeSlots(taken);
 

@@ -1,36 +1,39 @@
-/** The memory that texts of clients take. `checkLockState` compares the count with the records after every entry of every test. */
+/**
+ * Memory accounting for client-supplied strings. `checkLockState` also compares the count with the records
+ * after every entry in every test.
+ */
 import { expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
 const metadata = [["url", "http://x"]] as const;
 
-it("the texts of live sessions and claims are counted, and no others", () => {
+it("textLength counts only the strings of live sessions and claims", () => {
   const b = new Bench();
   b.raise();
-  const seen = [b.state.textLength];
-  const see = (): unknown => seen.push(b.state.textLength);
+  const lengths = [b.state.textLength];
+  const record = (): unknown => lengths.push(b.state.textLength);
   b.open("s", { label: "four" });
-  see();
+  record();
   b.acquire("s", "c", { owner: "me", metadata });
-  see();
+  record();
   b.acquire("s", "refused", { metadata });
-  see();
+  record();
   const key = { name: "k", seen: 0, leaseMs: undefined } as const;
   b.do({ kind: "change-keys", keys: [{ ...key, fate: "new", value: [["value", "12345"]] }] });
-  see();
+  record();
   const { revision } = b.state;
   b.do({ kind: "change-keys", keys: [{ ...key, seen: revision, fate: "changed", value: [["value", "1"]] }] });
-  see();
+  record();
   b.release("s", "c");
-  see();
+  record();
   b.close("s");
-  see();
+  record();
 
-  // The session of all keys has the label `redis`.
-  expect(seen).toEqual([0, 4, 17, 17, 32, 28, 15, 11]);
+  // The session that owns all Redis keys has the label `redis`.
+  expect(lengths).toEqual([0, 4, 17, 17, 32, 28, 15, 11]);
 });
 
-it("an ended claim keeps no metadata from version 4 on, neither its own nor that of the claims in its way", () => {
+it("from version 4, an ended claim keeps neither its own metadata nor that of its blockers", () => {
   const keptIn = (isNewest: boolean): readonly unknown[] => {
     const b = new Bench();
     if (isNewest) b.raise();

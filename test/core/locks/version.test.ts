@@ -1,4 +1,7 @@
-/** The version of the machine as a part of its state: how it rises, and that the first one leaves no trace. */
+/**
+ * The lock machine version as part of the state: how it is raised, and that version 1 does not affect the
+ * state hash.
+ */
 import { expect, it } from "vitest";
 import { Source } from "../../../src/core/codec/fields.ts";
 import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/image.ts";
@@ -17,12 +20,12 @@ function raise(bench: Bench, version: number, known: number): void {
   );
 }
 
-it("the version of the machine rises and never falls, and is part of what members compare", () => {
+it("the lock machine version never decreases and is part of the state hash", () => {
   const bench = new Bench();
   const same = new Bench();
   raise(bench, 3, 3);
   same.do({ kind: "advance-time" });
-  // Whoever led before proposed less.
+  // An earlier leader proposed a lower version.
   raise(bench, 2, 3);
   same.do({ kind: "advance-time" });
   const { version } = bench.state;
@@ -36,7 +39,7 @@ it("the version of the machine rises and never falls, and is part of what member
   expect(hash).not.toBe(stateHash(same.state));
 });
 
-it("a version that is not known here leaves the state as it was", () => {
+it("raising to an unsupported version throws and leaves the state unchanged", () => {
   const bench = new Bench();
   const before = stateHash(bench.state);
 
@@ -46,7 +49,7 @@ it("a version that is not known here leaves the state as it was", () => {
   expect(bench.state.version).toBe(1);
 });
 
-it("a change of the members gives no grace, except in the versions in which it did", () => {
+it("a membership change starts a grace period in version 2, but not from version 3", () => {
   const termStartAfter = (version: number): number => {
     const bench = new Bench();
     bench.state.version = version;
@@ -59,14 +62,14 @@ it("a change of the members gives no grace, except in the versions in which it d
   expect([termStartAfter(2), termStartAfter(3) < 0]).toEqual([0, true]);
 });
 
-it("tokens are kept in snapshots, and are a part of what members compare", () => {
+it("tokens are stored in snapshots and are part of the state hash", () => {
   const bench = new Bench();
   bench.state.version = 3;
   const empty = stateHash(bench.state);
   const expiresWallMs = 1_800_000_000_000;
-  const what = { kind: "set-token", name: "ci", isNewSecret: false, expiresWallMs } as const;
-  const set = { ...what, grants: [["ci/", "acquire"]] } as const;
-  const made = bench.do({ ...set, hash: "a".repeat(64) });
+  const fields = { kind: "set-token", name: "ci", isNewSecret: false, expiresWallMs } as const;
+  const set = { ...fields, grants: [["ci/", "acquire"]] } as const;
+  const created = bench.do({ ...set, hash: "a".repeat(64) });
   const kept = bench.do({ ...set, hash: "b".repeat(64), grants: [["*", "read"]] });
   const conflict = bench.do({ ...set, name: "other", hash: "a".repeat(64) });
   const reader = new ImageReader();
@@ -77,7 +80,7 @@ it("tokens are kept in snapshots, and are a part of what members compare", () =>
   }
   const copy = reader.end();
 
-  expect([made, kept]).toMatchObject([
+  expect([created, kept]).toMatchObject([
     { created: true },
     { created: false, token: { hash: "a".repeat(64) } },
   ]);

@@ -1,4 +1,7 @@
-/** The work of an entry does not grow with the claims that wait for something else. Looks are counted, not time. */
+/**
+ * The cost of an entry must not grow with the number of claims that wait for other resources. The tests count
+ * property reads, not time.
+ */
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Claim } from "../../../src/core/locks/records.ts";
@@ -12,14 +15,14 @@ const shared = Array.from(
 const busy: ResourceRequest = { kind: "lock", name: "busy", mode: "exclusive" };
 const permit: ResourceRequest = { kind: "semaphore", name: "permits", permits: 1, capacity: 1 };
 
-/** Counts how often the rules look at the things that a claim waits for. */
-function countLooks(claims: readonly Claim[]): () => number {
-  let looks = 0;
+/** Counts how often the lock machine reads the `resources` of these claims. */
+function countReads(claims: readonly Claim[]): () => number {
+  let reads = 0;
   for (const claim of claims) {
     let { resources } = claim;
     Object.defineProperty(claim, "resources", {
       get: () => {
-        looks++;
+        reads++;
         return resources;
       },
       set: (next: Claim["resources"]) => {
@@ -27,56 +30,56 @@ function countLooks(claims: readonly Claim[]): () => number {
       },
     });
   }
-  return () => looks;
+  return () => reads;
 }
 
-/** What each entry may do while `size` claims wait for `kept` and could share eight other locks. */
+/** Entries to apply while `size` claims wait for `blocked` and for eight available shared locks. */
 const entries = {
-  "another such wait": (b, wanted) => b.acquire("t", "new", { ...hour, resources: wanted }),
-  "another such wait of an owner": (b, wanted) =>
+  "queuing another multi-lock wait": (b, wanted) => b.acquire("t", "new", { ...hour, resources: wanted }),
+  "queuing another multi-lock wait with an owner": (b, wanted) =>
     b.acquire("t", "new", { ...hour, resources: wanted, owner: "x" }),
-  "a try": (b, wanted) => b.acquire("t", "new", { resources: wanted }),
-  "a claim of one of the shared locks": (b) => b.acquire("t", "new", { lock: "shared 3", mode: "shared" }),
-  "a wait for one of the shared locks alone": (b) => b.acquire("t", "new", { ...hour, lock: "shared 3" }),
-  "a release of the shared locks": (b) => b.release("t", "reader"),
-  "a release that grants the oldest": (b) => b.release("t", "holder"),
-  "the end of one of the waits": (b) => b.release("s", "w9"),
-  "the end of the oldest wait": (b) => b.release("s", "w0"),
-  "a time-out": (b) => b.pass(1_000),
-  "the end of a session": (b) => b.kill("t"),
+  "a multi-lock try-lock": (b, wanted) => b.acquire("t", "new", { resources: wanted }),
+  "acquiring one of the shared locks": (b) => b.acquire("t", "new", { lock: "shared 3", mode: "shared" }),
+  "waiting for one of the shared locks exclusively": (b) => b.acquire("t", "new", { ...hour, lock: "shared 3" }),
+  "releasing the shared locks": (b) => b.release("t", "reader"),
+  "a release that grants the oldest waiter": (b) => b.release("t", "holder"),
+  "canceling a wait in the middle of the queue": (b) => b.release("s", "w9"),
+  "canceling the oldest wait": (b) => b.release("s", "w0"),
+  "a wait timeout": (b) => b.pass(1_000),
+  "killing a session": (b) => b.kill("t"),
 } satisfies Readonly<Record<string, (b: Bench, wanted: readonly ResourceRequest[]) => unknown>>;
 
-function looksOf(
+function readsOf(
   act: (b: Bench, wanted: readonly ResourceRequest[]) => unknown,
-  kept: ResourceRequest,
+  blocked: ResourceRequest,
   size: number,
 ): number {
   const b = new Bench({ claimsPerSession: 10_000 }, true, { idleEntries: Infinity });
   b.raise();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000, lockDelayMs: 0 });
   b.checksEach = false;
-  const wanted = [...shared, kept];
-  b.acquire("t", "holder", { resources: [kept] });
+  const wanted = [...shared, blocked];
+  b.acquire("t", "holder", { resources: [blocked] });
   b.acquire("t", "reader", { resources: shared });
   for (let i = 0; i < size; i++) b.acquire("s", `w${i}`, { ...hour, resources: wanted });
   for (let i = 0; i < 5; i++) b.acquire("s", `due${i}`, { waitMs: 1_000, resources: wanted });
-  const looks = countLooks(Array.from({ length: size }, (_, i) => b.claim(`w${i}`)));
+  const reads = countReads(Array.from({ length: size }, (_, i) => b.claim(`w${i}`)));
 
   act(b, wanted);
 
-  return looks();
+  return reads();
 }
 
 for (const [name, act] of Object.entries(entries))
-  it(`${name} looks at no more of the waiting claims when there are twenty times as many`, () => {
-    for (const kept of [busy, permit]) {
-      const few = looksOf(act, kept, 20);
+  it(`${name} reads no more waiting claims with 400 waiters than with 20`, () => {
+    for (const blocked of [busy, permit]) {
+      const few = readsOf(act, blocked, 20);
 
-      expect(looksOf(act, kept, 400)).toBe(few);
+      expect(readsOf(act, blocked, 400)).toBe(few);
     }
   });
 
-it("a claim beside a hold looks at none of the others who share the lock, once one has been made", () => {
+it("after the first claim with `beside`, later ones do not read the lock's other shared holders", () => {
   const b = new Bench({}, true, { idleEntries: Infinity });
   b.raise();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
@@ -85,13 +88,13 @@ it("a claim beside a hold looks at none of the others who share the lock, once o
   b.acquire("t", "writer", { ...hour, lock: "dir" });
   b.acquire("s", "second", { lock: "dir", mode: "shared", beside: "first" });
   b.checksEach = false;
-  let looks = 0;
+  let reads = 0;
   for (let i = 0; i < 100; i++) {
     const claim = b.claim(`r${i}`);
     const { session } = claim;
     Object.defineProperty(claim, "session", {
       get: () => {
-        looks++;
+        reads++;
         return session;
       },
     });
@@ -99,5 +102,5 @@ it("a claim beside a hold looks at none of the others who share the lock, once o
 
   b.acquire("s", "third", { lock: "dir", mode: "shared", beside: "first" });
 
-  expect([b.how("second"), b.how("third"), looks]).toEqual(["held", "held", 0]);
+  expect([b.how("second"), b.how("third"), reads]).toEqual(["held", "held", 0]);
 });
