@@ -1,4 +1,4 @@
-/** The entries of a log in memory: packed or not, nobody can tell. */
+/** The in-memory list of log entries: packing must not be observable. */
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { expect, it } from "vitest";
@@ -19,8 +19,8 @@ function entry(index: number): Entry {
   };
 }
 
-it("is a list of what came, whatever went at either end", () => {
-  let most = 0;
+it("EntryList behaves like an array under appends, truncation and dropping a prefix", () => {
+  let longest = 0;
   const size = fc.integer({ min: 0, max: 1_500 });
   const step = fc.record({ kind: fc.constantFrom("push", "push", "truncate", "drop"), size });
   check(
@@ -42,13 +42,13 @@ it("is a list of what came, whatever went at either end", () => {
           model.length -= count;
           list.truncate(model.length);
         }
-        most = Math.max(most, model.length);
+        longest = Math.max(longest, model.length);
         expect(list.length).toBe(model.length);
         expect(list.last).toStrictEqual(model.at(-1));
-        expect(model.findIndex((one, place) => !isDeepStrictEqual(one, list.at(place)))).toBe(-1);
+        expect(model.findIndex((one, index) => !isDeepStrictEqual(one, list.at(index)))).toBe(-1);
         expect([list.at(-1), list.at(model.length)]).toStrictEqual([undefined, undefined]);
       }
     }),
   );
-  expect(most).toBeGreaterThan(1_024);
+  expect(longest).toBeGreaterThan(1_024);
 });

@@ -1,5 +1,6 @@
 /**
- * A group of cores without time, disk or network: the test decides what is delivered, written, lost and when.
+ * A group of Raft cores without clocks, disks or a network. The test decides what is delivered, written or
+ * lost, and when.
  */
 import { createPrng } from "../../../src/base/prng.ts";
 import { chainOf, chainStart, emptyBoundary } from "../../../src/core/raft/chain.ts";
@@ -27,7 +28,7 @@ export interface Packet {
   readonly message: Message;
 }
 
-/** A log with one entry for each given term. */
+/** Builds a log with one entry for each given term. */
 export function logOf(terms: readonly Term[], time = 0): readonly Entry[] {
   const entries: Entry[] = [];
   let chain = chainStart;
@@ -44,16 +45,19 @@ export class Member {
   #config: RaftConfig;
   #boots = 0;
   raft: Raft;
-  /** On disk. */
+  /** The durable state. */
   hardState: HardState;
-  /** Where the entries begin. */
+  /** The position just before the first stored entry. */
   boundary: LogBoundary = emptyBoundary;
   snapshot: LogBoundary | undefined;
-  /** The configuration of the snapshot, or of the founding if there is no snapshot. */
+  /** The snapshot's configuration, or the bootstrap configuration if there is no snapshot. */
   configuration: ConfigurationAt;
   entries: Entry[];
   job: WriteJob | undefined;
-  /** The newest snapshot that the core asked for; then those that replaced the applied state. */
+  /**
+   * `fetch` is the latest snapshot that the core requested; `installs` are the snapshots that replaced the
+   * applied state.
+   */
   fetch: RaftOutput["fetch"];
   readonly installs: LogBoundary[] = [];
   readonly committed: Entry[] = [];
@@ -92,7 +96,7 @@ export class Member {
     });
   }
 
-  /** A new process on the same disk; what was not written is gone. */
+  /** Simulates a restart with the same disk. Anything not yet written is lost. */
   restart(): void {
     this.job = undefined;
     this.fetch = undefined;
@@ -101,7 +105,7 @@ export class Member {
     this.raft = this.#boot();
   }
 
-  /** The member has learned that the configuration at `since` names it, and starts anew. */
+  /** Restarts the member after it learns that the configuration at `since` includes it. */
   bind(since: LogIndex): void {
     this.#config = { ...this.#config, since };
     this.restart();
@@ -121,10 +125,10 @@ export class Member {
 
 export interface GroupOptions {
   readonly size: number;
-  /** How many more members there are that no configuration names yet. */
+  /** Number of additional members that are not in any configuration yet. */
   readonly joiners?: number;
   readonly config?: Partial<RaftConfig>;
-  /** Terms of each member's log, and its current term; empty logs in term 0 otherwise. */
+  /** Each member's initial log terms and current term. Defaults to an empty log in term 0. */
   readonly start?: Readonly<
     Record<string, { readonly log?: readonly Term[]; readonly term?: Term; readonly vote?: string }>
   >;
@@ -132,18 +136,21 @@ export interface GroupOptions {
 
 export class Group {
   readonly members = new Map<string, Member>();
-  /** Messages that have left and not arrived, in order. */
+  /** Messages in flight, in send order. */
   wire: Packet[] = [];
-  /** Links `a>b` that lose everything. */
+  /** Links, as `a>b`, that drop all messages. */
   readonly cuts = new Set<string>();
-  /** Members whose writes finish only by `finishWrite`. */
+  /** Members whose writes complete only when the test calls `finishWrite`. */
   readonly slowDisks = new Set<string>();
-  /** The configurations of all snapshots, by the index of their last entry. Snapshots of one index are equal on all members. */
+  /**
+   * The configuration of each snapshot, keyed by its last index. Snapshots at the same index are equal on all
+   * members.
+   */
   readonly snapshotConfigurations = new Map<LogIndex, ConfigurationAt>();
 
   constructor(options: GroupOptions) {
     const all = Array.from({ length: options.size + (options.joiners ?? 0) }, (_, i) => `n${i + 1}`);
-    const founders = all.slice(0, options.size);
+    const initialMembers = all.slice(0, options.size);
     for (const id of all) {
       const start = options.start?.[id];
       const entries = logOf(start?.log ?? []);
@@ -157,7 +164,7 @@ export class Group {
       };
       this.members.set(
         id,
-        new Member(id, founders.includes(id) ? founders : [], config, {
+        new Member(id, initialMembers.includes(id) ? initialMembers : [], config, {
           hardState: { currentTerm: start?.term ?? lastTerm, votedFor: start?.vote },
           entries: [...entries],
         }),
@@ -183,20 +190,20 @@ export class Group {
     return output;
   }
 
-  /** Puts a message on the wire. Throws if it promises what the sender's disk does not hold. */
+  /** Puts a message on the wire. Throws if it promises state that is not yet on the sender's disk. */
   #leave(from: string, to: string, message: Message): void {
     const { entries, boundary, hardState } = this.at(from);
     const lastIndex = entries.at(-1)?.index ?? boundary.index;
-    const why = whyTooEarly(from, { hardState, lastIndex }, to, message);
-    if (why !== undefined) throw new Error(why);
+    const violation = whyTooEarly(from, { hardState, lastIndex }, to, message);
+    if (violation !== undefined) throw new Error(violation);
     this.wire.push({ from, to, message });
   }
 
-  /** The member's disk finishes its job. */
+  /** Completes the member's pending disk write. */
   finishWrite(id: string): void {
     const member = this.at(id);
     const { job } = member;
-    if (job === undefined) throw new Error(`${id} writes nothing`);
+    if (job === undefined) throw new Error(`${id} has no pending write`);
     member.job = undefined;
     if (job.snapshot?.isInstalled === true) member.entries = [];
     const { truncateFrom } = job;
@@ -215,7 +222,7 @@ export class Group {
     member.raft.writeDone(job.jobId);
   }
 
-  /** Takes the output of each member and finishes its write. Delivers nothing. */
+  /** Drains each member's output and completes its pending write. Delivers no messages. */
   work(ids: readonly string[]): void {
     for (const id of ids) {
       this.drain(id);
@@ -223,7 +230,7 @@ export class Group {
     }
   }
 
-  /** Takes the messages that match off the wire. */
+  /** Removes the matching messages from the wire and returns them. */
   take(matches: (packet: Packet) => boolean): readonly Packet[] {
     const taken = this.wire.filter(matches);
     this.wire = this.wire.filter((packet) => !matches(packet));
@@ -235,7 +242,7 @@ export class Group {
     this.raft(packet.to).message(packet.from, packet.message);
   }
 
-  /** Lets everything happen that needs no time: outputs, writes, deliveries. */
+  /** Processes outputs, writes and deliveries until the group is idle, without advancing time. */
   settle(): void {
     for (let rounds = 0; rounds < 10_000; rounds++) {
       let isBusy = false;
@@ -252,14 +259,14 @@ export class Group {
       if (packets.length > 0) isBusy = true;
       if (!isBusy) return;
     }
-    throw new Error("the group does not come to rest");
+    throw new Error("the group did not settle");
   }
 
   tick(id: string, count = 1): void {
     for (let i = 0; i < count; i++) this.raft(id).tick();
   }
 
-  /** Time passes for everybody, with everything delivered in between. */
+  /** Ticks every member, settling the group after each tick. */
   run(ticks: number): void {
     for (let i = 0; i < ticks; i++) {
       for (const id of this.members.keys()) this.tick(id);
@@ -267,7 +274,7 @@ export class Group {
     }
   }
 
-  /** Makes `id` campaign by its own timer, while time stands still for the others. */
+  /** Ticks only `id`, until its election timer starts a campaign. */
   campaign(id: string): void {
     const { currentTerm } = this.raft(id).status();
     for (let i = 0; i < 1_000; i++) {
@@ -278,20 +285,20 @@ export class Group {
       );
       if (isCampaigning) return;
     }
-    throw new Error(`${id} does not campaign`);
+    throw new Error(`${id} did not start a campaign`);
   }
 
-  /** Runs until exactly one member leads the highest term, and returns its id. */
+  /** Runs until there is a leader, and returns its ID. */
   elect(): string {
     for (let i = 0; i < 1_000; i++) {
       const leader = this.leader();
       if (leader !== undefined) return leader;
       this.run(1);
     }
-    throw new Error("nobody is elected");
+    throw new Error("no leader was elected");
   }
 
-  /** The leader of the highest term, if the others that can hear it follow. */
+  /** Returns the member that is leader in the highest term, if any. */
   leader(): string | undefined {
     let best: { readonly id: string; readonly term: Term } | undefined;
     for (const id of this.members.keys()) {
@@ -305,24 +312,24 @@ export class Group {
     return this.raft(id).propose([new TextEncoder().encode(text)], time);
   }
 
-  /** A snapshot of the member's state after the entry `index` is durable. */
+  /** Reports a durable snapshot of the member's state up to and including entry `index`. */
   takeSnapshot(id: string, index: LogIndex, mayPin = true): void {
     const raft = this.raft(id);
     this.snapshotConfigurations.set(index, raft.configurationAt(index));
     raft.snapshotTaken(raft.boundaryAt(index), mayPin);
   }
 
-  /** The snapshot that the member was asked to fetch is durable there. */
+  /** Reports that the snapshot the member was asked to fetch is now durable. */
   finishFetch(id: string): void {
     const { fetch, raft } = this.at(id);
-    if (fetch === undefined) throw new Error(`${id} fetches nothing`);
+    if (fetch === undefined) throw new Error(`${id} has no pending snapshot fetch`);
     this.at(id).fetch = undefined;
     raft.snapshotFetched(fetch.last, this.configurationOf(fetch.last));
   }
 
   configurationOf({ index }: LogBoundary): ConfigurationAt {
     const found = this.snapshotConfigurations.get(index);
-    if (found === undefined) throw new Error(`no snapshot was made at ${index}`);
+    if (found === undefined) throw new Error(`no snapshot was taken at index ${index}`);
     return found;
   }
 

@@ -1,8 +1,11 @@
-/** The leader-lost hint: fast when the leader's process is gone, powerless while it lives. */
+/**
+ * The leader-lost hint speeds up an election when the leader's process has died, and has no effect while the
+ * leader is alive.
+ */
 import { expect, it } from "vitest";
 import { Group } from "./group.ts";
 
-function led(size = 3): { group: Group; leader: string; others: string[]; term: number } {
+function groupWithLeader(size = 3): { group: Group; leader: string; others: string[]; term: number } {
   const group = new Group({ size });
   const leader = group.elect();
   group.run(12);
@@ -14,8 +17,8 @@ function kill(group: Group, id: string): void {
   group.isolate(id);
 }
 
-it("two followers that both lost the leader replace it without waiting for a timeout", () => {
-  const { group, leader, others, term } = led();
+it("two followers that both lost the leader elect a new one without waiting for a timeout", () => {
+  const { group, leader, others, term } = groupWithLeader();
   kill(group, leader);
 
   for (const id of others) group.raft(id).leaderLost(leader);
@@ -24,8 +27,8 @@ it("two followers that both lost the leader replace it without waiting for a tim
   expect(group.raft(others[0] as string).status()).toMatchObject({ role: "leader", currentTerm: term + 1 });
 });
 
-it("a voter that has not lost it yet makes its host look first, and grants when the host found the same", () => {
-  const { group, leader, others } = led();
+it("a voter probes the leader on a leader-lost hint, and grants its vote once it loses the leader too", () => {
+  const { group, leader, others } = groupWithLeader();
   const [first, second] = others as [string, string];
   kill(group, leader);
 
@@ -39,8 +42,8 @@ it("a voter that has not lost it yet makes its host look first, and grants when 
   expect(group.raft(first).status().role).toBe("leader");
 });
 
-it("a voter whose host finds the leader alive refuses after one tick, and nothing has changed", () => {
-  const { group, leader, others, term } = led();
+it("a voter whose probe finds the leader alive rejects a hinted request after one tick", () => {
+  const { group, leader, others, term } = groupWithLeader();
   const [first, second] = others as [string, string];
 
   group.raft(first).leaderLost(leader);
@@ -53,8 +56,8 @@ it("a voter whose host finds the leader alive refuses after one tick, and nothin
   expect(group.raft(second).status()).toMatchObject({ leader, currentTerm: term });
 });
 
-it("the leader itself refuses", () => {
-  const { group, leader, others, term } = led();
+it("the leader ignores a vote request with a leader-lost hint about itself", () => {
+  const { group, leader, others, term } = groupWithLeader();
 
   group.raft(leader).message(others[0] as string, {
     kind: "vote",
@@ -68,10 +71,10 @@ it("the leader itself refuses", () => {
   expect(group.raft(leader).status()).toMatchObject({ role: "leader", currentTerm: term });
 });
 
-it("the hint must name the same leader in the same term, in pre-vote and in vote", () => {
+it("a leader-lost hint for another term is not accepted, in pre-vote or vote", () => {
   for (const kind of ["pre-vote", "vote"] as const) {
-    const { group, leader, others, term } = led();
-    const [asker, voter] = others as [string, string];
+    const { group, leader, others, term } = groupWithLeader();
+    const [candidate, voter] = others as [string, string];
     group.raft(voter).leaderLost(leader);
     group.drain(voter);
     group.wire = [];
@@ -83,7 +86,7 @@ it("the hint must name the same leader in the same term, in pre-vote and in vote
     group
       .raft(voter)
       .message(
-        asker,
+        candidate,
         kind === "vote"
           ? { kind, term: term + 1, transfer: false, ...shared }
           : { kind, term, nextTerm: term + 1, ...shared },
@@ -91,7 +94,7 @@ it("the hint must name the same leader in the same term, in pre-vote and in vote
     const probed = group.drain(voter).probe;
     group.tick(voter);
 
-    // The host may be asked to check the leader, but only the loss of this term's leader can make the voter grant.
+    // The voter may probe the leader, but only the loss of this term's leader can make it grant the vote.
     expect(probed === undefined || probed === leader).toBe(true);
     expect(group.raft(voter).status().currentTerm).toBe(term);
     expect(group.at(voter).trace).not.toContainEqual(
@@ -100,13 +103,13 @@ it("the hint must name the same leader in the same term, in pre-vote and in vote
   }
 });
 
-it("a voter that has just started and knows no leader refuses a hinted request", () => {
-  const { group, leader, others, term } = led();
-  const [asker, voter] = others as [string, string];
+it("a restarted voter that knows no leader rejects a request with a leader-lost hint", () => {
+  const { group, leader, others, term } = groupWithLeader();
+  const [candidate, voter] = others as [string, string];
   group.at(voter).restart();
   group.at(voter).trace = [];
 
-  group.raft(voter).message(asker, {
+  group.raft(voter).message(candidate, {
     kind: "pre-vote",
     term,
     nextTerm: term + 1,
@@ -119,8 +122,8 @@ it("a voter that has just started and knows no leader refuses a hinted request",
   expect(group.at(voter).trace).toMatchObject([{ kind: "vote", phase: "pre-vote", granted: false }]);
 });
 
-it("a word from the leader takes the evidence back", () => {
-  const { group, leader, others, term } = led();
+it("a message from the leader clears a follower's leader-lost evidence", () => {
+  const { group, leader, others, term } = groupWithLeader();
   const [, second] = others as [string, string];
   group.raft(second).leaderLost(leader);
   group
@@ -132,11 +135,11 @@ it("a word from the leader takes the evidence back", () => {
   expect(group.raft(leader).status()).toMatchObject({ role: "leader", currentTerm: term });
 });
 
-it("followers campaign in turn, by name, two ticks apart, until one succeeds", () => {
-  const { group, leader, others } = led(5);
+it("after losing the leader, followers campaign in name order, two ticks apart", () => {
+  const { group, leader, others } = groupWithLeader(5);
   kill(group, leader);
   const campaigns: string[] = [];
-  // Nobody gets an answer, so every slot is used.
+  // No candidate gets a reply, so every follower takes its turn.
   for (const id of others) for (const other of others) group.cuts.add(`${id}>${other}`);
   for (const id of others) group.raft(id).leaderLost(leader);
   for (let tick = 0; tick < 9; tick++) {
@@ -152,8 +155,8 @@ it("followers campaign in turn, by name, two ticks apart, until one succeeds", (
   expect(campaigns).toEqual([`${a}@0`, `${b}@2`, `${c}@4`, `${d}@6`, `${a}@8`]);
 });
 
-it("evidence about anybody but the current leader means nothing", () => {
-  const { group, leader, others, term } = led();
+it("a leader-lost report about a member that is not the leader is ignored", () => {
+  const { group, leader, others, term } = groupWithLeader();
   const [first, second] = others as [string, string];
 
   group.raft(first).leaderLost(second);

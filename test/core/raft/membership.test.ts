@@ -1,6 +1,6 @@
 /**
- * Changes of the members (Raft §4, fault codes M1 to M12): which are refused, which steps follow by themselves, which members learn
- * of them, and what a crash, a cut or a change of leader does in the middle.
+ * Membership changes (Raft §4, fault codes M1 to M12): which are rejected, which steps follow automatically,
+ * which members learn of them, and the effect of a crash, partition or leader change midway.
  */
 import { describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -9,8 +9,8 @@ import type { ChangeResult, Configuration } from "../../../src/core/raft/types.t
 import { scaled } from "../../support/scale.ts";
 import { Group, type GroupOptions } from "./group.ts";
 
-/** A group whose n1 leads, with an entry of its term committed everywhere. */
-function led(options: GroupOptions): Group {
+/** Creates a group led by n1, with an entry of its term committed on every member. */
+function groupWithLeader(options: GroupOptions): Group {
   const group = new Group(options);
   group.campaign("n1");
   group.settle();
@@ -18,7 +18,7 @@ function led(options: GroupOptions): Group {
   return group;
 }
 
-function wish(group: Group, leader: string, wished: readonly string[]): ChangeResult {
+function changeMembers(group: Group, leader: string, wished: readonly string[]): ChangeResult {
   const raft = group.raft(leader);
   return raft.changeMembers(wished, raft.status().configuration.index);
 }
@@ -27,36 +27,39 @@ function configurationOf(group: Group, id: string): Configuration {
   return group.raft(id).status().configuration.configuration;
 }
 
-/** Runs until one of these members is elected, and returns it. Nothing that it sent as the leader has arrived. */
+/**
+ * Runs until one of these members is elected, and returns it. None of its messages as leader has been
+ * delivered.
+ */
 function justElected(group: Group, among: readonly string[]): string {
   for (let i = 1; i < 1_000; i++) {
     const leader = among.find((id) => group.raft(id).role === "leader");
     if (leader !== undefined) return leader;
     group.work(among);
     for (const packet of group.take(() => true)) group.deliver(packet);
-    // Between two ticks there is time for messages and their answers.
+    // Leave time for several message round trips between ticks.
     if (i % 8 === 0) for (const id of among) group.tick(id);
   }
-  throw new Error("nobody is elected");
+  throw new Error("no leader was elected");
 }
 
-const rest = (...voters: readonly string[]): Configuration => ({ voters, outgoing: [], wished: [] });
+const stable = (...voters: readonly string[]): Configuration => ({ voters, outgoing: [], wished: [] });
 
-describe("a wish", () => {
-  it("for a new member: it is sent the log, then votes, and nobody has to do more", () => {
-    const group = led({ size: 3, joiners: 1 });
-    expect(wish(group, "n1", ["n1", "n2", "n3", "n4"])).toMatchObject({ kind: "accepted", index: 2 });
+describe("a membership change", () => {
+  it("that adds a member replicates the log to it and then promotes it automatically", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
+    expect(changeMembers(group, "n1", ["n1", "n2", "n3", "n4"])).toMatchObject({ kind: "accepted", index: 2 });
     group.settle();
     group.run(4);
     for (const id of ["n1", "n2", "n3", "n4"])
-      expect(configurationOf(group, id)).toStrictEqual(rest("n1", "n2", "n3", "n4"));
+      expect(configurationOf(group, id)).toStrictEqual(stable("n1", "n2", "n3", "n4"));
     expect(group.at("n4").entries.map(({ kind }) => kind)).toStrictEqual([
       "noop",
       "configuration",
       "configuration",
       "configuration",
     ]);
-    // Three of four are a majority now, two are none.
+    // The quorum is now three of four; two are not enough.
     group.isolate("n3");
     group.propose("n1", "a");
     group.run(2);
@@ -67,31 +70,31 @@ describe("a wish", () => {
     expect(group.commitIndex("n1")).toBe(5);
   });
 
-  it("carries where members are reached, through every step, and forgets it with them", () => {
-    const group = led({ size: 2, joiners: 1 });
-    const places = { n3: { peer: "h3:1", http: "h3:2" } };
+  it("carries member addresses through every step, and drops them with the member", () => {
+    const group = groupWithLeader({ size: 2, joiners: 1 });
+    const addresses = { n3: { peer: "h3:1", http: "h3:2" } };
     const raft = group.raft("n1");
-    raft.changeMembers(["n1", "n2", "n3"], 0, { ...places, n9: { peer: "h9:1", http: "h9:2" } });
-    expect(configurationOf(group, "n1").addresses).toStrictEqual(places);
+    raft.changeMembers(["n1", "n2", "n3"], 0, { ...addresses, n9: { peer: "h9:1", http: "h9:2" } });
+    expect(configurationOf(group, "n1").addresses).toStrictEqual(addresses);
     group.settle();
     group.run(4);
-    expect(configurationOf(group, "n3")).toStrictEqual({ ...rest("n1", "n2", "n3"), addresses: places });
-    wish(group, "n1", ["n1", "n2"]);
+    expect(configurationOf(group, "n3")).toStrictEqual({ ...stable("n1", "n2", "n3"), addresses });
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.settle();
     group.run(4);
-    expect(configurationOf(group, "n2")).toStrictEqual(rest("n1", "n2"));
+    expect(configurationOf(group, "n2")).toStrictEqual(stable("n1", "n2"));
   });
 
-  it("for other addresses alone changes nothing else, and is compared too", () => {
-    const group = led({ size: 3 });
+  it("of addresses only leaves the voters unchanged, and is validated like any other change", () => {
+    const group = groupWithLeader({ size: 3 });
     const raft = group.raft("n1");
-    const places = { n2: { peer: "h2:1", http: "h2:2" } };
+    const addresses = { n2: { peer: "h2:1", http: "h2:2" } };
     const voters = ["n1", "n2", "n3"];
-    expect(raft.changeMembers(voters, 0, places)).toMatchObject({ kind: "accepted", index: 2 });
+    expect(raft.changeMembers(voters, 0, addresses)).toMatchObject({ kind: "accepted", index: 2 });
     group.settle();
     for (const id of voters)
-      expect(configurationOf(group, id)).toStrictEqual({ ...rest(...voters), addresses: places });
-    expect(raft.changeMembers(voters, 2, places)).toStrictEqual({ kind: "refused", reason: "unchanged" });
+      expect(configurationOf(group, id)).toStrictEqual({ ...stable(...voters), addresses });
+    expect(raft.changeMembers(voters, 2, addresses)).toStrictEqual({ kind: "refused", reason: "unchanged" });
     expect(raft.changeMembers(voters, 2)).toStrictEqual({ kind: "refused", reason: "unchanged" });
     const broken = { n2: { peer: "", http: "h2:2" } };
     expect(raft.changeMembers(voters, 2, broken)).toStrictEqual({ kind: "refused", reason: "no-id" });
@@ -100,10 +103,10 @@ describe("a wish", () => {
     expect(raft.status().lastIndex).toBe(2);
   });
 
-  it("for one that does not answer waits, and nobody waits for it", () => {
-    const group = led({ size: 3, joiners: 1 });
+  it("that adds an unreachable member stays pending without blocking commits", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n4");
-    wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
     group.isolate("n3");
     group.propose("n1", "a");
     group.run(40);
@@ -115,32 +118,32 @@ describe("a wish", () => {
     });
     group.heal();
     group.run(30);
-    expect(configurationOf(group, "n4")).toStrictEqual(rest("n1", "n2", "n3", "n4"));
+    expect(configurationOf(group, "n4")).toStrictEqual(stable("n1", "n2", "n3", "n4"));
   });
 
-  it("is taken back by wishing for what there is, and gives way to another one", () => {
-    const group = led({ size: 3, joiners: 2 });
+  it("that is pending can be canceled by requesting the current voters, or replaced by another", () => {
+    const group = groupWithLeader({ size: 3, joiners: 2 });
     group.isolate("n4");
-    wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
     group.run(2);
-    expect(wish(group, "n1", ["n1", "n2", "n3"])).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, "n1", ["n1", "n2", "n3"])).toMatchObject({ kind: "accepted" });
     group.run(2);
-    expect(configurationOf(group, "n2")).toStrictEqual(rest("n1", "n2", "n3"));
-    wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+    expect(configurationOf(group, "n2")).toStrictEqual(stable("n1", "n2", "n3"));
+    changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
     group.run(2);
-    expect(wish(group, "n1", ["n1", "n2", "n5"])).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, "n1", ["n1", "n2", "n5"])).toMatchObject({ kind: "accepted" });
     group.run(4);
-    expect(configurationOf(group, "n5")).toStrictEqual(rest("n1", "n2", "n5"));
+    expect(configurationOf(group, "n5")).toStrictEqual(stable("n1", "n2", "n5"));
   });
 
-  it("to replace a dead one of three needs the two survivors and nobody else", () => {
-    const group = led({ size: 3, joiners: 1 });
+  it("that replaces a dead member of three needs only the two survivors and the new member", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n3");
     group.run(3);
-    expect(wish(group, "n1", ["n1", "n2", "n4"])).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, "n1", ["n1", "n2", "n4"])).toMatchObject({ kind: "accepted" });
     group.run(6);
     for (const id of ["n1", "n2", "n4"])
-      expect(configurationOf(group, id)).toStrictEqual(rest("n1", "n2", "n4"));
+      expect(configurationOf(group, id)).toStrictEqual(stable("n1", "n2", "n4"));
     group.isolate("n2");
     group.propose("n1", "a");
     group.run(2);
@@ -148,74 +151,74 @@ describe("a wish", () => {
     expect(group.commitIndex("n1")).toBe(group.raft("n1").status().lastIndex);
   });
 
-  it("to be rid of one is one step less: nobody has to catch up", () => {
-    const group = led({ size: 3 });
-    wish(group, "n1", ["n1", "n2"]);
+  it("that only removes a member skips the catch-up step", () => {
+    const group = groupWithLeader({ size: 3 });
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.run(3);
     expect(group.at("n2").entries.length).toBe(3);
-    expect(configurationOf(group, "n2")).toStrictEqual(rest("n1", "n2"));
+    expect(configurationOf(group, "n2")).toStrictEqual(stable("n1", "n2"));
   });
 
-  it("grows one to three and goes back to one, another one", () => {
-    const group = led({ size: 1, joiners: 2 });
-    wish(group, "n1", ["n1", "n2", "n3"]);
+  it("can grow one member to three and shrink back to a different single member", () => {
+    const group = groupWithLeader({ size: 1, joiners: 2 });
+    changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(6);
-    expect(configurationOf(group, "n3")).toStrictEqual(rest("n1", "n2", "n3"));
-    wish(group, "n1", ["n3"]);
+    expect(configurationOf(group, "n3")).toStrictEqual(stable("n1", "n2", "n3"));
+    changeMembers(group, "n1", ["n3"]);
     group.run(3);
     expect(group.leader()).toBe("n3");
-    expect(configurationOf(group, "n3")).toStrictEqual(rest("n3"));
+    expect(configurationOf(group, "n3")).toStrictEqual(stable("n3"));
     group.propose("n3", "a");
     group.run(1);
     expect(group.commitIndex("n3")).toBe(group.raft("n3").status().lastIndex);
   });
 });
 
-describe("is refused", () => {
-  it("by who does not lead", () => {
-    const group = led({ size: 3 });
-    expect(wish(group, "n2", ["n1", "n2"])).toStrictEqual({ kind: "not-leader", leader: "n1" });
+describe("a membership change or leadership transfer", () => {
+  it("is rejected by a follower", () => {
+    const group = groupWithLeader({ size: 3 });
+    expect(changeMembers(group, "n2", ["n1", "n2"])).toStrictEqual({ kind: "not-leader", leader: "n1" });
   });
 
-  it("before an entry of the leader's own term is committed (M1)", () => {
+  it("is rejected before the leader has committed an entry of its own term (M1)", () => {
     const group = new Group({ size: 3 });
     group.campaign("n1");
     group.cuts.add("n1>n2").add("n1>n3");
     group.heal();
     justElected(group, ["n1", "n2", "n3"]);
     expect(group.raft("n1").role).toBe("leader");
-    expect(wish(group, "n1", ["n1", "n2"])).toStrictEqual({ kind: "refused", reason: "not-ready" });
+    expect(changeMembers(group, "n1", ["n1", "n2"])).toStrictEqual({ kind: "refused", reason: "not-ready" });
     group.settle();
-    expect(wish(group, "n1", ["n1", "n2"])).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, "n1", ["n1", "n2"])).toMatchObject({ kind: "accepted" });
   });
 
-  it("while another change is not committed, and when it goes by another configuration: one of two operators", () => {
-    const group = led({ size: 3, joiners: 1 });
+  it("is rejected if it is based on a stale configuration or another change is uncommitted", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
     const { index } = group.raft("n1").status().configuration;
     expect(group.raft("n1").changeMembers(["n1", "n2"], index)).toMatchObject({ kind: "accepted" });
     expect(group.raft("n1").changeMembers(["n1", "n3"], index)).toStrictEqual({
       kind: "refused",
       reason: "stale",
     });
-    expect(wish(group, "n1", ["n1", "n3"])).toStrictEqual({ kind: "refused", reason: "changing" });
+    expect(changeMembers(group, "n1", ["n1", "n3"])).toStrictEqual({ kind: "refused", reason: "changing" });
   });
 
-  it("while leadership is handed over", () => {
-    const group = led({ size: 3 });
+  it("is rejected while a leadership transfer is in progress", () => {
+    const group = groupWithLeader({ size: 3 });
     group.raft("n1").transferLeadership("n2");
-    expect(wish(group, "n1", ["n1", "n2"])).toStrictEqual({ kind: "refused", reason: "not-ready" });
+    expect(changeMembers(group, "n1", ["n1", "n2"])).toStrictEqual({ kind: "refused", reason: "not-ready" });
   });
 
-  it("when a majority of those that would be left does not answer (M9)", () => {
-    const group = led({ size: 3 });
+  it("is rejected if no quorum of the new voters is reachable (M9)", () => {
+    const group = groupWithLeader({ size: 3 });
     group.isolate("n3");
     group.run(12);
-    expect(wish(group, "n1", ["n1", "n3"])).toStrictEqual({ kind: "refused", reason: "no-quorum" });
-    expect(wish(group, "n1", ["n1", "n2"])).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, "n1", ["n1", "n3"])).toStrictEqual({ kind: "refused", reason: "no-quorum" });
+    expect(changeMembers(group, "n1", ["n1", "n2"])).toMatchObject({ kind: "accepted" });
   });
 
-  it("when it asks for nothing, for nobody, for one twice, or for too many", () => {
-    const group = led({ size: 3 });
+  it("is rejected if the voter list is unchanged, empty, has duplicates or is too long", () => {
+    const group = groupWithLeader({ size: 3 });
     const many = Array.from({ length: votersMax + 1 }, (_, i) => `n${i}`);
     for (const [wished, reason] of [
       [["n3", "n2", "n1"], "unchanged"],
@@ -223,23 +226,23 @@ describe("is refused", () => {
       [["n1", "n1"], "twice"],
       [many, "too-many"],
     ] as const)
-      expect(wish(group, "n1", wished)).toStrictEqual({ kind: "refused", reason });
+      expect(changeMembers(group, "n1", wished)).toStrictEqual({ kind: "refused", reason });
   });
 
-  it("leadership for who comes or goes (M10)", () => {
-    const group = led({ size: 3 });
-    wish(group, "n1", ["n1", "n2"]);
-    const refused = { kind: "refused", reason: "no such voter" };
-    expect(group.raft("n1").transferLeadership("n3")).toStrictEqual(refused);
+  it("is rejected if the transfer target is being removed (M10)", () => {
+    const group = groupWithLeader({ size: 3 });
+    changeMembers(group, "n1", ["n1", "n2"]);
+    const rejected = { kind: "refused", reason: "no such voter" };
+    expect(group.raft("n1").transferLeadership("n3")).toStrictEqual(rejected);
     expect(group.raft("n1").transferLeadership(undefined)).toMatchObject({ kind: "started", target: "n2" });
   });
 
-  it("nor is it handed by itself to who goes, however far that one is (M10)", () => {
-    const group = led({ size: 3 });
+  it("never picks a departing member as the transfer target, even if it is the most up to date (M10)", () => {
+    const group = groupWithLeader({ size: 3 });
     group.isolate("n2");
     group.propose("n1", "a");
     group.settle();
-    wish(group, "n1", ["n1", "n2"]);
+    changeMembers(group, "n1", ["n1", "n2"]);
     const matchOf = (id: string): number | undefined =>
       group
         .raft("n1")
@@ -250,10 +253,10 @@ describe("is refused", () => {
   });
 });
 
-describe("who is removed", () => {
-  it("is told, and never campaigns again", () => {
-    const group = led({ size: 3 });
-    wish(group, "n1", ["n1", "n2"]);
+describe("a removed member", () => {
+  it("learns of its removal and never raises its term again", () => {
+    const group = groupWithLeader({ size: 3 });
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.run(4);
     expect(group.raft("n3")).toMatchObject({ isRemoved: true, role: "follower" });
     expect(group.raft("n1").isRemoved).toBe(false);
@@ -264,8 +267,8 @@ describe("who is removed", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("who was removed does not even ask", () => {
-    const group = led({ size: 3 });
+  it("does not even start a pre-vote", () => {
+    const group = groupWithLeader({ size: 3 });
     group.raft("n1").changeMembers(["n1", "n2"], 0);
     group.run(4);
     expect(group.raft("n3").isRemoved).toBe(true);
@@ -275,13 +278,13 @@ describe("who is removed", () => {
     expect(group.at("n3").trace.filter(({ kind }) => kind === "campaign")).toStrictEqual([]);
   });
 
-  it("learns it from a snapshot, also when that is the first that it gets of the log", () => {
-    const group = led({ size: 3, joiners: 1 });
-    const joined = wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+  it("learns of its removal from a snapshot, even if it has received no log entries", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
+    const joined = changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
     group.isolate("n4");
     group.settle();
     group.at("n4").bind(joined.kind === "accepted" ? joined.index : 0);
-    wish(group, "n1", ["n1", "n2", "n3"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.settle();
     for (const text of ["a", "b"]) {
       group.propose("n1", text);
@@ -296,14 +299,14 @@ describe("who is removed", () => {
     group.finishFetch("n4");
     group.settle();
 
-    expect(configurationOf(group, "n4")).toStrictEqual(rest("n1", "n2", "n3"));
+    expect(configurationOf(group, "n4")).toStrictEqual(stable("n1", "n2", "n3"));
     expect(group.raft("n4").isRemoved).toBe(true);
     group.at("n4").restart();
     expect(group.raft("n4").isRemoved).toBe(true);
   });
 
-  it("what removes it and is not committed removes nobody", () => {
-    const group = led({ size: 3 });
+  it("does not consider itself removed until the removal is committed", () => {
+    const group = groupWithLeader({ size: 3 });
     group.raft("n1").changeMembers(["n1", "n2"], 0);
     for (let i = 0; i < 50 && group.raft("n3").status().configuration.index < 3; i++) {
       group.work(["n1", "n2", "n3"]);
@@ -319,11 +322,11 @@ describe("who is removed", () => {
     expect(group.raft("n3").isRemoved).toBe(false);
   });
 
-  it("and was cut off disturbs nobody when it is back, and is told by the next leader too", () => {
-    const group = led({ size: 3 });
+  it("that was partitioned does not disrupt the leader on return, and is notified by the next leader", () => {
+    const group = groupWithLeader({ size: 3 });
     group.isolate("n3");
     group.run(12);
-    wish(group, "n1", ["n1", "n2"]);
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.run(40);
     expect(group.raft("n3").isRemoved).toBe(false);
     const { currentTerm } = group.raft("n1");
@@ -336,22 +339,22 @@ describe("who is removed", () => {
     expect(group.raft("n3").isRemoved).toBe(true);
   });
 
-  it("as the leader: it goes when that is committed, counts itself no more, and another one leads at once", () => {
-    const group = led({ size: 3 });
-    wish(group, "n1", ["n2", "n3"]);
+  it("that is the leader steps down once the removal commits, and a successor takes over immediately", () => {
+    const group = groupWithLeader({ size: 3 });
+    changeMembers(group, "n1", ["n2", "n3"]);
     group.settle();
     // No time has passed.
     expect(group.leader()).not.toBe("n1");
     group.run(2);
     expect(group.raft("n1")).toMatchObject({ role: "follower", isRemoved: true });
-    expect(configurationOf(group, "n2")).toStrictEqual(rest("n2", "n3"));
+    expect(configurationOf(group, "n2")).toStrictEqual(stable("n2", "n3"));
   });
 
-  it("as the leader, it does not commit its own end with itself in the count", () => {
-    const group = led({ size: 2, joiners: 1 });
-    wish(group, "n1", ["n1", "n2", "n3"]);
+  it("that is the leader does not count itself toward committing its own removal", () => {
+    const group = groupWithLeader({ size: 2, joiners: 1 });
+    changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(6);
-    wish(group, "n1", ["n2", "n3"]);
+    changeMembers(group, "n1", ["n2", "n3"]);
     // The joint configuration reaches both halves. Nothing later reaches n3.
     group.drain("n1");
     group.finishWrite("n1");
@@ -366,27 +369,27 @@ describe("who is removed", () => {
     const { commitIndex, configuration, role } = group.raft("n1").status();
     expect({ role, configuration: configuration.configuration }).toStrictEqual({
       role: "leader",
-      configuration: rest("n2", "n3"),
+      configuration: stable("n2", "n3"),
     });
     expect(commitIndex).toBe(configuration.index - 1);
   });
 
-  it("is not a member again under the same id by chance: who joins is no one that was removed", () => {
-    const group = led({ size: 1, joiners: 1 });
-    // No configuration that it knows has ever named it.
+  it("is distinguished from a joining member that no configuration has included yet", () => {
+    const group = groupWithLeader({ size: 1, joiners: 1 });
+    // No configuration known to n2 has ever included it.
     expect(group.raft("n2").isRemoved).toBe(false);
-    wish(group, "n1", ["n1", "n2"]);
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.run(6);
     expect(group.raft("n2")).toMatchObject({ isRemoved: false });
   });
 });
 
-describe("in the middle of it", () => {
-  it("who comes has caught up, and a majority of what there would be is down: it waits, and the old members decide (M9)", () => {
-    const group = led({ size: 3, joiners: 1 });
+describe("during a membership change", () => {
+  it("the old voters stay in charge while the target has no quorum, even if the learner caught up (M9)", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n3");
     group.run(12);
-    expect(wish(group, "n1", ["n3", "n4"])).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, "n1", ["n3", "n4"])).toMatchObject({ kind: "accepted" });
     group.run(40);
     expect(group.raft("n1").followers()).toContainEqual(
       expect.objectContaining({ member: "n4", isCaughtUp: true }),
@@ -402,55 +405,55 @@ describe("in the middle of it", () => {
 
     group.heal();
     group.run(30);
-    expect(configurationOf(group, "n4")).toStrictEqual(rest("n3", "n4"));
+    expect(configurationOf(group, "n4")).toStrictEqual(stable("n3", "n4"));
   });
 
-  it("nobody is let go for being dead, however long (M12)", () => {
-    const group = led({ size: 3 });
+  it("a dead member is never removed automatically, however long it is down (M12)", () => {
+    const group = groupWithLeader({ size: 3 });
     group.isolate("n3");
     group.run(2_000);
     group.isolate("n2");
     group.run(100);
     for (const id of ["n1", "n2", "n3"]) {
-      expect(configurationOf(group, id)).toStrictEqual(rest("n1", "n2", "n3"));
+      expect(configurationOf(group, id)).toStrictEqual(stable("n1", "n2", "n3"));
       expect(group.at(id).entries.filter(({ kind }) => kind === "configuration")).toStrictEqual([]);
     }
-    // One of three is no majority.
+    // One of three is not a quorum.
     expect(group.leader()).toBeUndefined();
   });
 
-  it("what a deposed leader appended and nobody committed is undone (M5)", () => {
-    const group = led({ size: 3 });
+  it("a deposed leader's uncommitted configuration is rolled back (M5)", () => {
+    const group = groupWithLeader({ size: 3 });
     group.isolate("n1");
     group.run(1);
-    wish(group, "n1", ["n1", "n2"]);
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.settle();
     expect(configurationOf(group, "n1").outgoing).toStrictEqual(["n1", "n2", "n3"]);
     group.run(40);
     expect(["n2", "n3"]).toContain(group.leader());
     group.heal();
     group.run(10);
-    expect(configurationOf(group, "n1")).toStrictEqual(rest("n1", "n2", "n3"));
+    expect(configurationOf(group, "n1")).toStrictEqual(stable("n1", "n2", "n3"));
     expect(group.at("n1").trace.filter(({ kind }) => kind === "configuration").length).toBe(2);
   });
 
-  it("of two removals from four, begun from one base in different terms, one counts and the other never did (M1)", () => {
-    const group = led({ size: 4 });
+  it("only one of two removals proposed from the same configuration in different terms takes effect (M1)", () => {
+    const group = groupWithLeader({ size: 4 });
     const others = ["n2", "n3", "n4"];
     group.isolate("n1");
     group.run(1);
-    wish(group, "n1", ["n1", "n2", "n3"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.settle();
-    // Another leader is elected, and one of its voters is cut off from it.
+    // Another leader is elected, and one of its voters is partitioned from it.
     const next = justElected(group, others);
     const behind = next === "n2" ? "n3" : "n2";
     group.isolate(behind);
     group.run(5);
-    // With the voters that it requests, it would have a majority together with the one member that it reaches.
-    expect(wish(group, next, others)).toStrictEqual({ kind: "refused", reason: "not-ready" });
+    // Under the requested voters, the new leader and the one member it can reach would form a quorum.
+    expect(changeMembers(group, next, others)).toStrictEqual({ kind: "refused", reason: "not-ready" });
     group.run(5);
 
-    // With the voters that n1 requested, n1 and the member that was cut off would be a majority.
+    // Under the voters that n1 requested, n1 and the partitioned member would form a quorum.
     group.heal();
     for (const id of others) if (id !== behind) group.isolate(id);
     group.run(100);
@@ -458,32 +461,32 @@ describe("in the middle of it", () => {
 
     group.heal();
     group.run(40);
-    expect(wish(group, group.elect(), others)).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, group.elect(), others)).toMatchObject({ kind: "accepted" });
     group.run(40);
-    for (const id of others) expect(configurationOf(group, id)).toStrictEqual(rest(...others));
+    for (const id of others) expect(configurationOf(group, id)).toStrictEqual(stable(...others));
     expect(group.raft("n1").isRemoved).toBe(true);
   });
 
-  it("who was named by what nobody committed was never a member, and is not removed when that is undone", () => {
-    const group = led({ size: 3, joiners: 1 });
+  it("a learner from an uncommitted configuration is not marked removed when that is rolled back", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n1");
     for (const link of ["n1>n4", "n4>n1"]) group.cuts.delete(link);
-    wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
     group.run(2);
     expect(configurationOf(group, "n4").wished).toContain("n4");
     group.run(40);
     group.heal();
     group.isolate("n1");
     const next = group.elect();
-    wish(group, next, ["n2", "n3", "n4"]);
+    changeMembers(group, next, ["n2", "n3", "n4"]);
     group.run(40);
     expect(group.raft("n4").isRemoved).toBe(false);
-    expect(configurationOf(group, "n4")).toStrictEqual(rest("n2", "n3", "n4"));
+    expect(configurationOf(group, "n4")).toStrictEqual(stable("n2", "n3", "n4"));
   });
 
-  it("another leader goes on where the first one stopped", () => {
-    const group = led({ size: 3, joiners: 1 });
-    wish(group, "n1", ["n2", "n3", "n4"]);
+  it("a new leader completes the change that the old leader started", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
+    changeMembers(group, "n1", ["n2", "n3", "n4"]);
     group.drain("n1");
     group.finishWrite("n1");
     for (const packet of group.take(() => true)) group.deliver(packet);
@@ -496,12 +499,12 @@ describe("in the middle of it", () => {
     group.run(60);
     expect(group.leader()).not.toBe("n1");
     for (const id of ["n2", "n3", "n4"])
-      expect(configurationOf(group, id)).toStrictEqual(rest("n2", "n3", "n4"));
+      expect(configurationOf(group, id)).toStrictEqual(stable("n2", "n3", "n4"));
   });
 
-  it("who is out by its own log, and is the only one that can lead, leads once more (Raft §4.2.2)", () => {
-    const group = led({ size: 1, joiners: 1 });
-    wish(group, "n1", ["n2"]);
+  it("a member removed in its own log leads again if no other member can be elected (Raft §4.2.2)", () => {
+    const group = groupWithLeader({ size: 1, joiners: 1 });
+    changeMembers(group, "n1", ["n2"]);
     const isOut = (): boolean => configurationOf(group, "n1").voters.join() === "n2" && !isJoint("n1");
     const isJoint = (id: string): boolean => configurationOf(group, id).outgoing.length > 0;
     for (let i = 0; i < 100 && !isOut(); i++) {
@@ -509,7 +512,7 @@ describe("in the middle of it", () => {
       for (const packet of group.take(() => true)) group.deliver(packet);
       group.work(["n1", "n2"]);
     }
-    // n2 has the joint configuration, and not the one that ends it.
+    // n2 has the joint configuration but not the final one.
     expect([isOut(), isJoint("n2")]).toStrictEqual([true, true]);
     group.take(() => true);
     group.at("n1").restart();
@@ -517,13 +520,13 @@ describe("in the middle of it", () => {
     group.heal();
     group.run(100);
     expect(group.leader()).toBe("n2");
-    expect(configurationOf(group, "n2")).toStrictEqual(rest("n2"));
+    expect(configurationOf(group, "n2")).toStrictEqual(stable("n2"));
     expect(group.raft("n1").isRemoved).toBe(true);
   });
 
-  it("what only the old half kept from being committed is committed with the end of that half", () => {
-    const group = led({ size: 3 });
-    wish(group, "n1", ["n1"]);
+  it("entries blocked only by the old voters commit as soon as the joint phase ends", () => {
+    const group = groupWithLeader({ size: 3 });
+    changeMembers(group, "n1", ["n1"]);
     group.drain("n1");
     const joint = group.take(({ to }) => to === "n2");
     expect(joint.length).toBe(1);
@@ -538,16 +541,16 @@ describe("in the middle of it", () => {
     for (const packet of group.take(({ from }) => from === "n2")) group.deliver(packet);
     expect(group.commitIndex("n1")).toBe(2);
     group.drain("n1");
-    expect(configurationOf(group, "n1")).toStrictEqual(rest("n1"));
+    expect(configurationOf(group, "n1")).toStrictEqual(stable("n1"));
     expect(group.commitIndex("n1")).toBe(3);
   });
 
-  it("a restart finds the configuration in the log, and below a snapshot in that", () => {
-    const group = led({ size: 3, joiners: 1 });
-    wish(group, "n1", ["n1", "n2", "n4"]);
+  it("a restarted member recovers the configuration from its log, or from its snapshot", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
+    changeMembers(group, "n1", ["n1", "n2", "n4"]);
     group.run(6);
     group.at("n2").restart();
-    expect(configurationOf(group, "n2")).toStrictEqual(rest("n1", "n2", "n4"));
+    expect(configurationOf(group, "n2")).toStrictEqual(stable("n1", "n2", "n4"));
     for (const text of ["a", "b", "c"]) {
       group.propose("n1", text);
       group.run(2);
@@ -558,12 +561,12 @@ describe("in the middle of it", () => {
     }
     expect(group.raft("n2").status().boundaryIndex).toBe(5);
     group.at("n2").restart();
-    expect(configurationOf(group, "n2")).toStrictEqual(rest("n1", "n2", "n4"));
+    expect(configurationOf(group, "n2")).toStrictEqual(stable("n1", "n2", "n4"));
   });
 
-  it("a learner that is sent a snapshot takes the members from it (S2)", () => {
-    const group = led({ size: 3, joiners: 1 });
-    wish(group, "n1", ["n1", "n2"]);
+  it("a learner takes its configuration from an installed snapshot (S2)", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.run(4);
     for (const text of ["a", "b", "c"]) {
       group.propose("n1", text);
@@ -573,47 +576,47 @@ describe("in the middle of it", () => {
       group.takeSnapshot("n1", index);
       group.settle();
     }
-    wish(group, "n1", ["n1", "n2", "n4"]);
+    changeMembers(group, "n1", ["n1", "n2", "n4"]);
     group.run(3);
     expect(group.at("n4").fetch?.last.index).toBe(6);
     group.finishFetch("n4");
-    expect(configurationOf(group, "n4")).toStrictEqual(rest("n1", "n2"));
+    expect(configurationOf(group, "n4")).toStrictEqual(stable("n1", "n2"));
     group.settle();
     group.run(4);
     expect(group.at("n4").installs.length).toBe(1);
-    expect(configurationOf(group, "n4")).toStrictEqual(rest("n1", "n2", "n4"));
+    expect(configurationOf(group, "n4")).toStrictEqual(stable("n1", "n2", "n4"));
   });
 
-  it("a learner that never keeps up is not let in (M8)", () => {
-    const group = led({ size: 3, joiners: 1, config: { appendBytesMax: 1 } });
-    wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+  it("a learner that never catches up is not promoted (M8)", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1, config: { appendBytesMax: 1 } });
+    changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
     group.slowDisks.add("n4");
     for (let i = 0; i < 80; i++) {
       group.propose("n1", "x");
       group.run(1);
-      // Every eleven ticks its disk finishes: a round takes longer than an election timeout.
+      // Its disk completes a write every 11 ticks, so a catch-up round takes longer than an election timeout.
       if (i % 11 === 10 && group.at("n4").job !== undefined) group.finishWrite("n4");
     }
     expect(configurationOf(group, "n1").wished).toStrictEqual(["n1", "n2", "n3", "n4"]);
     group.slowDisks.delete("n4");
     group.run(30);
-    expect(configurationOf(group, "n1")).toStrictEqual(rest("n1", "n2", "n3", "n4"));
+    expect(configurationOf(group, "n1")).toStrictEqual(stable("n1", "n2", "n3", "n4"));
   });
 });
 
-describe("a change among dead learners, full logs and slow members", () => {
-  it("a learner that was let go and has stopped does not count at once when it is wished for again", () => {
-    const group = led({ size: 1, joiners: 2 });
+describe("membership changes with dead learners, full logs and slow members", () => {
+  it("a removed learner that has stopped is not promoted immediately when added again", () => {
+    const group = groupWithLeader({ size: 1, joiners: 2 });
     group.isolate("n3");
-    wish(group, "n1", ["n1", "n2", "n3"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(4);
-    wish(group, "n1", ["n1"]);
+    changeMembers(group, "n1", ["n1"]);
     group.run(2);
-    // It is told; its host ends the process with exit code 72.
+    // The learner knows that it was removed; a real node would exit with code 72.
     expect(group.raft("n2").isRemoved).toBe(true);
     group.isolate("n2");
-    // An operator's script repeats the wish at once: less than B has passed.
-    wish(group, "n1", ["n1", "n2"]);
+    // An operator's script repeats the request within one election timeout.
+    changeMembers(group, "n1", ["n1", "n2"]);
     group.run(200);
     expect(configurationOf(group, "n1").outgoing).toStrictEqual([]);
     expect(group.leader()).toBe("n1");
@@ -622,26 +625,26 @@ describe("a change among dead learners, full logs and slow members", () => {
     expect(group.commitIndex("n1")).toBe(group.raft("n1").status().lastIndex);
   });
 
-  it("wished for again within B, one that lags counts only when it knows of it", () => {
-    const group = led({ size: 1, joiners: 2 });
+  it("a lagging learner re-added within an election timeout is not promoted before it has that entry", () => {
+    const group = groupWithLeader({ size: 1, joiners: 2 });
     group.isolate("n3");
-    wish(group, "n1", ["n1", "n2", "n3"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(4);
-    wish(group, "n1", ["n1"]);
+    changeMembers(group, "n1", ["n1"]);
     group.settle();
     group.isolate("n2");
-    wish(group, "n1", ["n1", "n2"]);
+    changeMembers(group, "n1", ["n1", "n2"]);
     const known = group.raft("n2").status().lastIndex;
     const { index } = group.raft("n1").status().configuration;
     group.settle();
-    // Its log ends before the request, so it must not vote yet.
+    // Its log ends before the new target configuration, so it must not become a voter yet.
     expect(known).toBeLessThan(index);
     expect(configurationOf(group, "n1").voters).not.toContain("n2");
   });
 
-  it("a joint phase ends though the log has no room: what only the old half held back needs the new half alone", () => {
-    const group = led({ size: 3, joiners: 2, config: { uncommittedEntriesMax: 3 } });
-    wish(group, "n1", ["n1", "n4", "n5"]);
+  it("the joint phase ends with only the new voters, even if the uncommitted-entry limit is reached", () => {
+    const group = groupWithLeader({ size: 3, joiners: 2, config: { uncommittedEntriesMax: 3 } });
+    changeMembers(group, "n1", ["n1", "n4", "n5"]);
     // Like the driver: proposals fill the log before the output is taken.
     const turn = (): void => {
       while (configurationOf(group, "n1").outgoing.length > 0 && group.raft("n1").proposalCapacity() > 0)
@@ -660,7 +663,7 @@ describe("a change among dead learners, full logs and slow members", () => {
     }
     expect(isJointSent()).toBe(true);
     const joint = group.raft("n1").status().configuration.index;
-    // The joint entry reaches everybody; the old half acknowledges it and dies.
+    // The joint entry reaches all members. The old voters acknowledge it and then die.
     if (group.at("n1").job !== undefined) group.finishWrite("n1");
     for (const packet of group.take(() => true)) group.deliver(packet);
     group.work(["n2", "n3", "n4", "n5"]);
@@ -677,20 +680,20 @@ describe("a change among dead learners, full logs and slow members", () => {
     expect(group.commitIndex("n1")).toBeGreaterThanOrEqual(joint);
     group.settle();
     group.run(300);
-    expect(configurationOf(group, "n1")).toStrictEqual(rest("n1", "n4", "n5"));
+    expect(configurationOf(group, "n1")).toStrictEqual(stable("n1", "n4", "n5"));
     expect(group.leader()).toBeDefined();
   });
 
-  it("load that takes all the room does not hold a change up for ever", () => {
-    const group = led({ size: 3, config: { uncommittedEntriesMax: 5 } });
-    wish(group, "n1", ["n2", "n3"]);
+  it("proposals that keep the log at its uncommitted-entry limit do not starve a change", () => {
+    const group = groupWithLeader({ size: 3, config: { uncommittedEntriesMax: 5 } });
+    changeMembers(group, "n1", ["n2", "n3"]);
     let committed = 0;
     for (let i = 0; i < 500; i++) {
-      // Like the driver: proposals fill the log unless a write is under way, then the output is taken.
+      // Like the driver: proposals fill the log unless a write is in flight, then the output is taken.
       if (group.at("n1").job === undefined)
         while (group.raft("n1").proposalCapacity() > 0) group.propose("n1", "x");
       group.drain("n1");
-      // The leader's disk is faster than a message and its answer.
+      // The leader's disk is faster than a network round trip.
       if (group.at("n1").job !== undefined) {
         group.finishWrite("n1");
         while (group.raft("n1").proposalCapacity() > 0) group.propose("n1", "x");
@@ -703,17 +706,17 @@ describe("a change among dead learners, full logs and slow members", () => {
       committed = group.commitIndex("n1");
     }
     expect(committed).toBeGreaterThan(5);
-    expect(configurationOf(group, "n1")).toStrictEqual(rest("n2", "n3"));
+    expect(configurationOf(group, "n1")).toStrictEqual(stable("n2", "n3"));
     expect(group.raft("n1").role).toBe("follower");
   });
 
-  it("a learner that was let go and hears it from a snapshot is told, and is not fed for ever", () => {
-    const group = led({ size: 3, joiners: 2 });
+  it("a removed learner that needs a snapshot either learns of its removal or stops being replicated to", () => {
+    const group = groupWithLeader({ size: 3, joiners: 2 });
     group.isolate("n5");
     group.cuts.add("n1>n4");
-    wish(group, "n1", ["n1", "n2", "n3", "n4", "n5"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3", "n4", "n5"]);
     group.run(3);
-    wish(group, "n1", ["n1", "n2", "n3"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(1);
     for (const text of ["a", "b"]) {
       group.propose("n1", text);
@@ -740,8 +743,8 @@ describe("a change among dead learners, full logs and slow members", () => {
     }).not.toStrictEqual({ knows: false, fed: true });
   });
 
-  it("a learner that fetches is no reason for a leader to stay whose majority takes nothing", () => {
-    const group = led({ size: 3, joiners: 1 });
+  it("a learner's snapshot progress does not keep a leader in office when its quorum makes no progress", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n2");
     group.isolate("n3");
     group.heal();
@@ -754,12 +757,12 @@ describe("a change among dead learners, full logs and slow members", () => {
       group.takeSnapshot("n1", index);
       group.settle();
     }
-    wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+    changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
     group.run(1);
     group.isolate("n2");
     group.heal();
     group.isolate("n2");
-    // n3 and n4 answer and are offered the snapshot; n3 never asks for a part of it.
+    // n3 and n4 reply and are offered the snapshot, but n3 never requests a part of it.
     group.propose("n1", "waits");
     group.run(5);
     expect(group.at("n3").fetch).toBeDefined();
@@ -774,10 +777,10 @@ describe("a change among dead learners, full logs and slow members", () => {
     expect(leads).toBe(false);
   });
 
-  it("a learner that died after it caught up is not let in", () => {
-    const group = led({ size: 3, joiners: 2 });
+  it("a learner that died after catching up is not promoted", () => {
+    const group = groupWithLeader({ size: 3, joiners: 2 });
     group.isolate("n5");
-    wish(group, "n1", ["n1", "n4", "n5"]);
+    changeMembers(group, "n1", ["n1", "n4", "n5"]);
     group.run(5);
     group.isolate("n4");
     group.run(300);
@@ -795,10 +798,10 @@ describe("a change among dead learners, full logs and slow members", () => {
     expect(configurationOf(group, "n1").voters).not.toContain("n4");
   });
 
-  it("a leader whose removal is committed takes no other wish", () => {
-    const group = led({ size: 3, joiners: 1 });
+  it("a leader whose removal is committed does not accept another change and keep leading", () => {
+    const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n4");
-    wish(group, "n1", ["n2", "n3"]);
+    changeMembers(group, "n1", ["n2", "n3"]);
     let isOut = false;
     for (let i = 0; i < 100 && !isOut; i++) {
       group.drain("n1");
@@ -814,7 +817,7 @@ describe("a change among dead learners, full logs and slow members", () => {
       }
     }
     expect(isOut).toBe(true);
-    const result = wish(group, "n1", ["n2", "n3", "n4"]);
+    const result = changeMembers(group, "n1", ["n2", "n3", "n4"]);
     group.settle();
     group.run(300);
     expect({ kind: result.kind, leads: group.raft("n1").role === "leader" }).not.toStrictEqual({
@@ -824,25 +827,25 @@ describe("a change among dead learners, full logs and slow members", () => {
   });
 
   it.each([[[""]], [["x".repeat(257)]]])(
-    "a wish for an id that is none is refused, and ends nobody",
+    "a change with an invalid member ID does not throw",
     (wished) => {
-      const group = led({ size: 3 });
-      expect(() => wish(group, "n1", ["n1", ...wished])).not.toThrow();
+      const group = groupWithLeader({ size: 3 });
+      expect(() => changeMembers(group, "n1", ["n1", ...wished])).not.toThrow();
     },
   );
 });
 
-describe("whatever happens", () => {
+describe("under random membership changes, crashes, partitions and slow disks", () => {
   const seeds = Array.from({ length: scaled(60) }, (_, i) => i + 1);
 
-  it(`one leader a term, one log, and rest at last: ${seeds.length} seeds of wishes, crashes, cuts and slow disks`, () => {
+  it(`each term has one leader, committed logs agree, and the group converges (${seeds.length} seeds)`, () => {
     let changes = 0;
-    for (const seed of seeds) changes += wander(seed);
+    for (const seed of seeds) changes += runSchedule(seed);
     expect(changes).toBeGreaterThan(seeds.length);
   });
 
-  /** Returns how many configurations were committed. */
-  function wander(seed: number): number {
+  /** Runs one random schedule and returns the number of committed configurations. */
+  function runSchedule(seed: number): number {
     const random = createPrng(seed, "membership");
     const size = random.pick([1, 3]);
     const group = new Group({
@@ -853,7 +856,7 @@ describe("whatever happens", () => {
     const ids = [...group.members.keys()];
     const leaders = new Map<number, string>();
     const chains = new Map<number, number>();
-    const look = (): void => {
+    const checkSafety = (): void => {
       for (const id of ids) {
         const { role, currentTerm } = group.raft(id);
         if (role === "leader") {
@@ -863,7 +866,7 @@ describe("whatever happens", () => {
         }
         for (const { index, chain } of group.at(id).committed.splice(0)) {
           if ((chains.get(index) ?? chain) !== chain)
-            throw new Error(`two entries at ${index}, seed ${seed}`);
+            throw new Error(`two different entries committed at index ${index}, seed ${seed}`);
           chains.set(index, chain);
         }
       }
@@ -873,9 +876,9 @@ describe("whatever happens", () => {
       const dice = random.next();
       if (dice < 0.25) {
         const leader = group.leader();
-        // A member that was removed may be added again with its log. The hosts prevent that, not the core.
+        // A removed member may be added again with its old log. The node prevents that, not the Raft core.
         const wished = ids.filter(() => random.chance(0.5));
-        if (leader !== undefined) wish(group, leader, wished);
+        if (leader !== undefined) changeMembers(group, leader, wished);
       } else if (dice < 0.5) {
         const leader = group.leader();
         if (leader !== undefined) group.propose(leader, "x");
@@ -893,22 +896,22 @@ describe("whatever happens", () => {
       if (ticks === 0) group.settle();
       for (let tick = 0; tick < ticks; tick++) {
         group.run(1);
-        look();
+        checkSafety();
       }
     }
     group.heal();
     group.slowDisks.clear();
     for (let i = 0; i < 400; i++) {
       group.run(1);
-      look();
+      checkSafety();
     }
     const leader = group.leader();
-    expect(leader, `nobody leads, seed ${seed}`).toBeDefined();
+    expect(leader, `no leader, seed ${seed}`).toBeDefined();
     const last = group.propose(leader as string, "last");
     group.run(3);
     expect(last.kind).toBe("accepted");
     const { configuration } = group.raft(leader as string).status();
-    expect(configuration.configuration, `no rest, seed ${seed}`).toMatchObject({ outgoing: [], wished: [] });
+    expect(configuration.configuration, `the configuration did not settle, seed ${seed}`).toMatchObject({ outgoing: [], wished: [] });
     const { voters } = configuration.configuration;
     expect(voters).toContain(leader);
     for (const voter of voters) {
@@ -921,19 +924,19 @@ describe("whatever happens", () => {
   }
 });
 
-it("who was wished for while it was away, taken back, and is wished for again was never removed", () => {
-  const group = led({ size: 3, joiners: 1, config: { appendBytesMax: 1 } });
+it("a member added, dropped and added again while offline never considers itself removed", () => {
+  const group = groupWithLeader({ size: 3, joiners: 1, config: { appendBytesMax: 1 } });
   group.isolate("n4");
   for (const wished of [
     ["n1", "n2", "n3", "n4"],
     ["n1", "n2", "n3"],
   ]) {
-    expect(wish(group, "n1", wished)).toMatchObject({ kind: "accepted" });
+    expect(changeMembers(group, "n1", wished)).toMatchObject({ kind: "accepted" });
     group.run(30);
   }
-  const again = wish(group, "n1", ["n1", "n2", "n3", "n4"]);
+  const again = changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
   group.run(1);
-  // n4 becomes a member only now, and is sent the log from its beginning, one entry at a time.
+  // n4 joins only now, and receives the log from the start, one entry at a time.
   group.at("n4").bind(again.kind === "accepted" ? again.index : 0);
   group.heal();
   let wasRemoved = false;
@@ -950,5 +953,5 @@ it("who was wished for while it was away, taken back, and is wished for again wa
   }
 
   expect(wasRemoved).toBe(false);
-  expect(configurationOf(group, "n4")).toStrictEqual(rest("n1", "n2", "n3", "n4"));
+  expect(configurationOf(group, "n4")).toStrictEqual(stable("n1", "n2", "n3", "n4"));
 });

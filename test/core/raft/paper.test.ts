@@ -1,4 +1,7 @@
-/** One test for each claim of the papers. Sections: Ongaro's dissertation unless another is named. */
+/**
+ * One test per property stated in the Raft papers. Section numbers refer to Ongaro's dissertation unless
+ * another source is named.
+ */
 import { describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
 import { chainOf } from "../../../src/core/raft/chain.ts";
@@ -21,7 +24,7 @@ describe("terms (§3.3)", () => {
     expect(group.raft(leader).status()).toMatchObject({ role: "follower", currentTerm: 9, leader: other });
   });
 
-  it("a request with an older term is refused with the newer one", () => {
+  it("a request with a stale term is rejected with the current term", () => {
     const group = new Group({ size: 3, start: { n1: { term: 5 } } });
 
     group.raft("n1").message("n2", {
@@ -46,7 +49,7 @@ describe("terms (§3.3)", () => {
     expect(group.raft("n1").status().leader).toBeUndefined();
   });
 
-  it("everybody starts as a follower, also who led before the restart (E6)", () => {
+  it("every server starts as a follower, even if it was leader before the restart (E6)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
 
@@ -57,7 +60,7 @@ describe("terms (§3.3)", () => {
 });
 
 describe("elections (§3.4)", () => {
-  it("a follower that hears nothing starts an election in the next term, with a vote for itself", () => {
+  it("a follower that times out starts an election in the next term and votes for itself", () => {
     const group = new Group({ size: 3 });
 
     group.campaign("n1");
@@ -76,7 +79,7 @@ describe("elections (§3.4)", () => {
     expect(group.raft(leader).status()).toMatchObject({ role: "leader", currentTerm });
   });
 
-  it("the timeout is drawn anew, from [B, 2B), at every campaign (E14)", () => {
+  it("the timeout is randomized again for every campaign, between one and two base timeouts (E14)", () => {
     const group = new Group({ size: 3 });
     group.isolate("n1");
     const gaps: number[] = [];
@@ -98,7 +101,7 @@ describe("elections (§3.4)", () => {
     expect(new Set(gaps).size).toBeGreaterThan(3);
   });
 
-  it("a vote goes to one candidate a term, first come, first served", () => {
+  it("a server votes for one candidate per term, first come, first served", () => {
     const group = new Group({ size: 3 });
     const vote = {
       kind: "vote",
@@ -116,17 +119,17 @@ describe("elections (§3.4)", () => {
     group.finishWrite("n1");
     group.drain("n1");
 
-    const answers = group.wire.map(({ to, message }) => [
+    const replies = group.wire.map(({ to, message }) => [
       to,
       message.kind === "vote-response" && message.granted,
     ]);
-    expect(answers).toEqual([
+    expect(replies).toEqual([
       ["n3", false],
       ["n2", true],
     ]);
   });
 
-  it("the vote survives a restart (§3.8, E1)", () => {
+  it("a vote survives a restart (§3.8, E1)", () => {
     const group = new Group({ size: 3 });
     const vote = {
       kind: "vote",
@@ -148,7 +151,7 @@ describe("elections (§3.4)", () => {
     expect(group.wire).toMatchObject([{ to: "n3", message: { kind: "vote-response", granted: false } }]);
   });
 
-  it("no vote leaves before it is on disk", () => {
+  it("a vote is not sent before it is on disk", () => {
     const group = new Group({ size: 3 });
     const vote = {
       kind: "vote",
@@ -169,7 +172,7 @@ describe("elections (§3.4)", () => {
     ]);
   });
 
-  it("a candidate wins with the votes of a majority of all servers, and no vote counts twice (E3)", () => {
+  it("a candidate wins with votes from a majority of all servers, and no vote counts twice (E3)", () => {
     const group = new Group({ size: 5 });
     group.campaign("n1");
     for (const { to, message } of group.take(({ message }) => message.kind === "pre-vote")) {
@@ -201,7 +204,7 @@ describe("elections (§3.4)", () => {
     expect(group.raft("n1").status().role).toBe("leader");
   });
 
-  it("a single server campaigns with its first tick, and not again while its vote is written", () => {
+  it("a single server campaigns on its first tick, and not again while its vote is being written", () => {
     const group = new Group({ size: 1 });
     const { currentTerm } = group.raft("n1").status();
 
@@ -210,7 +213,7 @@ describe("elections (§3.4)", () => {
     expect(group.raft("n1").status()).toMatchObject({ role: "candidate", currentTerm: currentTerm + 1 });
   });
 
-  it("a candidate that hears a leader of its term becomes its follower", () => {
+  it("a candidate becomes a follower when it receives a heartbeat from a leader of its term", () => {
     const group = new Group({ size: 3 });
     group.isolate("n1");
     group.campaign("n1");
@@ -235,7 +238,7 @@ describe("the election restriction (§3.6.1)", () => {
     { own: [1], candidate: { index: 0, term: 0 }, granted: false },
   ];
   for (const { own, candidate, granted } of cases) {
-    it(`a log [${own}] ${granted ? "grants" : "refuses"} one that ends in (${candidate.term}, ${candidate.index}) (E4)`, () => {
+    it(`a voter with log terms [${own}] ${granted ? "accepts" : "rejects"} a candidate whose log ends at term ${candidate.term}, index ${candidate.index} (E4)`, () => {
       for (const kind of ["vote", "pre-vote"] as const) {
         const group = new Group({ size: 3, start: { n1: { log: own, term: 2 } } });
         const shared = { lastLogIndex: candidate.index, lastLogTerm: candidate.term, hint: undefined };
@@ -248,16 +251,16 @@ describe("the election restriction (§3.6.1)", () => {
               : { kind, term: 2, nextTerm: 3, ...shared },
           );
         group.settle();
-        const answers = group.at("n1").trace.filter((event) => event.kind === "vote");
+        const votes = group.at("n1").trace.filter((event) => event.kind === "vote");
 
-        expect(answers).toMatchObject([{ phase: kind, granted }]);
+        expect(votes).toMatchObject([{ phase: kind, granted }]);
       }
     });
   }
 });
 
-describe("pre-vote and stickiness (§9.6, §4.2.3)", () => {
-  it("granting a pre-vote changes nothing (E12)", () => {
+describe("pre-vote and leader stickiness (§9.6, §4.2.3)", () => {
+  it("granting a pre-vote changes no state (E12)", () => {
     const group = new Group({ size: 3 });
     const before = group.raft("n1").status();
 
@@ -276,7 +279,7 @@ describe("pre-vote and stickiness (§9.6, §4.2.3)", () => {
     expect(group.raft("n1").status()).toEqual(before);
   });
 
-  it("a server cut off for long neither raises the term nor disturbs the leader when it comes back (E9)", () => {
+  it("a server returning from a long partition neither raises the term nor disrupts the leader (E9)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     const { currentTerm } = group.raft(leader).status();
@@ -291,13 +294,13 @@ describe("pre-vote and stickiness (§9.6, §4.2.3)", () => {
     expect(group.raft(away).status()).toMatchObject({ role: "follower", currentTerm, leader });
   });
 
-  it("a server that hears its leader refuses to help replace it", () => {
+  it("a follower with a live leader ignores vote requests", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
-    const [asker, voter] = ["n1", "n2", "n3"].filter((id) => id !== leader) as [string, string];
+    const [candidate, voter] = ["n1", "n2", "n3"].filter((id) => id !== leader) as [string, string];
     const { currentTerm } = group.raft(voter).status();
 
-    group.raft(voter).message(asker, {
+    group.raft(voter).message(candidate, {
       kind: "vote",
       term: currentTerm + 1,
       lastLogIndex: 100,
@@ -309,7 +312,7 @@ describe("pre-vote and stickiness (§9.6, §4.2.3)", () => {
     expect(group.raft(voter).status()).toMatchObject({ currentTerm, leader });
   });
 
-  it("the leader itself does not count as the leader one still hears (E11)", () => {
+  it("a follower grants a pre-vote that comes from its own current leader (E11)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     const voter = leader === "n1" ? "n2" : "n1";
@@ -328,8 +331,9 @@ describe("pre-vote and stickiness (§9.6, §4.2.3)", () => {
     expect(output.send).toMatchObject([{ message: { kind: "pre-vote-response", granted: true } }]);
   });
 
-  it("a longer log in an older term and a shorter log in a newer term find a leader (E10)", () => {
-    // n1 and n2 hold more, n3 and n4 are terms ahead: pre-votes must carry the newer term back.
+  it("a leader is elected when the longer logs are in an older term than the shorter ones (E10)", () => {
+    // n1 and n2 have longer logs, but n3 and n4 have a higher term. Pre-vote replies must carry that term
+    // back.
     const group = new Group({
       size: 4,
       start: {
@@ -345,7 +349,7 @@ describe("pre-vote and stickiness (§9.6, §4.2.3)", () => {
     expect(group.leader()).toMatch(/n1|n2/);
   });
 
-  it("a leader that no majority answers steps down within B (check-quorum)", () => {
+  it("a leader without replies from a quorum steps down within an election timeout (check-quorum)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.run(5);
@@ -358,7 +362,7 @@ describe("pre-vote and stickiness (§9.6, §4.2.3)", () => {
 });
 
 describe("replication (§3.5)", () => {
-  it("a leader opens its term with an empty entry that repeats the stamp before it", () => {
+  it("a leader starts its term with a no-op entry that repeats the previous timestamp", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1] }, n2: { log: [1, 1] }, n3: { log: [1, 1] } },
@@ -369,7 +373,7 @@ describe("replication (§3.5)", () => {
     expect(group.at(leader).entries[2]).toMatchObject({ index: 3, kind: "noop", time: 0 });
   });
 
-  it("entries reach every log and commit once a majority holds them", () => {
+  it("entries are replicated to every log and commit once a majority has them", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -383,7 +387,7 @@ describe("replication (§3.5)", () => {
     }
   });
 
-  it("nothing commits while only the leader holds it, also when its own disk is the last (§10.2.1)", () => {
+  it("the leader counts toward a quorum only after its own write is durable (§10.2.1)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -401,7 +405,7 @@ describe("replication (§3.5)", () => {
     expect(group.commitIndex(leader)).toBe(before + 1);
   });
 
-  it("a leader's followers alone may commit before its own disk is done", () => {
+  it("a quorum of followers can commit an entry before the leader's own write is durable", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -414,7 +418,7 @@ describe("replication (§3.5)", () => {
     expect(group.raft(leader).status().durableIndex).toBe(1);
   });
 
-  /** The seven logs of RaftPaper Fig. 7, and the leader's of term 8. */
+  /** The follower logs (a) to (f) of RaftPaper Fig. 7. The leader's log is in the test. */
   const figure7: Readonly<Record<string, readonly number[]>> = {
     a: [1, 1, 1, 4, 4, 5, 5, 6, 6],
     b: [1, 1, 1, 4],
@@ -424,11 +428,11 @@ describe("replication (§3.5)", () => {
     f: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
   };
   for (const [name, log] of Object.entries(figure7)) {
-    it(`a leader brings the log of RaftPaper Fig. 7 (${name}) in line with its own`, () => {
-      const leaders = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
+    it(`a leader repairs follower log (${name}) of RaftPaper Fig. 7`, () => {
+      const leaderLog = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
       const group = new Group({
         size: 3,
-        start: { n1: { log: leaders, term: 8 }, n2: { log, term: 8 }, n3: { log: leaders, term: 8 } },
+        start: { n1: { log: leaderLog, term: 8 }, n2: { log, term: 8 }, n3: { log: leaderLog, term: 8 } },
       });
       group.isolate("n2");
       group.campaign("n1");
@@ -438,8 +442,8 @@ describe("replication (§3.5)", () => {
       group.run(6);
 
       expect(group.raft("n1").status()).toMatchObject({ role: "leader", currentTerm: 9 });
-      expect(group.terms("n2")).toEqual([...leaders, 9]);
-      // Both sides skip whole terms: at most one probe for each term that differs.
+      expect(group.terms("n2")).toEqual([...leaderLog, 9]);
+      // Both sides skip whole terms, so there is at most one probe per conflicting term.
       const probes = group
         .at("n1")
         .trace.filter((event) => event.kind === "mismatch" && event.member === "n2");
@@ -447,7 +451,7 @@ describe("replication (§3.5)", () => {
     });
   }
 
-  it("appends that overtake one another do not multiply (§10.2.2)", () => {
+  it("reordered appends do not cause a flood of retransmissions (§10.2.2)", () => {
     const group = new Group({ size: 3, config: { appendBytesMax: 1, inflightMessagesMax: 64 } });
     const leader = group.elect();
     group.settle();
@@ -465,11 +469,11 @@ describe("replication (§3.5)", () => {
     }
 
     expect(group.commitIndex(leader)).toBe(65);
-    // 1722 here; 4956 when every late mismatch sent the window again.
+    // Currently 1,722. It was 4,956 when every late mismatch resent the window.
     expect(sent).toBeLessThan(2500);
   });
 
-  it("an entry in the log with another term is replaced with all that follows; an equal one is kept (L2)", () => {
+  it("an append of entries that the follower already has does not truncate later entries (L2)", () => {
     const group = new Group({ size: 3, start: { n1: { log: [1, 1, 1, 1], term: 1 } } });
     const [first, second] = logOf([1, 1]) as [ReturnType<typeof logOf>[0], ReturnType<typeof logOf>[0]];
 
@@ -488,7 +492,7 @@ describe("replication (§3.5)", () => {
     expect(group.terms("n1")).toEqual([1, 1, 1, 1]);
   });
 
-  it("a follower's commit index follows the leader's, never beyond what the message proved (L3)", () => {
+  it("a follower's commit index never exceeds the last entry that the append verified (L3)", () => {
     const group = new Group({ size: 3, start: { n1: { log: [1, 1, 1, 1], term: 2 } } });
     const prefix = logOf([1, 1]);
 
@@ -506,7 +510,7 @@ describe("replication (§3.5)", () => {
     expect(group.commitIndex("n1")).toBe(2);
   });
 
-  it("the window bounds what is under way, and a lost window is found out (L11)", () => {
+  it("the window limits in-flight appends, and the leader recovers if all of them are lost (L11)", () => {
     const group = new Group({ size: 3, config: { inflightMessagesMax: 1, appendBytesMax: 1 } });
     const leader = group.elect();
     group.run(3);
@@ -523,8 +527,8 @@ describe("replication (§3.5)", () => {
 });
 
 describe("the commit rule (§3.6.2)", () => {
-  it("an entry of an older term is not committed by counting; the first of the own term commits it (L1)", () => {
-    // RaftPaper Fig. 8 (c): n1 leads again and has copied its old entry to a majority.
+  it("an entry from an older term commits only through an entry of the current term (L1)", () => {
+    // RaftPaper Fig. 8 (c): n1 is leader again and has replicated its old entry to a majority.
     const group = new Group({
       size: 5,
       start: {
@@ -535,7 +539,7 @@ describe("the commit rule (§3.6.2)", () => {
         n5: { log: [1], term: 3 },
       },
     });
-    // No entry of the new term arrives anywhere. The followers acknowledge only the older ones.
+    // No entry of the new term is delivered. The followers acknowledge only the older entries.
     group.campaign("n1");
     for (let i = 0; i < 200 && group.raft("n1").status().role !== "leader"; i++) {
       for (const id of group.members.keys()) group.drain(id);
@@ -578,7 +582,7 @@ describe("linearizable reads (§6.4)", () => {
     expect(group.at("n1").reads).toEqual([{ readId: 1, index: 1 }]);
   });
 
-  it("answers to what was sent before the read confirm nothing (R2)", () => {
+  it("replies to heartbeats sent before a read do not confirm it (R2)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -597,7 +601,7 @@ describe("linearizable reads (§6.4)", () => {
     expect(group.at(leader).reads).toEqual([]);
   });
 
-  it("one round serves all reads registered before it", () => {
+  it("one heartbeat round confirms all reads registered before it", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -624,7 +628,10 @@ describe("linearizable reads (§6.4)", () => {
     expect(group.at(leader).readsDropped).toEqual([1]);
   });
 
-  /** A leader of term 1 with a heartbeat to one follower still on a slow link. It then leads term 2 by the vote of the other one. */
+  /**
+   * Delays a heartbeat from the leader of term 1 to one follower. The same leader then wins term 2 with the
+   * other follower's vote.
+   */
   function leaderAgain(): {
     group: Group;
     leader: string;
@@ -663,7 +670,7 @@ describe("linearizable reads (§6.4)", () => {
     return { group, leader, slow, other, late };
   }
 
-  it("the answer to a message of an older term is no answer to this one: it neither counts nor harms (R2)", () => {
+  it("a reply to a delayed message from an older term does not depose the leader (R2)", () => {
     const { group, leader, slow, late } = leaderAgain();
 
     for (const { from, message } of late) group.raft(slow).message(from, message);
@@ -672,11 +679,11 @@ describe("linearizable reads (§6.4)", () => {
     expect(group.raft(leader).status().role).toBe("leader");
   });
 
-  it("such an answer confirms no read of a leader that was deposed since (R2)", () => {
+  it("a reply to a delayed message from an older term does not confirm a deposed leader's read (R2)", () => {
     const { group, leader, slow, other, late } = leaderAgain();
     for (const { from, message } of late) group.raft(slow).message(from, message);
     group.drain(slow);
-    const answers = group.take(({ from, to }) => from === slow && to === leader);
+    const replies = group.take(({ from, to }) => from === slow && to === leader);
     group.raft(leader).readIndex(10);
     group.settle();
     group.heal();
@@ -694,14 +701,14 @@ describe("linearizable reads (§6.4)", () => {
     group.raft(leader).readIndex(99);
     group.drain(leader);
 
-    for (const { from, message } of answers) group.raft(leader).message(from, message);
+    for (const { from, message } of replies) group.raft(leader).message(from, message);
     group.drain(leader);
 
-    expect(answers.length).toBeGreaterThan(0);
+    expect(replies.length).toBeGreaterThan(0);
     expect(group.at(leader).reads.length).toBe(released);
   });
 
-  it("a follower takes no reads", () => {
+  it("a follower rejects reads", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
 
@@ -710,7 +717,7 @@ describe("linearizable reads (§6.4)", () => {
 });
 
 describe("leadership transfer (§3.10)", () => {
-  it("the target is brought up to date, then leads the next term, although the others hear the old leader", () => {
+  it("the target catches up and wins the next term, despite leader stickiness", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -725,7 +732,7 @@ describe("leadership transfer (§3.10)", () => {
     expect(group.raft(target).status()).toMatchObject({ role: "leader", currentTerm: currentTerm + 1 });
   });
 
-  it("it is given up after one election timeout, and proposals go on", () => {
+  it("a transfer is aborted after one election timeout, and proposals resume", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -739,7 +746,7 @@ describe("leadership transfer (§3.10)", () => {
     expect(group.propose(leader, "b")).toMatchObject({ kind: "accepted" });
   });
 
-  it("nobody is handed to who is no voter, unreachable, or leads already (M10)", () => {
+  it("a transfer to a non-voter or to the current leader is rejected (M10)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -749,8 +756,8 @@ describe("leadership transfer (§3.10)", () => {
   });
 });
 
-describe("storage that fails or hangs", () => {
-  it("a leader whose own disk hangs steps down, although its followers commit (D6)", () => {
+describe("slow or hung storage", () => {
+  it("a leader whose disk hangs steps down, even though its followers can commit (D6)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -763,10 +770,10 @@ describe("storage that fails or hangs", () => {
   });
 
   it.each<[string, (group: Group) => void]>([
-    ["its timer runs out", (group) => group.isolate("n2")],
-    ["its leader's process is gone", (group) => group.raft("n2").leaderLost("n1")],
-    ["its leader hands over to it", (group) => group.raft("n1").transferLeadership("n2")],
-  ])("a member whose own disk hangs does not campaign when %s (D6)", (_, call) => {
+    ["its election timer fires", (group) => group.isolate("n2")],
+    ["its leader's process dies", (group) => group.raft("n2").leaderLost("n1")],
+    ["leadership is transferred to it", (group) => group.raft("n1").transferLeadership("n2")],
+  ])("a member whose disk hangs does not campaign when %s (D6)", (_, call) => {
     const group = new Group({ size: 3 });
     group.campaign("n1");
     group.run(3);
@@ -783,7 +790,7 @@ describe("storage that fails or hangs", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("a leader stays while a majority that is far behind catches up, and goes when that stops", () => {
+  it("a leader stays while a lagging quorum catches up, and steps down when progress stops", () => {
     const group = new Group({
       size: 3,
       config: { appendBytesMax: 1, inflightMessagesMax: 1 },
@@ -796,8 +803,8 @@ describe("storage that fails or hangs", () => {
     group.isolate("n3");
     group.slowDisks.add("n2");
     group.campaign("n1");
-    // One entry arrives in each tick, so catching up takes more than 9 B.
-    const pass = (ticks: number, isWriting: boolean): void => {
+    // One entry arrives per tick, so catching up takes more than nine election timeouts.
+    const advance = (ticks: number, isWriting: boolean): void => {
       for (let i = 0; i < ticks; i++) {
         group.tick("n1");
         group.tick("n2");
@@ -805,16 +812,16 @@ describe("storage that fails or hangs", () => {
         group.settle();
       }
     };
-    pass(3, true);
+    advance(3, true);
     expect(group.raft("n1").role).toBe("leader");
-    pass(60, true);
+    advance(60, true);
     expect(group.raft("n1").status()).toMatchObject({ role: "leader", currentTerm: 2, commitIndex: 0 });
 
-    pass(60, false);
+    advance(60, false);
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("the same when what one follower held counted until it died", () => {
+  it("a leader stays while a lagging follower catches up after the up-to-date follower has died", () => {
     const group = new Group({ size: 3, config: { inflightMessagesMax: 1, appendBytesMax: 1 } });
     group.campaign("n1");
     group.settle();
@@ -827,7 +834,7 @@ describe("storage that fails or hangs", () => {
     group.isolate("n2");
     group.propose("n1", "waits");
 
-    // n3 is far behind and takes one entry a tick.
+    // n3 is far behind and accepts one entry per tick.
     for (let ticks = 0; ticks < 60; ticks++) {
       for (const id of ["n1", "n3"]) group.tick(id);
       for (let half = 0; half < 2; half++) {
@@ -845,7 +852,7 @@ describe("storage that fails or hangs", () => {
     expect(n3?.matchIndex).toBeLessThan(60);
   });
 
-  it("one that comes and goes is no progress, whatever it holds", () => {
+  it("a follower that keeps reconnecting does not count as replication progress", () => {
     const group = new Group({ size: 3 });
     group.campaign("n1");
     group.settle();
@@ -853,7 +860,7 @@ describe("storage that fails or hangs", () => {
     group.propose("n1", "a");
     group.settle();
     group.heal();
-    // The disks of both hang. n3 always answers, n2 now and then.
+    // Both followers' disks hang. n3 always replies, n2 only intermittently.
     for (const id of ["n2", "n3"]) group.slowDisks.add(id);
     group.propose("n1", "b");
     let ticks = 0;
@@ -861,14 +868,14 @@ describe("storage that fails or hangs", () => {
       if (ticks % 14 === 0) group.isolate("n2");
       if (ticks % 14 === 12) group.heal();
       group.run(1);
-      // The leader writes another entry, so it computes again what a majority holds.
+      // A new entry makes the leader recompute the quorum's match index.
       if (ticks % 14 === 13) group.propose("n1", "more");
     }
 
     expect(ticks).toBeLessThan(40);
   });
 
-  it("a leader that cannot commit steps down while entries wait", () => {
+  it("a leader steps down if it has pending entries and cannot commit them", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -880,7 +887,7 @@ describe("storage that fails or hangs", () => {
     expect(group.raft(leader).status().role).not.toBe("leader");
   });
 
-  it("a follower whose disk hangs holds one answer of each kind, not one for each question", () => {
+  it("a follower whose disk hangs queues one reply of each kind, not one per request", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.settle();
@@ -903,14 +910,14 @@ describe("storage that fails or hangs", () => {
     expect(group.terms(slow)).toEqual(group.terms(leader));
   });
 
-  it("a member whose disk hangs holds one answer for each asker, however often it is asked", () => {
+  it("a member whose disk hangs queues one vote reply of each kind per candidate, however many requests arrive", () => {
     const group = new Group({ size: 3 });
     group.slowDisks.add("n1");
-    const ask = { lastLogIndex: 9, lastLogTerm: 5, hint: undefined } as const;
-    group.raft("n1").message("n2", { kind: "vote", term: 5, transfer: true, ...ask });
+    const voteFields = { lastLogIndex: 9, lastLogTerm: 5, hint: undefined } as const;
+    group.raft("n1").message("n2", { kind: "vote", term: 5, transfer: true, ...voteFields });
     group.drain("n1");
     for (let i = 0; i < 1_000; i++)
-      group.raft("n1").message("n2", { kind: "pre-vote", term: 5, nextTerm: 6, ...ask });
+      group.raft("n1").message("n2", { kind: "pre-vote", term: 5, nextTerm: 6, ...voteFields });
 
     group.finishWrite("n1");
     group.drain("n1");
@@ -921,7 +928,7 @@ describe("storage that fails or hangs", () => {
     ]);
   });
 
-  it("an answer that waits for the disk never leaves when what it promises was truncated meanwhile", () => {
+  it("a reply that waits for the disk is dropped if the entries it acknowledges are truncated", () => {
     const group = new Group({ size: 3, start: { n3: { log: [1], term: 1 } } });
     const n3 = group.raft("n3");
     const [one] = group.at("n3").entries as [Entry];
@@ -946,7 +953,7 @@ describe("storage that fails or hangs", () => {
         leaderCommit: 0,
         echo: { round: 0, sentTick: 0 },
       });
-    // The disk is writing the term of n1, and three entries of n1 wait.
+    // The disk is writing n1's term, and three entries from n1 are queued behind that write.
     append("n1", 2, []);
     group.drain("n3");
     const two = after(one, 2);
@@ -954,7 +961,7 @@ describe("storage that fails or hangs", () => {
     append("n1", 2, [two, three, after(three, 2)]);
     group.drain("n3");
 
-    // n2 leads the next term, and replaces the three by one entry.
+    // n2 leads the next term and replaces those three entries with one.
     append("n2", 3, [after(one, 3)]);
     group.drain("n3");
     group.finishWrite("n3");
@@ -965,13 +972,13 @@ describe("storage that fails or hangs", () => {
     expect(thenSend.map(({ to, message }) => `${to} ${message.kind} of term ${message.term}`)).toEqual([
       "n2 append-response of term 3",
     ]);
-    // The answer that left with the first write promises only the entry that was on the disk.
+    // The reply sent after the first write acknowledges only the entry that was already on disk.
     expect(group.take(() => true)).toMatchObject([
       { to: "n1", message: { kind: "append-response", term: 2, result: { kind: "matched", matchIndex: 1 } } },
     ]);
   });
 
-  it("a write that was overtaken by a truncation is not taken for its successor (L7, the ABA race)", () => {
+  it("completing a write of truncated entries does not mark their replacements durable (L7, the ABA race)", () => {
     // n1 is slowly writing entry 2 of term 2 when the leader of term 3 replaces it.
     const group = new Group({ size: 3, start: { n1: { log: [1], term: 1 } } });
     const append = (term: number, terms: readonly number[]) => {
@@ -995,7 +1002,8 @@ describe("storage that fails or hangs", () => {
     group.finishWrite("n1");
     const sent = [...group.wire, ...group.drain("n1").send.map(({ message }) => ({ message }))];
 
-    // The first write is durable, and is acknowledged to the leader of term 2. Nothing is acknowledged in term 3.
+    // The first write is durable, and is acknowledged to the leader of term 2. Nothing is acknowledged in
+    // term 3.
     expect(sent.filter(({ message }) => message.kind === "append-response" && message.term === 3)).toEqual(
       [],
     );
@@ -1007,14 +1015,14 @@ describe("storage that fails or hangs", () => {
 });
 
 describe("proposals", () => {
-  it("are refused without a leader, with the leader's name when it is known", () => {
+  it("are rejected by a follower, which names the leader if known", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
 
     expect(group.propose(leader === "n1" ? "n2" : "n1", "a")).toEqual({ kind: "not-leader", leader });
   });
 
-  it("are refused when too much waits for a majority, all or none", () => {
+  it("are rejected as a whole batch if they would exceed the uncommitted-entry limit", () => {
     const group = new Group({ size: 3, config: { uncommittedEntriesMax: 3 } });
     const leader = group.elect();
     group.settle();

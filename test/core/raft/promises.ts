@@ -1,13 +1,16 @@
-/** What a message promises must be on its sender's disk before it leaves (Raft §3.8, invariant 9). */
+/**
+ * Whatever a message promises must be on the sender's disk before the message is sent (Raft §3.8, invariant
+ * 9).
+ */
 import type { HardState, LogIndex, MemberId, Message } from "../../../src/core/raft/types.ts";
 
-/** What a member has on its disk. */
+/** The state on a member's disk. */
 export interface Written {
   readonly hardState: HardState;
   readonly lastIndex: LogIndex;
 }
 
-/** Why this message must not leave yet. Undefined if it may. */
+/** Returns why the message must not be sent yet, or undefined if it may be sent. */
 export function whyTooEarly(
   sender: MemberId,
   { hardState: { currentTerm, votedFor }, lastIndex }: Written,

@@ -1,6 +1,7 @@
 /**
- * Compaction and installs of the core: the cases of the bug list (S1, S4, S5, S8, S10, S11), and random schedules in
- * which every member cuts its log, falls behind, is offered snapshots, loses them, crashes and starts anew.
+ * Log compaction and snapshot installation in the Raft core: the known bugs S1, S4, S5, S8, S10 and S11, and
+ * random schedules in which members compact, fall behind, are offered snapshots, lose them, crash and
+ * restart.
  */
 import { describe, expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -9,7 +10,10 @@ import type { LogBoundary, LogIndex } from "../../../src/core/raft/types.ts";
 import { scaled } from "../../support/scale.ts";
 import { Group, type Packet } from "./group.ts";
 
-/** n1 leads, n3 has heard nothing since entry 3; n1's log begins after entry 4, and its newest snapshot ends at entry 6. */
+/**
+ * n1 is the leader and n3 has received nothing since entry 3. n1's log starts after entry 4, and its latest
+ * snapshot ends at entry 6.
+ */
 function farBehind(): Group {
   const group = new Group({
     size: 3,
@@ -29,7 +33,7 @@ function farBehind(): Group {
   return group;
 }
 
-/** n3 can be reached again, and the leader has offered it a snapshot. */
+/** n3 is reachable again, and the leader has offered it a snapshot. */
 function offered(): Group {
   const group = farBehind();
   group.heal();
@@ -51,22 +55,22 @@ function overtaken(): Group {
   return group;
 }
 
-function leaderTime(group: Group, ticks: number): void {
+function tickLeader(group: Group, ticks: number): void {
   for (let i = 0; i < ticks; i++) {
     group.tick("n1");
     group.settle();
   }
 }
 
-describe("a follower whose entries are gone", () => {
-  it("installs the snapshot and goes on behind it", () => {
+describe("a follower that needs compacted entries", () => {
+  it("installs the snapshot and resumes replication after it", () => {
     const group = offered();
     group.propose("n1", "d");
     group.settle();
 
     group.finishFetch("n3");
     group.settle();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
 
     expect(group.at("n3").installs.map(({ index }) => index)).toStrictEqual([6]);
     expect(group.at("n3").committed.map(({ index }) => index)).toStrictEqual([1, 2, 3, 7]);
@@ -76,43 +80,43 @@ describe("a follower whose entries are gone", () => {
     );
   });
 
-  it("is offered it again and again, as long as it has not got it", () => {
+  it("is offered the snapshot repeatedly until it has it", () => {
     const group = offered();
     for (let round = 0; round < 5; round++) {
       group.at("n3").fetch = undefined;
-      leaderTime(group, 2);
+      tickLeader(group, 2);
       expect(group.at("n3").fetch?.last.index).toBe(6);
     }
   });
 
-  it("answers the offers meanwhile, so that the leader knows that it lives", () => {
+  it("replies to snapshot offers while it fetches, so the leader counts it as alive", () => {
     const group = offered();
-    leaderTime(group, 30);
+    tickLeader(group, 30);
     expect(group.raft("n1").role).toBe("leader");
     group.isolate("n2");
-    leaderTime(group, 30);
+    tickLeader(group, 30);
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("says nothing of it before it is on its disk", () => {
+  it("does not acknowledge the snapshot before it is durable", () => {
     const group = offered();
     group.slowDisks.add("n3");
     group.finishFetch("n3");
     group.settle();
-    leaderTime(group, 6);
+    tickLeader(group, 6);
     expect(group.raft("n1").followers()).toContainEqual(
       expect.objectContaining({ member: "n3", matchIndex: 3 }),
     );
 
     group.slowDisks.delete("n3");
     group.settle();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     expect(group.raft("n1").followers()).toContainEqual(
       expect.objectContaining({ member: "n3", matchIndex: 6 }),
     );
   });
 
-  it("starts from the old log when it crashed before that, from the snapshot afterwards (S8)", () => {
+  it("restarts from its old log before the snapshot is durable, and from the snapshot afterward (S8)", () => {
     const group = offered();
     group.slowDisks.add("n3");
     group.finishFetch("n3");
@@ -121,14 +125,14 @@ describe("a follower whose entries are gone", () => {
     expect(group.raft("n3").status()).toMatchObject({ boundaryIndex: 0, snapshotIndex: 0, lastIndex: 3 });
 
     group.slowDisks.delete("n3");
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     group.finishFetch("n3");
     group.settle();
     group.at("n3").restart();
     expect(group.raft("n3").status()).toMatchObject({ boundaryIndex: 6, snapshotIndex: 6, commitIndex: 6 });
   });
 
-  it("gives up all that it held when that is of another term where the snapshot ends (S1)", () => {
+  it("discards its whole log if its term at the snapshot's last index differs (S1)", () => {
     const group = new Group({
       size: 3,
       start: {
@@ -145,18 +149,18 @@ describe("a follower whose entries are gone", () => {
       group.settle();
     }
     group.heal();
-    leaderTime(group, 2);
+    tickLeader(group, 2);
     group.finishFetch("n3");
     // No append has arrived that could have replaced the conflicting entries.
     expect(group.raft("n3").status().lastIndex).toBe(5);
     group.settle();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
 
     expect(group.at("n3").boundary.index).toBe(5);
     expect(group.terms("n3")).toStrictEqual([4]);
   });
 
-  it("keeps its log when that holds all of the snapshot, and only commits it", () => {
+  it("only advances its commit index if its log already contains the snapshot's last entry", () => {
     const group = new Group({
       size: 3,
       start: {
@@ -168,7 +172,7 @@ describe("a follower whose entries are gone", () => {
     group.campaign("n1");
     group.settle();
     group.isolate("n3");
-    leaderTime(group, 2);
+    tickLeader(group, 2);
     const last = group.raft("n1").boundaryAt(3);
     group.raft("n3").message("n1", {
       kind: "snapshot-offer",
@@ -183,12 +187,12 @@ describe("a follower whose entries are gone", () => {
     expect(group.at("n3").installs).toStrictEqual([]);
   });
 
-  it("becomes a follower by an offer, also while it campaigns (S11)", () => {
+  it("steps down from candidate to follower on a snapshot offer (S11)", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1] }, n2: { log: [1, 1] }, n3: { log: [1, 1] } },
     });
-    // Both campaign in one term. n3 loses, and never hears from the winner.
+    // Both campaign in the same term. n3 loses and receives nothing from the winner.
     group.cuts.add("n1>n3");
     group.campaign("n1");
     group.campaign("n3");
@@ -205,18 +209,18 @@ describe("a follower whose entries are gone", () => {
     expect(group.raft("n3")).toMatchObject({ role: "candidate", currentTerm: 2 });
 
     group.heal();
-    leaderTime(group, 3);
+    tickLeader(group, 3);
     expect(group.raft("n3")).toMatchObject({ role: "follower", currentTerm: 2 });
     expect(group.at("n3").fetch?.last.index).toBe(6);
   });
 
-  it("that was elected while it fetched needs nothing of it", () => {
+  it("ignores a snapshot fetch that completes after it was elected leader", () => {
     const group = offered();
     const { fetch } = group.at("n3");
-    if (fetch === undefined) throw new Error("it fetches");
+    if (fetch === undefined) throw new Error("expected a pending snapshot fetch");
     group.finishFetch("n3");
     group.settle();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     group.raft("n1").transferLeadership("n3");
     group.settle();
     expect(group.leader()).toBe("n3");
@@ -227,9 +231,9 @@ describe("a follower whose entries are gone", () => {
   });
 });
 
-describe("what happens while it fetches", () => {
-  /** n1 is gone; n2 leads and gives n3 the entries themselves. */
-  function otherwise(): Group {
+describe("while a follower fetches a snapshot", () => {
+  /** n1 is down. n2 is the new leader and sends n3 the entries instead of a snapshot. */
+  function withNewLeader(): Group {
     const group = farBehind();
     group.heal();
     group.tick("n1", 2);
@@ -245,8 +249,8 @@ describe("what happens while it fetches", () => {
     return group;
   }
 
-  it("the entries come another way: then they stay, also those behind it", () => {
-    const group = otherwise();
+  it("it keeps its log and skips the install if a new leader sends the entries first", () => {
+    const group = withNewLeader();
     expect(group.at("n3").fetch?.last.index).toBe(6);
     group.finishFetch("n3");
     group.settle();
@@ -254,7 +258,7 @@ describe("what happens while it fetches", () => {
     expect(group.raft("n3").status()).toMatchObject({ boundaryIndex: 0, lastIndex: 7, durableIndex: 7 });
   });
 
-  it("it may come to lead, with a commit index that is still behind it", () => {
+  it("it may become leader with a commit index below the snapshot, which it then ignores", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1, 1, 1] }, n2: { log: [1, 1, 1, 1] }, n3: { log: [1, 1, 1, 1] } },
@@ -275,7 +279,7 @@ describe("what happens while it fetches", () => {
     expect(group.raft("n3").status()).toMatchObject({ role: "leader", commitIndex: 0, lastIndex: 5 });
   });
 
-  /** n3 is asked for its vote in the next term, so it has a vote to write. Returns the term before. */
+  /** Sends n3 a vote request for the next term, so that it has a vote to write. Returns the previous term. */
   function campaignOfN2(group: Group): number {
     const { currentTerm } = group.raft("n3").status();
     group.raft("n3").message("n2", {
@@ -289,7 +293,7 @@ describe("what happens while it fetches", () => {
     return currentTerm;
   }
 
-  it("a write is under way when it is installed: its end says nothing of the new log (L7)", () => {
+  it("a write in flight during the install does not mark the new log durable (L7)", () => {
     const group = offered();
     group.slowDisks.add("n3");
     const currentTerm = campaignOfN2(group);
@@ -306,7 +310,7 @@ describe("what happens while it fetches", () => {
     expect(group.raft("n3").status().durableIndex).toBe(6);
   });
 
-  it("its own next snapshot may be ready before the installed one is on its disk", () => {
+  it("it may take its own next snapshot before the installed one is durable", () => {
     const group = offered();
     group.slowDisks.add("n3");
     group.raft("n3").message("n1", {
@@ -352,7 +356,7 @@ describe("what happens while it fetches", () => {
     });
   });
 
-  it("a heartbeat's answer finds the log cut behind what was to be sent", () => {
+  it("the leader offers a snapshot if a heartbeat reply arrives after the next entries were compacted", () => {
     const group = new Group({
       size: 3,
       config: { inflightMessagesMax: 1 },
@@ -360,8 +364,8 @@ describe("what happens while it fetches", () => {
     });
     group.campaign("n1");
     group.settle();
-    leaderTime(group, 2);
-    // The append to n3 is never answered.
+    tickLeader(group, 2);
+    // The append to n3 never gets a reply.
     group.cuts.add("n1>n3");
     for (const text of ["a", "b", "c", "d"]) {
       group.propose("n1", text);
@@ -378,13 +382,13 @@ describe("what happens while it fetches", () => {
     });
     group.cuts.clear();
     group.settle();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     expect(group.at("n3").fetch?.last.index).toBe(6);
   });
 });
 
-describe("an append that comes late", () => {
-  it("from before the log's beginning is answered with what is committed", () => {
+describe("a delayed append", () => {
+  it("from before the compacted prefix is acknowledged with the commit index", () => {
     const group = new Group({ size: 3, start: { n1: { log: [1] }, n2: { log: [1] }, n3: { log: [1] } } });
     group.campaign("n1");
     group.settle();
@@ -397,7 +401,7 @@ describe("an append that comes late", () => {
     for (const text of ["b", "c"]) {
       group.propose("n1", text);
       group.settle();
-      leaderTime(group, 2);
+      tickLeader(group, 2);
     }
     group.takeSnapshot("n3", 3);
     group.takeSnapshot("n3", 4);
@@ -409,47 +413,47 @@ describe("an append that comes late", () => {
     for (const packet of late) group.deliver(packet);
     group.drain("n3");
 
-    const [answer] = group.take(({ from }) => from === "n3");
-    expect(answer?.message).toMatchObject({
+    const [reply] = group.take(({ from }) => from === "n3");
+    expect(reply?.message).toMatchObject({
       kind: "append-response",
       result: { kind: "matched", matchIndex: 5 },
     });
   });
 });
 
-describe("compaction", () => {
-  it("keeps the log back to the snapshot before the newest (S10)", () => {
+describe("log compaction", () => {
+  it("keeps the log back to the second-newest snapshot (S10)", () => {
     const group = farBehind();
     expect(group.raft("n1").status()).toMatchObject({ boundaryIndex: 4, snapshotIndex: 6 });
     group.at("n1").restart();
     expect(group.raft("n1").status()).toMatchObject({ boundaryIndex: 4, snapshotIndex: 6, commitIndex: 6 });
   });
 
-  it("does not give up the log behind what a live follower is fetching (S4)", () => {
+  it("keeps the entries after a snapshot that a live follower is fetching (S4)", () => {
     const group = overtaken();
     expect(group.raft("n1").status()).toMatchObject({ boundaryIndex: 6, snapshotIndex: 8 });
 
     group.finishFetch("n3");
     group.settle();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     expect(group.at("n3").installs.length).toBe(1);
     expect(group.commitIndex("n3")).toBe(8);
   });
 
-  it("offers the newest to who begins the same one again and again: what it gets must be damaged", () => {
+  it("offers the newest snapshot to a follower that keeps restarting an older, presumably corrupt one", () => {
     const group = overtaken();
     const again = (): number | undefined => {
       for (const offset of [0, 100, 200]) group.raft("n1").snapshotAsked("n3", 6, offset);
-      leaderTime(group, 4);
+      tickLeader(group, 4);
       return group.at("n3").fetch?.last.index;
     };
 
-    // Two restarts may come from a late copy of a request, or from a crash of the follower.
+    // Two restarts can be explained by a delayed duplicate request or a follower crash.
     expect([again(), again(), again()]).toEqual([6, 6, 6]);
     expect(again()).toBe(8);
   });
 
-  it("and to who finds the very first part damaged", () => {
+  it("offers the newest snapshot to a follower that keeps requesting the first part of an older one", () => {
     const group = offered();
     group.propose("n1", "d");
     group.settle();
@@ -457,37 +461,37 @@ describe("compaction", () => {
     group.settle();
 
     for (let i = 0; i < 3; i++) group.raft("n1").snapshotAsked("n3", 6, 0);
-    leaderTime(group, 4);
+    tickLeader(group, 4);
 
     expect(group.at("n3").fetch?.last.index).toBe(7);
   });
 
-  it("a leader waits for a majority that is fetching, and not for one that has stopped", () => {
+  it("a leader stays while its quorum fetches a snapshot, and steps down when the quorum stalls", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
-    // Longer than 3 B. n3 answers, and takes no entries while it fetches.
-    const pass = (ticks: number): void => {
+    // Runs for longer than three election timeouts. n3 replies but accepts no entries while it fetches.
+    const advance = (ticks: number): void => {
       for (let i = 0; i < ticks; i++) {
         group.tick("n1");
         group.tick("n3");
         group.settle();
       }
     };
-    pass(80);
+    advance(80);
     expect(group.raft("n1").status()).toMatchObject({ role: "leader", commitIndex: 6 });
 
     group.finishFetch("n3");
-    pass(4);
+    advance(4);
     expect(group.commitIndex("n3")).toBe(7);
 
     group.slowDisks.add("n3");
     group.propose("n1", "e");
-    pass(80);
+    advance(80);
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("a leader that waited for its majority to fetch a snapshot stays when it has that, and the log behind it is on its way", () => {
+  it("a leader stays after its quorum has installed a snapshot, while the later entries are in flight", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -497,7 +501,7 @@ describe("compaction", () => {
       group.settle();
     }
     group.finishFetch("n3");
-    // Appends with entries do not arrive. The leader knows only that n3 has the snapshot.
+    // Appends with entries are dropped. The leader knows only that n3 has the snapshot.
     const step = (): void => {
       for (let i = 0; i < 20; i++) {
         for (const id of ["n1", "n3"]) {
@@ -520,9 +524,10 @@ describe("compaction", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("a leader gives way when the majority it waits for fetches and gets no further, and stays while it does", () => {
+  it("a leader stays while its quorum's snapshot fetch progresses, and steps down when it stalls", () => {
     const group = offered();
-    // Only the link between n1 and n2 is broken. n2 has all committed entries and can reach n3, which follows n1.
+    // Only the link between n1 and n2 is broken. n2 has all committed entries and can reach n3, which follows
+    // n1.
     group.cuts.add("n1>n2").add("n2>n1");
     group.run(4);
     group.propose("n1", "d");
@@ -532,7 +537,7 @@ describe("compaction", () => {
     }
     expect(group.leader()).toBe("n1");
     expect(group.raft("n1").currentTerm).toBe(2);
-    // Requests for the same part again are no progress, and neither are requests for another snapshot.
+    // Repeated requests for the same part do not count as progress, nor do requests for another snapshot.
     for (let ticks = 0; ticks < 250; ticks++) {
       group.run(1);
       group.raft("n1").snapshotAsked("n3", 6, 1_200);
@@ -543,11 +548,12 @@ describe("compaction", () => {
     expect(group.raft("n1").currentTerm).toBeGreaterThan(2);
   });
 
-  it("does not wait for one that is fetching and has died", () => {
+  it("a leader does not wait for a follower that died while fetching a snapshot", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
-    // n2 answers heartbeats, so n1 has a majority, and takes no entries. n3 was fetching and is silent now.
+    // n2 replies to heartbeats, so n1 has a quorum, but it accepts no entries. n3 was fetching and is now
+    // silent.
     group.heal();
     group.isolate("n3");
     group.slowDisks.add("n2");
@@ -556,7 +562,7 @@ describe("compaction", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("does give it up when there is no room, and offers the newest from then on", () => {
+  it("discards entries that a fetching follower needs if they cannot be pinned, and offers the newest snapshot", () => {
     const group = offered();
     for (const text of ["d", "e"]) {
       group.propose("n1", text);
@@ -566,18 +572,18 @@ describe("compaction", () => {
     }
     expect(group.raft("n1").status()).toMatchObject({ boundaryIndex: 7, snapshotIndex: 8 });
 
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     expect(group.at("n3").fetch?.last.index).toBe(8);
     group.finishFetch("n3");
     group.settle();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     expect(group.commitIndex("n3")).toBe(8);
   });
 
-  it("does so for a dead one, which is then offered the newest", () => {
+  it("does not keep entries for a dead follower, which is later offered the newest snapshot", () => {
     const group = offered();
     group.isolate("n3");
-    leaderTime(group, 30);
+    tickLeader(group, 30);
     for (const text of ["d", "e", "f"]) {
       group.propose("n1", text);
       group.settle();
@@ -586,11 +592,11 @@ describe("compaction", () => {
     }
     expect(group.raft("n1").status().boundaryIndex).toBe(8);
     group.heal();
-    leaderTime(group, 4);
+    tickLeader(group, 4);
     expect(group.at("n3").fetch?.last.index).toBe(9);
   });
 
-  it("gives up nothing that is not on its disk, however many snapshots are taken while one write runs", () => {
+  it("never discards entries that are not yet durable, however many snapshots are taken during one write", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1] }, n2: { log: [1, 1] }, n3: { log: [1, 1] } },
@@ -618,7 +624,7 @@ describe("compaction", () => {
     expect(group.commitIndex("n1")).toBeGreaterThanOrEqual(6);
   });
 
-  it("refuses a snapshot of what was not applied, or of another log", () => {
+  it("rejects a snapshot of unapplied entries or of a different log", () => {
     const group = farBehind();
     const { raft } = group.at("n1");
     const at = raft.boundaryAt(6);
@@ -629,15 +635,18 @@ describe("compaction", () => {
   });
 });
 
-// ---- random schedules ----------------------------------------------------------------------------------------------
+// ---- random schedules ----
 
-/** Runs a group at random and compares everything that anybody applies, by index and chain. */
+/** Runs a group on a random schedule and compares what all members apply, by index and chain hash. */
 class Chaos {
   readonly #group: Group;
   readonly #random: Prng;
-  /** Chain of every committed entry. */
+  /** The chain hash of every committed entry. */
   readonly #chains = new Map<LogIndex, number>();
-  /** The last applied index of each member; how many entries it was given to apply since its start. */
+  /**
+   * Per member: the last applied index, and how many entries and installs have been checked since its last
+   * start.
+   */
   readonly #applied = new Map<string, LogIndex>();
   readonly #handed = new Map<string, number>();
   readonly #installed = new Map<string, number>();
@@ -656,7 +665,7 @@ class Chaos {
         this.#note(id);
       }
     }
-    // Without faults, all members come to have the same log.
+    // Once the faults stop, all members must converge on the same log.
     this.#group.heal();
     this.#group.slowDisks.clear();
     for (let i = 0; i < 400; i++) {
@@ -690,7 +699,7 @@ class Chaos {
         return;
       case 6:
       case 7: {
-        // In any order, some twice, some never.
+        // Messages may be reordered, duplicated or dropped.
         const [packet] = this.#group.take(
           (
             (n) => () =>
@@ -747,7 +756,10 @@ class Chaos {
     }
   }
 
-  /** Checks that the member's new entries and installs continue what it has applied, and equal those of all other members. */
+  /**
+   * Checks that the member's new entries and installs continue what it has applied, and equal those of all
+   * other members.
+   */
   #note(id: string): void {
     const member = this.#group.at(id);
     const installs = member.installs.slice(this.#installed.get(id) ?? 0);
@@ -772,8 +784,8 @@ class Chaos {
   }
 }
 
-describe("at random", () => {
-  it("nobody ever applies anything else, and all come together in the end", () => {
+describe("under random compaction, crashes and message faults", () => {
+  it("all members apply the same entries and eventually converge", () => {
     const seeds = scaled(100, 10);
     const totals = { committed: 0, compactions: 0, offers: 0, installs: 0, restarts: 0, lostFetches: 0 };
     for (let seed = 1; seed <= seeds; seed++) {
@@ -787,7 +799,7 @@ describe("at random", () => {
       }
       for (const name of Object.keys(totals) as (keyof typeof totals)[]) totals[name] += chaos.counts[name];
     }
-    // Without these events the test has shown nothing.
+    // Guard against a vacuous pass: these events must have occurred.
     expect(totals.compactions).toBeGreaterThan(seeds);
     expect(totals.installs).toBeGreaterThan(seeds / 3);
     expect(totals.lostFetches).toBeGreaterThan(seeds / 10);

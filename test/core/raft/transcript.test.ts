@@ -1,29 +1,34 @@
 /**
- * Transcripts: scenarios as commands with their recorded output, to be read as a story and reviewed as a diff.
- * `UPDATE=1 npx vitest run test/core/raft/transcript.test.ts` records them anew.
+ * Transcripts are scenario scripts with their recorded output, so behavior changes can be reviewed as diffs.
+ * `UPDATE=1 npx vitest run test/core/raft/transcript.test.ts` records them again.
  *
- *   group 3              three members, n1 to n3, with empty logs. `n1=1,1,2@4`: n1 starts in term 4, with entries of the terms 1, 1 and 2.
- *                        `joiners=1`: there is one more, n4, that no configuration names. `inflight=1`: one append at a time to each follower
- *   campaign n1          n1's election timer runs out
- *   tick n1 3            three ticks pass for n1
- *   run 5                five ticks pass for all members, with all that follows from each
- *   settle               everything is sent, written and delivered, until nothing is left to do. No time passes
- *   output n1            n1's messages leave, and its next write begins
- *   write n1             n1's write is durable
- *   slow n1, fast n1     n1's writes wait for `write n1`; they finish by themselves again
- *   deliver n1>n2        the messages from n1 to n2 arrive. `drop n1>n2`: they are lost. `repeat n1>n2`: those that arrived last arrive again
- *   cut n1>n2 n2>n1      these links lose everything, until `heal`
- *   restart n1           n1 crashes, and starts from what is on its disk
- *   propose n1 a         n1 is asked to append the command `a`
- *   read n1 7            n1 is asked for a linearizable read, number 7
- *   transfer n1 n2       n1 is asked to hand its leadership over to n2
- *   change n1 n1,n2      n1 is asked to make n1 and n2 the voters
- *   lost n2 n1           n2 has proof that the process of n1 has ended
- *   snapshot n1 4        a snapshot of n1's state after entry 4 is durable
- *   fetched n1           the snapshot that n1 was offered is durable at n1
- *   state                one line for each member; `log` lists the terms of the entries on its disk
+ *    group 3            create members n1 to n3 with empty logs. Options:
+ *                         `n1=1,1,2@4`  n1 starts in term 4 with entries of terms 1, 1 and 2
+ *                         `joiners=1`   add n4, which is not in any configuration
+ *                         `inflight=1`  allow one in-flight append per follower
+ *    campaign n1        fire n1's election timer
+ *    tick n1 3          tick n1 three times
+ *    run 5              tick all members five times, settling after each tick
+ *    settle             send, write and deliver until the group is idle, without advancing time
+ *    output n1          send n1's messages and start its next write
+ *    write n1           complete n1's write
+ *    slow n1, fast n1   make n1's writes wait for `write n1`, or complete automatically again
+ *    deliver n1>n2      deliver the messages from n1 to n2
+ *    drop n1>n2         drop the messages from n1 to n2
+ *    repeat n1>n2       deliver the last delivered messages from n1 to n2 again
+ *    cut n1>n2 n2>n1    drop all messages on these links until `heal`
+ *    restart n1         crash n1 and restart it from its disk
+ *    propose n1 a       propose the command `a` on n1
+ *    read n1 7          request a linearizable read with ID 7 on n1
+ *    transfer n1 n2     transfer leadership from n1 to n2
+ *    change n1 n1,n2    request on n1 that the voters become n1 and n2
+ *    lost n2 n1         report to n2 that n1's process has exited
+ *    snapshot n1 4      report a durable snapshot of n1 up to entry 4
+ *    fetched n1         report that the snapshot offered to n1 is durable there
+ *    state              print one line per member; `log` lists the terms of the entries on its disk
  *
- * A transcript that begins with `explore` is a way that `npm run explore -- --transcript --fault "..."` has printed.
+ * A transcript that begins with `explore` is a trace printed by
+ * `npm run explore -- --transcript --fault "..."`.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
@@ -65,8 +70,8 @@ function describeMessage(message: Message): string {
 }
 
 function describeEvent(event: TraceEvent): string {
-  const { kind, ...facts } = event;
-  return `${kind} ${Object.entries(facts)
+  const { kind, ...fields } = event;
+  return `${kind} ${Object.entries(fields)
     .map(([name, value]) => `${name}=${String(value)}`)
     .join(" ")}`;
 }
@@ -74,23 +79,23 @@ function describeEvent(event: TraceEvent): string {
 class Player {
   #group = new Group({ size: 1 });
   readonly #shown = new Map<string, number>();
-  /** By link. */
+  /** The messages delivered last, per link. */
   readonly #delivered = new Map<string, ReturnType<Group["take"]>>();
 
   play(line: string): string {
-    const [verb, ...words] = line.split(" ") as [string, ...string[]];
+    const [verb, ...args] = line.split(" ") as [string, ...string[]];
     const out: string[] = [];
-    this.#perform(verb, words, out);
+    this.#perform(verb, args, out);
     this.#showTraces(out);
     return out.join("\n");
   }
 
-  #perform(verb: string, words: readonly string[], out: string[]): void {
-    const [first = "", second = ""] = words;
+  #perform(verb: string, args: readonly string[], out: string[]): void {
+    const [first = "", second = ""] = args;
     const group = this.#group;
     switch (verb) {
       case "group":
-        this.#group = createGroup(words);
+        this.#group = createGroup(args);
         this.#shown.clear();
         return;
       case "campaign":
@@ -140,7 +145,7 @@ class Player {
         return;
       }
       case "cut":
-        for (const link of words) group.cuts.add(link);
+        for (const link of args) group.cuts.add(link);
         return;
       case "heal":
         return group.heal();
@@ -208,12 +213,12 @@ class Player {
   }
 }
 
-function createGroup(words: readonly string[]): Group {
+function createGroup(args: readonly string[]): Group {
   const start: Record<string, { log: readonly number[]; term: number }> = {};
   let inflightMessagesMax = 64;
   let joiners = 0;
-  for (const word of words.slice(1)) {
-    const [name = "", value = ""] = word.split("=");
+  for (const arg of args.slice(1)) {
+    const [name = "", value = ""] = arg.split("=");
     if (name === "inflight") {
       inflightMessagesMax = Number(value);
       continue;
@@ -225,10 +230,10 @@ function createGroup(words: readonly string[]): Group {
     const [terms = "", term = "0"] = value.split("@");
     start[name] = { log: terms === "" ? [] : terms.split(",").map(Number), term: Number(term) };
   }
-  return new Group({ size: Number(words[0]), joiners, start, config: { inflightMessagesMax } });
+  return new Group({ size: Number(args[0]), joiners, start, config: { inflightMessagesMax } });
 }
 
-/** Commands are lines that are neither blank, comments, nor output (indented). */
+/** Replays a transcript. Every line that is not blank, a comment or indented output is a command. */
 function replay(text: string): string {
   const player = /^explore /m.test(text) ? new Replay() : new Player();
   const lines: string[] = [];
@@ -244,7 +249,7 @@ function replay(text: string): string {
 
 const names = readdirSync(folder).filter((name) => name.endsWith(".txt"));
 
-it("there are scenarios", () => {
+it("finds the recorded Raft transcripts", () => {
   expect(names.length).toBeGreaterThanOrEqual(9);
 });
 

@@ -2,13 +2,13 @@
 import { expect, it } from "vitest";
 import { Group } from "./group.ts";
 
-it("a voter's timeout counts from the write of its vote, not from the vote (E15)", () => {
+it("a voter's election timeout restarts when its vote is durable, not when it is cast (E15)", () => {
   const group = new Group({ size: 3 });
   const vote = { kind: "vote", lastLogIndex: 0, lastLogTerm: 0, transfer: false, hint: undefined } as const;
   group.slowDisks.add("n1");
   const roles = new Set<string>();
 
-  // Each start draws other timeouts, of 10 to 19 ticks.
+  // Each restart draws different timeouts, between 10 and 19 ticks.
   for (let term = 1; term <= 20; term++) {
     group.at("n1").restart();
     group.raft("n1").message("n2", { ...vote, term });
