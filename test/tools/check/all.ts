@@ -1,4 +1,4 @@
-/** All checkers of this folder, and what their rules are called. */
+/** The list of history checkers and the names of their rules. */
 import { apart } from "./apart.ts";
 import { beliefRule, checkBelief } from "./belief.ts";
 import { checkExactlyOnce, oneEndRule, oneFenceRule, sameClaimRule, unheardRule } from "./exactly-once.ts";
@@ -26,7 +26,7 @@ import {
 export interface NamedChecker {
   readonly name: string;
   readonly check: Checker;
-  /** Every finding has one of these. */
+  /** The rule names that this checker's findings can have. */
   readonly rules: readonly string[];
 }
 
@@ -53,15 +53,15 @@ export const checkers: readonly NamedChecker[] = [
   { name: "truth", check: checkTruth, rules: [goneRule, causeRule, lostRule, codeRule, delayRule] },
 ];
 
-/** One checker after the other, as the results are taken. */
+/** Runs the checkers lazily, one per iteration. */
 export function* checkEach(
   history: History,
 ): Generator<{ readonly name: string; readonly findings: readonly Finding[] }> {
-  const judged = apart(history);
-  for (const { name, check } of checkers) yield { name, findings: check(judged) };
+  const splitHistory = apart(history);
+  for (const { name, check } of checkers) yield { name, findings: check(splitHistory) };
 }
 
-/** Whatever the history breaks, by the checkers in their order. */
+/** Returns all rule violations in the history, in checker order. */
 export function checkHistory(history: History): readonly Finding[] {
   return [...checkEach(history)].flatMap(({ findings }) => findings);
 }

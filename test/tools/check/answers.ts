@@ -1,6 +1,6 @@
 /**
- * Answers of the HTTP API as the facts of a history: what a client was told, and of which revision. Shared by all who
- * write histories; throws for an answer that the API does not give.
+ * Converts HTTP API responses into history records: the result that a client received, and its revision.
+ * Shared by all history writers. Throws on a response that the API cannot produce.
  */
 import type {
   Acquire,
@@ -22,23 +22,23 @@ type Body = Readonly<Record<string, unknown>>;
 
 export interface Told {
   readonly status: number;
-  /** Names in lower case. */
+  /** Header names are lowercase. */
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly body: Body;
 }
 
-/** Of which log index the answer speaks. */
+/** Returns the log index that the response reflects. */
 export function revisionOf({ headers }: Told): number | undefined {
   const revision = headers["holdfast-revision"];
   return revision === undefined ? undefined : Number(revision);
 }
 
-/** Says that nothing was decided: ask again, here or elsewhere. */
+/** Returns true if the response carries no result, so the client must retry on this or another node. */
 export function isUndecided({ status }: Told): boolean {
   return status === 307 || status === 503 || status === 408;
 }
 
-function gone({ status, body }: Told): Gone | undefined {
+function parseSessionEnd({ status, body }: Told): Gone | undefined {
   if (status === 410) {
     const { reason, revision } = body["ended"] as {
       reason: "expired" | "closed" | "killed";
@@ -50,36 +50,36 @@ function gone({ status, body }: Told): Gone | undefined {
   return isSession ? { kind: "gone", reason: "unknown", endRevision: undefined } : undefined;
 }
 
-function denied({ body }: Told): Denied {
+function parseDenied({ body }: Told): Denied {
   return { kind: "denied", code: String(body["code"]) };
 }
 
-export function openAnswer(told: Told): Exclude<Open["answer"], undefined> {
-  const { status, body } = told;
-  if (status !== 200 && status !== 201) return gone(told) ?? denied(told);
+export function openAnswer(response: Told): Exclude<Open["answer"], undefined> {
+  const { status, body } = response;
+  if (status !== 200 && status !== 201) return parseSessionEnd(response) ?? parseDenied(response);
   const { sessionRef, ttlMs, leaseMs } = body as { sessionRef: string; ttlMs: number; leaseMs: number };
   return { kind: "live", sessionRef, ttlMs, leaseMs };
 }
 
-export function keepAliveAnswer(told: Told): Exclude<KeepAlive["answer"], undefined> {
-  const { status, body } = told;
-  if (status !== 200) return gone(told) ?? denied(told);
+export function keepAliveAnswer(response: Told): Exclude<KeepAlive["answer"], undefined> {
+  const { status, body } = response;
+  if (status !== 200) return parseSessionEnd(response) ?? parseDenied(response);
   type Ends = Extract<KeepAlive["answer"], { kind: "renewed" }>["ended"];
   const { ttlMs, leaseMs, ended } = body as { ttlMs: number; leaseMs: number; ended: Ends };
   return { kind: "renewed", ttlMs, leaseMs, ended };
 }
 
-export function closeAnswer(told: Told): Exclude<Close["answer"], undefined> {
-  if (told.status !== 200) return gone(told) ?? denied(told);
-  return { kind: "closed", endRevision: Number(told.body["revision"]) };
+export function closeAnswer(response: Told): Exclude<Close["answer"], undefined> {
+  if (response.status !== 200) return parseSessionEnd(response) ?? parseDenied(response);
+  return { kind: "closed", endRevision: Number(response.body["revision"]) };
 }
 
-export function killAnswer(told: Told): Exclude<Kill["answer"], undefined> {
-  if (told.status !== 200) return gone(told) ?? denied(told);
-  return { kind: "killed", endRevision: Number(told.body["revision"]) };
+export function killAnswer(response: Told): Exclude<Kill["answer"], undefined> {
+  if (response.status !== 200) return parseSessionEnd(response) ?? parseDenied(response);
+  return { kind: "killed", endRevision: Number(response.body["revision"]) };
 }
 
-/** A claim as it stands in an answer of 200 or 202, or inside a problem. */
+/** Parses a claim from the body of a 200 or 202 response, or from an error response's `claim` field. */
 export function shown(body: Body): Shown {
   if (body["state"] === "waiting") return { kind: "waiting" };
   const fence = body["fence"] === undefined ? undefined : Number(body["fence"]);
@@ -90,8 +90,8 @@ export function shown(body: Body): Shown {
   return { kind: "held", fence: fence ?? Number.NaN, claimRevision, permits: resource?.permits ?? 1 };
 }
 
-export function acquireAnswer(told: Told): Exclude<Acquire["answer"], undefined> {
-  const { status, body } = told;
+export function acquireAnswer(response: Told): Exclude<Acquire["answer"], undefined> {
+  const { status, body } = response;
   const code = body["code"];
   if (status === 200 || status === 202) return shown(body);
   if (code === "locked" || code === "wait-timeout") {
@@ -105,34 +105,34 @@ export function acquireAnswer(told: Told): Exclude<Acquire["answer"], undefined>
     };
   }
   if (code === "claim-ended" || code === "claim-lost") return shown(body["claim"] as Body);
-  return gone(told) ?? denied(told);
+  return parseSessionEnd(response) ?? parseDenied(response);
 }
 
-export function releaseAnswer(told: Told): Exclude<Release["answer"], undefined> {
-  const { status, body } = told;
-  const facts = (claim: Body): { reason: string; claimRevision: number } => ({
+export function releaseAnswer(response: Told): Exclude<Release["answer"], undefined> {
+  const { status, body } = response;
+  const endFields = (claim: Body): { reason: string; claimRevision: number } => ({
     reason: String(claim["reason"]),
     claimRevision: Number(claim["revision"]),
   });
-  if (status === 200) return { kind: "ended", ...facts(body) };
-  if (body["code"] === "claim-lost") return { kind: "lost", ...facts(body["claim"] as Body) };
-  return gone(told) ?? denied(told);
+  if (status === 200) return { kind: "ended", ...endFields(body) };
+  if (body["code"] === "claim-lost") return { kind: "lost", ...endFields(body["claim"] as Body) };
+  return parseSessionEnd(response) ?? parseDenied(response);
 }
 
-export function shrinkAnswer(told: Told): Exclude<Shrink["answer"], undefined> {
-  const { status, body } = told;
+export function shrinkAnswer(response: Told): Exclude<Shrink["answer"], undefined> {
+  const { status, body } = response;
   if (status === 200) return shown(body);
   if (body["code"] === "claim-ended" || body["code"] === "claim-lost") return shown(body["claim"] as Body);
-  return gone(told) ?? denied(told);
+  return parseSessionEnd(response) ?? parseDenied(response);
 }
 
-export function lookClaimAnswer(told: Told): Exclude<LookClaim["answer"], undefined> {
-  return told.status === 200 || told.status === 202 ? shown(told.body) : denied(told);
+export function lookClaimAnswer(response: Told): Exclude<LookClaim["answer"], undefined> {
+  return response.status === 200 || response.status === 202 ? shown(response.body) : parseDenied(response);
 }
 
-export function lookNameAnswer(told: Told): Exclude<LookName["answer"], undefined> {
-  const { status, body } = told;
-  if (status !== 200) return denied(told);
+export function lookNameAnswer(response: Told): Exclude<LookName["answer"], undefined> {
+  const { status, body } = response;
+  if (status !== 200) return parseDenied(response);
   type Holders = readonly { readonly claimId: string; readonly fence: number; readonly permits?: number }[];
   const holders = body["holders"] as Holders;
   const queue = (body["queue"] ?? []) as readonly { readonly claimId: string }[];
@@ -145,8 +145,8 @@ export function lookNameAnswer(told: Told): Exclude<LookName["answer"], undefine
   };
 }
 
-export function checkAnswer(told: Told): Exclude<Check["answer"], undefined> {
-  if (told.status !== 200) return denied(told);
-  const [result] = told.body["results"] as readonly { readonly status: string }[];
+export function checkAnswer(response: Told): Exclude<Check["answer"], undefined> {
+  if (response.status !== 200) return parseDenied(response);
+  const [result] = response.body["results"] as readonly { readonly status: string }[];
   return { kind: "checked", status: result?.status ?? "" };
 }

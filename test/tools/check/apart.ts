@@ -1,34 +1,38 @@
 /**
- * Claims of several things, taken apart: every checker judges one name at a time. A claim `c` of the names `a` and `b` becomes the claim `c` of
- * `a` and the claim `c@b` of `b`, with the same answers. No client uses such an id.
+ * Splits multi-lock claims into one claim per resource, because every checker examines one resource at a
+ * time. A claim `c` on `a` and `b` becomes claim `c` on `a` and claim `c@b` on `b`, with the same responses.
+ * No client uses IDs of that form.
  */
 import type { Acquire, Asked, History, Operation } from "./history.ts";
 
-/** The id that the client used. */
+/** Returns the claim ID that the client used. */
 export function wholeId(claimId: string): string {
   return claimId.replace(/@.*$/, "");
 }
 
-/** A refusal because of another thing. It says nothing of this one. */
+/**
+ * The reason for a rejection caused by another resource of the same claim. It implies nothing about this
+ * resource.
+ */
 const elsewhere = "elsewhere";
 
 export function apart(history: History): History {
-  const several = new Map<string, readonly Asked[]>();
+  const multiLockClaims = new Map<string, readonly Asked[]>();
   for (const operation of history.operations)
     if (operation.kind === "acquire" && operation.also !== undefined)
-      several.set(operation.claimId, thingsOf(operation));
-  if (several.size === 0) return history;
-  /** What the claim is called where it stands for this name. */
+      multiLockClaims.set(operation.claimId, resourcesOf(operation));
+  if (multiLockClaims.size === 0) return history;
+  /** Returns the ID of the claim's part for the given resource. */
   const idFor = (claimId: string, name: string): string =>
-    several.has(claimId) && several.get(claimId)?.[0]?.name !== name ? `${claimId}@${name}` : claimId;
+    multiLockClaims.has(claimId) && multiLockClaims.get(claimId)?.[0]?.name !== name ? `${claimId}@${name}` : claimId;
   const idsOf = (claimId: string): readonly string[] =>
-    several.get(claimId)?.map(({ name }) => idFor(claimId, name)) ?? [claimId];
+    multiLockClaims.get(claimId)?.map(({ name }) => idFor(claimId, name)) ?? [claimId];
   return {
     ...history,
-    operations: history.operations.flatMap((operation) => partsOf(operation, idFor, several)),
-    beliefs: history.beliefs.map((belief) => ({
-      ...belief,
-      claimId: idFor(belief.claimId, belief.asked.name),
+    operations: history.operations.flatMap((operation) => partsOf(operation, idFor, multiLockClaims)),
+    beliefs: history.beliefs.map((interval) => ({
+      ...interval,
+      claimId: idFor(interval.claimId, interval.asked.name),
     })),
     unattended: history.unattended.flatMap((one) =>
       idsOf(one.claimId).map((claimId) => ({ ...one, claimId })),
@@ -36,43 +40,43 @@ export function apart(history: History): History {
   };
 }
 
-function thingsOf({ asked, also = [] }: Acquire): readonly Asked[] {
+function resourcesOf({ asked, also = [] }: Acquire): readonly Asked[] {
   return [asked, ...also];
 }
 
 function partsOf(
   operation: Operation,
   idFor: (claimId: string, name: string) => string,
-  several: ReadonlyMap<string, readonly Asked[]>,
+  multiLockClaims: ReadonlyMap<string, readonly Asked[]>,
 ): readonly Operation[] {
   switch (operation.kind) {
     case "acquire": {
       const { also: _, ...rest } = operation;
-      return thingsOf(operation).map((asked) => ({
+      return resourcesOf(operation).map((asked) => ({
         ...rest,
         asked,
         claimId: idFor(operation.claimId, asked.name),
-        answer: answerFor(operation, asked, idFor),
+        answer: responseFor(operation, asked, idFor),
       }));
     }
     case "look-claim":
-      return (several.get(operation.claimId) ?? [undefined]).map((asked) => {
+      return (multiLockClaims.get(operation.claimId) ?? [undefined]).map((asked) => {
         const { answer, claimId } = operation;
         if (asked === undefined) return operation;
-        const shown = answer?.kind === "held" ? { ...answer, permits: asked.permits } : answer;
-        return { ...operation, claimId: idFor(claimId, asked.name), answer: shown };
+        const response = answer?.kind === "held" ? { ...answer, permits: asked.permits } : answer;
+        return { ...operation, claimId: idFor(claimId, asked.name), answer: response };
       });
     case "release":
     case "shrink": {
-      const things = several.get(operation.claimId);
-      if (things === undefined) return [operation];
-      return things.map(({ name }) => ({ ...operation, claimId: idFor(operation.claimId, name) }));
+      const resources = multiLockClaims.get(operation.claimId);
+      if (resources === undefined) return [operation];
+      return resources.map(({ name }) => ({ ...operation, claimId: idFor(operation.claimId, name) }));
     }
     case "keepalive": {
       if (operation.answer?.kind !== "renewed") return [operation];
       const ended = operation.answer.ended.flatMap((end) => {
-        const things = several.get(end.claimId);
-        return things?.map(({ name }) => ({ ...end, claimId: idFor(end.claimId, name) })) ?? [end];
+        const resources = multiLockClaims.get(end.claimId);
+        return resources?.map(({ name }) => ({ ...end, claimId: idFor(end.claimId, name) })) ?? [end];
       });
       return [{ ...operation, answer: { ...operation.answer, ended } }];
     }
@@ -90,15 +94,15 @@ function partsOf(
   }
 }
 
-function answerFor(
+function responseFor(
   { answer, also, asked: first }: Acquire,
   asked: Asked,
   idFor: (claimId: string, name: string) => string,
 ): Acquire["answer"] {
   if (answer?.kind === "held" && also !== undefined) return { ...answer, permits: asked.permits };
   if (answer?.kind !== "refused") return answer;
-  const about = answer.name ?? (also === undefined ? first.name : undefined);
-  return about === asked.name
-    ? { ...answer, blockedBy: answer.blockedBy.map((claimId) => idFor(claimId, about)) }
+  const blockedName = answer.name ?? (also === undefined ? first.name : undefined);
+  return blockedName === asked.name
+    ? { ...answer, blockedBy: answer.blockedBy.map((claimId) => idFor(claimId, blockedName)) }
     : { ...answer, reason: elsewhere, blockedBy: [] };
 }

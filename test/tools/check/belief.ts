@@ -1,7 +1,7 @@
 /**
- * Belief (SEMANTICS §11 I10): no two clients believe, at the same time, in holds that exclude each other, and permits
- * believed in are never more than there are. Judges the intervals as they were recorded; never how a client came to
- * them.
+ * Checks client-side lease validity (SEMANTICS §11 I10): no two clients consider conflicting holds valid at
+ * the same time, and the permits they consider held never exceed the capacity. Checks the recorded intervals,
+ * not how a client computed them.
  */
 import { factsOf, groupBy, isConflict } from "./facts.ts";
 import type { Belief, Checker, Finding, History } from "./history.ts";
@@ -13,30 +13,30 @@ export const checkBelief: Checker = (history) => {
     history.beliefs.filter(({ from, to }) => to > from),
     ({ asked }) => asked.name,
   );
-  return [...byName].flatMap(([name, beliefs]) => checkName(history, name, beliefs));
+  return [...byName].flatMap(([name, intervals]) => checkName(history, name, intervals));
 };
 
-/** One sweep in the order of beginnings; who ended before is dropped. */
-function checkName(history: History, name: string, beliefs: readonly Belief[]): readonly Finding[] {
+/** Sweeps the intervals in order of start time, dropping those that have ended. */
+function checkName(history: History, name: string, intervals: readonly Belief[]): readonly Finding[] {
   const findings: Finding[] = [];
   const capacity = history.capacities.get(name) ?? Infinity;
-  let alive: Belief[] = [];
-  for (const belief of beliefs.toSorted((a, b) => a.from - b.from || a.to - b.to)) {
-    alive = alive.filter(({ to }) => to > belief.from);
-    // Two threads that hear of one claim believe in one hold.
-    const others = alive.filter(({ claimId }) => claimId !== belief.claimId);
+  let active: Belief[] = [];
+  for (const interval of intervals.toSorted((a, b) => a.from - b.from || a.to - b.to)) {
+    active = active.filter(({ to }) => to > interval.from);
+    // Two threads that are notified of the same claim share one hold.
+    const others = active.filter(({ claimId }) => claimId !== interval.claimId);
     for (const other of others) {
-      if (isConflict(other.asked, belief.asked)) findings.push(finding(name, [other, belief], "exclude"));
+      if (isConflict(other.asked, interval.asked)) findings.push(finding(name, [other, interval], "conflicting modes"));
     }
-    const believed = distinct([...others, belief]).filter(({ asked }) => asked.mode === "permits");
-    const permits = believed.reduce((sum, one) => sum + permitsAt(history, one, belief.from), 0);
-    if (permits > capacity) findings.push(finding(name, believed, `${permits} of ${capacity} permits`));
-    alive.push(belief);
+    const permitHolders = distinct([...others, interval]).filter(({ asked }) => asked.mode === "permits");
+    const permits = permitHolders.reduce((sum, one) => sum + permitsAt(history, one, interval.from), 0);
+    if (permits > capacity) findings.push(finding(name, permitHolders, `${permits} of ${capacity} permits`));
+    active.push(interval);
   }
   return findings;
 }
 
-/** Whoever sends a shrink believes in the rest only. */
+/** A client stops counting on the released permits as soon as it sends a shrink request. */
 function permitsAt(history: History, { claimId, asked }: Belief, time: number): number {
   const shrinks = factsOf(history).claims.get(claimId)?.shrinks ?? [];
   return shrinks.reduce(
@@ -45,13 +45,13 @@ function permitsAt(history: History, { claimId, asked }: Belief, time: number): 
   );
 }
 
-function distinct(beliefs: readonly Belief[]): readonly Belief[] {
-  return [...new Map(beliefs.map((belief) => [belief.claimId, belief])).values()];
+function distinct(intervals: readonly Belief[]): readonly Belief[] {
+  return [...new Map(intervals.map((interval) => [interval.claimId, interval])).values()];
 }
 
-function finding(name: string, beliefs: readonly Belief[], what: string): Finding {
-  const who = beliefs.map(
-    ({ client, claimId, fence, from, to }) => `${client} in ${claimId} (fence ${fence}) ${from}…${to}`,
+function finding(name: string, intervals: readonly Belief[], problem: string): Finding {
+  const holders = intervals.map(
+    ({ client, claimId, fence, from, to }) => `${client} holds ${claimId} (fence ${fence}) ${from}…${to}`,
   );
-  return { rule: beliefRule, detail: `belief in ${name}, ${what}: ${who.join("; ")}`, operations: [] };
+  return { rule: beliefRule, detail: `overlapping leases on ${name}, ${problem}: ${holders.join("; ")}`, operations: [] };
 }

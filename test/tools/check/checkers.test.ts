@@ -15,8 +15,8 @@ import type {
 } from "./history.ts";
 import { latestCancelMs } from "./unattended.ts";
 
-/** One lock, sessions `a` and `b` of 6 s, an operation every 10 ms; each test adds what it is about. */
-function historyOf(operations: readonly Operation[], more: Partial<History> = {}): History {
+/** Builds a history with one lock, sessions `a` and `b` with a 6 s TTL, and one operation every 10 ms. */
+function historyOf(operations: readonly Operation[], overrides: Partial<History> = {}): History {
   return {
     operations,
     beliefs: [],
@@ -27,11 +27,11 @@ function historyOf(operations: readonly Operation[], more: Partial<History> = {}
     capacities: new Map([["pool", 2]]),
     drift: 0.1,
     lockDelayMs: 1_000,
-    ...more,
+    ...overrides,
   };
 }
 
-function called(
+function commonFields(
   id: number,
   client: string,
   revision: number,
@@ -41,12 +41,12 @@ function called(
 
 function open(id: number, client: string, revision: number): Open {
   const answer = { kind: "live", sessionRef: `ref-${client}`, ttlMs: 6_000, leaseMs: 5_400 } as const;
-  return { ...called(id, client, revision), kind: "open", sessionId: client, ttlMs: 6_000, answer };
+  return { ...commonFields(id, client, revision), kind: "open", sessionId: client, ttlMs: 6_000, answer };
 }
 
-function acquire(id: number, client: string, revision: number, more: Partial<Acquire> = {}): Acquire {
+function acquire(id: number, client: string, revision: number, overrides: Partial<Acquire> = {}): Acquire {
   return {
-    ...called(id, client, revision),
+    ...commonFields(id, client, revision),
     kind: "acquire",
     sessionId: client,
     claimId: `${client}-1`,
@@ -58,14 +58,14 @@ function acquire(id: number, client: string, revision: number, more: Partial<Acq
     queuedAt: undefined,
     leftAt: undefined,
     answer: { kind: "held", fence: revision, claimRevision: revision, permits: 1 },
-    ...more,
+    ...overrides,
   };
 }
 
 function release(id: number, client: string, revision: number): Release {
   const answer = { kind: "ended", reason: "released", claimRevision: revision } as const;
   return {
-    ...called(id, client, revision),
+    ...commonFields(id, client, revision),
     kind: "release",
     sessionId: client,
     claimId: `${client}-1`,
@@ -73,31 +73,31 @@ function release(id: number, client: string, revision: number): Release {
   };
 }
 
-function look(id: number, revision: number, holders: readonly string[]): LookName {
+function getLock(id: number, revision: number, holders: readonly string[]): LookName {
   const shown = holders.map((claimId) => ({ claimId, fence: 2, permits: 1 }));
   const state = holders.length === 0 ? "free" : "held";
   const answer = { kind: "shown", state, holders: shown, queue: [], capacity: undefined } as const;
-  return { ...called(id, "observer", revision), kind: "look-name", name: "lock", answer };
+  return { ...commonFields(id, "observer", revision), kind: "look-name", name: "lock", answer };
 }
 
 function rulesOf(history: History): readonly string[] {
   return [...new Set(checkHistory(history).map(({ rule }) => rule))].sort();
 }
 
-describe("what is concluded, and what is not", () => {
-  it("a hold after a release is right", () => {
+describe("history checkers", () => {
+  it("accept a grant after a release", () => {
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), release(3, "a", 3), acquire(4, "b", 4)]);
 
     expect(checkHistory(history)).toStrictEqual([]);
   });
 
-  it("a hold after a hold that nobody released is seen by times alone", () => {
+  it("detect a second grant of an unreleased lock from timestamps alone", () => {
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), acquire(4, "b", 4)]);
 
     expect(rulesOf(history)).toStrictEqual(["L5-linearizability"]);
   });
 
-  it("the same is right when the session may have expired before", () => {
+  it("accept a second grant if the first holder's session may have expired", () => {
     const late = { sentAt: 5_420, answeredAt: 5_425 };
 
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), acquire(4, "b", 4, late)]);
@@ -105,10 +105,10 @@ describe("what is concluded, and what is not", () => {
     expect(checkHistory(history)).toStrictEqual([]);
   });
 
-  it("the same is wrong when the session was renewed since", () => {
+  it("report a second grant if the first holder's session was renewed in time", () => {
     const late = { sentAt: 5_420, answeredAt: 5_425 };
     const keepAlive: KeepAlive = {
-      ...called(3, "a", 3),
+      ...commonFields(3, "a", 3),
       kind: "keepalive",
       sessionId: "a",
       seen: undefined,
@@ -120,24 +120,24 @@ describe("what is concluded, and what is not", () => {
     expect(rulesOf(history)).toStrictEqual(["L5-linearizability"]);
   });
 
-  it("a release without an answer may have happened, or not", () => {
+  it("allow either outcome for a release that got no response", () => {
     const lost = { ...release(3, "a", 3), answeredAt: undefined, revision: undefined, answer: undefined };
-    const refused = { kind: "refused", code: "locked", reason: "held", blockedBy: ["a-1"] } as const;
+    const rejected = { kind: "refused", code: "locked", reason: "held", blockedBy: ["a-1"] } as const;
 
     const happened = historyOf([open(1, "a", 1), acquire(2, "a", 2), lost, acquire(4, "b", 4)]);
     const not = historyOf([
       open(1, "a", 1),
       acquire(2, "a", 2),
       lost,
-      acquire(4, "b", 4, { answer: refused }),
+      acquire(4, "b", 4, { answer: rejected }),
     ]);
 
     expect(checkHistory(happened)).toStrictEqual([]);
     expect(checkHistory(not)).toStrictEqual([]);
   });
 
-  it("a holder that is shown after its release is seen by revision and by time", () => {
-    const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), release(3, "a", 3), look(4, 3, ["a-1"])]);
+  it("report a holder that is listed after its release, both by revision and by time", () => {
+    const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), release(3, "a", 3), getLock(4, 3, ["a-1"])]);
 
     expect(rulesOf(history)).toStrictEqual([
       "I4-one-end",
@@ -147,15 +147,15 @@ describe("what is concluded, and what is not", () => {
     ]);
   });
 
-  it("what is under way at the same time may come in either order", () => {
-    const early = { ...look(4, 2, ["a-1"]), sentAt: 25 };
+  it("allow concurrent operations to take effect in either order", () => {
+    const early = { ...getLock(4, 2, ["a-1"]), sentAt: 25 };
 
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), release(3, "a", 3), early]);
 
     expect(checkHistory(history)).toStrictEqual([]);
   });
 
-  it("beliefs that touch do not overlap", () => {
+  it("do not treat adjacent lease intervals as overlapping", () => {
     const asked = { name: "lock", mode: "exclusive", permits: 1 } as const;
     const first: Belief = { client: "a", sessionId: "a", claimId: "a-1", asked, fence: 1, from: 0, to: 10 };
     const second: Belief = {
@@ -172,7 +172,7 @@ describe("what is concluded, and what is not", () => {
     expect(rulesOf(historyOf([], { beliefs: [{ ...first, to: 11 }, second] }))).toStrictEqual(["I10-belief"]);
   });
 
-  it("a shared use behind a later exclusive one is stale, behind a shared one it is not", () => {
+  it("treat an older shared fencing token as stale after an exclusive access, but not after a shared one", () => {
     const use: Use = {
       client: "a",
       name: "lock",
@@ -189,11 +189,11 @@ describe("what is concluded, and what is not", () => {
     expect(rulesOf(historyOf([], { uses: [exclusive, { ...use, fence: 4 }] }))).toStrictEqual(["I11-fenced"]);
   });
 
-  it("a dead session may be shown until its bound in well times, and no longer", () => {
+  it("report an abandoned session that outlives its expiry bound only while the cluster is healthy", () => {
     const abandoned = [{ sessionId: "a", at: 25 }];
     const bound = 25 + latestExpiryMs(6_000, 0.1);
     const shownAt = (sentAt: number): Operation => ({
-      ...look(4, 2, ["a-1"]),
+      ...getLock(4, 2, ["a-1"]),
       sentAt,
       answeredAt: sentAt + 5,
     });
@@ -207,9 +207,9 @@ describe("what is concluded, and what is not", () => {
     expect(rulesOf(historyOf([...operations, shownAt(bound + 1)], { abandoned, healthy }))).toStrictEqual([]);
   });
 
-  it("a claim that nobody attends may wait for its grace in well times, and no longer", () => {
+  it("report an unpolled claim that outlives its grace period only while the cluster is healthy", () => {
     const waiting = {
-      ...look(4, 3, ["a-1"]),
+      ...getLock(4, 3, ["a-1"]),
       kind: "look-claim",
       claimId: "b-1",
       answer: { kind: "waiting" },
@@ -229,21 +229,21 @@ describe("what is concluded, and what is not", () => {
     );
   });
 
-  it("a finding is shown with its operations and what stands next to them", () => {
+  it("print a finding with its operations and the neighboring ones", () => {
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), acquire(4, "b", 4)]);
 
-    const text = formatFindings(history, checkHistory(history));
+    const output = formatFindings(history, checkHistory(history));
 
-    expect(text).toContain("L5-linearizability: lock: grant of b-1 between 40 and 45 fits no order");
-    expect(text).toContain(`> ${formatOperation(acquire(4, "b", 4))}`);
-    expect(text).toContain(`  ${formatOperation(open(1, "a", 1))}`);
+    expect(output).toContain("L5-linearizability: lock: grant of b-1 between 40 and 45 cannot be linearized");
+    expect(output).toContain(`> ${formatOperation(acquire(4, "b", 4))}`);
+    expect(output).toContain(`  ${formatOperation(open(1, "a", 1))}`);
   });
 });
 
-describe("claims of several things", () => {
+describe("history checkers on multi-lock claims", () => {
   const also = [{ name: "other", mode: "exclusive", permits: 1 }] as const;
 
-  it("are judged for each of them", () => {
+  it("check every resource of the claim", () => {
     const valid = [
       open(1, "a", 1),
       open(2, "b", 2),
@@ -251,18 +251,18 @@ describe("claims of several things", () => {
       release(4, "a", 4),
       acquire(5, "b", 5, { asked: also[0] }),
     ];
-    // The second thing of `a` is given away while it holds it.
+    // The second resource of `a` is granted to `b` while `a` still holds it.
     const [first, second, third, , fifth] = valid as [Open, Open, Acquire, Release, Acquire];
     const { answer } = third;
-    const seen = { ...called(6, "observer", 6), kind: "look-claim", claimId: "a-1", answer } as Operation;
+    const seen = { ...commonFields(6, "observer", 6), kind: "look-claim", claimId: "a-1", answer } as Operation;
     const broken = [first, second, third, fifth, seen];
 
     expect(checkHistory(historyOf(valid))).toEqual([]);
     expect(checkHistory(historyOf(broken)).map(({ rule }) => rule)).toContain("I1-exclusion");
   });
 
-  it("that are refused because of one thing say nothing of the other", () => {
-    const refused = {
+  it("infer nothing about one resource from a rejection caused by another", () => {
+    const rejected = {
       kind: "refused",
       code: "locked",
       reason: "held",
@@ -273,7 +273,7 @@ describe("claims of several things", () => {
       open(1, "a", 1),
       open(2, "b", 2),
       acquire(3, "a", 3, { asked: { name, mode: "exclusive", permits: 1 } }),
-      acquire(4, "b", 4, { also, answer: refused }),
+      acquire(4, "b", 4, { also, answer: rejected }),
     ];
 
     expect(checkHistory(historyOf(of("other")))).toEqual([]);

@@ -1,7 +1,8 @@
 /**
- * One claim id is one claim (SEMANTICS §3, I9, I4): all answers that name it agree on the fence, on the end and its
- * reason, what has ended never comes back, and what was shown as held is not given back unasked. A fence stands for one
- * claim. Never looks at other claims of the name.
+ * Checks that a claim ID identifies exactly one claim (SEMANTICS §3, I9, I4). All responses about a claim
+ * agree on its fencing token, end revision and end reason. An ended claim never becomes live again, and a
+ * claim reported as held is never canceled. Each fencing token belongs to one claim. Conflicts between claims
+ * are not checked here.
  */
 import { wholeId } from "./apart.ts";
 import { type ClaimFacts, factsOf, isDecided, type Sighting } from "./facts.ts";
@@ -13,29 +14,29 @@ export const oneFenceRule = "I3-one-fence";
 export const unheardRule = "L12-given-back-unheard";
 
 export const checkExactlyOnce: Checker = (history) => {
-  const facts = factsOf(history);
-  const findings = [...facts.claims.values()].flatMap((claim) => [
+  const index = factsOf(history);
+  const findings = [...index.claims.values()].flatMap((claim) => [
     ...disagreements(claim),
-    ...returns(claim),
-    ...strangers(claim),
+    ...stateRegressions(claim),
+    ...reusedIds(claim),
   ]);
-  return [...findings, ...sharedFences([...facts.claims.values()])];
+  return [...findings, ...sharedFences([...index.claims.values()])];
 };
 
-/** What must be the same in all answers that say it at all. */
+/** Checks the fields that must be identical in every response that includes them. */
 function disagreements(claim: ClaimFacts): readonly Finding[] {
-  const { sightings } = claim;
-  const ended = sightings.filter(({ as }) => as === "ended");
-  const told = ended.filter(({ reason }) => reason !== undefined);
+  const { sightings: observations } = claim;
+  const ended = observations.filter(({ as }) => as === "ended");
+  const withReason = ended.filter(({ reason }) => reason !== undefined);
   const isLock = claim.asked?.mode !== "permits";
-  const grants = sightings.filter(({ as }) => isLock && as === "held");
+  const grants = observations.filter(({ as }) => isLock && as === "held");
   return [
-    ...differing(claim, sameClaimRule, "fences", sightings, ({ fence }) => fence),
+    ...differing(claim, sameClaimRule, "fences", observations, ({ fence }) => fence),
     ...differing(claim, sameClaimRule, "grants", grants, ({ claimRevision }) => claimRevision),
-    ...differing(claim, oneEndRule, "reasons", told, ({ reason }) => reason),
+    ...differing(claim, oneEndRule, "reasons", withReason, ({ reason }) => reason),
     ...differing(claim, oneEndRule, "ends", ended, ({ claimRevision }) => claimRevision),
-    ...heldAndNever(claim, ended),
-    ...givenBack(claim, ended),
+    ...heldButRejected(claim, ended),
+    ...canceledAfterReported(claim, ended),
   ];
 }
 
@@ -43,38 +44,41 @@ function differing(
   claim: ClaimFacts,
   rule: string,
   what: string,
-  sightings: readonly Sighting[],
-  of: (sighting: Sighting) => string | number | undefined,
+  observations: readonly Sighting[],
+  of: (observation: Sighting) => string | number | undefined,
 ): readonly Finding[] {
-  const [first, ...rest] = sightings.filter((sighting) => of(sighting) !== undefined);
-  const other = rest.find((sighting) => first !== undefined && of(sighting) !== of(first));
+  const [first, ...rest] = observations.filter((observation) => of(observation) !== undefined);
+  const other = rest.find((observation) => first !== undefined && of(observation) !== of(first));
   if (first === undefined || other === undefined) return [];
-  return [finding(claim, rule, `has two ${what}, ${of(first)} and ${of(other)}`, [first, other])];
+  return [finding(claim, rule, `has conflicting ${what}: ${of(first)} and ${of(other)}`, [first, other])];
 }
 
-/** Refused, timed out: then it was never held. */
-function heldAndNever(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
+/** A claim that was rejected or timed out must never have been held. */
+function heldButRejected(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
   const never = ended.find(({ reason }) => reason === "refused" || reason === "wait-timeout");
   const held = claim.sightings.find(({ wasHeld }) => wasHeld);
   if (never === undefined || held === undefined) return [];
-  return [finding(claim, sameClaimRule, `ended as ${never.reason} and was held`, [never, held])];
+  return [finding(claim, sameClaimRule, `ended as ${never.reason} but was also reported as held`, [never, held])];
 }
 
 /**
- * A hold is given back for its client's silence only while no answer has told of it, to whoever asked for it or looked.
- * That it stood in somebody's way is no harm: it did.
+ * The server may cancel a silent client's hold only if no response to an acquire or a read has reported it as
+ * held. Being listed as a blocker in another claim's rejection does not count.
  */
-function givenBack(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
+function canceledAfterReported(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
   const cancelled = ended.find(({ reason }) => reason === "cancelled");
   const held = claim.sightings.find(
     ({ as, operation }) => as === "held" && operation.answer?.kind !== "refused",
   );
   if (cancelled === undefined || held === undefined) return [];
-  return [finding(claim, unheardRule, "was shown as held, and was cancelled", [held, cancelled])];
+  return [finding(claim, unheardRule, "was reported as held and then canceled", [held, cancelled])];
 }
 
-/** Waiting, held, ended: an answer to what was sent later, or a read of a later entry, never shows an earlier stage. */
-function returns(claim: ClaimFacts): readonly Finding[] {
+/**
+ * Claims move from waiting to held to ended. A later request, or a read at a later revision, must never show
+ * an earlier state.
+ */
+function stateRegressions(claim: ClaimFacts): readonly Finding[] {
   const stage = { waiting: 0, held: 1, ended: 2 };
   for (const before of claim.sightings) {
     const { answeredAt = Infinity } = before.operation;
@@ -85,13 +89,13 @@ function returns(claim: ClaimFacts): readonly Finding[] {
           (before.exactRevision !== undefined && (exactRevision ?? -1) >= before.exactRevision)),
     );
     if (after === undefined) continue;
-    return [finding(claim, oneEndRule, `was ${before.as} and is ${after.as} later`, [before, after])];
+    return [finding(claim, oneEndRule, `was ${before.as} but later reported as ${after.as}`, [before, after])];
   }
   return [];
 }
 
-/** Another session, another thing, another owner under the same id: at most one of them can have the claim. */
-function strangers(claim: ClaimFacts): readonly Finding[] {
+/** Of acquires that reuse a claim ID with a different session, resource or owner, at most one may succeed. */
+function reusedIds(claim: ClaimFacts): readonly Finding[] {
   const shown = claim.acquires.filter(
     (operation) =>
       isDecided(operation) && (operation.answer?.kind === "held" || operation.answer?.kind === "waiting"),
@@ -107,7 +111,7 @@ function strangers(claim: ClaimFacts): readonly Finding[] {
         asked.permits !== first.asked.permits),
   );
   if (first === undefined || other === undefined) return [];
-  const detail = `${claim.claimId} was given for two different requests`;
+  const detail = `${claim.claimId} was accepted for two different requests`;
   return [{ rule: sameClaimRule, detail, operations: [first.id, other.id] }];
 }
 
@@ -118,24 +122,24 @@ function sharedFences(claims: readonly ClaimFacts[]): readonly Finding[] {
     const { fence } = claim;
     if (fence === undefined) continue;
     const other = owners.get(fence);
-    // The things of one claim share its fence.
+    // All resources of a multi-lock claim share one fencing token.
     if (other !== undefined && wholeId(other.claimId) === wholeId(claim.claimId)) continue;
     if (other === undefined) {
       owners.set(fence, claim);
       continue;
     }
-    const both = [other, claim].flatMap(({ sightings }) =>
-      sightings.filter((one) => one.fence === fence).slice(0, 1),
+    const both = [other, claim].flatMap(({ sightings: observations }) =>
+      observations.filter((one) => one.fence === fence).slice(0, 1),
     );
-    findings.push(finding(claim, oneFenceRule, `has the fence ${fence} of ${other.claimId}`, both));
+    findings.push(finding(claim, oneFenceRule, `shares fencing token ${fence} with ${other.claimId}`, both));
   }
   return findings;
 }
 
-function finding(claim: ClaimFacts, rule: string, what: string, sightings: readonly Sighting[]): Finding {
+function finding(claim: ClaimFacts, rule: string, what: string, observations: readonly Sighting[]): Finding {
   return {
     rule,
     detail: `${claim.claimId} (${claim.asked?.name ?? "nothing"}) ${what}`,
-    operations: sightings.map(({ operation }) => operation.id),
+    operations: observations.map(({ operation }) => operation.id),
   };
 }

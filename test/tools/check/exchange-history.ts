@@ -1,6 +1,6 @@
 /**
- * Writes the history of a program that uses the library, from the requests that leave it and the answers that arrive. It stands around
- * `ClientHost.exchange`.
+ * Records the history of an application that uses the client library, from the requests it sends and the
+ * responses it receives. Wraps `ClientHost.exchange`.
  */
 
 import { parseSequencer } from "../../../src/api/sequencer.ts";
@@ -23,18 +23,18 @@ import type { Asked, Gone, Operation } from "./history.ts";
 import type { Calling, HistoryWriter } from "./writer.ts";
 
 type Body = Readonly<Record<string, unknown>>;
-type Heard = (answer: Told) => void;
-type Facts = Parameters<HistoryWriter["call"]>[0];
+type ResponseHandler = (response: Told) => void;
+type OperationFields = Parameters<HistoryWriter["call"]>[0];
 
 export interface ExchangeHistoryOptions {
-  /** Of the program. */
+  /** The application's name in the history. */
   readonly name: string;
   readonly history: HistoryWriter;
-  /** Called when a node answers what no node may. */
+  /** Called when a node sends a response that violates a rule. */
   readonly broken: (rule: string, detail: string) => void;
-  /** Hears at once what the program is told. */
+  /** Notified immediately of the results that the application receives. */
   readonly recorder?: {
-    /** The last answer about a claim. */
+    /** Called with the final response for a claim. */
     decided(claimId: string, kind: string): void;
     toldGone(sessionRef: string, isUnknown: boolean): void;
   };
@@ -47,7 +47,7 @@ export interface Sent {
   readonly body: unknown;
 }
 
-interface Thing {
+interface RequestedResource {
   readonly lock?: string;
   readonly mode?: "exclusive" | "shared";
   readonly semaphore?: string;
@@ -57,13 +57,13 @@ interface Thing {
 
 export class ExchangeHistory {
   readonly #o: ExchangeHistoryOptions;
-  /** Operations without their answer, by what they ask for. */
+  /** Operations still waiting for a response, keyed by request. */
   readonly #calls = new Map<string, Calling>();
-  /** Refs of the live sessions, by id. */
+  /** Refs of live sessions, keyed by session ID. */
   readonly #sessions = new Map<string, string>();
   readonly #sessionOf = new Map<string, string>();
   readonly #fenceOf = new Map<string, number>();
-  /** What to call when a note is known to be written, by what was asked for. */
+  /** Callbacks that mark a note as written, keyed by the note's text. */
   readonly #notes = new Map<string, () => void>();
 
   constructor(options: ExchangeHistoryOptions) {
@@ -82,46 +82,46 @@ export class ExchangeHistory {
     return this.#sessionOf.get(claimId) ?? "";
   }
 
-  /** The process is gone. */
+  /** Records that the process has died. */
   abandon(): void {
     for (const id of this.#sessions.keys()) this.#o.history.abandoned(id);
     this.#sessions.clear();
     this.#calls.clear();
   }
 
-  /** A request leaves. What is returned takes its answer. */
-  ask({ method, target, body }: Sent): Heard {
+  /** Records an outgoing request. Returns the callback for its response. */
+  ask({ method, target, body }: Sent): ResponseHandler {
     const [, kind, id = "", verb = ""] =
       /^\/v1\/(sessions|claims|locks|semaphores|sequencers)(?:\/([^/:?]+))?(?::(\w+))?/.exec(target) ?? [];
-    const what = `${method} ${kind}${id === "" ? "" : "/id"}${verb}`;
-    const heard = this.#heardOf(what, decodeURIComponent(id), (body ?? {}) as Body);
-    return (answer) => {
-      if (answer.status === 500) this.#o.broken("no-500", JSON.stringify(answer.body));
-      else if (!isUndecided(answer)) heard?.(answer);
+    const route = `${method} ${kind}${id === "" ? "" : "/id"}${verb}`;
+    const handle = this.#heardOf(route, decodeURIComponent(id), (body ?? {}) as Body);
+    return (response) => {
+      if (response.status === 500) this.#o.broken("no-500", JSON.stringify(response.body));
+      else if (!isUndecided(response)) handle?.(response);
     };
   }
 
-  #heardOf(what: string, id: string, body: Body): Heard | undefined {
+  #heardOf(route: string, id: string, body: Body): ResponseHandler | undefined {
     const { name: client, recorder, broken } = this.#o;
     const sessionId = String(body["sessionId"]);
-    switch (what) {
+    switch (route) {
       case "POST sessions": {
-        const facts = { kind: "open", client, sessionId, ttlMs: Number(body["ttlMs"]) } as const;
-        return this.#call(`open ${sessionId}`, facts, openAnswer, (told) => {
-          if (told.kind === "live") this.#sessions.set(sessionId, told.sessionRef);
+        const fields = { kind: "open", client, sessionId, ttlMs: Number(body["ttlMs"]) } as const;
+        return this.#call(`open ${sessionId}`, fields, openAnswer, (result) => {
+          if (result.kind === "live") this.#sessions.set(sessionId, result.sessionRef);
         });
       }
       case "POST sessions/idkeepalive": {
         const seen = body["seen"] as number | undefined;
-        const facts = { kind: "keepalive", client, sessionId: id, seen } as const;
-        return this.#call(`keepalive ${id} ${seen}`, facts, keepAliveAnswer, (told) => {
-          if (told.kind === "denied") broken("renewals-are-taken", told.code);
-          if (told.kind === "gone") this.#gone(id, told);
+        const fields = { kind: "keepalive", client, sessionId: id, seen } as const;
+        return this.#call(`keepalive ${id} ${seen}`, fields, keepAliveAnswer, (result) => {
+          if (result.kind === "denied") broken("renewals-are-taken", result.code);
+          if (result.kind === "gone") this.#gone(id, result);
         });
       }
       case "DELETE sessions/id":
-        return this.#call(`close ${id}`, { kind: "close", client, sessionId: id }, closeAnswer, (told) => {
-          if (told.kind === "gone") this.#gone(id, told);
+        return this.#call(`close ${id}`, { kind: "close", client, sessionId: id }, closeAnswer, (result) => {
+          if (result.kind === "gone") this.#gone(id, result);
           this.#sessions.delete(id);
         });
       case "POST sessions/idkill":
@@ -131,22 +131,22 @@ export class ExchangeHistory {
         this.#sessionOf.set(claimId, sessionId);
         return this.#acquired(
           claimId,
-          this.#calling(`acquire ${claimId}`, () => acquireIn(client, body)),
+          this.#calling(`acquire ${claimId}`, () => parseAcquireRequest(client, body)),
         );
       }
       case "GET claims/id": {
-        const calling = this.#calls.get(`acquire ${id}`);
-        if (calling === undefined)
+        const pending = this.#calls.get(`acquire ${id}`);
+        if (pending === undefined)
           return this.#call(`look ${id}`, { kind: "look-claim", client, claimId: id }, lookClaimAnswer);
-        const acquired = this.#acquired(id, calling);
-        return (answer) => {
-          if (answer.status !== 404) acquired(answer);
+        const acquired = this.#acquired(id, pending);
+        return (response) => {
+          if (response.status !== 404) acquired(response);
         };
       }
       case "DELETE claims/id": {
-        const facts = { kind: "release", client, sessionId, claimId: id } as const;
-        return this.#call(`release ${id}`, facts, releaseAnswer, (told) => {
-          if (told.kind === "gone") this.#gone(sessionId, told);
+        const fields = { kind: "release", client, sessionId, claimId: id } as const;
+        return this.#call(`release ${id}`, fields, releaseAnswer, (result) => {
+          if (result.kind === "gone") this.#gone(sessionId, result);
           recorder?.decided(id, "released");
         });
       }
@@ -172,26 +172,26 @@ export class ExchangeHistory {
     }
   }
 
-  /** The operation that asks for this, also when it is asked again because there was no answer. */
-  #calling(key: string, facts: () => Facts): Calling {
-    const calling = this.#calls.get(key) ?? this.#o.history.call(facts());
-    this.#calls.set(key, calling);
-    return calling;
+  /** Returns the pending operation for `key`, creating it if needed. A retry reuses the pending operation. */
+  #calling(key: string, fields: () => OperationFields): Calling {
+    const pending = this.#calls.get(key) ?? this.#o.history.call(fields());
+    this.#calls.set(key, pending);
+    return pending;
   }
 
   #call<T extends NonNullable<Operation["answer"]>>(
     key: string,
-    facts: Facts,
-    read: (answer: Told) => T,
-    heard?: (told: T) => void,
-  ): Heard {
-    const calling = this.#calling(key, () => facts);
-    return (answer) => {
-      const told = read(answer);
-      heard?.(told);
-      if (this.#calls.get(key) !== calling) return;
+    fields: OperationFields,
+    read: (response: Told) => T,
+    handle?: (result: T) => void,
+  ): ResponseHandler {
+    const pending = this.#calling(key, () => fields);
+    return (response) => {
+      const result = read(response);
+      handle?.(result);
+      if (this.#calls.get(key) !== pending) return;
       this.#calls.delete(key);
-      calling.answered(told, revisionOf(answer));
+      pending.answered(result, revisionOf(response));
     };
   }
 
@@ -201,17 +201,17 @@ export class ExchangeHistory {
     if (ref !== undefined) this.#o.recorder?.toldGone(ref, reason === "unknown");
   }
 
-  #acquired(claimId: string, calling: Calling): Heard {
+  #acquired(claimId: string, pending: Calling): ResponseHandler {
     const key = `acquire ${claimId}`;
-    return (answer) => {
-      if (this.#calls.get(key) !== calling) return;
-      const told = acquireAnswer(answer);
-      if (told.kind === "waiting") return calling.queued();
+    return (response) => {
+      if (this.#calls.get(key) !== pending) return;
+      const result = acquireAnswer(response);
+      if (result.kind === "waiting") return pending.queued();
       this.#calls.delete(key);
-      calling.answered(told, revisionOf(answer));
-      this.#o.recorder?.decided(claimId, told.kind);
-      if (told.kind === "gone") this.#gone(this.sessionOf(claimId), told);
-      if (told.kind === "held") this.#granted(claimId, answer);
+      pending.answered(result, revisionOf(response));
+      this.#o.recorder?.decided(claimId, result.kind);
+      if (result.kind === "gone") this.#gone(this.sessionOf(claimId), result);
+      if (result.kind === "held") this.#granted(claimId, response);
     };
   }
 
@@ -224,9 +224,9 @@ export class ExchangeHistory {
   }
 }
 
-function acquireIn(client: string, body: Body): Facts {
-  const things = (body["resources"] ?? [body]) as readonly [Thing, ...Thing[]];
-  const [asked, ...also] = things.map(
+function parseAcquireRequest(client: string, body: Body): OperationFields {
+  const resources = (body["resources"] ?? [body]) as readonly [RequestedResource, ...RequestedResource[]];
+  const [asked, ...also] = resources.map(
     ({ lock, mode = "exclusive", semaphore, permits = 1 }): Asked =>
       semaphore === undefined
         ? { name: String(lock), mode, permits: 1 }
@@ -239,7 +239,7 @@ function acquireIn(client: string, body: Body): Facts {
     claimId: String(body["claimId"]),
     asked,
     ...(also.length === 0 ? {} : { also }),
-    capacity: things[0].capacity,
+    capacity: resources[0].capacity,
     waitMs: Number(body["waitMs"] ?? 0),
     maxHoldMs: body["maxHoldMs"] as number | undefined,
     owner: body["owner"] as string | undefined,

@@ -1,8 +1,9 @@
 /**
- * Sessions expire neither early nor late (SEMANTICS §1 rules 2, 5 and 6, §2). Early: an end by expiry is told before the
- * last acknowledged renewal can have run out on any clock. Late: a session that nobody renews is shown as holding,
- * waiting or in the way although the cluster was well for longer than any grace lasts. Concludes nothing of sessions
- * that somebody may still renew, nor of times in which the cluster was not well throughout.
+ * Checks that sessions expire neither early nor late (SEMANTICS §1 rules 2, 5 and 6, §2). Early: an expiry is
+ * reported before the last acknowledged renewal can have run out on any clock. Late: an abandoned session
+ * still appears as a holder, waiter or blocker after the cluster has been healthy for longer than any grace
+ * period. Sessions that may still be renewed, and periods in which the cluster was not continuously healthy,
+ * are not checked for lateness.
  */
 import { type ClaimFacts, earliestExpiry, factsOf, type SessionFacts } from "./facts.ts";
 import type { Acquire, Checker, Finding, History, Operation } from "./history.ts";
@@ -13,46 +14,46 @@ export const lateRule = "L10-never-late";
 export const checkExpiry: Checker = (history) => {
   const { sessions } = factsOf(history);
   return [
-    ...[...sessions.values()].flatMap((session) => toldEarly(history, session)),
+    ...[...sessions.values()].flatMap((session) => sessionEndedEarly(history, session)),
     ...claimsEndedEarly(history),
     ...shownLate(history),
   ];
 };
 
 /**
- * How long a session may outlive its last renewal in a well cluster, in milliseconds: its ttl, the grace that fail-overs
- * may add (one more ttl), the quarter of it that a change of leader may forget, and half of it for the election that
- * ends the bad time (a ttl is at least four election timeouts), on a clock that is slow by `drift`; and two seconds for
- * requests under way, batches and a busy machine.
+ * Returns how long a session may outlive its last renewal in a healthy cluster, in milliseconds. The bound is
+ * one TTL, plus one TTL of failover grace, a quarter TTL that a leader change may lose, and half a TTL for
+ * the election that ends the outage (a TTL is at least four election timeouts), on a clock that is slow by
+ * `drift`. Two more seconds cover in-flight requests, batching and a busy machine.
  */
 export function latestExpiryMs(ttlMs: number, drift: number): number {
   return (2.75 * ttlMs) / (1 - drift) + 2_000;
 }
 
-function toldEarly({ drift }: History, session: SessionFacts): readonly Finding[] {
+function sessionEndedEarly({ drift }: History, session: SessionFacts): readonly Finding[] {
   const earliest = earliestExpiry(session, drift);
   return session.ends
     .filter(({ reason, answeredAt }) => reason === "expired" && answeredAt < earliest)
-    .map(({ operation, answeredAt }) => early(session, earliest, { operation, answeredAt }));
+    .map(({ operation, answeredAt }) => earlyFinding(session, earliest, { operation, answeredAt }));
 }
 
-/** Others may hear of it from a claim first. */
+/** The end reason of a claim may reveal the expiry before any response about the session does. */
 function claimsEndedEarly(history: History): readonly Finding[] {
   const { drift } = history;
   const { claims, sessions } = factsOf(history);
-  return [...claims.values()].flatMap(({ sessionId, sightings }) => {
+  return [...claims.values()].flatMap(({ sessionId, sightings: observations }) => {
     const session = sessionId === undefined ? undefined : sessions.get(sessionId);
     if (session === undefined) return [];
     const earliest = earliestExpiry(session, drift);
-    return sightings.flatMap(({ reason, operation }): readonly Finding[] => {
+    return observations.flatMap(({ reason, operation }): readonly Finding[] => {
       const { answeredAt = Infinity } = operation;
       if (reason !== "session-expired" || answeredAt >= earliest) return [];
-      return [early(session, earliest, { operation, answeredAt })];
+      return [earlyFinding(session, earliest, { operation, answeredAt })];
     });
   });
 }
 
-function early(
+function earlyFinding(
   { sessionId, renewals }: SessionFacts,
   earliest: number,
   { operation, answeredAt }: { readonly operation: Operation; readonly answeredAt: number },
@@ -60,7 +61,7 @@ function early(
   const last = renewals.toSorted((a, b) => b.sentAt - a.sentAt)[0];
   return {
     rule: earlyRule,
-    detail: `${sessionId} is told expired at ${answeredAt}, its lease runs until ${earliest} at least`,
+    detail: `${sessionId} was reported expired at ${answeredAt}, but its lease lasts until at least ${earliest}`,
     operations: [...(last === undefined ? [] : [last.operation.id]), operation.id],
   };
 }
@@ -79,19 +80,22 @@ function shownLate(history: History): readonly Finding[] {
     claimsShownLive(history, operation).flatMap((claimId) => {
       const claim = claims.get(claimId);
       const bound = bounds.get(claim?.sessionId ?? "") ?? Infinity;
-      return claim !== undefined && operation.sentAt > bound ? [late(claim, bound, operation)] : [];
+      return claim !== undefined && operation.sentAt > bound ? [lateFinding(claim, bound, operation)] : [];
     }),
   );
 }
 
-/** When an abandoned session must be over: in the first well time that lasts long enough. */
+/**
+ * Returns the time by which an abandoned session must have expired, using the first healthy period that is
+ * long enough.
+ */
 function latestEnd(
   { healthy, drift }: History,
   { renewals, opens }: SessionFacts,
   abandonedAt: number,
 ): number {
   const ttls = [...renewals.map(({ ttlMs }) => ttlMs), ...opens.map(({ ttlMs }) => ttlMs)];
-  // Nobody knows to what an unanswered request was raised.
+  // Without a response, the TTL is unknown: the server may have raised it.
   if (renewals.length === 0) return Infinity;
   const bound = latestExpiryMs(Math.max(...ttls), drift);
   const ends = healthy.flatMap(({ from, to }) => {
@@ -101,7 +105,7 @@ function latestEnd(
   return Math.min(...ends);
 }
 
-/** Claims that an answer shows as held, waiting or in the way. */
+/** Returns the claims that a response lists as held, waiting or blocking. */
 function claimsShownLive(history: History, operation: Operation): readonly string[] {
   const { answer } = operation;
   if (answer === undefined) return [];
@@ -109,8 +113,8 @@ function claimsShownLive(history: History, operation: Operation): readonly strin
     case "shown":
       return [...answer.holders.map(({ claimId }) => claimId), ...answer.queue];
     case "refused":
-      // A refusal is said again as it was said first.
-      return operation.kind === "acquire" && answer.code === "locked" && isFirstAsk(history, operation)
+      // A retried acquire replays the original rejection, so only the first one is current.
+      return operation.kind === "acquire" && answer.code === "locked" && isFirstAcquire(history, operation)
         ? answer.blockedBy
         : [];
     case "held":
@@ -123,11 +127,11 @@ function claimsShownLive(history: History, operation: Operation): readonly strin
   }
 }
 
-function isFirstAsk(history: History, { claimId, id }: Acquire): boolean {
+function isFirstAcquire(history: History, { claimId, id }: Acquire): boolean {
   return factsOf(history).claims.get(claimId)?.acquires[0]?.id === id;
 }
 
-function late({ claimId, sessionId }: ClaimFacts, bound: number, { id, sentAt }: Operation): Finding {
-  const detail = `${claimId} of ${sessionId} is shown to who asked at ${sentAt}; its session was over by ${bound}`;
+function lateFinding({ claimId, sessionId }: ClaimFacts, bound: number, { id, sentAt }: Operation): Finding {
+  const detail = `${claimId} of ${sessionId} is live in a response to a request sent at ${sentAt}, but its session must have expired by ${bound}`;
   return { rule: lateRule, detail, operations: [id] };
 }

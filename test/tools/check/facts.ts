@@ -1,6 +1,7 @@
 /**
- * What a history says, put in order: by claim, by session, and how far the log was known to be at a time. All checkers
- * read it; it draws only conclusions that SEMANTICS gives to anybody outside, and never judges.
+ * Indexes a history by claim, by session, and by the highest revision known at each time. All checkers use
+ * this index. It infers only what SEMANTICS guarantees to an external observer, and reports no findings
+ * itself.
  */
 import type {
   Acquire,
@@ -17,38 +18,41 @@ import type {
   Shrink,
 } from "./history.ts";
 
-/** What one answer said of one claim. */
+/** What one response reported about one claim. */
 export interface Sighting {
   readonly operation: Operation;
   readonly as: "held" | "waiting" | "ended";
-  /** Of the grant, when the answer names it. */
+  /** The grant's fencing token, if the response includes it. */
   readonly fence: number | undefined;
-  /** True when it says that the claim was held once, or is. */
+  /** True if the response shows that the claim is or was held. */
   readonly wasHeld: boolean;
-  /** Of a hold. */
+  /** Set only for a held claim. */
   readonly permits: number | undefined;
-  /** Of an end; undefined when the answer does not say. */
+  /** The end reason, if the response includes it. */
   readonly reason: string | undefined;
-  /** Entry of the grant or the last shrink, or of the end. */
+  /** The revision of the grant, the last shrink or the end. */
   readonly claimRevision: number | undefined;
-  /** Of a read: it was so at exactly this entry. */
+  /** For reads, the exact revision at which this state was observed. */
   readonly exactRevision: number | undefined;
 }
 
 export interface ClaimFacts {
   readonly claimId: string;
-  /** In the order of their sending. */
+  /** In send order. */
   readonly acquires: readonly Acquire[];
   readonly releases: readonly Release[];
   readonly shrinks: readonly Shrink[];
   readonly sightings: readonly Sighting[];
-  /** Of the first acquire. */
+  /** Taken from the first acquire. */
   readonly sessionId: string | undefined;
   readonly asked: Asked | undefined;
   readonly fence: number | undefined;
 }
 
-/** An answer that says that the session lived when its entry applied. `ttlMs` counts from no earlier than `sentAt`. */
+/**
+ * A response that proves the session was live when its entry was applied. `ttlMs` starts no earlier than
+ * `sentAt`.
+ */
 export interface Renewal {
   readonly operation: Open | KeepAlive;
   readonly sentAt: number;
@@ -69,36 +73,38 @@ export interface SessionFacts {
   readonly opens: readonly Open[];
   readonly keepAlives: readonly KeepAlive[];
   readonly closes: readonly Close[];
-  /** Also those of a ref that no answer explains: they may be meant for it. */
+  /** Includes kills of refs that no response maps to a session, because they may target this one. */
   readonly kills: readonly Kill[];
   readonly renewals: readonly Renewal[];
-  /** Every answer that says that it is no more. */
+  /** Every response that reports the session as ended. */
   readonly ends: readonly Told[];
 }
 
 export interface Facts {
   readonly claims: ReadonlyMap<string, ClaimFacts>;
   readonly sessions: ReadonlyMap<string, SessionFacts>;
-  /** Names that somebody asked for or looked at. */
+  /** Every resource name that was requested or read. */
   readonly names: readonly string[];
-  /** Claims by the name they asked for, in the order of their first send. */
+  /** Returns the claims on a resource, ordered by first send time. */
   claimsOf(name: string): readonly ClaimFacts[];
-  /** The highest revision that anybody was answered with before this time; 0 when there is none. */
+  /** Returns the highest revision that any client received before `time`, or 0 if there is none. */
   floorBefore(time: number): number;
 }
 
 const known = new WeakMap<History, Facts>();
 
-/** Computed once for a history, which therefore must not change once it is judged: every checker reads this. */
+/**
+ * Returns the index of a history. The index is cached, so a history must not change once it has been checked.
+ */
 export function factsOf(history: History): Facts {
   const found = known.get(history);
   if (found !== undefined) return found;
-  const facts = collect(history);
-  known.set(history, facts);
-  return facts;
+  const index = buildIndex(history);
+  known.set(history, index);
+  return index;
 }
 
-/** Codes of refusals that are the outcome of an applied entry or of a confirmed read (SEMANTICS §1 rule 1). */
+/** Error codes that result from an applied entry or a linearizable read (SEMANTICS §1 rule 1). */
 const decided: ReadonlySet<string> = new Set([
   "session-conflict",
   "claim-conflict",
@@ -111,18 +117,22 @@ const decided: ReadonlySet<string> = new Set([
   "exceeds-capacity",
 ]);
 
-/** True when the answer's revision says something about the log; any node may say 503, with any revision. */
+/** Returns true if the response's revision is meaningful. Any node may return a 503 with any revision. */
 export function isDecided({ answer, revision }: Operation): boolean {
   if (answer === undefined || revision === undefined) return false;
   return answer.kind !== "denied" || decided.has(answer.code);
 }
 
-/** Two holds of one name that must never be at once. Permits exclude only by their sum. */
+/**
+ * Returns true if two holds on one resource are mutually exclusive. Permits conflict only through their sum.
+ */
 export function isConflict(a: Asked, b: Asked): boolean {
   return a.mode === "exclusive" || b.mode === "exclusive";
 }
 
-/** Ends that leave a lock-delay behind: nobody told the holder, or somebody took it (SEMANTICS §4). */
+/**
+ * End reasons that start a lock-delay, because the holder may not know that it lost the lock (SEMANTICS §4).
+ */
 export const uncleanReasons: ReadonlySet<string> = new Set([
   "session-expired",
   "session-killed",
@@ -132,8 +142,9 @@ export const uncleanReasons: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The earliest time at which the session can have ended for lack of renewals: the last acknowledged one counts from
- * its sending at the earliest, on a clock that is at most `drift` faster. -Infinity when nothing was acknowledged.
+ * Returns the earliest time at which the session can have expired, or -Infinity if no renewal was
+ * acknowledged. A TTL starts no earlier than the renewal's send time, on a clock that is at most `drift`
+ * faster.
  */
 export function earliestExpiry({ renewals }: SessionFacts, drift: number): number {
   return renewals.reduce(
@@ -143,8 +154,8 @@ export function earliestExpiry({ renewals }: SessionFacts, drift: number): numbe
 }
 
 /**
- * The earliest time at which this claim can have ended; by `reason` if that is known, else by anything that the history
- * leaves possible. Infinity: nothing in the history ends it.
+ * Returns the earliest time at which the claim can have ended: for `reason` if given, otherwise for any cause
+ * that the history allows. Returns Infinity if nothing in the history can end it.
  */
 export function earliestEnd(history: History, claim: ClaimFacts, reason?: string): number {
   const { sessions } = factsOf(history);
@@ -177,11 +188,11 @@ function ownDeadline(
     (least, acquire) => Math.min(least, duration(acquire) ?? Infinity),
     Infinity,
   );
-  // Cluster time is stamped in whole milliseconds: of two stamps the first may be rounded down by more than the second.
+  // Cluster time is truncated to whole milliseconds, so a duration can appear up to 1 ms longer than it was.
   return sentAt + shortest * (1 - drift) - 1;
 }
 
-/** Claims that a refusal names as holders in the way. */
+/** Returns the claims that a rejection lists as blocking holders. */
 export function holdersInTheWay({ answer }: Acquire): readonly string[] {
   if (answer?.kind !== "refused" || answer.code !== "locked") return [];
   return answer.reason === "held" || answer.reason === "capacity" ? answer.blockedBy : [];
@@ -191,20 +202,20 @@ export function firstSent(operations: readonly Operation[]): number {
   return operations.reduce((first, { sentAt }) => Math.min(first, sentAt), Infinity);
 }
 
-/** The end that answers tell of: the first that names its entry, else any. */
-export function endOf({ sightings }: ClaimFacts): Sighting | undefined {
-  const ends = sightings.filter(({ as }) => as === "ended");
+/** Returns the observed end of a claim, preferring one that includes its revision. */
+export function endOf({ sightings: observations }: ClaimFacts): Sighting | undefined {
+  const ends = observations.filter(({ as }) => as === "ended");
   return ends.find(({ claimRevision }) => claimRevision !== undefined) ?? ends[0];
 }
 
-/** In the order of the first of each group. (`Map.groupBy` is younger than the oldest Node that runs this.) */
+/** Groups items in order of first occurrence. `Map.groupBy` is missing from the oldest supported Node.js. */
 export function groupBy<T>(all: readonly T[], keyOf: (one: T) => string): ReadonlyMap<string, readonly T[]> {
   const groups = new Map<string, T[]>();
   for (const one of all) listIn(groups, keyOf(one)).push(one);
   return groups;
 }
 
-// ---- collecting ----------------------------------------------------------------------------------------------------
+// ---- building the index ----
 
 interface Draft {
   readonly acquires: Acquire[];
@@ -213,17 +224,17 @@ interface Draft {
   readonly sightings: Sighting[];
 }
 
-function collect(history: History): Facts {
+function buildIndex(history: History): Facts {
   const operations = [...history.operations].sort((a, b) => a.sentAt - b.sentAt || a.id - b.id);
   const claims = new Map<string, ClaimFacts>();
   const byName = new Map<string, ClaimFacts[]>();
   for (const [claimId, draft] of draftClaims(operations)) {
     const [first] = draft.acquires;
-    const fence = draft.sightings.find((sighting) => sighting.fence !== undefined)?.fence;
+    const fence = draft.sightings.find((observation) => observation.fence !== undefined)?.fence;
     const asked = first?.asked;
-    const facts: ClaimFacts = { claimId, ...draft, sessionId: first?.sessionId, asked, fence };
-    claims.set(claimId, facts);
-    if (asked !== undefined) listIn(byName, asked.name).push(facts);
+    const claim: ClaimFacts = { claimId, ...draft, sessionId: first?.sessionId, asked, fence };
+    claims.set(claimId, claim);
+    if (asked !== undefined) listIn(byName, asked.name).push(claim);
   }
   for (const operation of operations) if (operation.kind === "look-name") listIn(byName, operation.name);
   for (const list of byName.values()) list.sort((a, b) => firstSent(a.acquires) - firstSent(b.acquires));
@@ -257,18 +268,18 @@ function draftClaims(operations: readonly Operation[]): Map<string, Draft> {
     if (operation.kind === "acquire") draftOf(operation.claimId).acquires.push(operation);
     if (operation.kind === "release") draftOf(operation.claimId).releases.push(operation);
     if (operation.kind === "shrink") draftOf(operation.claimId).shrinks.push(operation);
-    const isRepeated = operation.kind === "acquire" && draftOf(operation.claimId).acquires[0] !== operation;
-    for (const [claimId, sighting] of sightingsIn(operation)) {
-      if (isRepeated && "claimId" in operation && claimId !== operation.claimId) continue;
-      draftOf(claimId).sightings.push(sighting);
+    const isRetry = operation.kind === "acquire" && draftOf(operation.claimId).acquires[0] !== operation;
+    for (const [claimId, observation] of observationsIn(operation)) {
+      if (isRetry && "claimId" in operation && claimId !== operation.claimId) continue;
+      draftOf(claimId).sightings.push(observation);
     }
   }
   return drafts;
 }
 
-type Seen = readonly [claimId: string, sighting: Sighting];
+type Seen = readonly [claimId: string, observation: Sighting];
 
-const nothing = {
+const emptyObservation = {
   fence: undefined,
   wasHeld: false,
   permits: undefined,
@@ -277,33 +288,33 @@ const nothing = {
   exactRevision: undefined,
 };
 
-/** Everything that an answer says of claims. */
-function sightingsIn(operation: Operation): readonly Seen[] {
+/** Returns all claim observations in an operation's response. */
+function observationsIn(operation: Operation): readonly Seen[] {
   const { answer, revision } = operation;
   if (answer === undefined) return [];
   switch (operation.kind) {
     case "acquire":
-      return acquireSightings(operation);
+      return acquireObservations(operation);
     case "shrink":
     case "look-claim": {
       const shown = operation.answer;
       if (shown === undefined || shown.kind === "gone") return [];
       const { claimId } = operation;
-      if (shown.kind === "denied") return deniedSighting(operation, claimId, shown.code);
+      if (shown.kind === "denied") return deniedObservation(operation, claimId, shown.code);
       const exactRevision = operation.kind === "look-claim" ? revision : undefined;
-      return [[claimId, { ...shownSighting(operation, shown), exactRevision }]];
+      return [[claimId, { ...toObservation(operation, shown), exactRevision }]];
     }
     case "release": {
-      const told = operation.answer;
-      if (told === undefined || told.kind === "gone" || told.kind === "denied") return [];
-      const { reason, claimRevision } = told;
-      const wasHeld = told.kind === "lost" || reason === "released";
-      return [[operation.claimId, { ...nothing, operation, as: "ended", reason, claimRevision, wasHeld }]];
+      const result = operation.answer;
+      if (result === undefined || result.kind === "gone" || result.kind === "denied") return [];
+      const { reason, claimRevision } = result;
+      const wasHeld = result.kind === "lost" || reason === "released";
+      return [[operation.claimId, { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld }]];
     }
     case "keepalive":
       if (operation.answer?.kind !== "renewed") return [];
       return operation.answer.ended.map(({ claimId, reason, revision: claimRevision }): Seen => {
-        return [claimId, { ...nothing, operation, as: "ended", reason, claimRevision, wasHeld: true }];
+        return [claimId, { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld: true }];
       });
     case "look-name":
       if (operation.answer?.kind !== "shown") return [];
@@ -311,59 +322,62 @@ function sightingsIn(operation: Operation): readonly Seen[] {
         ...operation.answer.holders.map(({ claimId, fence, permits }): Seen => {
           const as = "held";
           const held = { operation, as, fence, permits, wasHeld: true, exactRevision: revision } as const;
-          return [claimId, { ...nothing, ...held }];
+          return [claimId, { ...emptyObservation, ...held }];
         }),
         ...operation.answer.queue.map((claimId): Seen => {
-          return [claimId, { ...nothing, operation, as: "waiting", exactRevision: revision }];
+          return [claimId, { ...emptyObservation, operation, as: "waiting", exactRevision: revision }];
         }),
       ];
     case "check": {
       if (operation.answer?.kind !== "checked" || operation.answer.status !== "current") return [];
       const { fence, claimId } = operation;
       const held = { operation, as: "held", fence, wasHeld: true, exactRevision: revision } as const;
-      return [[claimId, { ...nothing, ...held }]];
+      return [[claimId, { ...emptyObservation, ...held }]];
     }
     default:
       return [];
   }
 }
 
-function acquireSightings(operation: Acquire): readonly Seen[] {
+function acquireObservations(operation: Acquire): readonly Seen[] {
   const { answer, claimId } = operation;
   if (answer === undefined || answer.kind === "gone") return [];
-  if (answer.kind === "denied") return deniedSighting(operation, claimId, answer.code);
+  if (answer.kind === "denied") return deniedObservation(operation, claimId, answer.code);
   if (answer.kind === "refused") {
     const reason = answer.code === "locked" ? "refused" : "wait-timeout";
-    return [[claimId, { ...nothing, operation, as: "ended", reason }], ...blockers(operation)];
+    return [[claimId, { ...emptyObservation, operation, as: "ended", reason }], ...blockers(operation)];
   }
-  return [[claimId, shownSighting(operation, answer)]];
+  return [[claimId, toObservation(operation, answer)]];
 }
 
-/** Who is named by a first refusal because of holders is a holder. Said again, it speaks of another time. */
+/**
+ * A blocker listed in the first rejection is a holder at that time. A replayed rejection describes an earlier
+ * time.
+ */
 function blockers(operation: Acquire): readonly Seen[] {
   return holdersInTheWay(operation).map((claimId): Seen => {
-    return [claimId, { ...nothing, operation, as: "held", wasHeld: true }];
+    return [claimId, { ...emptyObservation, operation, as: "held", wasHeld: true }];
   });
 }
 
-/** 409 `claim-ended` and `claim-lost` speak of the claim too. */
-function deniedSighting(operation: Operation, claimId: string, code: string): readonly Seen[] {
+/** A 409 `claim-ended` or `claim-lost` also reveals the claim's state. */
+function deniedObservation(operation: Operation, claimId: string, code: string): readonly Seen[] {
   if (code !== "claim-ended" && code !== "claim-lost") return [];
-  return [[claimId, { ...nothing, operation, as: "ended", wasHeld: code === "claim-lost" }]];
+  return [[claimId, { ...emptyObservation, operation, as: "ended", wasHeld: code === "claim-lost" }]];
 }
 
-function shownSighting(operation: Operation, shown: Shown): Sighting {
+function toObservation(operation: Operation, shown: Shown): Sighting {
   switch (shown.kind) {
     case "held": {
       const { fence, permits, claimRevision } = shown;
-      return { ...nothing, operation, as: "held", fence, permits, claimRevision, wasHeld: true };
+      return { ...emptyObservation, operation, as: "held", fence, permits, claimRevision, wasHeld: true };
     }
     case "waiting":
-      return { ...nothing, operation, as: "waiting" };
+      return { ...emptyObservation, operation, as: "waiting" };
     default: {
       const { reason, fence, claimRevision } = shown;
       return {
-        ...nothing,
+        ...emptyObservation,
         operation,
         as: "ended",
         reason,
@@ -384,17 +398,17 @@ function collectSessions(operations: readonly Operation[]): Map<string, SessionF
     owners.set(operation.answer.sessionRef, operation.sessionId);
   }
   const kills = operations.filter((operation) => operation.kind === "kill");
-  const facts = new Map<string, SessionFacts>();
+  const bySessionId = new Map<string, SessionFacts>();
   for (const [sessionId, own] of sessions) {
-    const meant = kills.filter(({ sessionRef }) => (owners.get(sessionRef) ?? sessionId) === sessionId);
-    // What a kill of an unexplained ref was told is no news of this session.
-    const known = meant.filter(({ sessionRef }) => owners.has(sessionRef));
-    facts.set(sessionId, sessionFacts(sessionId, own, meant, known));
+    const possibleKills = kills.filter(({ sessionRef }) => (owners.get(sessionRef) ?? sessionId) === sessionId);
+    // The response to a kill of an unknown ref implies nothing about this session.
+    const known = possibleKills.filter(({ sessionRef }) => owners.has(sessionRef));
+    bySessionId.set(sessionId, sessionHistory(sessionId, own, possibleKills, known));
   }
-  return facts;
+  return bySessionId;
 }
 
-function sessionFacts(
+function sessionHistory(
   sessionId: string,
   own: readonly Operation[],
   kills: readonly Kill[],
@@ -411,7 +425,7 @@ function sessionFacts(
     closes: own.filter((operation) => operation.kind === "close"),
     kills,
     renewals: [...opens, ...keepAlives].flatMap(renewalIn),
-    ends: [...own, ...known].flatMap(toldIn),
+    ends: [...own, ...known].flatMap(sessionEndsIn),
   };
 }
 
@@ -421,7 +435,7 @@ function renewalIn(operation: Open | KeepAlive): readonly Renewal[] {
   return [{ operation, sentAt, answeredAt, ttlMs: answer.ttlMs }];
 }
 
-function toldIn(operation: Operation): readonly Told[] {
+function sessionEndsIn(operation: Operation): readonly Told[] {
   const { answer, answeredAt } = operation;
   if (answer === undefined || answeredAt === undefined) return [];
   switch (answer.kind) {
@@ -436,18 +450,18 @@ function toldIn(operation: Operation): readonly Told[] {
 }
 
 function floors(operations: readonly Operation[]): (time: number) => number {
-  const answered = operations
+  const completed = operations
     .filter(isDecided)
     .map(({ answeredAt = Infinity, revision = 0 }) => ({ answeredAt, revision }))
     .sort((a, b) => a.answeredAt - b.answeredAt);
   const highest: number[] = [];
-  for (const { revision } of answered) highest.push(Math.max(revision, highest[highest.length - 1] ?? 0));
+  for (const { revision } of completed) highest.push(Math.max(revision, highest[highest.length - 1] ?? 0));
   return (time) => {
     let low = 0;
-    let high = answered.length;
+    let high = completed.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((answered[middle]?.answeredAt ?? Infinity) < time) low = middle + 1;
+      if ((completed[middle]?.answeredAt ?? Infinity) < time) low = middle + 1;
       else high = middle;
     }
     return highest[low - 1] ?? 0;

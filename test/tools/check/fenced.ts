@@ -1,7 +1,8 @@
 /**
- * The fenced resource (SEMANTICS §6, I11): whatever clients believed, the resource let nobody in behind a later grant,
- * and no accepted write lost another one. Judges the resource's own log, in its order. Uses under permits have no order
- * among holders, so nothing is concluded of them; neither is a refusal ever wrong here.
+ * Checks the fenced resource (SEMANTICS §6, I11): regardless of client state, the resource accepted no stale
+ * fencing token, and no accepted write overwrote an update that it had not read. Checks the resource's own
+ * log, in order. Permit holders are unordered, so their accesses are ignored. A rejection is never a
+ * violation.
  */
 import { groupBy } from "./facts.ts";
 import type { Checker, Finding, Use } from "./history.ts";
@@ -14,7 +15,9 @@ export const checkFenced: Checker = (history) => {
   return [...groupBy(accepted, ({ name }) => name).values()].flatMap(checkName);
 };
 
-/** The rule of two marks, and the chain of reads and writes. */
+/**
+ * Checks tokens against the exclusive and shared high-water marks, and that each write read the previous one.
+ */
 function checkName(uses: readonly Use[]): readonly Finding[] {
   const findings: Finding[] = [];
   let exclusiveMark = 0;
@@ -23,7 +26,7 @@ function checkName(uses: readonly Use[]): readonly Finding[] {
   for (const use of uses) {
     const { mode, fence } = use;
     const mark = mode === "exclusive" ? Math.max(exclusiveMark, sharedMark) : exclusiveMark;
-    if (fence < mark) findings.push(finding(fencedRule, use, `after ${mark}`));
+    if (fence < mark) findings.push(finding(fencedRule, use, `it had already seen fence ${mark}`));
     if (mode === "shared") {
       sharedMark = Math.max(sharedMark, fence);
       continue;
@@ -31,7 +34,7 @@ function checkName(uses: readonly Use[]): readonly Finding[] {
     exclusiveMark = Math.max(exclusiveMark, fence);
     if (last !== undefined && use.read !== last.wrote) {
       findings.push(
-        finding(lostUpdateRule, use, `read ${use.read}, ${last.client} had written ${last.wrote}`),
+        finding(lostUpdateRule, use, `read ${use.read}, but ${last.client} had written ${last.wrote}`),
       );
     }
     last = use;
@@ -39,7 +42,7 @@ function checkName(uses: readonly Use[]): readonly Finding[] {
   return findings;
 }
 
-function finding(rule: string, { client, name, mode, fence, at }: Use, what: string): Finding {
-  const detail = `${name} let ${client} in at ${at} (${mode}, fence ${fence}): ${what}`;
+function finding(rule: string, { client, name, mode, fence, at }: Use, problem: string): Finding {
+  const detail = `${name} accepted ${client} at ${at} (${mode}, fence ${fence}): ${problem}`;
   return { rule, detail, operations: [] };
 }

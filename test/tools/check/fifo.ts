@@ -1,7 +1,7 @@
 /**
- * First come, first served (SEMANTICS §3 no barging, §4, §5; I6) as seen from outside: whoever was told that it waits
- * before another one even asked is granted first. Concludes nothing of claims whose requests overlapped, nor of two
- * shared claims, which come in one batch.
+ * Checks FIFO order as clients observe it (SEMANTICS §3 no barging, §4, §5; I6): a claim reported as waiting
+ * before another claim was sent must be granted first. Does not order claims whose requests overlapped, or
+ * two shared claims, which are granted in one batch.
  */
 import { type ClaimFacts, earliestEnd, endOf, factsOf, firstSent } from "./facts.ts";
 import type { Checker, Finding, History, Mode } from "./history.ts";
@@ -10,8 +10,8 @@ import { wasNeverHeld } from "./intervals.ts";
 export const fifoRule = "I6-fifo";
 
 export const checkFifo: Checker = (history) => {
-  const facts = factsOf(history);
-  return facts.names.flatMap((name) => checkName(history, facts.claimsOf(name)));
+  const index = factsOf(history);
+  return index.names.flatMap((name) => checkName(history, index.claimsOf(name)));
 };
 
 interface Granted {
@@ -33,12 +33,12 @@ function checkName(history: History, claims: readonly ClaimFacts[]): readonly Fi
     const queuedAt = queuedAtOf(waiter);
     const mode = waiter.asked?.mode;
     if (queuedAt === undefined || mode === undefined) continue;
-    const passed =
+    const overtaker =
       waiter.fence === undefined
-        ? granted.find((other) => isPassedWithoutGrant(history, waiter, { queuedAt, other }))
+        ? granted.find((other) => isOvertakenWithoutGrant(history, waiter, { queuedAt, other }))
         : earliestAfter(queuedAt, mode);
-    if (passed === undefined || passed.claim === waiter) continue;
-    if (waiter.fence === undefined || passed.fence < waiter.fence) findings.push(finding(waiter, passed));
+    if (overtaker === undefined || overtaker.claim === waiter) continue;
+    if (waiter.fence === undefined || overtaker.fence < waiter.fence) findings.push(finding(waiter, overtaker));
   }
   return findings;
 }
@@ -48,31 +48,34 @@ function queuedAtOf({ acquires }: ClaimFacts): number | undefined {
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
-/** The smallest fence among those that were asked for after a time and may not stand in one batch with the mode. */
-function earliestFences(bySending: readonly Granted[]): (after: number, mode: Mode) => Granted | undefined {
+/**
+ * Returns a function that finds the lowest fencing token among claims sent after a given time that cannot
+ * share a batch with the given mode.
+ */
+function earliestFences(bySendTime: readonly Granted[]): (after: number, mode: Mode) => Granted | undefined {
   const exclusiveFrom: (Granted | undefined)[] = [];
   const anyFrom: (Granted | undefined)[] = [];
   const smaller = (a: Granted, b: Granted | undefined): Granted => (b && b.fence < a.fence ? b : a);
-  for (let i = bySending.length - 1; i >= 0; i--) {
-    const granted = bySending[i] as Granted;
+  for (let i = bySendTime.length - 1; i >= 0; i--) {
+    const granted = bySendTime[i] as Granted;
     anyFrom[i] = smaller(granted, anyFrom[i + 1]);
     exclusiveFrom[i] =
       granted.mode === "shared" ? exclusiveFrom[i + 1] : smaller(granted, exclusiveFrom[i + 1]);
   }
   return (after, mode) => {
     let low = 0;
-    let high = bySending.length;
+    let high = bySendTime.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((bySending[middle]?.sentAt ?? Infinity) > after) high = middle;
+      if ((bySendTime[middle]?.sentAt ?? Infinity) > after) high = middle;
       else low = middle + 1;
     }
     return (mode === "shared" ? exclusiveFrom : anyFrom)[low];
   };
 }
 
-/** It was never granted, but it cannot have left the queue by the time that the other one held. */
-function isPassedWithoutGrant(
+/** Returns true if a waiter that was never granted must still have been queued when `other` was granted. */
+function isOvertakenWithoutGrant(
   history: History,
   waiter: ClaimFacts,
   { queuedAt, other }: { readonly queuedAt: number; readonly other: Granted },
@@ -83,13 +86,13 @@ function isPassedWithoutGrant(
   const isSeenLater = waiter.sightings.some(
     ({ as, operation }) => as === "waiting" && operation.sentAt > heldAt,
   );
-  // Nobody told may also mean granted in its turn, and nobody told.
+  // With no observed grant, the waiter may still have been granted in order without its client finding out.
   return (
     isSeenLater || (wasNeverHeld(waiter) && heldAt < earliestEnd(history, waiter, endOf(waiter)?.reason))
   );
 }
 
-/** By when it was granted at the latest. */
+/** Returns the latest time at which the claim can have been granted. */
 function heldBy(claim: ClaimFacts): number {
   const known = heldTimes.get(claim);
   if (known !== undefined) return known;
@@ -102,11 +105,11 @@ function heldBy(claim: ClaimFacts): number {
   return time;
 }
 
-/** Every waiter asks for it of every claim that was granted meanwhile. */
+/** Cached, because `heldBy` is called for every pair of a waiter and a granted claim. */
 const heldTimes = new WeakMap<ClaimFacts, number>();
 
 function finding(waiter: ClaimFacts, { claim, fence }: Granted): Finding {
-  const detail = `${claim.claimId} (fence ${fence}) passed ${waiter.claimId}, which waited for ${waiter.asked?.name} before it was asked for`;
+  const detail = `${claim.claimId} (fence ${fence}) overtook ${waiter.claimId}, which was already waiting for ${waiter.asked?.name}`;
   const operations = [...waiter.acquires.slice(0, 1), ...claim.acquires.slice(0, 1)].map(({ id }) => id);
   return { rule: fifoRule, detail, operations };
 }

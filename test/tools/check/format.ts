@@ -1,13 +1,13 @@
 /**
- * A history for people (one line for each operation, in the order of sending) and for files (JSON lines). Both are pure:
- * who calls them writes.
+ * Formats a history for display (one line per operation, in send order) and for storage (JSON Lines). Does no
+ * I/O.
  */
 import type { Finding, History, Operation } from "./history.ts";
 
-/** Lines of an excerpt before and after each operation that a finding names. */
-const around = 3;
+/** Number of context lines before and after each operation in a finding. */
+const contextLines = 3;
 
-/** Each finding with the operations it names and what stands next to them. */
+/** Formats each finding with its operations and their neighbors. */
 export function formatFindings(history: History, findings: readonly Finding[]): string {
   return findings.map((finding) => `${formatFinding(finding)}\n${excerpt(history, finding)}`).join("\n");
 }
@@ -16,14 +16,14 @@ export function formatFinding({ rule, detail }: Finding): string {
   return `${rule}: ${detail}`;
 }
 
-/** The operations of the finding, marked with `>`, and their neighbours. */
+/** Formats the finding's operations, marked with `>`, and their neighbors. */
 export function excerpt({ operations }: History, finding: Finding): string {
   const ordered = operations.toSorted((a, b) => a.sentAt - b.sentAt || a.id - b.id);
   const named = new Set(finding.operations);
   const shown = new Set<number>();
   ordered.forEach(({ id }, i) => {
     if (!named.has(id)) return;
-    for (let j = Math.max(0, i - around); j <= Math.min(ordered.length - 1, i + around); j++) shown.add(j);
+    for (let j = Math.max(0, i - contextLines); j <= Math.min(ordered.length - 1, i + contextLines); j++) shown.add(j);
   });
   return ordered
     .flatMap((operation, i) =>
@@ -32,15 +32,16 @@ export function excerpt({ operations }: History, finding: Finding): string {
     .join("\n");
 }
 
-/** `#7 anna 12.000…15.250 acquire {"claimId":"c-1"} -> r40 {"kind":"held"}`. */
+/** Example: `#7 anna 12.000…15.250 acquire {"claimId":"c-1"} -> r40 {"kind":"held"}`. */
 export function formatOperation(operation: Operation): string {
-  const { id, client, sentAt, answeredAt, revision, kind, answer, ...asked } = operation;
+  const { id, client, sentAt, answeredAt, revision, kind, answer, ...request } = operation;
   const until = answeredAt === undefined ? "?" : answeredAt.toFixed(3);
-  const said = answer === undefined ? "no answer" : `r${revision ?? "?"} ${JSON.stringify(answer)}`;
-  return `#${id} ${client} ${sentAt.toFixed(3)}…${until} ${kind} ${JSON.stringify(asked)} -> ${said}`;
+  const response = answer === undefined ? "no response" : `r${revision ?? "?"} ${JSON.stringify(answer)}`;
+  return `#${id} ${client} ${sentAt.toFixed(3)}…${until} ${kind} ${JSON.stringify(request)} -> ${response}`;
 }
 
-// ---- files ---------------------------------------------------------------------------------------------------------
+// ---- files
+// ---------------------------------------------------------------------------------------------------------
 
 const lists = [
   "operations",
@@ -53,7 +54,7 @@ const lists = [
   "jobs",
 ] as const;
 
-/** One JSON value a line: the head, then every record with the list it belongs to. */
+/** Encodes one JSON value per line: a header, then each record with the name of its list. */
 export function encodeHistory(history: History): string {
   const { capacities, drift, lockDelayMs, remembered } = history;
   const head = { capacities: [...capacities], drift, lockDelayMs, remembered };
@@ -64,7 +65,7 @@ export function encodeHistory(history: History): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** The opposite. Throws for what `encodeHistory` did not write. */
+/** Decodes the output of `encodeHistory`. Throws on other input. */
 export function decodeHistory(text: string): History {
   const [head = "", ...lines] = text.split("\n").filter((line) => line !== "");
   const { capacities, drift, lockDelayMs, remembered } = JSON.parse(head) as {
@@ -86,10 +87,10 @@ export function decodeHistory(text: string): History {
     records[list] ??= [];
     records[list].push(decodeValue(record));
   }
-  const facts = { capacities: new Map(capacities), drift, lockDelayMs };
+  const settings = { capacities: new Map(capacities), drift, lockDelayMs };
   return {
     ...(records as unknown as History),
-    ...facts,
+    ...settings,
     ...(remembered === undefined ? {} : { remembered }),
   };
 }
@@ -105,7 +106,7 @@ function encodeValue(_key: string, value: unknown): unknown {
   return sign === undefined ? value : { $: sign };
 }
 
-/** Not a reviver: those leave out what becomes undefined. */
+/** Not a JSON reviver, because a reviver drops properties that become undefined. */
 function decodeValue(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(decodeValue);
   if (typeof value !== "object" || value === null) return value;

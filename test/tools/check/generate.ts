@@ -1,6 +1,7 @@
 /**
- * Valid histories from a seed: a lock machine whose clock may run slow, and clients that lose answers, repeat, hang up, pause and crash.
- * There is no cluster, and nothing is shared with the checkers.
+ * Generates valid histories from a seed, using a lock service whose clock may run slow and clients that lose
+ * responses, retry, disconnect, pause and crash. There is no cluster, and no code is shared with the
+ * checkers.
  */
 import type { Acquire, Asked, Belief, History, Mode, Operation, Use } from "./history.ts";
 import { type Answer, type Bug, lockDelayMs, Service, ttlMs } from "./service.ts";
@@ -8,11 +9,11 @@ import { type Answer, type Bug, lockDelayMs, Service, ttlMs } from "./service.ts
 export interface Recipe {
   readonly seed: number;
   readonly clients: number;
-  /** Operations after which nobody begins another one. */
+  /** Clients start no new work after this many operations. */
   readonly operations: number;
-  /** Everybody wants the same lock; else there are locks and semaphores. */
+  /** If true, all clients contend for one lock. Otherwise they use several locks and semaphores. */
   readonly isOneLock?: boolean;
-  /** The service has this bug; the history is invalid when the bug showed. */
+  /** A bug to seed into the service. The history is invalid if the bug is triggered. */
   readonly bug?: Bug;
 }
 
@@ -20,7 +21,7 @@ export function generateHistory(recipe: Recipe): History {
   return new World(recipe).run();
 }
 
-/** Small and fast, good enough for tests (mulberry32). */
+/** Returns a mulberry32 generator: small, fast and good enough for tests. */
 export function createRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -33,14 +34,14 @@ export function createRandom(seed: number): () => number {
 
 const drift = 0.1;
 
-/** Omit, for each member of a union. */
+/** `Omit`, distributed over a union. */
 type Without<T, K extends string> = T extends unknown ? Omit<T, K> : never;
-type Wish = Without<Operation, "id" | "client" | "sentAt" | "answeredAt" | "revision" | "answer">;
+type OperationInput = Without<Operation, "id" | "client" | "sentAt" | "answeredAt" | "revision" | "answer">;
 
 interface Request {
   operation: Operation;
   isOver: boolean;
-  readonly done: (answer: Answer | undefined) => void;
+  readonly done: (response: Answer | undefined) => void;
 }
 
 interface Holding {
@@ -51,7 +52,7 @@ interface Holding {
   readonly until: number;
 }
 
-/** One session as its client sees it. */
+/** The client's view of a session. */
 interface Session {
   readonly id: string;
   ref: string | undefined;
@@ -61,7 +62,7 @@ interface Session {
   readonly holdings: Map<string, Holding>;
 }
 
-interface Timed {
+interface Timer {
   readonly at: number;
   readonly order: number;
   readonly run: () => void;
@@ -87,7 +88,7 @@ class World {
   readonly #rate: number;
   readonly #outage: { readonly from: number; readonly to: number } | undefined;
   readonly #lossShare: number;
-  readonly #timers: Timed[] = [];
+  readonly #timers: Timer[] = [];
   #now = 0;
   #order = 0;
   #lastId = 0;
@@ -146,17 +147,17 @@ class World {
     return this.#lastId >= this.#recipe.operations;
   }
 
-  /** Latest first, so that the next is at the end. */
+  /** Schedules `run`. Timers are sorted in descending order, so the next one is last. */
   #later(delay: number, run: () => void): void {
-    const timed = { at: this.#now + delay, order: ++this.#order, run };
+    const timer = { at: this.#now + delay, order: ++this.#order, run };
     let low = 0;
     let high = this.#timers.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#timers[middle]?.at ?? 0) > timed.at) low = middle + 1;
+      if ((this.#timers[middle]?.at ?? 0) > timer.at) low = middle + 1;
       else high = middle;
     }
-    this.#timers.splice(low, 0, timed);
+    this.#timers.splice(low, 0, timer);
   }
 
   get #isDown(): boolean {
@@ -169,7 +170,7 @@ class World {
     return Math.floor((this.#now - lost) * this.#rate);
   }
 
-  /** Time is logged while anybody depends on it. */
+  /** Advances cluster time periodically while anything depends on it. */
   #tick(): void {
     if (!this.#isDown) {
       this.#service.pass(this.#clusterTime);
@@ -180,15 +181,15 @@ class World {
 
   // ---- requests ----
 
-  #send(client: string, wish: Wish, done: (answer: Answer | undefined) => void = () => undefined): Request {
-    const asked = {
+  #send(client: string, input: OperationInput, done: (response: Answer | undefined) => void = () => undefined): Request {
+    const common = {
       id: ++this.#lastId,
       client,
       sentAt: this.#now,
       answeredAt: undefined,
       revision: undefined,
     };
-    const operation = { ...wish, ...asked, answer: undefined } as Operation;
+    const operation = { ...input, ...common, answer: undefined } as Operation;
     const request: Request = { operation, isOver: false, done };
     this.#operations.set(operation.id, operation);
     this.#try(request, 0);
@@ -202,7 +203,7 @@ class World {
     this.#later(350 + this.#int(300), () => this.#try(request, tries + 1));
   }
 
-  /** Nobody was told. */
+  /** Abandons a request that got no response. */
   #giveUp(request: Request): void {
     if (request.isOver) return;
     request.isOver = true;
@@ -224,30 +225,30 @@ class World {
 
   #serve(request: Request): void {
     if (this.#isDown) return;
-    const answer = this.#service.ask(request.operation, this.#clusterTime);
-    // Either it is answered when the claim no longer waits, or the client is told to ask again.
-    if (answer.kind === "waiting" && request.operation.kind === "acquire" && this.#chance(0.7))
+    const response = this.#service.ask(request.operation, this.#clusterTime);
+    // Either hold the response until the claim stops waiting, or respond now so that the client polls again.
+    if (response.kind === "waiting" && request.operation.kind === "acquire" && this.#chance(0.7))
       this.#waiting.add(request);
     else {
       this.#waiting.delete(request);
-      this.#answer(request, answer);
+      this.#answer(request, response);
     }
     this.#tellChanges();
   }
 
-  #answer(request: Request, answer: Answer): void {
+  #answer(request: Request, response: Answer): void {
     const { revision } = this.#service;
     if (this.#chance(this.#lossShare)) return;
-    this.#later(1 + this.#int(40), () => this.#receive(request, { answer, revision }));
+    this.#later(1 + this.#int(40), () => this.#receive(request, { response, revision }));
   }
 
   #receive(
     request: Request,
-    { answer, revision }: { readonly answer: Answer; readonly revision: number },
+    { response, revision }: { readonly response: Answer; readonly revision: number },
   ): void {
     if (request.isOver) return;
     const { operation } = request;
-    if (operation.kind === "acquire" && answer.kind === "waiting") {
+    if (operation.kind === "acquire" && response.kind === "waiting") {
       request.operation = { ...operation, queuedAt: operation.queuedAt ?? this.#now };
       this.#operations.set(operation.id, request.operation);
       return;
@@ -257,12 +258,12 @@ class World {
       ...request.operation,
       answeredAt: this.#now,
       revision,
-      answer,
+      answer: response,
     } as Operation);
-    request.done(answer);
+    request.done(response);
   }
 
-  /** Answers those who wait for a claim that waits no longer. */
+  /** Responds to pending acquires whose claims have stopped waiting. */
   #tellChanges(): void {
     for (const request of this.#waiting) {
       const { operation } = request;
@@ -272,7 +273,7 @@ class World {
     }
   }
 
-  // ---- what clients do ----
+  // ---- client behavior ----
 
   #begin(client: string): void {
     if (this.#isClosing) return;
@@ -285,15 +286,15 @@ class World {
       holdings: new Map(),
     };
     const sentAt = this.#now;
-    this.#send(client, { kind: "open", sessionId: session.id, ttlMs }, (answer) => {
-      if (answer?.kind !== "live") {
-        if (answer === undefined) this.#abandoned.push({ sessionId: session.id, at: this.#now });
+    this.#send(client, { kind: "open", sessionId: session.id, ttlMs }, (response) => {
+      if (response?.kind !== "live") {
+        if (response === undefined) this.#abandoned.push({ sessionId: session.id, at: this.#now });
         this.#later(this.#int(500), () => this.#begin(client));
         return;
       }
-      session.ref = answer.sessionRef;
-      this.#refs.push(answer.sessionRef);
-      session.leaseUntil = sentAt + answer.leaseMs;
+      session.ref = response.sessionRef;
+      this.#refs.push(response.sessionRef);
+      session.leaseUntil = sentAt + response.leaseMs;
       this.#open.push({ client, session });
       this.#watchLease(client, session);
       this.#later(1_500 + this.#int(500), () => this.#renew(client, session));
@@ -302,7 +303,7 @@ class World {
     });
   }
 
-  /** A lapsed lease is final; the next session is another one. */
+  /** A lapsed lease is final: the client opens a new session. */
   #watchLease(client: string, session: Session): void {
     if (session.isOver) return;
     if (this.#now < session.leaseUntil) {
@@ -347,22 +348,22 @@ class World {
 
   #renew(client: string, session: Session): void {
     if (session.isOver) return;
-    // It crashes: nothing more of it is sent.
+    // The client crashes and stops renewing.
     if (this.#chance(0.08) || this.#isClosing) return this.#crash(client, session);
     const sentAt = this.#now;
     const { seen } = session;
-    const wish = {
+    const input = {
       kind: "keepalive",
       sessionId: session.id,
       seen: this.#chance(0.7) ? seen : undefined,
     } as const;
-    this.#send(client, wish, (answer) => {
+    this.#send(client, input, (response) => {
       if (session.isOver) return;
-      if (answer?.kind === "gone") return this.#over(client, session);
-      if (answer?.kind === "renewed") {
+      if (response?.kind === "gone") return this.#over(client, session);
+      if (response?.kind === "renewed") {
         if (this.#now >= session.leaseUntil) return this.#over(client, session);
-        for (const { claimId } of answer.ended) this.#stop(client, session, { claimId, to: this.#now });
-        session.leaseUntil = Math.max(session.leaseUntil, sentAt + answer.leaseMs);
+        for (const { claimId } of response.ended) this.#stop(client, session, { claimId, to: this.#now });
+        session.leaseUntil = Math.max(session.leaseUntil, sentAt + response.leaseMs);
         session.seen = [...this.#operations.values()].findLast(
           (one) => one.kind === "keepalive" && one.sessionId === session.id && one.revision !== undefined,
         )?.revision;
@@ -371,7 +372,9 @@ class World {
     });
   }
 
-  /** Nothing more is sent for it; or it was only paused, and hears of its end when it comes back. */
+  /**
+   * Either abandons the session, or pauses the client so that it finds the session expired when it resumes.
+   */
   #crash(client: string, session: Session): void {
     if (this.#isClosing || this.#chance(0.5)) return this.#over(client, session);
     session.isOver = true;
@@ -391,7 +394,7 @@ class World {
     this.#claimIds.push(claimId);
     const waitMs = this.#chance(0.4) ? 0 : this.#int(6_000);
     const maxHoldMs = this.#chance(0.2) ? 500 + this.#int(1_500) : undefined;
-    const wish = {
+    const input = {
       kind: "acquire",
       sessionId: session.id,
       claimId,
@@ -404,14 +407,14 @@ class World {
       leftAt: undefined,
     } as const;
     const sentAt = this.#now;
-    const request = this.#send(client, wish, (answer) => {
-      if (answer?.kind === "held") {
+    const request = this.#send(client, input, (response) => {
+      if (response?.kind === "held") {
         const until = sentAt + (maxHoldMs ?? Infinity);
-        this.#hold(client, session, { claimId, asked, fence: answer.fence, from: this.#now, until });
+        this.#hold(client, session, { claimId, asked, fence: response.fence, from: this.#now, until });
         return;
       }
-      // What became of it is unknown: it is given up, or not.
-      if (answer === undefined && this.#chance(0.5) && !session.isOver)
+      // The outcome is unknown. The client may or may not release the claim.
+      if (response === undefined && this.#chance(0.5) && !session.isOver)
         this.#release(client, session, claimId);
       else this.#pause(client, session);
     });
@@ -439,17 +442,17 @@ class World {
     session.holdings.set(holding.claimId, holding);
     const { claimId, asked } = holding;
     const holdMs = this.#int(1_500);
-    // A paused client may come back when it believes no more: the resource must see to that.
+    // A paused client may access the resource after its lease has lapsed. Fencing must handle that.
     this.#later(this.#int(holdMs + 1), () => this.#use(client, holding));
     if (this.#chance(0.2)) this.#later(this.#int(9_000), () => this.#use(client, holding));
     this.#sequencers.push({ claimId, name: asked.name, fence: holding.fence });
     if (asked.permits > 1 && this.#chance(0.5)) {
-      const wish = { kind: "shrink", sessionId: session.id, claimId, permits: 1 } as const;
+      const input = { kind: "shrink", sessionId: session.id, claimId, permits: 1 } as const;
       this.#later(this.#int(holdMs + 1), () => {
-        if (!session.isOver) this.#send(client, wish);
+        if (!session.isOver) this.#send(client, input);
       });
     }
-    // Some forget to release until their session is over or the hold has its limit.
+    // Some clients never release, and leave the hold to session expiry or `maxHoldMs`.
     if (this.#chance(0.1)) this.#pause(client, session);
     else this.#later(holdMs, () => this.#release(client, session, claimId));
   }
@@ -470,7 +473,7 @@ class World {
     this.#later(this.#int(1_000), () => this.#begin(client));
   }
 
-  /** Check and use in one step (SEMANTICS §6). */
+  /** Checks the fencing token and accesses the resource atomically (SEMANTICS §6). */
   #use(client: string, { asked, fence }: Holding): void {
     if (asked.mode === "permits") return;
     const { name, mode } = asked;
@@ -486,28 +489,28 @@ class World {
     else marks.shared = Math.max(marks.shared, fence);
   }
 
-  /** Reads, operators, and those who ask again. */
+  /** Issues random reads, operator kills and retries. */
   #observe(): void {
     if (this.#isClosing) return;
     const names = ["lock/a", "pool/a", "lock/b", "pool/b"];
     const claimId = this.#pick(this.#claimIds);
     const sequencer = this.#pick(this.#sequencers);
     const ref = this.#pick(this.#refs);
-    const dice = this.#random();
-    if (dice < 0.5) this.#send("observer", { kind: "look-name", name: this.#pick(names) ?? "lock/a" });
-    else if (dice < 0.75 && claimId !== undefined) this.#send("observer", { kind: "look-claim", claimId });
-    else if (dice < 0.9 && sequencer !== undefined) this.#send("observer", { kind: "check", ...sequencer });
-    else if (dice < 0.93 && ref !== undefined) this.#send("operator", { kind: "kill", sessionRef: ref });
+    const roll = this.#random();
+    if (roll < 0.5) this.#send("observer", { kind: "look-name", name: this.#pick(names) ?? "lock/a" });
+    else if (roll < 0.75 && claimId !== undefined) this.#send("observer", { kind: "look-claim", claimId });
+    else if (roll < 0.9 && sequencer !== undefined) this.#send("observer", { kind: "check", ...sequencer });
+    else if (roll < 0.93 && ref !== undefined) this.#send("operator", { kind: "kill", sessionRef: ref });
     else this.#askAgain();
     this.#later(this.#int(1_000), () => this.#observe());
   }
 
-  /** An answered acquire once more: the same claim. */
+  /** Resends a completed acquire, which must return the same claim. */
   #askAgain(): void {
-    const answered = [...this.#operations.values()].filter(
+    const completed = [...this.#operations.values()].filter(
       (one): one is Acquire => one.kind === "acquire" && one.answer !== undefined,
     );
-    const again = this.#pick(answered);
+    const again = this.#pick(completed);
     if (again === undefined) return;
     const {
       id: _id,
@@ -515,8 +518,8 @@ class World {
       answeredAt: _answeredAt,
       revision: _revision,
       answer: _answer,
-      ...wish
+      ...input
     } = again;
-    this.#send(again.client, { ...wish, queuedAt: undefined, leftAt: undefined });
+    this.#send(again.client, { ...input, queuedAt: undefined, leftAt: undefined });
   }
 }

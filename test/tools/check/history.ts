@@ -1,53 +1,59 @@
 /**
- * What clients did, what they were told, and what they believed: the one record that all checkers of this folder judge,
- * whoever wrote it (the simulator, real processes). It holds nothing that a client could not know, but for the one clock
- * that all who write here share. Types only.
+ * The history: the requests that clients sent, the responses they received, and when they considered their
+ * holds valid. All checkers in this directory read this format, whether it comes from the simulator or from
+ * real processes. Apart from a shared clock, it contains only what a client could know. Types only.
  *
- * All times are milliseconds of that clock: true time in simulation, the host's monotonic clock for real processes.
+ * All times are milliseconds on the shared clock: true time in simulation, the host's monotonic clock for
+ * real processes.
  */
 
 export type Mode = "exclusive" | "shared" | "permits";
 
-/** A name, as one side of a claim. Invariant: `permits` is 1 unless the mode is `permits`. */
+/** One resource of a claim. Invariant: `permits` is 1 unless the mode is `permits`. */
 export interface Asked {
   readonly name: string;
   readonly mode: Mode;
   readonly permits: number;
 }
 
-/** What every operation has. All its repetitions with the same ids are one operation. */
-interface Called {
-  /** Unique in its history, in the order of `sentAt`. */
+/** Fields common to all operations. Retries with the same IDs count as one operation. */
+interface OperationBase {
+  /** Unique within a history, and increasing with `sentAt`. */
   readonly id: number;
   readonly client: string;
-  /** The first send. */
+  /** When the first attempt was sent. */
   readonly sentAt: number;
-  /** The receipt of the answer that decided; undefined: nobody was told, it may or may not have happened. */
+  /**
+   * When the final response arrived. If undefined, none did and the operation may or may not have taken
+   * effect.
+   */
   readonly answeredAt: number | undefined;
   /**
-   * `Holdfast-Revision` of that answer: the log index of which it speaks. What a write decided, it decided at this entry
-   * or before; a read shows the state right after it. Undefined without an answer.
+   * The response's `Holdfast-Revision`, a log index. A write took effect at or before this entry, and a read
+   * shows the state right after it. Undefined without a response.
    */
   readonly revision: number | undefined;
 }
 
-/** The session is no more: how it ended, and at which entry. `unknown`: 404, nobody remembers. */
+/**
+ * The session has ended, with the reason and revision. `unknown` is a 404: the server has no record of it.
+ */
 export interface Gone {
   readonly kind: "gone";
   readonly reason: "expired" | "closed" | "killed" | "unknown";
   readonly endRevision: number | undefined;
 }
 
-/** Any refusal that leaves no claim and changes nothing: `code` of the problem. */
+/** An error response that creates no claim and changes nothing. */
 export interface Denied {
   readonly kind: "denied";
   readonly code: string;
 }
 
-export interface Open extends Called {
+export interface Open extends OperationBase {
   readonly kind: "open";
   readonly sessionId: string;
-  /** Asked for; the answer may raise it. */
+  /** The requested TTL. The server may raise it. */
   readonly ttlMs: number;
   readonly answer:
     | { readonly kind: "live"; readonly sessionRef: string; readonly ttlMs: number; readonly leaseMs: number }
@@ -56,7 +62,7 @@ export interface Open extends Called {
     | undefined;
 }
 
-export interface KeepAlive extends Called {
+export interface KeepAlive extends OperationBase {
   readonly kind: "keepalive";
   readonly sessionId: string;
   readonly seen: number | undefined;
@@ -65,7 +71,7 @@ export interface KeepAlive extends Called {
         readonly kind: "renewed";
         readonly ttlMs: number;
         readonly leaseMs: number;
-        /** Complete, except for what `seen` acknowledged. */
+        /** All ended holds, except those acknowledged through `seen`. */
         readonly ended: readonly {
           readonly claimId: string;
           readonly reason: string;
@@ -77,31 +83,31 @@ export interface KeepAlive extends Called {
     | undefined;
 }
 
-/** Clean end, by its own client. */
-export interface Close extends Called {
+/** A client closes its own session. */
+export interface Close extends OperationBase {
   readonly kind: "close";
   readonly sessionId: string;
   readonly answer: { readonly kind: "closed"; readonly endRevision: number } | Gone | Denied | undefined;
 }
 
-/** Somebody ends somebody's session. */
-export interface Kill extends Called {
+/** An operator or another client kills a session. */
+export interface Kill extends OperationBase {
   readonly kind: "kill";
   readonly sessionRef: string;
   readonly answer: { readonly kind: "killed"; readonly endRevision: number } | Gone | Denied | undefined;
 }
 
-/** A claim as an answer shows it. */
+/** The state of a claim in a response. */
 export type Shown =
   | {
       readonly kind: "held";
       readonly fence: number;
-      /** Of the grant, or of the last shrink. */
+      /** The revision of the grant or of the last shrink. */
       readonly claimRevision: number;
       readonly permits: number;
     }
   | { readonly kind: "waiting" }
-  /** `fence` when it was held once. */
+  /** `fence` is set if the claim was ever held. */
   | {
       readonly kind: "ended";
       readonly reason: string;
@@ -110,37 +116,40 @@ export type Shown =
     };
 
 /**
- * A second acquire of the same claim id, sent after the first was answered, is an operation of its own: it must show
- * the same claim.
+ * An acquire that reuses a claim ID after the first one got its response is a separate operation. It must
+ * return the same claim.
  */
-export interface Acquire extends Called {
+export interface Acquire extends OperationBase {
   readonly kind: "acquire";
   readonly sessionId: string;
   readonly claimId: string;
   readonly asked: Asked;
-  /** Further things, of other names: granted together with it or not at all. Never empty. */
+  /** Additional resources with different names, granted atomically with the first. Never empty. */
   readonly also?: readonly Asked[];
-  /** Of the semaphore; undefined: not named. */
+  /** The semaphore's capacity, if the request specifies one. */
   readonly capacity: number | undefined;
   readonly waitMs: number;
   readonly maxHoldMs: number | undefined;
   readonly owner: string | undefined;
-  /** Receipt of the first answer that said "waiting": its place in the queue was taken by then. */
+  /** When the first "waiting" response arrived. The claim was queued by then. */
   readonly queuedAt: number | undefined;
   /**
-   * Not before this the client hung up, or let nobody poll: from then on the server may cancel it for that. Undefined:
-   * it never did, or asked to be kept.
+   * The earliest time at which the client disconnected or stopped polling, after which the server may cancel
+   * the claim. Undefined if that never happened or the client asked to keep the claim queued.
    */
   readonly leftAt: number | undefined;
   readonly answer:
     | Shown
-    /** 423 at once (`locked`) or out of time (`wait-timeout`). `blockedBy`: claim ids in the way. */
+    /**
+     * A 423, either immediate (`locked`) or after waiting (`wait-timeout`). `blockedBy` lists the blocking
+     * claim IDs.
+     */
     | {
         readonly kind: "refused";
         readonly code: "locked" | "wait-timeout";
         readonly reason: string;
         readonly blockedBy: readonly string[];
-        /** Of several things, the one that is not free; undefined when the answer does not say. */
+        /** The unavailable resource of a multi-lock claim, if the response names it. */
         readonly name?: string | undefined;
       }
     | Gone
@@ -148,11 +157,11 @@ export interface Acquire extends Called {
     | undefined;
 }
 
-export interface Release extends Called {
+export interface Release extends OperationBase {
   readonly kind: "release";
   readonly sessionId: string;
   readonly claimId: string;
-  /** `ended` also tells what it had been: `released`, `cancelled`, … ; `lost`: 409 claim-lost. */
+  /** `ended` includes the end reason, such as `released` or `cancelled`. `lost` is a 409 `claim-lost`. */
   readonly answer:
     | { readonly kind: "ended"; readonly reason: string; readonly claimRevision: number }
     | { readonly kind: "lost"; readonly reason: string; readonly claimRevision: number }
@@ -161,24 +170,24 @@ export interface Release extends Called {
     | undefined;
 }
 
-export interface Shrink extends Called {
+export interface Shrink extends OperationBase {
   readonly kind: "shrink";
   readonly sessionId: string;
   readonly claimId: string;
-  /** What it keeps. */
+  /** The number of permits to keep. */
   readonly permits: number;
   readonly answer: Shown | Gone | Denied | undefined;
 }
 
-/** GET of a claim. */
-export interface LookClaim extends Called {
+/** A GET request for a claim. */
+export interface LookClaim extends OperationBase {
   readonly kind: "look-claim";
   readonly claimId: string;
   readonly answer: Shown | Denied | undefined;
 }
 
-/** GET of a lock or semaphore, confirmed by a majority. `holders` is complete; `queue` the first of those who wait. */
-export interface LookName extends Called {
+/** A linearizable GET of a lock or semaphore. `holders` is complete; `queue` lists only the first waiters. */
+export interface LookName extends OperationBase {
   readonly kind: "look-name";
   readonly name: string;
   readonly answer:
@@ -197,8 +206,8 @@ export interface LookName extends Called {
     | undefined;
 }
 
-/** A sequencer was checked: of which claim, on which name. */
-export interface Check extends Called {
+/** A sequencer check for a claim on a resource. */
+export interface Check extends OperationBase {
   readonly kind: "check";
   readonly claimId: string;
   readonly name: string;
@@ -218,7 +227,10 @@ export type Operation =
   | LookName
   | Check;
 
-/** While a client acted on a hold: SEMANTICS, "Belief". `to` is exclusive; infinite while the run ended under it. */
+/**
+ * The interval in which a client considered a hold valid (SEMANTICS, "Belief"). `to` is exclusive, and
+ * infinite if the hold was still valid when the run ended.
+ */
 export interface Belief {
   readonly client: string;
   readonly sessionId: string;
@@ -229,48 +241,51 @@ export interface Belief {
   readonly to: number;
 }
 
-/** What somebody who holds (or believes to hold) did to the resource behind a name. In the order of the resource. */
+/**
+ * An access to a protected resource by a current or stale holder. Recorded in the order that the resource
+ * saw.
+ */
 export interface Use {
   readonly client: string;
   readonly name: string;
   readonly mode: Mode;
   readonly fence: number;
-  /** When the resource took or refused it. */
+  /** When the resource accepted or rejected the access. */
   readonly at: number;
   readonly accepted: boolean;
-  /** Exclusive uses only: a read of the counter and the value written from it, so that an interleaving shows. */
+  /** Exclusive accesses only: the counter value read and the value written, which reveal interleaving. */
   readonly read: number;
   readonly wrote: number;
 }
 
-/** Somebody stopped to renew, for ever: crashed, cut off for good, or told to. */
+/** A session whose client stopped renewing permanently, after a crash, a partition or a deliberate stop. */
 export interface Abandoned {
   readonly sessionId: string;
-  /** Nothing that renews it was sent after this. */
+  /** No renewal was sent after this time. */
   readonly at: number;
 }
 
-/** A claim that said "waiting", and of which nothing was ever sent again, although its session lives on. */
+/** A waiting claim that its client never polled again, although the session stayed live. */
 export interface Unattended {
   readonly claimId: string;
   readonly at: number;
-  /** How long the server may let it wait (`disconnectGraceMs`), at most. */
+  /** The maximum time that the server may keep the claim queued (`disconnectGraceMs`). */
   readonly graceMs: number;
 }
 
-/** While this lasted a majority was up, connected and unpaused, with no fault under way. */
+/** A period in which a quorum was up, connected and not paused, and no fault was active. */
 export interface Healthy {
   readonly from: number;
   readonly to: number;
 }
 
-/** What a grant said of the note of its lock, or a write of the note by the holder. In the order of sending. */
+/** A lock's note as returned by a grant or written by the holder. Recorded in send order. */
 export interface NoteRecord {
   readonly name: string;
-  /** Of the grant, or of the hold that writes. */
+  /** The fencing token of the grant, or of the hold that writes the note. */
   readonly fence: number;
   readonly text: string;
-  /** `tried`: nobody was told whether it was written. */
+  /** `tried` is a write whose outcome is unknown. */
   readonly how: "seen" | "written" | "tried";
 }
 
@@ -283,7 +298,7 @@ export interface JobCall {
   readonly calledAt: number;
   /** The cluster rejected one of its requests as too new, so it used the rules from before version 9. */
   readonly isLegacy: boolean;
-  /** When its work started, and when that returned without an error. */
+  /** When the job started, and when it returned without an error. */
   readonly workAt?: number;
   readonly succeededAt?: number;
   /** Absent if the caller does not know whether it wrote the note. `failed`: it did not. */
@@ -299,27 +314,30 @@ export interface History {
   readonly abandoned: readonly Abandoned[];
   readonly unattended: readonly Unattended[];
   readonly healthy: readonly Healthy[];
-  /** Only of clients that use notes. Each text is written once. */
+  /** Present only if clients use notes. Each note value is written at most once. */
   readonly notes?: readonly NoteRecord[];
   readonly jobs?: readonly JobCall[];
-  /** Capacity of every semaphore while the history lasts. */
+  /** The capacity of each semaphore, constant throughout the history. */
   readonly capacities: ReadonlyMap<string, number>;
-  /** Clock rates of clients and servers differ by no more than this share (0.1: ten per cent). */
+  /** The maximum relative difference between client and server clock rates (0.1 is 10%). */
   readonly drift: number;
-  /** Every lock-delay asked for is at least this long. */
+  /** A lower bound on every requested lock-delay. */
   readonly lockDelayMs: number;
-  /** Ended claims that are remembered for a session, at least; 1 024 when it is not said. */
+  /** The minimum number of ended claims that the server remembers per session. Defaults to 1,024. */
   readonly remembered?: number;
 }
 
-/** A promise that the history breaks. `rule`: its name (`I1-exclusion`…), which its checker exports and explains. */
+/**
+ * A violation found in a history. `rule` is a name such as `I1-exclusion`, exported and documented by its
+ * checker.
+ */
 export interface Finding {
   readonly rule: string;
-  /** For a person: claims, names, revisions, times. */
+  /** A human-readable description with claims, names, revisions and times. */
   readonly detail: string;
-  /** Ids of the operations that contradict each other. */
+  /** IDs of the operations that contradict each other. */
   readonly operations: readonly number[];
 }
 
-/** Judges a whole history. No findings: the history keeps what this checker is for. Never throws for a bad history. */
+/** Checks a whole history and returns its violations. Never throws on an invalid history. */
 export type Checker = (history: History) => readonly Finding[];

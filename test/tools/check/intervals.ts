@@ -1,28 +1,28 @@
 /**
- * Holds as intervals of revisions, as far as answers prove them: from the grant until the known end, or until the last
- * entry at which something shows that the hold lives. Draws lower and upper bounds only; never guesses between them.
+ * Represents holds as revision intervals, as far as responses prove them: from the grant to the known end, or
+ * to the last revision at which the hold is known to be live. Computes lower and upper bounds only.
  */
 import { type ClaimFacts, factsOf, type SessionFacts, type Sighting } from "./facts.ts";
 import type { History, KeepAlive, Shrink } from "./history.ts";
 
 export interface Interval {
   readonly claim: ClaimFacts;
-  /** True when some answer says that it was held. */
+  /** True if some response shows that the claim was held. */
   readonly wasHeld: boolean;
-  /** It was granted at this entry or later, and */
+  /** Lower bound on the grant's revision. */
   readonly grantFrom: number;
-  /** at this one or before. Infinity: perhaps never. */
+  /** Upper bound on the grant's revision. Infinity if the claim may never have been granted. */
   readonly grantTo: number;
-  /** It was not held any more at this entry; Infinity: nobody knows of an end. */
+  /** Upper bound on the revision at which the hold ended. Infinity if no end is known. */
   readonly endTo: number;
-  /** It was held until just before this entry: some answer names its end. */
+  /** The exact revision at which the hold ended, if a response includes it. */
   readonly endAt: number | undefined;
-  /** It was held from its grant to this entry at least; -1 when nothing shows it. */
+  /** The claim was held from its grant through at least this revision. -1 if there is no evidence. */
   readonly provenTo: number;
   readonly endReason: string | undefined;
-  /** An answer says how it ended, and that it had not been held. */
+  /** True if a response shows that the claim ended without being granted. */
   readonly wasNeverHeld: boolean;
-  /** When it was first asked for; Infinity when it never was. */
+  /** When the first acquire was sent. Infinity if there is none. */
   readonly sentAt: number;
 }
 
@@ -39,7 +39,7 @@ export function intervalsOf(history: History): ReadonlyMap<string, Interval> {
 
 const byName = new WeakMap<History, Map<string, readonly Interval[]>>();
 
-/** In the order in which they were asked for. */
+/** Returns the intervals of the claims on a resource, in request order. */
 export function intervalsIn(history: History, name: string): readonly Interval[] {
   const names = byName.get(history) ?? new Map<string, readonly Interval[]>();
   byName.set(history, names);
@@ -52,12 +52,12 @@ export function intervalsIn(history: History, name: string): readonly Interval[]
   return list;
 }
 
-/** True when the claim was held right after this entry, whatever else is unknown. */
+/** Returns true if the claim was definitely held at this revision. */
 export function isHeldAt({ grantTo, endAt = -1, provenTo }: Interval, revision: number): boolean {
   return grantTo <= revision && Math.max(provenTo, endAt - 1) >= revision;
 }
 
-/** True when nothing says that it was not held right after some entry of `from`…`to`. */
+/** Returns true if the claim may have been held at some revision from `from` to `to`. */
 export function mayBeHeldWithin(
   interval: Interval,
   { from, to }: { readonly from: number; readonly to: number },
@@ -65,27 +65,28 @@ export function mayBeHeldWithin(
   return interval.grantFrom <= to && interval.endTo > from && !interval.wasNeverHeld;
 }
 
-/** An answer says how it ended, and that it had not been held. */
-export function wasNeverHeld({ sightings }: ClaimFacts): boolean {
-  if (sightings.some(({ wasHeld }) => wasHeld)) return false;
-  return sightings.some(({ as, reason, operation }) => {
+/** Returns true if a response shows that the claim ended without being granted. */
+export function wasNeverHeld({ sightings: observations }: ClaimFacts): boolean {
+  if (observations.some(({ wasHeld }) => wasHeld)) return false;
+  return observations.some(({ as, reason, operation }) => {
     if (as !== "ended") return false;
-    // A look shows the fence of whatever was held once; a refusal says that nothing was.
+    // A read returns the fencing token of any claim that was ever held, and a rejection means there was no
+    // grant.
     return operation.kind === "look-claim" || reason === "refused" || reason === "wait-timeout";
   });
 }
 
 /**
- * The fewest permits that the claim can have kept right after an entry, and the most: what was asked for, less what
- * shrinks gave back or may have given back.
+ * Returns bounds on the permits that the claim held at a revision: those requested, minus those that shrinks
+ * released or may have released.
  */
 export function keptAt(
   claim: ClaimFacts,
   revision: number,
 ): { readonly least: number; readonly most: number } {
-  const asked = claim.asked?.permits ?? 1;
-  let least = asked;
-  let most = asked;
+  const requested = claim.asked?.permits ?? 1;
+  let least = requested;
+  let most = requested;
   for (const shrink of claim.shrinks) {
     const appliedAt = shrinkRevision(shrink);
     if (appliedAt === undefined || appliedAt <= revision) least = Math.min(least, shrink.permits);
@@ -94,28 +95,31 @@ export function keptAt(
   return { least, most };
 }
 
-/** Unknown without an answer, and also with a refusal: an earlier try of it may have done it. */
+/**
+ * The revision is unknown without a response, and also after an error, because an earlier attempt may have
+ * succeeded.
+ */
 function shrinkRevision({ answer }: Shrink): number | undefined {
   return answer?.kind === "held" ? answer.claimRevision : undefined;
 }
 
 function intervalOf(history: History, claim: ClaimFacts): Interval {
-  const { sightings, sessionId, acquires } = claim;
-  const facts = factsOf(history);
-  const session = sessionId === undefined ? undefined : facts.sessions.get(sessionId);
-  const held = sightings.filter(({ as }) => as === "held");
-  const end = sightings.find(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined);
+  const { sightings: observations, sessionId, acquires } = claim;
+  const index = factsOf(history);
+  const session = sessionId === undefined ? undefined : index.sessions.get(sessionId);
+  const held = observations.filter(({ as }) => as === "held");
+  const end = observations.find(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined);
   const sessionEnd = session?.ends.find(({ endRevision }) => endRevision !== undefined)?.endRevision;
   const endTo = Math.min(end?.claimRevision ?? Infinity, sessionEnd ?? Infinity);
-  const grantTo = Math.min(...sightings.map((sighting) => grantedBy(sighting)), Infinity);
+  const grantTo = Math.min(...observations.map((observation) => grantedBy(observation)), Infinity);
   const first = acquires[0];
   const isGrantExact = held.some(({ claimRevision, permits }) => {
     return (
       claimRevision !== undefined && (claim.asked?.mode !== "permits" || permits === claim.asked.permits)
     );
   });
-  // Whoever asks is granted by a later entry than any that was answered before.
-  const askedFrom = first === undefined ? 0 : facts.floorBefore(first.sentAt) + 1;
+  // A grant's revision is higher than any revision returned before the request was sent.
+  const requestedFrom = first === undefined ? 0 : index.floorBefore(first.sentAt) + 1;
   const shownTo = Math.max(
     -1,
     ...held.map(({ exactRevision, claimRevision }) => exactRevision ?? claimRevision ?? -1),
@@ -123,62 +127,68 @@ function intervalOf(history: History, claim: ClaimFacts): Interval {
   const renewedTo = session === undefined ? -1 : provenByRenewals(history, claim, session);
   return {
     claim,
-    wasHeld: sightings.some(({ wasHeld }) => wasHeld),
-    grantFrom: isGrantExact ? grantTo : Math.max(askedFrom, lastWaiting(sightings) + 1),
+    wasHeld: observations.some(({ wasHeld }) => wasHeld),
+    grantFrom: isGrantExact ? grantTo : Math.max(requestedFrom, lastWaiting(observations) + 1),
     grantTo,
     endTo,
     endAt: end?.claimRevision,
     provenTo: Math.max(shownTo, renewedTo),
-    endReason: sightings.find(({ as, reason }) => as === "ended" && reason !== undefined)?.reason,
+    endReason: observations.find(({ as, reason }) => as === "ended" && reason !== undefined)?.reason,
     wasNeverHeld: wasNeverHeld(claim),
     sentAt: first?.sentAt ?? Infinity,
   };
 }
 
-/** The entry by which this answer shows it granted. One entry may grant what was due to it, and end it by its command. */
+/**
+ * Returns the revision by which this observation proves the grant. One entry can both grant a claim and end
+ * it.
+ */
 function grantedBy({ wasHeld, claimRevision, exactRevision, operation }: Sighting): number {
   return wasHeld ? (claimRevision ?? exactRevision ?? operation.revision ?? Infinity) : Infinity;
 }
 
-function lastWaiting(sightings: readonly Sighting[]): number {
-  return sightings.reduce(
+function lastWaiting(observations: readonly Sighting[]): number {
+  return observations.reduce(
     (last, { as, exactRevision }) => (as === "waiting" ? Math.max(last, exactRevision ?? -1) : last),
     -1,
   );
 }
 
 /**
- * A renewal lists every hold that ended otherwise than by the session's own request. So one that does not list this
- * hold, while nothing gave it up, shows that it lived at the renewal's own entry: which is later than any entry that
- * was answered before the renewal was sent.
+ * Returns the highest revision at which renewals prove that the hold was live. A renewal lists every hold
+ * that ended other than by the session's own request. If it omits this hold and no release was sent, the hold
+ * was live at the renewal's revision, which is higher than any revision returned before the renewal was sent.
  */
 function provenByRenewals(history: History, claim: ClaimFacts, { keepAlives, closes }: SessionFacts): number {
-  const facts = factsOf(history);
+  const index = factsOf(history);
   const heldAt = Math.min(
     ...claim.sightings.map(({ as, operation }) =>
       as === "held" ? (operation.answeredAt ?? Infinity) : Infinity,
     ),
   );
-  const givenUpAt = Math.min(...[...claim.releases, ...closes].map(({ sentAt }) => sentAt), Infinity);
+  const releasedAt = Math.min(...[...claim.releases, ...closes].map(({ sentAt }) => sentAt), Infinity);
   let proven = -1;
   for (const keepAlive of keepAlives) {
     const { sentAt, answeredAt = Infinity, answer } = keepAlive;
-    if (sentAt <= heldAt || answeredAt >= givenUpAt || answer?.kind !== "renewed") continue;
+    if (sentAt <= heldAt || answeredAt >= releasedAt || answer?.kind !== "renewed") continue;
     if (answer.ended.some(({ claimId }) => claimId === claim.claimId)) break;
-    if (isSeenBacked(keepAlive, claim, keepAlives)) proven = Math.max(proven, facts.floorBefore(sentAt) + 1);
+    if (isSeenBacked(keepAlive, claim, keepAlives)) proven = Math.max(proven, index.floorBefore(sentAt) + 1);
   }
   return proven;
 }
 
-/** All that was acknowledged by then is the revision of an answer that we know, and that did not list the claim. */
+/**
+ * Returns true if every `seen` value sent so far is the revision of a recorded response that did not list the
+ * claim.
+ */
 function isSeenBacked({ sentAt }: KeepAlive, { claimId }: ClaimFacts, all: readonly KeepAlive[]): boolean {
   const seen = all
     .filter((one) => one.sentAt <= sentAt)
     .flatMap(({ seen }) => (seen === undefined ? [] : [seen]));
   return seen.every((revision) =>
     all.some(
-      ({ answer, revision: told }) =>
-        told === revision &&
+      ({ answer, revision: responseRevision }) =>
+        responseRevision === revision &&
         answer?.kind === "renewed" &&
         answer.ended.every((ended) => ended.claimId !== claimId),
     ),

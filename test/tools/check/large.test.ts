@@ -6,7 +6,7 @@ import { createRandom, generateHistory, type Recipe } from "./generate.ts";
 import { budgetRule, linearizabilityRule } from "./linearizability.ts";
 import { type Mutation, mutations } from "./mutate.ts";
 
-/** What the checkers must be able to decide within their bound, whether it is valid or not. */
+/** History sizes that the checkers must decide within their work budget, whether valid or not. */
 const sizes: readonly Omit<Recipe, "seed">[] = [
   { clients: 200, operations: scaled(3_000, 600), isOneLock: true },
   { clients: 15, operations: 1_000, isOneLock: true },
@@ -15,15 +15,15 @@ const sizes: readonly Omit<Recipe, "seed">[] = [
 
 function mutation(name: string): Mutation {
   const found = mutations.find((one) => one.name === name);
-  if (found === undefined) throw new Error(`no mutation is called ${name}`);
+  if (found === undefined) throw new Error(`unknown mutation "${name}"`);
   return found;
 }
 
-describe("large histories", () => {
+describe("history checkers on large histories", () => {
   for (const size of sizes) {
-    const what = `${size.operations} operations of ${size.clients} clients${size.isOneLock ? " on one lock" : ""}`;
+    const label = `${size.operations} operations by ${size.clients} clients${size.isOneLock ? " on one lock" : ""}`;
 
-    it(`${what}: a valid one is accepted within the bound`, () => {
+    it(`accept a valid history of ${label} within the work budget`, () => {
       const history = generateHistory({ ...size, seed: 11 });
 
       const findings = checkHistory(history);
@@ -31,11 +31,11 @@ describe("large histories", () => {
       expect(findings.map(formatFinding)).toStrictEqual([]);
     });
 
-    it(`${what}: one hold too many is refused within the bound`, () => {
+    it(`detect a double grant in ${label} within the work budget`, () => {
       const history = generateHistory({ ...size, seed: 12 });
-      const { mutate } = mutation("a hold beside a hold");
+      const { mutate } = mutation("two conflicting holds on one lock");
       const invalid = mutate(history, createRandom(1));
-      if (invalid === undefined) throw new Error("a large history has a place for it");
+      if (invalid === undefined) throw new Error("the mutation must be applicable to a large history");
 
       const rules = checkHistory(invalid).map(({ rule }) => rule);
 

@@ -1,8 +1,9 @@
 /**
- * Linearizability of every name from times alone: no revision is read here, so a server that lies about them does not
- * escape. What clients did is turned into steps between a sending and an answer; `search.ts` looks for an order.
- * Ends that no client asks for (expiry, max-hold, kills, hang-ups) are steps of their own, not before their earliest
- * time and not after the first answer that tells of them (SEMANTICS §1 rules 2 and 9, §2, §3).
+ * Checks each resource for linearizability using timestamps only, so a server that reports wrong revisions
+ * cannot hide a violation. Each operation becomes a step between its request and its response, and
+ * `search.ts` searches for a valid order. Ends that no client requests (expiry, max-hold, kills, disconnects)
+ * are separate steps, bounded by their earliest possible time and the first response that reports them
+ * (SEMANTICS §1 rules 2 and 9, §2, §3).
  */
 import { type ClaimFacts, earliestEnd, endOf, factsOf, firstSent, holdersInTheWay } from "./facts.ts";
 import type { Acquire, Asked, Checker, Finding, History, Operation } from "./history.ts";
@@ -10,10 +11,10 @@ import { wasNeverHeld } from "./intervals.ts";
 import { type Searched, type Step, search } from "./search.ts";
 
 export const linearizabilityRule = "L5-linearizability";
-/** The search gave up: that is no pass. */
+/** The search ran out of budget, which counts as a failure. */
 export const budgetRule = "linearizability-budget";
 
-/** What the search of one name may look at: the usual is 30 000, and this some ten seconds. */
+/** The search budget per resource, about ten seconds. A typical search uses 30,000. */
 export const workMax = 30_000_000;
 
 export const checkLinearizability: Checker = (history) =>
@@ -27,21 +28,21 @@ function checkName(history: History, name: string): readonly Finding[] {
 
 function findings(
   name: string,
-  searched: Searched,
+  result: Searched,
   operationsOf: ReadonlyMap<Step, readonly number[]>,
 ): readonly Finding[] {
-  switch (searched.kind) {
+  switch (result.kind) {
     case "linearizable":
       return [];
     case "out-of-budget": {
-      const detail = `${name}: no answer within ${workMax} looks`;
-      return [{ rule: budgetRule, detail, operations: operationsOf.get(searched.at) ?? [] }];
+      const detail = `${name}: the search exceeded its work budget of ${workMax}`;
+      return [{ rule: budgetRule, detail, operations: operationsOf.get(result.at) ?? [] }];
     }
     default: {
-      const { at, holders } = searched;
-      const who = "claimId" in at ? ` of ${at.claimId}` : "";
-      const held = holders.length === 0 ? "nobody" : holders.join(", ");
-      const detail = `${name}: ${at.kind}${who} between ${at.from} and ${at.to} fits no order; before it held: ${held}`;
+      const { at, holders } = result;
+      const claimSuffix = "claimId" in at ? ` of ${at.claimId}` : "";
+      const held = holders.length === 0 ? "none" : holders.join(", ");
+      const detail = `${name}: ${at.kind}${claimSuffix} between ${at.from} and ${at.to} cannot be linearized; holders before it: ${held}`;
       return [{ rule: linearizabilityRule, detail, operations: operationsOf.get(at) ?? [] }];
     }
   }
@@ -49,11 +50,11 @@ function findings(
 
 export interface Steps {
   readonly steps: readonly Step[];
-  /** Ids of the operations that a step comes from. */
+  /** IDs of the operations that each step is derived from. */
   readonly operationsOf: ReadonlyMap<Step, readonly number[]>;
 }
 
-/** The steps of one name, in no order. */
+/** Returns the steps for one resource, unordered. */
 export function stepsOf(history: History, name: string): Steps {
   const operationsOf = new Map<Step, readonly number[]>();
   const add = (step: Step | undefined, operations: readonly Operation[]): void => {
@@ -63,8 +64,8 @@ export function stepsOf(history: History, name: string): Steps {
       operations.map(({ id }) => id),
     );
   };
-  const facts = factsOf(history);
-  for (const claim of facts.claimsOf(name)) {
+  const index = factsOf(history);
+  for (const claim of index.claimsOf(name)) {
     for (const [step, from] of claimSteps(history, claim)) add(step, from);
   }
   for (const operation of history.operations) add(readStep(history, name, operation), [operation]);
@@ -73,19 +74,19 @@ export function stepsOf(history: History, name: string): Steps {
 
 type Derived = readonly [step: Step, from: readonly Operation[]];
 
-/** Its grant, if there may have been one, and its end. */
+/** Returns the claim's grant and end steps, if it may have been granted. */
 function claimSteps(history: History, claim: ClaimFacts): readonly Derived[] {
-  const { claimId, asked, acquires, fence, sightings } = claim;
+  const { claimId, asked, acquires, fence, sightings: observations } = claim;
   if (asked === undefined || wasNeverHeld(claim)) return [];
   const from = firstSent(acquires);
   const least = claim.shrinks.reduce((fewest, { permits }) => Math.min(fewest, permits), asked.permits);
   const want = { mode: asked.mode, permits: asked.permits, least };
-  const gone = goneBy(history, claim);
-  const told = endOf(claim);
-  const toldBy = Math.min(gone, ...endedBy(claim));
-  const end: Step = { kind: "end", claimId, from: earliestEnd(history, claim, told?.reason), to: toldBy };
-  const ends: Derived = [end, told === undefined ? acquires.slice(0, 1) : [told.operation]];
-  const held = sightings.filter(({ wasHeld }) => wasHeld);
+  const sessionEndedAt = sessionEndedBy(history, claim);
+  const observedEnd = endOf(claim);
+  const endBound = Math.min(sessionEndedAt, ...endedBy(claim));
+  const end: Step = { kind: "end", claimId, from: earliestEnd(history, claim, observedEnd?.reason), to: endBound };
+  const ends: Derived = [end, observedEnd === undefined ? acquires.slice(0, 1) : [observedEnd.operation]];
+  const held = observations.filter(({ wasHeld }) => wasHeld);
   if (held.length > 0) {
     const to = Math.min(...held.map(({ operation }) => operation.answeredAt ?? Infinity));
     const shown = held.find(({ operation }) => operation.answeredAt === to)?.operation;
@@ -95,12 +96,12 @@ function claimSteps(history: History, claim: ClaimFacts): readonly Derived[] {
   }
   if (!mayHaveHappened(claim)) return [];
   return [
-    [{ kind: "grant", claimId, from, to: toldBy, want, fence: undefined, isCertain: false }, acquires],
+    [{ kind: "grant", claimId, from, to: endBound, want, fence: undefined, isCertain: false }, acquires],
     ends,
   ];
 }
 
-/** Refusals that are told only when no earlier try of the same request had made a claim. */
+/** Error codes that are returned only if no earlier attempt of the same request created a claim. */
 const definite = new Set([
   "already-held",
   "already-waiting",
@@ -111,24 +112,24 @@ const definite = new Set([
   "quota",
 ]);
 
-/** Nothing says that it was granted, and not every acquire of it was turned down for good. */
+/** Returns true unless every acquire of the claim was definitely rejected. */
 function mayHaveHappened({ acquires }: ClaimFacts): boolean {
   return acquires.some(({ answer }) => answer?.kind !== "denied" || !definite.has(answer.code));
 }
 
-function endedBy({ sightings }: ClaimFacts): readonly number[] {
-  return sightings.flatMap(({ as, operation }) => (as === "ended" ? [operation.answeredAt ?? Infinity] : []));
+function endedBy({ sightings: observations }: ClaimFacts): readonly number[] {
+  return observations.flatMap(({ as, operation }) => (as === "ended" ? [operation.answeredAt ?? Infinity] : []));
 }
 
-/** When somebody was told that its session is no more: then the claim is over too. */
-function goneBy(history: History, { sessionId }: ClaimFacts): number {
+/** Returns when the claim's session was first reported as ended, which also ends the claim. */
+function sessionEndedBy(history: History, { sessionId }: ClaimFacts): number {
   const session = factsOf(history).sessions.get(sessionId ?? "");
-  // "Unknown" may come before the session was opened.
+  // An `unknown` response may predate the opening of the session.
   const ends = session?.ends.filter(({ reason }) => reason !== "unknown") ?? [];
   return Math.min(Infinity, ...ends.map(({ answeredAt }) => answeredAt));
 }
 
-/** Reads and refusals: they change nothing. */
+/** Returns the step for a read or a rejection, neither of which changes state. */
 function readStep(history: History, name: string, operation: Operation): Step | undefined {
   const { sentAt: from, answeredAt: to = Infinity } = operation;
   switch (operation.kind) {
@@ -138,7 +139,7 @@ function readStep(history: History, name: string, operation: Operation): Step | 
     case "look-claim": {
       const { claimId, answer } = operation;
       if (answer?.kind !== "held" && answer?.kind !== "waiting") return undefined;
-      if (!isOf(history, claimId, name)) return undefined;
+      if (!isClaimOn(history, claimId, name)) return undefined;
       return { kind: "see", claimId, from, to, isHeld: answer.kind === "held" };
     }
     case "check": {
@@ -148,21 +149,21 @@ function readStep(history: History, name: string, operation: Operation): Step | 
       return { kind: "see", claimId, from, to, isHeld: true };
     }
     case "acquire":
-      return operation.asked.name === name ? refusedStep(history, operation) : undefined;
+      return operation.asked.name === name ? rejectionStep(history, operation) : undefined;
     default:
       return undefined;
   }
 }
 
-function isOf(history: History, claimId: string, name: string): boolean {
+function isClaimOn(history: History, claimId: string, name: string): boolean {
   return factsOf(history).claims.get(claimId)?.asked?.name === name;
 }
 
 /**
- * Only what holders cause can be judged: a delay or a queue leaves no trace among them. A repeated refusal says what was
- * so at the first.
+ * Only rejections caused by holders can be checked, because the model has no lock-delay or queue. A replayed
+ * rejection describes the state at the first attempt.
  */
-function refusedStep(history: History, operation: Acquire): Step | undefined {
+function rejectionStep(history: History, operation: Acquire): Step | undefined {
   const { claimId, asked, answer, answeredAt = Infinity } = operation;
   const holders = holdersInTheWay(operation);
   if (answer?.kind !== "refused" || answer.code !== "locked") return undefined;
@@ -173,12 +174,12 @@ function refusedStep(history: History, operation: Acquire): Step | undefined {
     claimId,
     from: firstSent(acquires),
     to: answeredAt,
-    want: wanted(asked),
+    want: demandOf(asked),
     holders,
   };
 }
 
-function wanted({ mode, permits }: Asked): {
+function demandOf({ mode, permits }: Asked): {
   readonly mode: Asked["mode"];
   readonly permits: number;
   readonly least: number;

@@ -1,6 +1,6 @@
 /**
- * Valid histories made invalid, each in one way, so that the checkers can be tested. A mutation looks for a place at
- * which it is certain that the result breaks a promise; without one it declines (undefined).
+ * Mutations that each make a valid history invalid in one way, to test the checkers. A mutation searches for
+ * a point where its change is certain to violate a rule, and returns undefined if there is none.
  */
 
 import { latestExpiryMs } from "./expiry.ts";
@@ -22,39 +22,39 @@ import { latestCancelMs, unattendedRule } from "./unattended.ts";
 
 export interface Mutation {
   readonly name: string;
-  /** At least one of these is found in every history that it makes. */
+  /** Every mutated history violates at least one of these rules. */
   readonly rules: readonly string[];
-  /** The checker that is alone to see it, at least at times. */
+  /** A checker that is the only one to detect this mutation in at least some histories. */
   readonly alone?: string;
   readonly mutate: (history: History, random: () => number) => History | undefined;
 }
 
 export const mutations: readonly Mutation[] = [
-  { name: "two claims with one fence", rules: ["I3-one-fence"], mutate: duplicateFence },
-  { name: "fences that fall", rules: ["I3-fences"], mutate: swapFences },
+  { name: "two claims with the same fencing token", rules: ["I3-one-fence"], mutate: duplicateFence },
+  { name: "decreasing fencing tokens", rules: ["I3-fences"], mutate: swapFences },
   {
-    name: "a hold beside a hold",
+    name: "two conflicting holds on one lock",
     rules: ["I1-exclusion"],
     mutate: (history, random) => intrude(history, random, "lock"),
   },
   {
-    name: "permits beyond the capacity",
+    name: "more permits held than the capacity",
     rules: ["I2-permits"],
     mutate: (history, random) => intrude(history, random, "pool"),
   },
   {
-    name: "a hold while a lease runs",
+    name: "a grant while another holder's lease is valid",
     rules: ["L5-linearizability"],
     alone: "linearizability",
     mutate: takeOver,
   },
-  { name: "a holder after its release", rules: ["I4-one-end", "witness-look"], mutate: showReleased },
-  { name: "a holder that is not shown", rules: ["witness-look"], mutate: hideHolder },
-  { name: "an answer from the past", rules: ["witness-order"], alone: "witness", mutate: stale },
-  { name: "a refusal without a reason", rules: ["witness-refusal"], mutate: refuse },
-  { name: "more permits than asked for", rules: ["I2-over-release"], mutate: addPermit },
-  { name: "a shrink that gives", rules: ["I2-over-release"], alone: "permits", mutate: growByShrink },
-  { name: "a waiter that is passed", rules: ["I6-fifo"], alone: "fifo", mutate: pass },
+  { name: "a holder listed after its release", rules: ["I4-one-end", "witness-look"], mutate: showReleased },
+  { name: "a holder missing from a read", rules: ["witness-look"], mutate: hideHolder },
+  { name: "a stale response", rules: ["witness-order"], alone: "witness", mutate: stale },
+  { name: "a rejection for a free lock", rules: ["witness-refusal"], mutate: rejectFreeLock },
+  { name: "more permits granted than requested", rules: ["I2-over-release"], mutate: addPermit },
+  { name: "a shrink that keeps too many permits", rules: ["I2-over-release"], alone: "permits", mutate: growByShrink },
+  { name: "an overtaken waiter", rules: ["I6-fifo"], alone: "fifo", mutate: overtake },
   {
     name: "a claim that is granted twice",
     rules: ["I9-same-claim"],
@@ -62,26 +62,26 @@ export const mutations: readonly Mutation[] = [
     mutate: grantTwice,
   },
   { name: "an ended claim that is held again", rules: ["I4-one-end"], mutate: revive },
-  { name: "an end with two reasons", rules: ["I4-one-end"], alone: "exactly-once", mutate: endTwice },
-  { name: "a belief that lasts too long", rules: ["I10-belief"], alone: "belief", mutate: believeOn },
-  { name: "a stale write that is accepted", rules: ["I11-fenced"], alone: "fenced", mutate: acceptStale },
-  { name: "an update that is lost", rules: ["I11-lost-update"], alone: "fenced", mutate: loseUpdate },
-  { name: "a note that is lost", rules: [noteRule], alone: "notes", mutate: loseNote },
+  { name: "a claim with two end reasons", rules: ["I4-one-end"], alone: "exactly-once", mutate: endTwice },
+  { name: "a client-side lease that lasts too long", rules: ["I10-belief"], alone: "belief", mutate: extendLease },
+  { name: "an accepted stale write", rules: ["I11-fenced"], alone: "fenced", mutate: acceptStale },
+  { name: "a lost update", rules: ["I11-lost-update"], alone: "fenced", mutate: loseUpdate },
+  { name: "a lost note", rules: [noteRule], alone: "notes", mutate: loseNote },
   { name: "a recorded job that runs again", rules: [rerunRule], alone: "once", mutate: rerunJob },
   { name: "a session that expires early", rules: ["L9-never-early"], alone: "expiry", mutate: expireEarly },
-  { name: "a dead session that holds", rules: ["L10-never-late"], alone: "expiry", mutate: holdForEver },
-  { name: "a waiter that nobody attends", rules: [unattendedRule], alone: "unattended", mutate: waitOn },
-  { name: "a shown hold that is given back", rules: ["L12-given-back-unheard"], mutate: giveBackShown },
-  { name: "a session that lives after its end", rules: ["truth-gone"], alone: "truth", mutate: liveAgain },
-  { name: "a session that is forgotten", rules: ["truth-gone"], mutate: forget },
-  { name: "a grant to a dead session", rules: ["I5-dead-session"], mutate: grantToDead },
-  { name: "a lock-delay that is not kept", rules: ["I8-lock-delay"], mutate: skipDelay },
+  { name: "an abandoned session that keeps its lock", rules: ["L10-never-late"], alone: "expiry", mutate: holdForever },
+  { name: "an unpolled waiter that stays queued", rules: [unattendedRule], alone: "unattended", mutate: waitForever },
+  { name: "a hold canceled after it was reported", rules: ["L12-given-back-unheard"], mutate: cancelReportedHold },
+  { name: "a session renewed after it ended", rules: ["truth-gone"], alone: "truth", mutate: liveAgain },
+  { name: "a known session reported as unknown", rules: ["truth-gone"], mutate: forget },
+  { name: "a grant to an ended session", rules: ["I5-dead-session"], mutate: grantToDead },
+  { name: "a grant during lock-delay", rules: ["I8-lock-delay"], mutate: skipDelay },
   { name: "an internal error", rules: ["truth-code"], alone: "truth", mutate: fail },
-  { name: "a clean release that is told lost", rules: ["truth-lost"], mutate: tellLost },
-  { name: "an end without a cause", rules: ["truth-cause"], mutate: endWithoutCause },
+  { name: "a clean release reported as lost", rules: ["truth-lost"], mutate: reportLost },
+  { name: "a claim that ends without a cause", rules: ["truth-cause"], mutate: endWithoutCause },
 ];
 
-// ---- tools ---------------------------------------------------------------------------------------------------------
+// ---- helpers ----
 
 function pick<T>(all: readonly T[], random: () => number): T | undefined {
   return all[Math.floor(random() * all.length)];
@@ -98,7 +98,7 @@ function added(history: History, operation: Bare<Operation>): History {
   return { ...history, operations: [...history.operations, { ...operation, id } as Operation] };
 }
 
-/** At the end somebody looks at a hold and is told that it ended so. */
+/** Appends a read that reports the hold as ended for the given reason. */
 function shownEnded(
   history: History,
   { claimId, answer }: ReturnType<typeof heldAcquires>[number],
@@ -153,7 +153,7 @@ function withFences(history: History, fenceOf: (fence: number) => number): Histo
   return { ...history, operations: JSON.parse(text) as readonly Operation[] };
 }
 
-/** What was over by then, as it was known then. */
+/** Truncates the history at `time`, dropping responses that had not arrived by then. */
 function prefix(history: History, time: number): History {
   const operations = history.operations
     .filter(({ sentAt }) => sentAt <= time)
@@ -164,7 +164,7 @@ function prefix(history: History, time: number): History {
   return { ...history, operations, beliefs: [], uses: [], abandoned: [], unattended: [] };
 }
 
-function acquireOf(asked: Asked, what: Partial<Acquire>): Bare<Acquire> {
+function acquireOf(asked: Asked, overrides: Partial<Acquire>): Bare<Acquire> {
   return {
     kind: "acquire",
     client: "intruder",
@@ -181,11 +181,12 @@ function acquireOf(asked: Asked, what: Partial<Acquire>): Bare<Acquire> {
     answeredAt: undefined,
     revision: undefined,
     answer: undefined,
-    ...what,
+    ...overrides,
   };
 }
 
-// ---- fences and holds ----------------------------------------------------------------------------------------------
+// ---- fences and holds
+// ----------------------------------------------------------------------------------------------
 
 function duplicateFence(history: History, random: () => number): History | undefined {
   const [a, b] = [pick(heldAcquires(history), random), pick(heldAcquires(history), random)];
@@ -204,7 +205,7 @@ function swapFences(history: History, random: () => number): History | undefined
   return withFences(history, (fence) => swap.get(fence) ?? fence);
 }
 
-/** Somebody else gets all of it between a grant and its release. */
+/** Grants the whole resource to another client between a grant and its release. */
 function intrude(history: History, random: () => number, prefixed: string): History | undefined {
   const held = heldAcquires(history).flatMap((acquire) => {
     const release = history.operations.find(
@@ -213,9 +214,9 @@ function intrude(history: History, random: () => number, prefixed: string): Hist
     const { answeredAt = Infinity, asked, answer, claimId } = acquire;
     const isShrunk = (factsOf(history).claims.get(claimId)?.shrinks.length ?? 0) > 0;
     if (release?.kind !== "release" || release.answer?.kind !== "ended" || isShrunk) return [];
-    const isRoom =
+    const hasGap =
       release.sentAt - answeredAt > 10 && release.answer.claimRevision > answer.claimRevision + 1;
-    return isRoom && asked.name.startsWith(prefixed) ? [acquire] : [];
+    return hasGap && asked.name.startsWith(prefixed) ? [acquire] : [];
   });
   const victim = pick(held, random);
   if (victim === undefined) return undefined;
@@ -237,7 +238,7 @@ function intrude(history: History, random: () => number, prefixed: string): Hist
   );
 }
 
-/** Nobody is told of any end, and its session was renewed a moment ago. */
+/** Grants a lock to another client although the hold has not ended and its session was just renewed. */
 function takeOver(history: History, random: () => number): History | undefined {
   const victim = pick(heldAcquires(history), random);
   if (victim?.asked.mode !== "exclusive") return undefined;
@@ -259,7 +260,7 @@ function takeOver(history: History, random: () => number): History | undefined {
   );
 }
 
-function looksAt(history: History): readonly (LookName & { readonly answer: { readonly kind: "shown" } })[] {
+function resourceReads(history: History): readonly (LookName & { readonly answer: { readonly kind: "shown" } })[] {
   return history.operations.filter(
     (one): one is LookName & { readonly answer: Extract<LookName["answer"], { kind: "shown" }> } =>
       one.kind === "look-name" && one.answer?.kind === "shown",
@@ -267,44 +268,44 @@ function looksAt(history: History): readonly (LookName & { readonly answer: { re
 }
 
 function showReleased(history: History, random: () => number): History | undefined {
-  const look = pick(looksAt(history), random);
-  if (look?.answer?.kind !== "shown") return undefined;
+  const read = pick(resourceReads(history), random);
+  if (read?.answer?.kind !== "shown") return undefined;
   const claim = factsOf(history)
-    .claimsOf(look.name)
-    .find(({ claimId, fence, sightings }) => {
-      const isOver = sightings.some(({ reason, operation }) => {
-        return reason === "released" && (operation.answeredAt ?? Infinity) < look.sentAt;
+    .claimsOf(read.name)
+    .find(({ claimId, fence, sightings: observations }) => {
+      const hasEnded = observations.some(({ reason, operation }) => {
+        return reason === "released" && (operation.answeredAt ?? Infinity) < read.sentAt;
       });
       return (
-        fence !== undefined && isOver && look.answer?.kind === "shown" && !look.answer.queue.includes(claimId)
+        fence !== undefined && hasEnded && read.answer?.kind === "shown" && !read.answer.queue.includes(claimId)
       );
     });
   if (claim?.fence === undefined) return undefined;
   const holder = { claimId: claim.claimId, fence: claim.fence, permits: 1 };
-  return replaced(history, { ...look, answer: { ...look.answer, state: "held", holders: [holder] } });
+  return replaced(history, { ...read, answer: { ...read.answer, state: "held", holders: [holder] } });
 }
 
 function hideHolder(history: History, random: () => number): History | undefined {
-  const look = pick(looksAt(history), random);
-  if (look?.answer?.kind !== "shown") return undefined;
-  const { answer, revision = 0 } = look;
+  const read = pick(resourceReads(history), random);
+  if (read?.answer?.kind !== "shown") return undefined;
+  const { answer, revision = 0 } = read;
   const hidden = answer.holders.find(({ claimId }) => {
-    const { sightings = [] } = factsOf(history).claims.get(claimId) ?? {};
-    const isGranted = sightings.some(
+    const { sightings: observations = [] } = factsOf(history).claims.get(claimId) ?? {};
+    const isGranted = observations.some(
       ({ as, claimRevision }) => as === "held" && (claimRevision ?? Infinity) <= revision,
     );
     return (
       isGranted &&
-      sightings.some(({ as, claimRevision }) => as === "ended" && (claimRevision ?? 0) > revision)
+      observations.some(({ as, claimRevision }) => as === "ended" && (claimRevision ?? 0) > revision)
     );
   });
   if (hidden === undefined) return undefined;
   const holders = answer.holders.filter((holder) => holder !== hidden);
   const state = holders.length === 0 ? "free" : answer.state;
-  return replaced(history, { ...look, answer: { ...answer, holders, state } });
+  return replaced(history, { ...read, answer: { ...answer, holders, state } });
 }
 
-/** A read is answered with less than somebody had been shown before it was sent. */
+/** Gives a response a lower revision than one returned before its request was sent. */
 function stale(history: History, random: () => number): History | undefined {
   const reads = history.operations.filter(
     ({ kind, answer }) => kind === "keepalive" && answer?.kind === "renewed",
@@ -316,7 +317,7 @@ function stale(history: History, random: () => number): History | undefined {
   return replaced(history, { ...read, revision: floor - 1 });
 }
 
-function refuse(history: History): History | undefined {
+function rejectFreeLock(history: History): History | undefined {
   const { revision, time } = highest(history);
   return added(
     history,
@@ -332,7 +333,8 @@ function refuse(history: History): History | undefined {
   );
 }
 
-// ---- permits -------------------------------------------------------------------------------------------------------
+// ---- permits
+// -------------------------------------------------------------------------------------------------------
 
 function addPermit(history: History, random: () => number): History | undefined {
   const acquire = pick(
@@ -350,10 +352,11 @@ function growByShrink(history: History, random: () => number): History | undefin
   return replaced(history, { ...shrink, answer: { ...shrink.answer, permits: shrink.answer.permits + 1 } });
 }
 
-// ---- order and identity --------------------------------------------------------------------------------------------
+// ---- order and identity
+// --------------------------------------------------------------------------------------------
 
-/** Whoever was granted later is said to have waited before the earlier one asked. */
-function pass(history: History, random: () => number): History | undefined {
+/** Rewrites a later grant so that it was already queued before the earlier one was requested. */
+function overtake(history: History, random: () => number): History | undefined {
   const first = pick(heldAcquires(history), random);
   if (first === undefined) return undefined;
   const later = heldAcquires(history).filter(({ asked, answer, claimId }) => {
@@ -377,7 +380,7 @@ function pass(history: History, random: () => number): History | undefined {
   });
 }
 
-/** Asked again after the answer, it shows another grant. */
+/** Adds a retry of a completed acquire that returns a different grant. */
 function grantTwice(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
@@ -391,10 +394,10 @@ function grantTwice(history: History, random: () => number): History | undefined
 }
 
 function revive(history: History, random: () => number): History | undefined {
-  const ended = claimsIn(history).filter(({ fence, sightings }) => {
+  const ended = claimsIn(history).filter(({ fence, sightings: observations }) => {
     return (
       fence !== undefined &&
-      sightings.some(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined)
+      observations.some(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined)
     );
   });
   const claim = pick(ended, random);
@@ -419,7 +422,7 @@ function endTwice(history: History, random: () => number): History | undefined {
   const { claimId, answeredAt = 0, revision = 0, answer } = release;
   const fence = factsOf(history).claims.get(claimId)?.fence;
   if (fence === undefined) return undefined;
-  const look: Bare<LookClaim> = {
+  const read: Bare<LookClaim> = {
     kind: "look-claim",
     client: "observer",
     claimId,
@@ -428,12 +431,12 @@ function endTwice(history: History, random: () => number): History | undefined {
     revision: Math.max(revision, factsOf(history).floorBefore(answeredAt + 1)),
     answer: { kind: "ended", reason: "cancelled", fence, claimRevision: answer.claimRevision },
   };
-  return added(history, look);
+  return added(history, read);
 }
 
-// ---- beliefs and uses ----------------------------------------------------------------------------------------------
+// ---- lease intervals and resource accesses ----
 
-function believeOn(history: History, random: () => number): History | undefined {
+function extendLease(history: History, random: () => number): History | undefined {
   const { beliefs } = history;
   const pairs = beliefs.flatMap((first) => {
     const next = beliefs.find((other) => isNext(first, other));
@@ -469,7 +472,7 @@ function loseUpdate(history: History, random: () => number): History | undefined
   return use === undefined ? undefined : withUse(history, use, { ...use, read: use.read - 1 });
 }
 
-/** Its holder was told that it is written, and the next one gets none. */
+/** Confirms a note write to the holder, but gives the next holder an empty note. */
 function loseNote(history: History, random: () => number): History | undefined {
   const hold = pick(
     heldAcquires(history).filter(({ asked }) => asked.mode === "exclusive"),
@@ -500,7 +503,8 @@ function withUse(history: History, use: Use, changed: Use): History {
   return { ...history, uses: history.uses.map((one) => (one === use ? changed : one)) };
 }
 
-// ---- sessions ------------------------------------------------------------------------------------------------------
+// ---- sessions
+// ------------------------------------------------------------------------------------------------------
 
 function expireEarly(history: History, random: () => number): History | undefined {
   const renewals = [...factsOf(history).sessions.values()].flatMap((session) => session.renewals);
@@ -521,8 +525,8 @@ function expireEarly(history: History, random: () => number): History | undefine
   });
 }
 
-/** It was abandoned, the cluster is well, and long after it is still shown. */
-function holdForEver(history: History, random: () => number): History | undefined {
+/** Reports a hold as live long after its session was abandoned in a healthy cluster. */
+function holdForever(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
   const time = acquire.answeredAt ?? 0;
@@ -534,7 +538,7 @@ function holdForEver(history: History, random: () => number): History | undefine
   const claim = factsOf(until).claims.get(claimId);
   if (claim === undefined || endOf(claim) !== undefined) return undefined;
   const late = time + latestExpiryMs(ttlMs, history.drift) + 1;
-  const look: Bare<LookClaim> = {
+  const read: Bare<LookClaim> = {
     kind: "look-claim",
     client: "observer",
     claimId,
@@ -544,17 +548,19 @@ function holdForEver(history: History, random: () => number): History | undefine
     answer,
   };
   const healthy = [{ from: 0, to: Infinity }];
-  return added({ ...until, healthy, abandoned: [{ sessionId, at: time }] }, look);
+  return added({ ...until, healthy, abandoned: [{ sessionId, at: time }] }, read);
 }
 
-/** Its client walked away, its session lives on, all is well, and long after its grace it still waits. */
-function waitOn(history: History, random: () => number): History | undefined {
+/**
+ * Reports an unpolled claim of a live session as waiting long after its grace period, in a healthy cluster.
+ */
+function waitForever(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   const renewal = acquire && factsOf(history).sessions.get(acquire.sessionId)?.renewals[0];
   if (acquire === undefined || renewal === undefined) return undefined;
   const { time, revision } = highest(history);
   const late = time + latestCancelMs(1_000, history.drift) + 1;
-  const look: Bare<LookClaim> = {
+  const read: Bare<LookClaim> = {
     kind: "look-claim",
     client: "observer",
     claimId: "claim-intruder",
@@ -565,10 +571,10 @@ function waitOn(history: History, random: () => number): History | undefined {
   };
   const waits = acquireOf(acquire.asked, { sentAt: time, queuedAt: time, waitMs: 1_000_000, leftAt: time });
   const unattended = [{ claimId: "claim-intruder", at: time, graceMs: 1_000 }];
-  return added(added({ ...history, healthy: [{ from: 0, to: Infinity }], unattended }, waits), look);
+  return added(added({ ...history, healthy: [{ from: 0, to: Infinity }], unattended }, waits), read);
 }
 
-function giveBackShown(history: History, random: () => number): History | undefined {
+function cancelReportedHold(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
   return shownEnded(replaced(history, { ...acquire, leftAt: acquire.sentAt }), acquire, "cancelled");
@@ -576,16 +582,16 @@ function giveBackShown(history: History, random: () => number): History | undefi
 
 function liveAgain(history: History, random: () => number): History | undefined {
   const sessions = [...factsOf(history).sessions.values()];
-  const told = pick(
+  const endedSession = pick(
     sessions.filter(({ ends }) => ends.some(({ reason }) => reason !== "unknown")),
     random,
   );
-  if (told === undefined) return undefined;
+  if (endedSession === undefined) return undefined;
   const { revision, time } = highest(history);
   return added(history, {
     kind: "keepalive",
     client: "revenant",
-    sessionId: told.sessionId,
+    sessionId: endedSession.sessionId,
     seen: undefined,
     sentAt: time + 1,
     answeredAt: time + 2,
@@ -647,7 +653,7 @@ function skipDelay(history: History, random: () => number): History | undefined 
   return added(history, acquireOf(claim.asked, { sentAt: time, answeredAt: time + 5, answer }));
 }
 
-// ---- answers -------------------------------------------------------------------------------------------------------
+// ---- responses ----
 
 function fail(history: History): History | undefined {
   const { time } = highest(history);
@@ -662,7 +668,7 @@ function fail(history: History): History | undefined {
   });
 }
 
-function tellLost(history: History, random: () => number): History | undefined {
+function reportLost(history: History, random: () => number): History | undefined {
   const released = history.operations.filter((one) => one.kind === "release" && one.answer?.kind === "ended");
   const release = pick(released, random);
   if (release?.kind !== "release" || release.answer?.kind !== "ended") return undefined;

@@ -5,13 +5,13 @@ import { createRandom, generateHistory } from "./generate.ts";
 import type { History, Operation } from "./history.ts";
 import { type Mutation, mutations } from "./mutate.ts";
 
-/** Of each mutation. */
+/** The number of histories to test per mutation. */
 const wanted = scaled(50);
 
-/** As many as wanted, each from another valid history. */
+/** Yields `wanted` mutated histories, each derived from a different valid one. */
 function* mutated({ mutate }: Mutation): Generator<{ readonly seed: number; readonly history: History }> {
-  let made = 0;
-  for (let seed = 1; made < wanted && seed < 3_000; seed++) {
+  let count = 0;
+  for (let seed = 1; count < wanted && seed < 3_000; seed++) {
     const valid = generateHistory({
       seed: seed + 50_000,
       clients: 2 + (seed % 3),
@@ -19,13 +19,13 @@ function* mutated({ mutate }: Mutation): Generator<{ readonly seed: number; read
     });
     const history = mutate(valid, createRandom(seed));
     if (history === undefined) continue;
-    made++;
+    count++;
     yield { seed, history };
   }
 }
 
-/** Some operations get the answers of others of their kind. */
-function withSwappedAnswers(history: History, random: () => number): History {
+/** Gives some operations the response of another operation of the same kind. */
+function withSwappedResponses(history: History, random: () => number): History {
   const operations = history.operations.map((operation) => {
     const others = history.operations.filter(({ kind }) => kind === operation.kind);
     const other = others[Math.floor(random() * others.length)];
@@ -36,11 +36,11 @@ function withSwappedAnswers(history: History, random: () => number): History {
   return { ...history, operations };
 }
 
-describe("mutated histories", () => {
+describe("history checkers on mutated histories", () => {
   for (const mutation of mutations) {
-    const { name, rules, alone } = mutation;
+    const { name, rules, alone: soleDetector } = mutation;
 
-    it(`${name}: refused by ${rules.join(" or ")}`, () => {
+    it(`report ${name} as ${rules.join(" or ")}`, () => {
       const seenBy = new Set<string>();
       let count = 0;
       for (const { seed, history } of mutated(mutation)) {
@@ -59,13 +59,13 @@ describe("mutated histories", () => {
         seenBy.add(findings.flatMap((one) => (one.found.length > 0 ? [one.checker] : [])).join(" and "));
       }
       expect(count).toBe(wanted);
-      if (alone !== undefined) expect([...seenBy]).toContain(alone);
+      if (soleDetector !== undefined) expect([...seenBy]).toContain(soleDetector);
     });
   }
 
-  it("of any kind are judged without an error, and twice the same", () => {
+  it("check histories with shuffled responses deterministically and without throwing", () => {
     for (let seed = 1; seed <= scaled(200); seed++) {
-      const history = withSwappedAnswers(
+      const history = withSwappedResponses(
         generateHistory({ seed, clients: 4, operations: 60 }),
         createRandom(seed),
       );
@@ -77,9 +77,9 @@ describe("mutated histories", () => {
     }
   });
 
-  it("every checker is alone to see one kind", () => {
+  it("each detect at least one mutation that no other checker detects", () => {
     expect(mutations.length * wanted).toBeGreaterThan(scaled(1_000));
-    const lonely = new Set(mutations.flatMap(({ alone }) => (alone === undefined ? [] : [alone])));
-    expect(checkers.map((checker) => checker.name).filter((name) => !lonely.has(name))).toStrictEqual([]);
+    const soleDetectors = new Set(mutations.flatMap(({ alone: soleDetector }) => (soleDetector === undefined ? [] : [soleDetector])));
+    expect(checkers.map((checker) => checker.name).filter((name) => !soleDetectors.has(name))).toStrictEqual([]);
   });
 });

@@ -9,13 +9,13 @@ const found = (...records: readonly (readonly [fence: number, how: NoteRecord["h
   return checkNotes(history).length;
 };
 
-it("the next grant has the note that was written last, whenever that was heard", () => {
+it("the note checker requires each grant to return the last written note, in any record order", () => {
   expect(found([2, "seen", "x"], [1, "seen", ""], [1, "written", "x"])).toBe(0);
   expect(found([1, "written", "x"], [2, "seen", ""])).toBe(1);
   expect(found([1, "written", "x"], [1, "written", "y"], [2, "seen", "x"])).toBe(1);
 });
 
-it("a write that nobody confirmed may be there or not, but only until a grant shows it", () => {
+it("the note checker allows either outcome of an unconfirmed write until a grant reveals it", () => {
   for (const text of ["", "x"]) expect(found([1, "tried", "x"], [2, "seen", text])).toBe(0);
   expect(found([1, "tried", "x"], [2, "seen", ""], [3, "seen", "x"])).toBe(1);
 });

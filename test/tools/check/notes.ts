@@ -1,6 +1,7 @@
 /**
- * Notes of locks (SEMANTICS §4): each grant has what the holder before it wrote last. So no note is lost, and none is written by somebody whose
- * hold is over. Where nobody was told whether a note was written, both are right, until a grant shows it.
+ * Checks lock notes (SEMANTICS §4): each grant returns the last note written by an earlier holder, so no note
+ * is lost and none is written after its hold has ended. If the outcome of a write is unknown, both values are
+ * allowed until a grant reveals one.
  */
 import { groupBy } from "./facts.ts";
 import type { Checker, Finding, NoteRecord } from "./history.ts";
@@ -12,16 +13,16 @@ export const checkNotes: Checker = ({ notes = [] }) =>
 
 function checkName(records: readonly NoteRecord[]): readonly Finding[] {
   const findings: Finding[] = [];
-  /** What the note may be now. */
+  /** The values that the note may currently have. */
   let possible = [""];
-  // The sort keeps the order of what happened under one fence.
+  // The sort is stable, so records with the same fencing token keep their order.
   for (const { name, fence, text, how } of records.toSorted((a, b) => a.fence - b.fence)) {
     if (how === "tried") possible = [...possible, text];
     else {
       if (how === "seen" && !possible.includes(text))
         findings.push({
           rule: noteRule,
-          detail: `the grant ${fence} of ${name} has the note ${JSON.stringify(text)}, not ${JSON.stringify(possible)}`,
+          detail: `grant ${fence} of ${name} returned the note ${JSON.stringify(text)}, expected one of ${JSON.stringify(possible)}`,
           operations: [],
         });
       possible = [text];

@@ -12,7 +12,7 @@ function rulesOf(...jobs: readonly JobCall[]): readonly string[] {
   );
 }
 
-/** Each of these calls lasts from `at` to `at + 9`. */
+/** Builds a call that lasts from `at` to `at + 9`. */
 function call(at: number, key: Key, rest: Partial<JobCall>): JobCall {
   return { client: "c", name: "job", key, calledAt: at, isLegacy: false, ...rest };
 }
@@ -27,19 +27,19 @@ const skipped = (at: number, key: Key, note = String(key)): JobCall =>
   call(at, key, { end: { kind: "skipped", at: at + 9, note } });
 const legacy = (job: JobCall): JobCall => ({ ...job, isLegacy: true });
 
-describe("the once checker", () => {
+describe("the run-once job checker", () => {
   it("reports a recorded key that runs again, even after another key or in parallel", () => {
     expect(rulesOf(recorded(0, "a"), recorded(10, "b"), skipped(20, "a", "b"))).toEqual([]);
     expect(rulesOf(recorded(0, "a"), recorded(10, "b"), failed(20, "a"))).toEqual([rerunRule]);
     expect(rulesOf(recorded(0, "a"), recorded(2, "a"))).toEqual([rerunRule]);
   });
 
-  it("lets failed or unconfirmed work run again, until a skip shows its record", () => {
+  it("allows failed or unconfirmed work to run again until a skip proves that it was recorded", () => {
     expect(rulesOf(failed(0, "a"), unconfirmed(10, "a"), recorded(20, "a"))).toEqual([]);
     expect(rulesOf(unconfirmed(0, "a"), skipped(10, "a"), recorded(20, "a"))).toEqual([rerunRule]);
   });
 
-  it("reports a number that runs or is found after a higher one was recorded", () => {
+  it("reports a lower job number that runs or is read back after a higher one was recorded", () => {
     expect(rulesOf(unconfirmed(0, 42), recorded(10, 41), recorded(20, 42), skipped(30, 7, "42"))).toEqual([]);
     expect(rulesOf(recorded(0, 42), failed(10, 41))).toEqual([numberRule]);
     expect(rulesOf(recorded(0, 41), recorded(10, 42), skipped(20, 41))).toEqual([numberRule]);
@@ -50,7 +50,7 @@ describe("the once checker", () => {
     expect(rulesOf(recorded(0, 41), skipped(10, 42, "41"))).toEqual([skipRule]);
   });
 
-  it("expects only the last key of a cluster below version 9", () => {
+  it("expects a cluster below version 9 to remember only the last key", () => {
     expect(rulesOf(...[recorded(0, "a"), recorded(10, "b"), recorded(20, "a")].map(legacy))).toEqual([]);
     expect(rulesOf(...[recorded(0, "b"), recorded(10, "a"), failed(20, "a")].map(legacy))).toEqual([
       rerunRule,
@@ -58,7 +58,7 @@ describe("the once checker", () => {
     expect(rulesOf(legacy(recorded(0, "a")), recorded(10, "b"), failed(20, "a"))).toEqual([rerunRule]);
   });
 
-  it("lets a number fall below version 9 only after a write without a response", () => {
+  it("allows the recorded number to decrease below cluster version 9 only after an unconfirmed write", () => {
     expect(rulesOf(legacy(unconfirmed(0, 40)), recorded(10, 42), recorded(20, 41))).toEqual([]);
     expect(rulesOf(...[recorded(0, 42), recorded(10, 43), failed(20, 41)].map(legacy))).toEqual([numberRule]);
   });

@@ -1,7 +1,8 @@
 /**
- * Jobs that run once (RUN.md, "Run a job once"): a recorded key never runs again, the recorded number never falls, and only a job that has
- * succeeded is skipped. Work whose caller got no confirmation may run again. Assumes that no lock sees more keys than it remembers, and that
- * each lock is used either for keys or for numbers.
+ * Checks run-once jobs (RUN.md, "Run a job once"): a recorded key never runs again, the recorded number never
+ * decreases, and only a job that has succeeded is skipped. Work whose caller got no confirmation may run
+ * again. Assumes that no lock sees more keys than it remembers, and that each lock is used either for keys or
+ * for numbers.
  */
 import { groupBy } from "./facts.ts";
 import type { Checker, Finding, JobCall } from "./history.ts";
@@ -10,7 +11,7 @@ export const rerunRule = "once-rerun";
 export const numberRule = "once-number-fell";
 export const skipRule = "once-wrong-skip";
 
-/** Proof that the lock has recorded `value`. It binds whatever starts after `at`. */
+/** Proof that the lock has recorded `value`. It constrains every call that starts after `at`. */
 interface Proof {
   readonly call: JobCall;
   readonly value: string | number;
@@ -26,13 +27,14 @@ export const checkOnce: Checker = ({ jobs = [] }) =>
 
 function proofOf(call: JobCall): readonly Proof[] {
   const { key, workAt, end } = call;
-  // A confirmed call was exclusive from its check to its record, so no other work may start in between either.
+  // A confirmed call was exclusive from its check to its record, so no other work may start in between
+  // either.
   if (end?.kind === "recorded" && workAt !== undefined) return [{ call, value: key, at: workAt }];
   if (end?.kind === "skipped") return [{ call, value: skippedFor(key, end.note), at: end.at }];
   return [];
 }
 
-/** The key or number whose success made a call unnecessary. */
+/** Returns the key or number whose success made a call unnecessary. */
 function skippedFor(key: JobCall["key"], note: string): JobCall["key"] {
   return typeof key === "string" ? key : Number(note);
 }
@@ -65,8 +67,9 @@ function covers(recorded: JobCall["key"], key: JobCall["key"]): boolean {
 }
 
 /**
- * Below version 9 a lock remembers only its last key, and a write cannot name the note that it replaces. So the record of another key erases
- * a key, and a write without a response may arrive at any later time and erase a key or a number.
+ * Below version 9 a lock remembers only its last key, and a write cannot name the note that it replaces. So
+ * the record of another key erases a key, and a write without a response may arrive at any later time and
+ * erase a key or a number.
  */
 function mayHaveErased(legacy: JobCall, proof: Proof, later: JobCall): boolean {
   const { key, calledAt, end } = legacy;

@@ -1,6 +1,7 @@
 /**
- * Semaphores (SEMANTICS §5, I2): permits held never exceed the capacity at any entry, nobody holds more than was asked
- * for or gets permits back, and what has ended or was given back is shown by nobody. Counts only what answers prove.
+ * Checks semaphores (SEMANTICS §5, I2): held permits never exceed the capacity at any revision, no claim
+ * holds more than it requested or regains permits, and released permits never reappear. Counts only what
+ * responses prove.
  */
 import { type ClaimFacts, factsOf, type Sighting } from "./facts.ts";
 import type { Checker, Finding, History, LookName } from "./history.ts";
@@ -17,7 +18,7 @@ export const checkPermits: Checker = (history) => [
   ...[...factsOf(history).claims.values()].flatMap(growth),
 ];
 
-/** At every grant: with it, and with all that were held for certain. */
+/** Checks at each grant that its permits, plus all those definitely held, fit the capacity. */
 function sums(history: History, name: string, capacity: number): readonly Finding[] {
   const intervals = intervalsOf(history);
   const held = factsOf(history)
@@ -28,21 +29,21 @@ function sums(history: History, name: string, capacity: number): readonly Findin
     })
     .sort((a, b) => a.grantTo - b.grantTo);
   const findings: Finding[] = [];
-  let alive: Interval[] = [];
+  let active: Interval[] = [];
   for (const interval of held) {
     const at = interval.grantTo;
-    alive = alive.filter((other) => isHeldAt(other, at));
+    active = active.filter((other) => isHeldAt(other, at));
     const all = [
-      ...alive.filter((other) => isHeldAt(other, at)),
+      ...active.filter((other) => isHeldAt(other, at)),
       ...(isHeldAt(interval, at) ? [interval] : []),
     ];
     const sum = all.reduce((total, { claim }) => total + keptAt(claim, at).least, 0);
     if (sum > capacity) {
-      const who = all.map(({ claim }) => claim.claimId).join(", ");
-      const detail = `${sum} of ${capacity} permits of ${name} are held at ${at}: ${who}`;
+      const holders = all.map(({ claim }) => claim.claimId).join(", ");
+      const detail = `${sum} of ${capacity} permits of ${name} are held at ${at}: ${holders}`;
       findings.push({ rule: permitsRule, detail, operations: all.flatMap(({ claim }) => idsOf(claim)) });
     }
-    alive.push(interval);
+    active.push(interval);
   }
   return findings;
 }
@@ -61,26 +62,29 @@ function shownSum({ capacities }: History, { id, name, answer, revision }: LookN
     findings.push({ rule: permitsRule, detail, operations: [id] });
   }
   if (answer.capacity !== undefined && answer.capacity !== capacity) {
-    const detail = `${name} has the capacity ${capacity} and shows ${answer.capacity}`;
+    const detail = `${name} has capacity ${capacity} but reports ${answer.capacity}`;
     findings.push({ rule: permitsRule, detail, operations: [id] });
   }
   return findings;
 }
 
-/** Never more than asked for, nor more than before; and a shrink that was answered is seen by all who ask later. */
+/**
+ * Checks that a claim's permits never exceed the request or increase, and that later requests see a completed
+ * shrink.
+ */
 function growth(claim: ClaimFacts): readonly Finding[] {
   const { asked, claimId } = claim;
   if (asked === undefined) return [];
   const shown = claim.sightings.filter(({ permits }) => permits !== undefined);
   const findings: Finding[] = [];
-  for (const sighting of shown) {
-    const { permits = 0, operation } = sighting;
-    const before = shown.find((other) => isBefore(other, sighting) && (other.permits ?? 0) < permits);
+  for (const observation of shown) {
+    const { permits = 0, operation } = observation;
+    const before = shown.find((other) => isBefore(other, observation) && (other.permits ?? 0) < permits);
     const least = Math.min(asked.permits, ...claim.shrinks.map((shrink) => shrink.permits));
     const isMoreThanKept =
       operation.kind === "shrink" && operation.answer?.kind === "held" && permits > operation.permits;
     if (permits <= asked.permits && permits >= least && before === undefined && !isMoreThanKept) continue;
-    const detail = `${claimId} asked for ${asked.permits} of ${asked.name} and is shown with ${permits}${
+    const detail = `${claimId} requested ${asked.permits} of ${asked.name} but is reported with ${permits}${
       before === undefined ? "" : ` after ${before.permits}`
     }`;
     const operations = [...(before === undefined ? [] : [before.operation.id]), operation.id];

@@ -1,7 +1,7 @@
 /**
- * What the locks protect: a counter behind each name that is read and then written. With fencing it keeps the two marks of
- * SEMANTICS §6 and refuses what is older; without, it takes everything, as most resources in the world do. It knows nothing of sessions and
- * leases: the fence is all that it has.
+ * The resource that the locks protect: one read-modify-write counter per name. With fencing, it keeps the two
+ * high-water marks of SEMANTICS §6 and rejects older tokens. Without fencing, it accepts everything, like
+ * most real resources. It sees only fencing tokens, not sessions or leases.
  */
 import type { Mode, Use } from "./history.ts";
 
@@ -47,34 +47,34 @@ export class Resource {
     return fence >= (mode === "exclusive" ? Math.max(exclusiveMark, sharedMark) : exclusiveMark);
   }
 
-  /** Check and use are one step. False when the fence is too old. */
-  #admit(grip: Grip): boolean {
-    if (!this.#isNewEnough(grip)) return false;
-    const { mode, fence, name } = grip;
+  /** Checks the fencing token and updates the mark atomically. Returns false if the token is stale. */
+  #admit(access: Grip): boolean {
+    if (!this.#isNewEnough(access)) return false;
+    const { mode, fence, name } = access;
     const counter = this.#counter(name);
     if (mode === "exclusive") counter.exclusiveMark = fence;
     else counter.sharedMark = Math.max(counter.sharedMark, fence);
     return true;
   }
 
-  /** The value, or undefined when the fence is too old. */
-  read(grip: Grip): number | undefined {
-    return this.#admit(grip) ? this.#counter(grip.name).value : undefined;
+  /** Returns the counter's value, or undefined if the fencing token is stale. */
+  read(access: Grip): number | undefined {
+    return this.#admit(access) ? this.#counter(access.name).value : undefined;
   }
 
   /**
-   * Moves an amount from the first counter to the second, after both were read, in one step: both or none, as a database does it. False when it
-   * was refused.
+   * Atomically transfers `amount` from the first counter to the second, given the values read earlier.
+   * Returns false if the transfer was rejected.
    */
-  move(grips: readonly [Grip, Grip], read: readonly [number, number], amount: number): boolean {
-    const accepted = grips.every((grip) => this.#isNewEnough(grip));
+  move(accesses: readonly [Grip, Grip], read: readonly [number, number], amount: number): boolean {
+    const accepted = accesses.every((access) => this.#isNewEnough(access));
     const changes = [-amount, amount] as const;
-    for (const [i, grip] of grips.entries()) {
-      const { client, name, mode, fence } = grip;
+    for (const [i, access] of accesses.entries()) {
+      const { client, name, mode, fence } = access;
       const before = read[i] as number;
       const wrote = before + (changes[i] as number);
       if (accepted) {
-        this.#admit(grip);
+        this.#admit(access);
         this.#counter(name).value = wrote;
       }
       this.#used({ client, name, mode, fence, at: this.#now(), accepted, read: before, wrote });
@@ -82,23 +82,28 @@ export class Resource {
     return accepted;
   }
 
-  /** Every write adds one, and moves add nothing: so this is known without a look at who wrote when. */
+  /**
+   * Checks that the counters sum to the number of writes. Every write adds one, and transfers add nothing.
+   */
   get isBalanced(): boolean {
     let sum = 0;
     for (const { value } of this.#counters.values()) sum += value;
     return sum === this.#written;
   }
 
-  /** For whoever asks by messages: reads, or writes what follows from `read`. Gives the value that was read, or undefined when it was refused. */
-  use(grip: Grip, read: number | undefined): number | undefined {
-    if (read === undefined) return this.read(grip);
-    return this.write(grip, read) ? read : undefined;
+  /**
+   * Entry point for remote clients: reads if `read` is undefined, otherwise writes the successor of `read`.
+   * Returns the value read, or undefined if the access was rejected.
+   */
+  use(access: Grip, read: number | undefined): number | undefined {
+    if (read === undefined) return this.read(access);
+    return this.write(access, read) ? read : undefined;
   }
 
-  /** Writes what follows from the value that was read. False when it was refused. */
-  write(grip: Grip, read: number): boolean {
-    const { client, name, mode, fence } = grip;
-    const accepted = this.#admit(grip);
+  /** Writes the successor of the value that was read. Returns false if the write was rejected. */
+  write(access: Grip, read: number): boolean {
+    const { client, name, mode, fence } = access;
+    const accepted = this.#admit(access);
     const isWrite = mode === "exclusive";
     const wrote = isWrite ? read + 1 : read;
     if (accepted && isWrite) {

@@ -9,7 +9,7 @@ type Grant = Extract<Step, { kind: "grant" }>;
 const capacity = 3;
 const budget = { capacity, workMax: 100_000 };
 
-// ---- the same question by trying every order -----------------------------------------------------------------------
+// ---- brute-force reference implementation ----
 
 interface State {
   readonly holders: readonly Grant[];
@@ -17,11 +17,11 @@ interface State {
   readonly lastFence: number;
 }
 
-/** True when some order of these steps exists, with or without those that may not have happened. */
+/** Returns true if the steps have a valid order, with or without the uncertain ones. */
 function isPossible(steps: readonly Step[]): boolean {
-  const unsure = steps.filter((step) => step.kind === "grant" && !step.isCertain);
-  return subsets(unsure).some((left) => {
-    const happened = steps.filter((step) => !left.includes(step) && isOf(step, steps, left));
+  const uncertain = steps.filter((step) => step.kind === "grant" && !step.isCertain);
+  return subsets(uncertain).some((left) => {
+    const happened = steps.filter((step) => !left.includes(step) && isApplicable(step, steps, left));
     const open = happened.filter(({ kind, to }) => kind === "end" && to === Infinity);
     return subsets(open).some((never) =>
       isOrdered(
@@ -32,8 +32,8 @@ function isPossible(steps: readonly Step[]): boolean {
   });
 }
 
-/** An end happens only to what was granted. */
-function isOf(step: Step, steps: readonly Step[], left: readonly Step[]): boolean {
+/** Returns false for the end step of a claim that was not granted. */
+function isApplicable(step: Step, steps: readonly Step[], left: readonly Step[]): boolean {
   if (step.kind !== "end") return true;
   return steps.some((one) => one.kind === "grant" && one.claimId === step.claimId && !left.includes(one));
 }
@@ -66,7 +66,7 @@ function applied(state: State, step: Step, all: readonly Step[]): State | undefi
   const { holders, granted, lastFence } = state;
   switch (step.kind) {
     case "grant": {
-      if (!isRoom(holders, step.want.mode, step.want.least) || (step.fence ?? Infinity) <= lastFence)
+      if (!hasCapacity(holders, step.want.mode, step.want.least) || (step.fence ?? Infinity) <= lastFence)
         return undefined;
       const fence = step.fence ?? lastFence;
       return { holders: [...holders, step], granted: new Set([...granted, step.claimId]), lastFence: fence };
@@ -88,20 +88,21 @@ function applied(state: State, step: Step, all: readonly Step[]): State | undefi
     }
     default: {
       const isNamed = step.holders.every((named) => holders.some(({ claimId }) => claimId === named));
-      const isFree = isRoom(holders, step.want.mode, step.want.permits);
+      const isFree = hasCapacity(holders, step.want.mode, step.want.permits);
       return isNamed && !isFree ? state : undefined;
     }
   }
 }
 
-function isRoom(holders: readonly Grant[], mode: Mode, permits: number): boolean {
+function hasCapacity(holders: readonly Grant[], mode: Mode, permits: number): boolean {
   if (mode === "permits") return holders.reduce((sum, { want }) => sum + want.permits, permits) <= capacity;
   return holders.every(({ want }) => mode === "shared" && want.mode === "shared");
 }
 
-// ---- random cases --------------------------------------------------------------------------------------------------
+// ---- random cases
+// --------------------------------------------------------------------------------------------------
 
-/** Steps of a run that was possible, with times as wide as chance wills; and then perhaps something changed. */
+/** Generates the steps of a valid run with random time ranges, and then may corrupt some of them. */
 function createCase(seed: number): readonly Step[] {
   const random = createRandom(seed);
   const int = (below: number): number => Math.floor(random() * below);
@@ -121,10 +122,10 @@ function createCase(seed: number): readonly Step[] {
     state = after;
     steps.push(step);
   }
-  return disturbed(disturbed(consistent(steps), int), int);
+  return corrupted(corrupted(consistent(steps), int), int);
 }
 
-interface Making {
+interface StepContext {
   readonly state: State;
   readonly at: number;
   readonly int: (below: number) => number;
@@ -133,13 +134,13 @@ interface Making {
   readonly steps: readonly Step[];
 }
 
-function createStep({ state, at, int, times, mode, steps }: Making): Step | undefined {
+function createStep({ state, at, int, times, mode, steps }: StepContext): Step | undefined {
   const { holders, lastFence } = state;
   const permits = mode === "permits" ? 1 + int(capacity) : 1;
   const want = { mode, permits, least: permits };
   const claimId = `c${steps.length}`;
   const held = holders[int(holders.length)];
-  // Nobody was told of an uncertain one, so nobody names it.
+  // No client observed an uncertain grant, so no step can refer to it.
   const named = holders.filter(({ isCertain }) => isCertain).map((one) => one.claimId);
   switch (int(7)) {
     case 0:
@@ -162,7 +163,7 @@ function createStep({ state, at, int, times, mode, steps }: Making): Step | unde
   }
 }
 
-/** What was never seen may go on for ever; an uncertain grant is over when its end is told. */
+/** Makes each uncertain grant last until its end step, or forever if there is none. */
 function consistent(steps: readonly Step[]): readonly Step[] {
   return steps.map((step) => {
     if (step.kind !== "grant" || step.isCertain) return step;
@@ -171,8 +172,8 @@ function consistent(steps: readonly Step[]): readonly Step[] {
   });
 }
 
-/** Some of the cases are left as they are. */
-function disturbed(steps: readonly Step[], int: (below: number) => number): readonly Step[] {
+/** Corrupts one random step, but leaves some cases unchanged. */
+function corrupted(steps: readonly Step[], int: (below: number) => number): readonly Step[] {
   const at = int(steps.length);
   const changed = steps.map((step, i): Step => {
     if (i !== at) return step;
@@ -196,13 +197,15 @@ function disturbed(steps: readonly Step[], int: (below: number) => number): read
   return consistent(changed);
 }
 
-// ---- a hard case ---------------------------------------------------------------------------------------------------
+// ---- a hard case
+// ---------------------------------------------------------------------------------------------------
 
 /**
- * Holders of one permit each, all with an end under way, as after an outage; grants that nobody was told of; refusals
- * that name nobody; and then grants of which each needs many of the holders gone, and which are one too many.
+ * Builds a case like the aftermath of an outage: single-permit holders whose ends are all pending, unobserved
+ * grants, and rejections that list no blockers. Large grants follow, each of which needs many holders to have
+ * ended, and there is one more of them than can fit.
  */
-function hardCase(holders: number, unheard: number): readonly Step[] {
+function hardCase(holders: number, unobserved: number): readonly Step[] {
   const want = (permits: number): Grant["want"] => ({ mode: "permits", permits, least: permits });
   const steps: Step[] = [];
   let fence = 0;
@@ -219,15 +222,15 @@ function hardCase(holders: number, unheard: number): readonly Step[] {
     });
     steps.push({ kind: "end", claimId, from: 100, to: 1_000 + i });
   }
-  for (let i = 0; i < unheard; i++) {
+  for (let i = 0; i < unobserved; i++) {
     const claimId = `unheard${i}`;
-    const asked = want(1 + (i % 3));
+    const demand = want(1 + (i % 3));
     steps.push({
       kind: "grant",
       claimId,
       from: 100 + i,
       to: 2_000,
-      want: asked,
+      want: demand,
       fence: undefined,
       isCertain: false,
     });
@@ -252,8 +255,8 @@ function hardCase(holders: number, unheard: number): readonly Step[] {
   return steps;
 }
 
-describe("the search", () => {
-  it("agrees with trying every order, of small cases", () => {
+describe("the linearizability search", () => {
+  it("agrees with brute force on small cases", () => {
     const counts = { yes: 0, no: 0 };
     for (let seed = 1; seed <= scaled(30_000); seed++) {
       const steps = createCase(seed);
@@ -267,19 +270,19 @@ describe("the search", () => {
     expect(Math.min(counts.yes, counts.no)).toBeGreaterThan(scaled(1_500));
   });
 
-  it("gives up at its bound and says so", () => {
+  it("reports out-of-budget when it reaches its work limit", () => {
     const steps = createCase(5);
 
-    const searched = search(steps, { capacity, workMax: 0 });
+    const result = search(steps, { capacity, workMax: 0 });
 
-    expect(searched.kind).toBe("out-of-budget");
+    expect(result.kind).toBe("out-of-budget");
   });
 
-  it("tries a set of ends once, not in every order", () => {
+  it("tries each set of hold ends once instead of in every order", () => {
     expect(search(hardCase(12, 20), { capacity: 12, workMax: 1_000_000 }).kind).toBe("refuted");
   });
 
-  it("counts all that it does: what is too hard is given up, not worked at for minutes", () => {
+  it("charges all work to its budget, so that a hard case stops instead of running for minutes", () => {
     expect(search(hardCase(16, 10), { capacity: 16, workMax: 1_000_000 }).kind).toBe("out-of-budget");
   });
 });

@@ -1,8 +1,9 @@
 /**
- * A just-in-time search for an order of steps on one name (Lowe, "Testing for linearizability", 2017): walk the times,
- * keep every state that may be; at the end of a step extend each only as far as that step needs. A pending read that
- * fits is taken at once: it changes nothing, so that is always safe. No state left: no order exists.
- * It knows nothing of sessions, answers or revisions. Gives up at a bound, which is no pass.
+ * Just-in-time linearization of the steps on one resource (Lowe, "Testing for linearizability", 2017). Sweeps
+ * through time and keeps every possible state. When a step ends, extends each state only as far as that step
+ * requires. A pending read that matches is applied immediately, which is safe because it changes nothing. If
+ * no state remains, no order exists. Knows nothing of sessions, responses or revisions. Exceeding the work
+ * budget counts as a failure.
  */
 import { unreachable } from "../../../src/base/assert.ts";
 import { groupBy } from "./facts.ts";
@@ -10,34 +11,40 @@ import type { Mode } from "./history.ts";
 
 export interface Want {
   readonly mode: Mode;
-  /** At most, and at least (it may have been shrunk). */
+  /** Upper and lower bounds on the permits held. They differ if the claim may have been shrunk. */
   readonly permits: number;
   readonly least: number;
 }
 
-interface Between {
-  /** It took effect not before. */
+interface TimeRange {
+  /** The earliest time at which the step can take effect. */
   readonly from: number;
-  /** And not after. Infinity: perhaps never, unless it is certain. */
+  /**
+   * The latest time at which the step can take effect. Infinity means possibly never, unless the step is
+   * certain.
+   */
   readonly to: number;
 }
 
 export type Step =
-  /** Certain, with its fence when that is known; or one that nobody was told of, which may never have happened. */
-  | (Between & {
+  /**
+   * Either a certain grant, with its fencing token if known, or an unobserved one that may never have
+   * happened.
+   */
+  | (TimeRange & {
       readonly kind: "grant";
       readonly claimId: string;
       readonly want: Want;
       readonly fence: number | undefined;
       readonly isCertain: boolean;
     })
-  /** If it was granted it is over by `to`, and cannot be granted later. */
-  | (Between & { readonly kind: "end"; readonly claimId: string })
-  /** Exactly these hold. */
-  | (Between & { readonly kind: "look"; readonly holders: readonly string[] })
-  | (Between & { readonly kind: "see"; readonly claimId: string; readonly isHeld: boolean })
-  /** Holders leave no room for it; some of them may be known. */
-  | (Between & {
+  /** By `to` the claim has ended, if it was granted, and it cannot be granted later. */
+  | (TimeRange & { readonly kind: "end"; readonly claimId: string })
+  /** A read that returned exactly these holders. */
+  | (TimeRange & { readonly kind: "look"; readonly holders: readonly string[] })
+  | (TimeRange & { readonly kind: "see"; readonly claimId: string; readonly isHeld: boolean })
+  /** A rejection caused by the current holders. `holders` may list only some of them. */
+  | (TimeRange & {
       readonly kind: "refused";
       readonly claimId: string;
       readonly want: Want;
@@ -46,29 +53,29 @@ export type Step =
 
 export type Searched =
   | { readonly kind: "linearizable"; readonly work: number }
-  /** `at`: the first step that fits nowhere. `holders`: of one state before it. */
+  /** `at` is the first step that cannot be linearized. `holders` comes from one of the states before it. */
   | { readonly kind: "refuted"; readonly at: Step; readonly holders: readonly string[] }
   | { readonly kind: "out-of-budget"; readonly at: Step };
 
 type Grant = Extract<Step, { kind: "grant" }>;
 type End = Extract<Step, { kind: "end" }>;
-type Refused = Extract<Step, { kind: "refused" }>;
+type Rejection = Extract<Step, { kind: "refused" }>;
 type Read = Exclude<Step, Grant | End>;
 
-/** One state that may be. */
+/** One possible state of the resource. */
 interface Configuration {
   readonly holders: readonly Grant[];
-  /** Grants taken so far, of those that are under way or may still be asked about. */
+  /** The grants applied in this state, excluding settled ones. */
   readonly taken: ReadonlySet<Grant>;
   readonly lastFence: number;
-  /** Reads that are under way and did not fit yet. */
+  /** Pending reads that have not matched a state yet. */
   readonly unread: readonly Read[];
 }
 
 export interface Limits {
-  /** Of a semaphore. */
+  /** The semaphore's capacity. */
   readonly capacity: number;
-  /** Holders, grants and reads that may be looked at, over all states. */
+  /** The maximum number of holders, grants and reads to examine, summed over all states. */
   readonly workMax: number;
 }
 
@@ -78,19 +85,19 @@ export function search(steps: readonly Step[], limits: Limits): Searched {
 
 class OutOfBudget extends Error {}
 
-/** Steps under way, and the states that may be; walks once. */
+/** Tracks the pending steps and the possible states. Each instance runs once. */
 class Search {
   readonly #limits: Limits;
   readonly #steps: readonly Step[];
   readonly #numbers: ReadonlyMap<Step, number>;
   readonly #grantOf = new Map<string, Grant>();
   readonly #endOf = new Map<string, End>();
-  /** Those that began and whose claim is not over. */
+  /** Grants that have started and are not yet settled. */
   readonly #grants = new Set<Grant>();
   readonly #begun = new Set<Step>();
-  /** Granted in all states, or over in all of them. */
+  /** Grants that are applied in all states or have ended in all states. */
   readonly #settled = new Set<Grant>();
-  /** Claims that are over. */
+  /** IDs of ended claims. */
   readonly #closed = new Set<string>();
   #configurations: readonly Configuration[];
   #work = 0;
@@ -135,7 +142,7 @@ class Search {
     );
   }
 
-  /** Every state in which the step has happened, reached with as little else as it needs. */
+  /** Computes every state in which the step has taken effect, applying as few other steps as possible. */
   #finish(step: Step): void {
     const reached = new Map<string, Configuration>();
     const visited = new Set<string>();
@@ -151,7 +158,7 @@ class Search {
     this.#configurations = this.#withoutDominated([...reached.values()]);
   }
 
-  /** All states agree on it from here on, so they need not remember it. */
+  /** Removes a grant from the individual states once they all agree on it. */
   #settle(grant: Grant, reached: Map<string, Configuration>): void {
     this.#grants.delete(grant);
     this.#settled.add(grant);
@@ -177,7 +184,7 @@ class Search {
     for (const next of this.#moves(configuration, target)) this.#reach(next, target, found);
   }
 
-  /** Of work, in what was looked at; so that the bound is one of time too, whatever the steps are. */
+  /** Charges work in items examined, so that the budget also bounds the running time for any input. */
   #spend(work: number): void {
     this.#work += work;
     if (this.#work > this.#limits.workMax) throw new OutOfBudget();
@@ -191,7 +198,7 @@ class Search {
     const { holders, unread } = configuration;
     switch (step.kind) {
       case "grant":
-        // One that may never have happened binds nobody: its end does.
+        // An uncertain grant imposes no constraint. Only its end step does.
         return !step.isCertain || this.#isTaken(configuration, step);
       case "end": {
         const grant = this.#grantOf.get(step.claimId);
@@ -204,7 +211,7 @@ class Search {
     }
   }
 
-  /** A grant that nobody was told of cannot come after its end: what only it explains must be explained now. */
+  /** An unobserved grant cannot follow its own end, so reads that depend on it must be resolved now. */
   #isLastChance(configuration: Configuration, step: Step): boolean {
     if (step.kind !== "end" || configuration.unread.length === 0) return false;
     const grant = this.#grantOf.get(step.claimId);
@@ -212,8 +219,8 @@ class Search {
   }
 
   /**
-   * What may be done next. Ends wait until a grant, a look or their own time needs them. Before the target, a read that
-   * is under way may want a state that the way to the target does not pass.
+   * Returns the successor states. Ends are deferred until a grant, a read or their own deadline requires
+   * them. A pending read may need a state that is not on the direct path to the target.
    */
   #moves(configuration: Configuration, target: Step): readonly Configuration[] {
     const goals: Step[] = [target];
@@ -246,7 +253,8 @@ class Search {
         const surplus = holders.find(({ claimId }) => !goal.holders.includes(claimId));
         const missing = goal.holders.find((claimId) => !holders.some((holder) => holder.claimId === claimId));
         const wanted = missing === undefined ? undefined : this.#grantOf.get(missing);
-        // A holder that must leave may have to stay until a grant has been seen beside it: both orders are tried.
+        // The surplus holder may have to stay until it has been observed together with a new grant, so try
+        // both orders.
         const ended = surplus === undefined ? [] : this.#ended(configuration, surplus);
         return wanted === undefined ? ended : [...ended, ...this.#nextGrants(configuration, wanted)];
       }
@@ -256,8 +264,8 @@ class Search {
   }
 
   /**
-   * The grants that may come next, each after the ends that it needs. Fences rise, so of the certain ones it is the one
-   * with the smallest, or one whose fence nobody saw.
+   * Returns the states after each possible next grant and the ends it requires. Fencing tokens increase, so
+   * the next certain grant has either the lowest remaining token or an unknown one.
    */
   #nextGrants(configuration: Configuration, wanted: Grant | undefined): readonly Configuration[] {
     const { taken, lastFence } = configuration;
@@ -275,8 +283,8 @@ class Search {
   }
 
   /**
-   * Grants that nobody was told of explain refusals that those they name do not explain, and nothing else. For permits it
-   * may take several of them, in whatever order.
+   * Applies unobserved grants only to explain rejections that the listed blockers do not explain. A semaphore
+   * may need several such grants, in any order.
    */
   #explaining(configuration: Configuration): readonly Configuration[] {
     const explained: Configuration[] = [];
@@ -298,16 +306,16 @@ class Search {
     return explained;
   }
 
-  /** The holders that the refusal names are reason enough. */
-  #isExplained({ want, holders }: Refused): boolean {
+  /** Returns true if the blockers listed in the rejection are enough to explain it. */
+  #isExplained({ want, holders }: Rejection): boolean {
     if (want.mode !== "permits") return holders.length > 0;
     const named = holders.reduce((sum, claimId) => sum + (this.#grantOf.get(claimId)?.want.permits ?? 0), 0);
     return named + want.permits > this.#limits.capacity;
   }
 
   /**
-   * Of the grants that nobody was told of, one of each kind. Those that may end at any time from now on differ only in
-   * how long they may last: then the one that must end first is as good as any, because another can take its place.
+   * Returns one unobserved grant per equivalence class. Grants whose ends are pending differ only in how long
+   * they can last, so the one that must end first suffices: another can replace it afterward.
    */
   #unheard(taken: ReadonlySet<Grant>): readonly Grant[] {
     this.#spend(this.#grants.size);
@@ -325,46 +333,46 @@ class Search {
   }
 
   #granted(configuration: Configuration, grant: Grant): readonly Configuration[] {
-    return this.#madeRoom(configuration, grant).map((room) => {
-      const fence = grant.fence ?? room.lastFence;
-      const holders = [...room.holders, grant];
-      return this.#read({ ...room, holders, taken: new Set([...room.taken, grant]), lastFence: fence });
+    return this.#madeRoom(configuration, grant).map((freed) => {
+      const fence = grant.fence ?? freed.lastFence;
+      const holders = [...freed.holders, grant];
+      return this.#read({ ...freed, holders, taken: new Set([...freed.taken, grant]), lastFence: fence });
     });
   }
 
-  /** Every least set of ends after which the grant fits. */
+  /** Returns the state after each minimal set of ends that lets the grant fit. */
   #madeRoom(configuration: Configuration, grant: Grant): readonly Configuration[] {
     if (this.#isRoom(configuration.holders, grant.want)) return [configuration];
-    const inTheWay =
+    const blockers =
       grant.want.mode === "shared"
         ? configuration.holders.filter(({ want }) => want.mode === "exclusive")
         : configuration.holders;
     if (grant.want.mode !== "permits") {
-      let room: Configuration | undefined = configuration;
-      for (const holder of inTheWay) room = room === undefined ? undefined : this.#ended(room, holder)[0];
-      return room === undefined ? [] : [room];
+      let freed: Configuration | undefined = configuration;
+      for (const holder of blockers) freed = freed === undefined ? undefined : this.#ended(freed, holder)[0];
+      return freed === undefined ? [] : [freed];
     }
     return this.#madeRoomForPermits(configuration, grant);
   }
 
   /**
-   * Permits may be given back by many sets of holders. Of those that ended in another order only one is followed; what
-   * they had read on the way is part of what they are.
+   * Many sets of holders can free enough permits. States that differ only in the order of their ends are
+   * explored once, unless they matched different reads along the way.
    */
   #madeRoomForPermits(configuration: Configuration, grant: Grant): readonly Configuration[] {
-    const rooms: Configuration[] = [];
+    const freedStates: Configuration[] = [];
     const seen = new Set<string>();
     const tight = [configuration];
-    // Grows while it is walked.
+    // `tight` grows during the iteration.
     for (const one of tight) {
       for (const ended of one.holders.flatMap((holder) => this.#ended(one, holder))) {
         const key = this.#keyOf(ended);
         if (seen.has(key)) continue;
         seen.add(key);
-        (this.#isRoom(ended.holders, grant.want) ? rooms : tight).push(ended);
+        (this.#isRoom(ended.holders, grant.want) ? freedStates : tight).push(ended);
       }
     }
-    return rooms;
+    return freedStates;
   }
 
   #isRoom(holders: readonly Grant[], want: Want): boolean {
@@ -374,7 +382,7 @@ class Search {
     return held + want.least <= this.#limits.capacity;
   }
 
-  /** Without this holder, if its end is under way. */
+  /** Returns the state without this holder, if its end is pending. */
   #ended(configuration: Configuration, holder: Grant): readonly Configuration[] {
     const end = this.#endOf.get(holder.claimId);
     if (end === undefined || !this.#begun.has(end)) return [];
@@ -382,7 +390,7 @@ class Search {
     return [this.#read({ ...configuration, holders })];
   }
 
-  /** Whatever is under way and fits is taken. */
+  /** Applies every pending read that matches the state. */
   #read(configuration: Configuration): Configuration {
     const unread = configuration.unread.filter((read) => !this.#fits(configuration, read));
     return unread.length === configuration.unread.length ? configuration : { ...configuration, unread };
@@ -411,7 +419,7 @@ class Search {
     }
   }
 
-  /** With as much as they may hold: else nothing is concluded. */
+  /** Uses each holder's upper bound on permits, so that only a definitely unjustified rejection fails. */
   #isFree(holders: readonly Grant[], want: Want): boolean {
     if (want.mode !== "permits") return this.#isRoom(holders, want);
     const held = holders.reduce((sum, holder) => sum + holder.want.permits, 0);
@@ -433,7 +441,7 @@ class Search {
     return numbers.sort((a, b) => a - b).join();
   }
 
-  /** Of equal states the one that has read more is as good as all that have read less. */
+  /** Among equal states, one that has matched a superset of the reads dominates the others. */
   #withoutDominated(configurations: readonly Configuration[]): readonly Configuration[] {
     if (configurations.length < 2) return configurations;
     const kept: Configuration[] = [];
@@ -456,11 +464,11 @@ interface Event {
   readonly isEnd: boolean;
 }
 
-/** Beginnings before ends at one time: what touches may overlap. */
+/** At equal times, starts sort before ends, so steps that touch count as concurrent. */
 function eventsOf(steps: readonly Step[]): readonly Event[] {
   const events: Event[] = [];
   for (const step of steps) {
-    // What cannot begin before it must be over never happens, and its end refutes it.
+    // A step whose start is after its deadline never happens, and its end event refutes the history.
     if (step.from < Infinity) events.push({ at: step.from, step, isEnd: false });
     if (step.to < Infinity) events.push({ at: step.to, step, isEnd: true });
   }

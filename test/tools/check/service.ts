@@ -1,6 +1,7 @@
 /**
- * The service of generated histories: the lock machine, with answers as a history has them. Each bug is a wrong use of the machine or a wrong
- * answer, so no rule of locks is written here.
+ * The model service behind generated histories: the real lock machine, with its outcomes converted to history
+ * responses. Each seeded bug misuses the machine or falsifies a response, so no locking logic is duplicated
+ * here.
  */
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
@@ -10,23 +11,23 @@ import type { Acquire, Gone, LookName, Operation, Shown } from "./history.ts";
 
 export type Bug =
   | "readers do not exclude writers"
-  | "nothing keeps back what was lost"
-  | "last come, first served"
-  | "leases run for half their time"
+  | "lock-delay is skipped"
+  | "waiters are granted in LIFO order"
+  | "sessions expire after half their TTL"
   | "sessions never expire"
   | "one permit too many"
-  | "released readers stay"
-  | "readers share a fence"
+  | "shared holds are not released"
+  | "readers share a fencing token"
   | "ended claims are forgotten"
-  | "the dead may be granted"
-  | "every second try-lock is refused";
+  | "ended sessions are granted locks"
+  | "every other try-lock is rejected";
 
 export type Answer = NonNullable<Operation["answer"]>;
 
 export const ttlMs = 6_000;
 export const lockDelayMs = 800;
 const marginMs = 600;
-/** The id of a session that belongs to no client. */
+/** The ID of a session that belongs to no client. */
 const ghost = "ghost";
 
 export class Service {
@@ -37,9 +38,9 @@ export class Service {
   });
   readonly #capacities: ReadonlyMap<string, number>;
   readonly #bug: Bug | undefined;
-  /** Claims of which somebody was told that they are held. */
+  /** Claims that a response has reported as held. */
   readonly #told = new Set<string>();
-  /** By claim id: the id in the machine, where a bug has asked for the claim anew. */
+  /** Maps a client's claim ID to its ID in the machine, for claims that a bug has resubmitted. */
   readonly #anew = new Map<string, string>();
 
   constructor(capacities: ReadonlyMap<string, number>, bug: Bug | undefined) {
@@ -48,7 +49,7 @@ export class Service {
     this.#machine.checksEach = false;
     const surplus = bug === "one permit too many" ? 1 : 0;
     for (const [name, capacity] of capacities) this.#machine.semaphore(name, capacity + surplus);
-    if (bug === "the dead may be granted") this.#machine.open(ghost, { ttlMs: 1_000 * ttlMs });
+    if (bug === "ended sessions are granted locks") this.#machine.open(ghost, { ttlMs: 1_000 * ttlMs });
   }
 
   get revision(): number {
@@ -63,13 +64,13 @@ export class Service {
     return this.#claim(claimId)?.state === "waiting";
   }
 
-  /** Time is logged. */
+  /** Advances cluster time. */
   pass(now: number): void {
     this.#machine.time = now;
     this.#machine.do({ kind: "advance-time" });
   }
 
-  /** Nobody listens for the claim any more. It ends, unless somebody was told that it is held. */
+  /** Handles a client disconnect: cancels the claim unless it was reported as held. */
   cancel(claimId: string, now: number): void {
     this.#machine.time = now;
     const claim = this.#claim(claimId);
@@ -97,13 +98,13 @@ export class Service {
       case "release": {
         const claim = this.#claim(operation.claimId);
         const isReader = claim?.state === "held" && claim.asked.some(isShared);
-        if (isReader && this.#bug === "released readers stay")
+        if (isReader && this.#bug === "shared holds are not released")
           return { kind: "ended", reason: "released", claimRevision: this.revision };
         const outcome = machine.release(operation.sessionId, this.#idOf(operation.claimId));
         if (outcome.kind !== "released" && outcome.kind !== "claim-lost") return this.#answer(outcome);
         const { end, revision: claimRevision } = outcome.claim;
-        const told = { reason: end?.reason ?? "", claimRevision };
-        return outcome.kind === "released" ? { kind: "ended", ...told } : { kind: "lost", ...told };
+        const fields = { reason: end?.reason ?? "", claimRevision };
+        return outcome.kind === "released" ? { kind: "ended", ...fields } : { kind: "lost", ...fields };
       }
       case "shrink":
         return this.#answer(
@@ -126,8 +127,8 @@ export class Service {
   get #terms(): { readonly ttlMs: number; readonly lockDelayMs: number } {
     const long = this.#bug === "sessions never expire" ? 1_000 * ttlMs : ttlMs;
     return {
-      ttlMs: this.#bug === "leases run for half their time" ? ttlMs / 2 : long,
-      lockDelayMs: this.#bug === "nothing keeps back what was lost" ? 0 : lockDelayMs,
+      ttlMs: this.#bug === "sessions expire after half their TTL" ? ttlMs / 2 : long,
+      lockDelayMs: this.#bug === "lock-delay is skipped" ? 0 : lockDelayMs,
     };
   }
 
@@ -141,41 +142,41 @@ export class Service {
 
   #acquire({ sessionId, claimId, asked, waitMs, maxHoldMs }: Acquire): Answer {
     const { name, mode, permits } = asked;
-    const isApart = mode === "shared" && this.#bug === "readers do not exclude writers";
+    const isSeparateLock = mode === "shared" && this.#bug === "readers do not exclude writers";
     const wanted: ResourceRequest =
       mode === "permits"
         ? { kind: "semaphore", name, permits, capacity: undefined }
-        : { kind: "lock", name: isApart ? `${name} for readers` : name, mode };
-    const isRefused = this.#bug === "every second try-lock is refused" && this.revision % 2 === 0;
-    if (waitMs === 0 && isRefused) return { kind: "refused", code: "locked", reason: "held", blockedBy: [] };
+        : { kind: "lock", name: isSeparateLock ? `${name} for readers` : name, mode };
+    const isRejected = this.#bug === "every other try-lock is rejected" && this.revision % 2 === 0;
+    if (waitMs === 0 && isRejected) return { kind: "refused", code: "locked", reason: "held", blockedBy: [] };
     if (this.#bug === "ended claims are forgotten" && this.#claim(claimId)?.state === "ended")
       this.#anew.set(claimId, `${this.#idOf(claimId)}'`);
     const terms = { resources: [wanted], waitMs, ...(maxHoldMs && { maxHoldMs }) };
-    const answer = this.#answer(this.#machine.acquire(sessionId, this.#idOf(claimId), terms));
-    if (this.#bug === "last come, first served" && answer.kind === "waiting") {
+    const response = this.#answer(this.#machine.acquire(sessionId, this.#idOf(claimId), terms));
+    if (this.#bug === "waiters are granted in LIFO order" && response.kind === "waiting") {
       const queue = Array.from(this.#machine.state.resources.get(wanted.name)?.queue ?? []);
-      for (const other of queue) if (nameOf(other) !== claimId) this.#askAnew(other, other.session.id);
+      for (const other of queue) if (clientClaimIdOf(other) !== claimId) this.#askAnew(other, other.session.id);
     }
-    return answer;
+    return response;
   }
 
-  /** A waiting claim goes to the end of its queue, or to another session. */
+  /** Moves a waiting claim to the back of its queue, or to another session. */
   #askAnew({ id, session, asked, waitDeadline = 0, terms: { maxHoldMs } }: Claim, sessionId: string): void {
     const waitMs = waitDeadline - this.#machine.time;
     this.#machine.release(session.id, id);
     this.#machine.acquire(sessionId, `${id}'`, { resources: asked, waitMs, ...(maxHoldMs && { maxHoldMs }) });
-    this.#anew.set(nameOf({ id }), `${id}'`);
+    this.#anew.set(clientClaimIdOf({ id }), `${id}'`);
   }
 
   #passOn(dying: Session | undefined): void {
-    if (this.#bug !== "the dead may be granted") return;
+    if (this.#bug !== "ended sessions are granted locks") return;
     for (const claim of dying?.claims.busy() ?? [])
       if (claim.state === "waiting") this.#askAnew(claim, ghost);
   }
 
   #fence({ asked, grant }: Pick<Claim, "asked" | "grant">): number | undefined {
-    const isOfAnother = this.#bug === "readers share a fence" && asked.some(isShared);
-    return grant === undefined ? undefined : grant.fence - (isOfAnother ? 1 : 0);
+    const isDuplicate = this.#bug === "readers share a fencing token" && asked.some(isShared);
+    return grant === undefined ? undefined : grant.fence - (isDuplicate ? 1 : 0);
   }
 
   #shown(claim: Claim): Shown {
@@ -188,7 +189,7 @@ export class Service {
 
   #held(claim: Claim): { readonly fence: number; readonly permits: number } {
     const [claimed] = claim.resources;
-    this.#told.add(nameOf(claim));
+    this.#told.add(clientClaimIdOf(claim));
     return { fence: this.#fence(claim) ?? 0, permits: claimed?.mode === "permits" ? claimed.kept : 1 };
   }
 
@@ -198,8 +199,8 @@ export class Service {
     return {
       kind: "shown",
       state: held.length > 0 ? "held" : (barriers?.size ?? 0) > 0 ? "delayed" : "free",
-      holders: held.map((claim) => ({ claimId: nameOf(claim), ...this.#held(claim) })),
-      queue: [...queue].map(nameOf),
+      holders: held.map((claim) => ({ claimId: clientClaimIdOf(claim), ...this.#held(claim) })),
+      queue: [...queue].map(clientClaimIdOf),
       capacity: this.#capacities.get(name),
     };
   }
@@ -213,15 +214,15 @@ export class Service {
       case "session-killed":
         return { kind: "killed", endRevision: outcome.session.end?.revision ?? 0 };
       case "session-ended":
-        return goneOf(outcome.session);
+        return sessionEndedResult(outcome.session);
       case "session-unknown":
-        return goneOf(undefined);
+        return sessionEndedResult(undefined);
       case "keep-alive": {
         const [item] = outcome.items;
         if (item === undefined || item.kind === "seen-ahead") return { kind: "denied", code: "invalid" };
         if (item.kind !== "renewed") return this.#answer(item);
         const ended = item.unseenEnds.map((claim) => ({
-          claimId: nameOf(claim),
+          claimId: clientClaimIdOf(claim),
           reason: claim.end?.reason ?? "",
           revision: claim.revision,
         }));
@@ -234,7 +235,7 @@ export class Service {
           kind: "refused",
           code: end.reason === "wait-timeout" ? "wait-timeout" : "locked",
           reason: end.refusal?.reason ?? "",
-          blockedBy: end.refusal?.blockedBy.map(({ claimId }) => nameOf({ id: claimId })) ?? [],
+          blockedBy: end.refusal?.blockedBy.map(({ claimId }) => clientClaimIdOf({ id: claimId })) ?? [],
         };
       }
       case "shrunk":
@@ -249,8 +250,8 @@ export class Service {
   }
 }
 
-/** The client's id of a claim. The machine has it with an apostrophe for each time that a bug has asked for it anew. */
-function nameOf({ id }: Pick<Claim, "id">): string {
+/** Returns the client's ID for a claim. The machine's ID has one apostrophe appended per resubmission. */
+function clientClaimIdOf({ id }: Pick<Claim, "id">): string {
   return id.replace(/'+$/, "");
 }
 
@@ -258,6 +259,6 @@ function isShared(wanted: ResourceRequest): boolean {
   return wanted.kind === "lock" && wanted.mode === "shared";
 }
 
-function goneOf(session: Session | undefined): Gone {
+function sessionEndedResult(session: Session | undefined): Gone {
   return { kind: "gone", reason: session?.end?.reason ?? "unknown", endRevision: session?.end?.revision };
 }

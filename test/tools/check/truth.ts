@@ -1,7 +1,7 @@
 /**
- * Answers that must never be given (SEMANTICS §1 rule 1, §2, §3, §4): "gone" of a session that lives, an end whose cause
- * nobody gave, a refusal that makes no sense, a hold handed on before its lock-delay was over (I8). Each is judged by
- * times and by what was asked; never by revisions.
+ * Detects responses that are never valid (SEMANTICS §1 rule 1, §2, §3, §4): a live session reported as ended,
+ * an end without a cause, an impossible error code, or a grant during lock-delay (I8). Uses only timestamps
+ * and requests, never revisions.
  */
 import {
   type ClaimFacts,
@@ -24,7 +24,7 @@ export const checkTruth: Checker = (history) => {
   const { sessions, claims, names } = factsOf(history);
   return [
     ...[...sessions.values()].flatMap((session) => [
-      ...livesAgain(history, session),
+      ...resurrections(history, session),
       ...forgotten(history, session),
     ]),
     ...[...claims.values()].flatMap((claim) => [...causeless(history, claim), ...releases(claim)]),
@@ -33,26 +33,29 @@ export const checkTruth: Checker = (history) => {
   ];
 };
 
-/** How long the end of a session is remembered at least, milliseconds of cluster time (SEMANTICS §2). */
+/**
+ * The minimum time for which an ended session is remembered, in milliseconds of cluster time (SEMANTICS §2).
+ */
 const tombstoneMs = 3_600_000;
 
-// ---- sessions ------------------------------------------------------------------------------------------------------
+// ---- sessions
+// ------------------------------------------------------------------------------------------------------
 
-/** Told that it ended, and later an answer to a later question shows it live. */
-function livesAgain({ drift }: History, session: SessionFacts): readonly Finding[] {
-  const told = session.ends.find(({ reason }) => reason !== "unknown");
-  if (told === undefined) return [];
+/** Detects a session that was reported as ended and then as live in response to a later request. */
+function resurrections({ drift }: History, session: SessionFacts): readonly Finding[] {
+  const end = session.ends.find(({ reason }) => reason !== "unknown");
+  if (end === undefined) return [];
   const again = session.renewals.find(({ sentAt, answeredAt }) => {
-    return sentAt > told.answeredAt && answeredAt - told.answeredAt < tombstoneMs * (1 - drift);
+    return sentAt > end.answeredAt && answeredAt - end.answeredAt < tombstoneMs * (1 - drift);
   });
   const reasons = new Set(session.ends.map(({ reason }) => reason).filter((reason) => reason !== "unknown"));
   const findings: Finding[] = [];
   if (again !== undefined) {
-    const detail = `${session.sessionId} was told ${told.reason} at ${told.answeredAt} and is live again`;
-    findings.push({ rule: goneRule, detail, operations: [told.operation.id, again.operation.id] });
+    const detail = `${session.sessionId} was reported ${end.reason} at ${end.answeredAt} and later as live`;
+    findings.push({ rule: goneRule, detail, operations: [end.operation.id, again.operation.id] });
   }
   if (reasons.size > 1) {
-    const detail = `${session.sessionId} ended in two ways: ${[...reasons].join(", ")}`;
+    const detail = `${session.sessionId} has conflicting end reasons: ${[...reasons].join(", ")}`;
     findings.push({ rule: goneRule, detail, operations: session.ends.map(({ operation }) => operation.id) });
   }
   return [...findings, ...endsWithoutCause(session)];
@@ -63,12 +66,12 @@ function endsWithoutCause(session: SessionFacts): readonly Finding[] {
   return session.ends.flatMap(({ reason, answeredAt, operation }): readonly Finding[] => {
     if (reason !== "closed" && reason !== "killed") return [];
     if (causes[reason] <= answeredAt) return [];
-    const detail = `${session.sessionId} is told ${reason}, and nobody asked for that`;
+    const detail = `${session.sessionId} was reported ${reason} without a matching request`;
     return [{ rule: causeRule, detail, operations: [operation.id] }];
   });
 }
 
-/** "Unknown" of a session that lived within the time that its end would be remembered. */
+/** Detects a session reported as unknown while the server must still remember it. */
 function forgotten({ drift }: History, session: SessionFacts): readonly Finding[] {
   return session.ends.flatMap(({ reason, operation, answeredAt }): readonly Finding[] => {
     if (reason !== "unknown") return [];
@@ -76,20 +79,21 @@ function forgotten({ drift }: History, session: SessionFacts): readonly Finding[
       return renewal.answeredAt < operation.sentAt && answeredAt - renewal.sentAt < tombstoneMs * (1 - drift);
     });
     if (lived === undefined) return [];
-    const detail = `${session.sessionId} lived at ${lived.answeredAt} and is unknown at ${answeredAt}`;
+    const detail = `${session.sessionId} was live at ${lived.answeredAt} but unknown at ${answeredAt}`;
     return [{ rule: goneRule, detail, operations: [lived.operation.id, operation.id] }];
   });
 }
 
-// ---- claims --------------------------------------------------------------------------------------------------------
+// ---- claims
+// --------------------------------------------------------------------------------------------------------
 
-/** Cluster time is in whole milliseconds: between two stamps that much less may have passed than they say. */
-const clusterGrainMs = 1;
+/** Cluster time has millisecond resolution, so a measured duration may exceed the true one by this much. */
+const clusterResolutionMs = 1;
 
-/** An end has a cause that somebody gave or that a deadline gives, and not before its time. */
+/** Checks that every end was caused by a request or a deadline, and did not happen too early. */
 function causeless(history: History, claim: ClaimFacts): readonly Finding[] {
   if (claim.acquires.length === 0) return [];
-  const judged = new Set([
+  const checkedReasons = new Set([
     "released",
     "cancelled",
     "session-closed",
@@ -98,37 +102,41 @@ function causeless(history: History, claim: ClaimFacts): readonly Finding[] {
     "wait-timeout",
   ]);
   return claim.sightings.flatMap(({ as, reason, operation }): readonly Finding[] => {
-    if (as !== "ended" || reason === undefined || !judged.has(reason)) return [];
+    if (as !== "ended" || reason === undefined || !checkedReasons.has(reason)) return [];
     const earliest = earliestEnd(history, claim, reason);
     const { answeredAt = Infinity } = operation;
-    if (earliest <= answeredAt + clusterGrainMs) return [];
+    if (earliest <= answeredAt + clusterResolutionMs) return [];
     const since =
       earliest === Infinity ? "nothing in the history causes that" : `not possible before ${earliest}`;
-    const detail = `${claim.claimId} is told ${reason} at ${answeredAt}: ${since}`;
+    const detail = `${claim.claimId} was reported ${reason} at ${answeredAt}: ${since}`;
     return [{ rule: causeRule, detail, operations: [operation.id] }];
   });
 }
 
 const lostReasons = new Set(["session-expired", "session-killed", "max-hold", "revoked", "forced"]);
 
-/** A release tells the caller whether it ran unprotected: "lost" exactly when a hold ended uncleanly. */
+/**
+ * A release tells the caller whether its work may have run unprotected: the result is "lost" if and only if
+ * the hold ended uncleanly.
+ */
 function releases(claim: ClaimFacts): readonly Finding[] {
   const wasHeld = claim.sightings.some(({ as, fence }) => as === "held" || fence !== undefined);
   return claim.releases.flatMap((release): readonly Finding[] => {
     const { answer } = release;
-    if (answer?.kind === "lost" && !lostReasons.has(answer.reason)) return [liar(release, answer.reason)];
+    if (answer?.kind === "lost" && !lostReasons.has(answer.reason)) return [wrongReleaseResult(release, answer.reason)];
     if (answer?.kind === "ended" && wasHeld && lostReasons.has(answer.reason))
-      return [liar(release, answer.reason)];
+      return [wrongReleaseResult(release, answer.reason)];
     return [];
   });
 }
 
-function liar({ id, claimId, answer }: Release, reason: string): Finding {
-  const detail = `the release of ${claimId} is answered ${answer?.kind} for a hold that ended as ${reason}`;
+function wrongReleaseResult({ id, claimId, answer }: Release, reason: string): Finding {
+  const detail = `the release of ${claimId} returned ${answer?.kind} for a hold that ended as ${reason}`;
   return { rule: lostRule, detail, operations: [id] };
 }
 
-// ---- codes ---------------------------------------------------------------------------------------------------------
+// ---- codes
+// ---------------------------------------------------------------------------------------------------------
 
 const knownCodes = new Set([
   "not-leader",
@@ -159,29 +167,29 @@ const knownCodes = new Set([
   "shutting-down",
 ]);
 
-/** Ended claims of one session that are remembered at least (SEMANTICS §3). */
+/** The minimum number of ended claims that the server remembers per session (SEMANTICS §3). */
 const rememberedClaims = 1_000;
 
 function codes(history: History, operation: Operation): readonly Finding[] {
   const { answer } = operation;
   if (answer?.kind !== "denied") return [];
   const { code } = answer;
-  const why = knownCodes.has(code) ? absurdity(history, operation, code) : "no such answer is ever right";
+  const why = knownCodes.has(code) ? whyImpossible(history, operation, code) : "this code is never valid";
   if (why === undefined) return [];
-  const detail = `${operation.kind} of ${operation.client} is denied with ${code}: ${why}`;
+  const detail = `${operation.kind} by ${operation.client} was rejected with ${code}: ${why}`;
   return [{ rule: codeRule, detail, operations: [operation.id] }];
 }
 
-function absurdity(history: History, operation: Operation, code: string): string | undefined {
-  if (operation.kind === "acquire") return absurdAcquire(history, operation, code);
+function whyImpossible(history: History, operation: Operation, code: string): string | undefined {
+  if (operation.kind === "acquire") return whyImpossibleForAcquire(history, operation, code);
   if (code !== "not-holder" || (operation.kind !== "release" && operation.kind !== "shrink"))
     return undefined;
   const acquires = factsOf(history).claims.get(operation.claimId)?.acquires ?? [];
   const isOwn = acquires.length > 0 && acquires.every(({ sessionId }) => sessionId === operation.sessionId);
-  return isOwn ? "only this session asked for that claim" : undefined;
+  return isOwn ? "only this session requested the claim" : undefined;
 }
 
-/** True when the owner has asked for something else before the answer. */
+/** Returns true if the same owner sent another acquire before this one's response arrived. */
 function mayHold(history: History, { claimId, sessionId, owner, answeredAt = Infinity }: Acquire): boolean {
   return history.operations.some(
     (other) =>
@@ -193,24 +201,24 @@ function mayHold(history: History, { claimId, sessionId, owner, answeredAt = Inf
   );
 }
 
-function absurdAcquire(history: History, acquire: Acquire, code: string): string | undefined {
+function whyImpossibleForAcquire(history: History, acquire: Acquire, code: string): string | undefined {
   const { owner, asked, claimId, sessionId } = acquire;
   const capacity = history.capacities.get(asked.name);
   switch (code) {
     case "already-held":
     case "already-waiting":
-      return owner === undefined ? "it names no owner" : undefined;
+      return owner === undefined ? "the request has no owner" : undefined;
     case "deadlock":
       return owner === undefined || acquire.waitMs === 0
-        ? "it does not wait as an owner"
+        ? "the request has no owner or does not wait"
         : mayHold(history, acquire)
           ? undefined
-          : "its owner has nothing that anybody could wait for";
+          : "the owner has no other claim to wait for";
     case "exceeds-capacity":
-      return capacity !== undefined && asked.permits <= capacity ? `it asks for ${asked.permits}` : undefined;
+      return capacity !== undefined && asked.permits <= capacity ? `the request for ${asked.permits} permits fits the capacity` : undefined;
     case "capacity-conflict":
       return acquire.capacity === undefined || acquire.capacity === capacity
-        ? "it names no other one"
+        ? "the request does not specify a different capacity"
         : undefined;
     case "claim-conflict": {
       const { claims } = factsOf(history);
@@ -220,13 +228,13 @@ function absurdAcquire(history: History, acquire: Acquire, code: string): string
       );
       const isAlone = others.every((other) => isSameRequest(other, acquire));
       return isAlone && count.length < (history.remembered ?? rememberedClaims)
-        ? "nobody else uses that id"
+        ? "no other request uses the claim ID"
         : undefined;
     }
     case "claim-ended": {
       const { releases = [], acquires = [] } = factsOf(history).claims.get(claimId) ?? {};
       const isLeft = acquires.some(({ leftAt }) => leftAt !== undefined);
-      return releases.length === 0 && !isLeft ? "nobody gave it up" : undefined;
+      return releases.length === 0 && !isLeft ? "the claim was never released or abandoned" : undefined;
     }
     default:
       return undefined;
@@ -243,12 +251,13 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
   );
 }
 
-// ---- lock-delay ----------------------------------------------------------------------------------------------------
+// ---- lock-delay
+// ----------------------------------------------------------------------------------------------------
 
 /**
- * After an unclean end nothing that the hold excluded is granted for the lock-delay. The end was not before the earliest
- * time that its cause allows, the next grant not after the answer that shows it. Locks only: permits cool, and others
- * may be free.
+ * After an unclean end, no conflicting claim may be granted during the lock-delay. Compares the earliest
+ * possible end with the first response that reports the next grant. Applies to locks only: while lost permits
+ * are cooling, others may be free.
  */
 function delays(history: History, claims: readonly ClaimFacts[]): readonly Finding[] {
   const granted = claims.filter(({ fence, asked }) => fence !== undefined && asked?.mode !== "permits");
@@ -263,13 +272,16 @@ function delays(history: History, claims: readonly ClaimFacts[]): readonly Findi
         ({ wasHeld, operation }) => wasHeld && (operation.answeredAt ?? Infinity) < freeAt,
       );
       if (shown === undefined) return [];
-      const detail = `${next.claimId} is granted ${claim.asked.name} by ${shown.operation.answeredAt}, ${claim.claimId} keeps it back until ${freeAt}`;
+      const detail = `${next.claimId} was granted ${claim.asked.name} by ${shown.operation.answeredAt}, but the lock-delay of ${claim.claimId} lasts until ${freeAt}`;
       return [{ rule: delayRule, detail, operations: [shown.operation.id] }];
     });
   });
 }
 
-/** The lock-delay counts from the end; after a kill or a max-hold the lease must be over too, or acknowledged. */
+/**
+ * The lock-delay starts when the hold ends. After a kill or a max-hold, the lease must also have expired or
+ * the end been acknowledged.
+ */
 function earliestFree(history: History, claim: ClaimFacts): number {
   const reason = endOf(claim)?.reason;
   const delayed = earliestEnd(history, claim, reason) + history.lockDelayMs * (1 - history.drift);

@@ -1,15 +1,17 @@
 /**
- * Waiting for nobody: a claim that nobody polls any more is cancelled, although its session lives on. Whatever it would be
- * granted later nobody would give back: that is how permits leak. Concludes nothing of claims that were granted (a leader
- * of a later term cannot know who heard of it) nor of times in which the cluster was not well throughout.
+ * Checks that a waiting claim is canceled once its client stops polling, even if the session stays live. If
+ * the claim were granted, no client would release it, and its permits would leak. Ignores claims that were
+ * granted (a new leader cannot know whether the client was notified) and periods in which the cluster was not
+ * continuously healthy.
  */
 import type { Checker, History, Operation } from "./history.ts";
 
 export const unattendedRule = "L11-never-unattended";
 
 /**
- * How long an unattended claim may be shown in a well cluster, in milliseconds: its grace, on a clock that is slow by
- * `drift`, and two seconds for the request under way when it was left, for batches and for a busy machine.
+ * Returns how long an unpolled claim may stay queued in a healthy cluster, in milliseconds: its grace period
+ * on a clock that is slow by `drift`, plus two seconds for the last in-flight request, batching and a busy
+ * machine.
  */
 export function latestCancelMs(graceMs: number, drift: number): number {
   return graceMs / (1 - drift) + 2_000;
@@ -22,13 +24,16 @@ export const checkUnattended: Checker = (history) => {
     shownWaiting(operation).flatMap((claimId) => {
       const bound = bounds.get(claimId) ?? Infinity;
       if (operation.sentAt <= bound) return [];
-      const detail = `${claimId} is shown waiting to who asked at ${operation.sentAt}; nobody attends it, it was over by ${bound}`;
+      const detail = `${claimId} is waiting in a response to a request sent at ${operation.sentAt}, but it is unpolled and must have been canceled by ${bound}`;
       return [{ rule: unattendedRule, detail, operations: [operation.id] }];
     }),
   );
 };
 
-/** When each claim must be over: in the first well time that lasts long enough. */
+/**
+ * Returns the time by which each claim must have been canceled, using the first healthy period that is long
+ * enough.
+ */
 function boundsOf({ unattended, healthy, drift }: History): ReadonlyMap<string, number> {
   return new Map(
     unattended.map(({ claimId, at, graceMs }) => {

@@ -6,8 +6,8 @@ import { checkers, checkHistory } from "./all.ts";
 import { decodeHistory, encodeHistory, formatFindings } from "./format.ts";
 import { generateHistory } from "./generate.ts";
 
-describe("valid histories", () => {
-  it("small ones are accepted by all checkers", () => {
+describe("generated valid histories", () => {
+  it("pass all checkers when they are short", () => {
     for (let seed = 1; seed <= scaled(10_000); seed++) {
       const history = generateHistory({ seed, clients: 2 + (seed % 4), operations: 10 + (seed % 40) });
 
@@ -17,7 +17,7 @@ describe("valid histories", () => {
     }
   });
 
-  it("long ones are accepted by all checkers", () => {
+  it("pass all checkers when they are long", () => {
     for (let seed = 1; seed <= scaled(20); seed++) {
       const history = generateHistory({ seed, clients: 8, operations: 1_000 });
 
@@ -27,7 +27,7 @@ describe("valid histories", () => {
     }
   });
 
-  it("survive being written and read", () => {
+  it("survive an encode and decode round trip", () => {
     check(
       fc.property(fc.nat(), (seed) => {
         const history = generateHistory({ seed, clients: 4, operations: 60 });
@@ -39,7 +39,7 @@ describe("valid histories", () => {
     );
   });
 
-  it("every rule has one checker", () => {
+  it("are checked against rules that each belong to exactly one checker", () => {
     const rules = checkers.flatMap((checker) => checker.rules);
 
     expect(new Set(rules).size).toBe(rules.length);

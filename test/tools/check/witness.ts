@@ -1,8 +1,9 @@
 /**
- * The main checker: linear by revision. Every answer names the entry of which it speaks, so the log order is a
- * linearization, and it only has to be tested as one: it agrees with real time, and all answers agree with one state of
- * every name at every entry (SEMANTICS §1 rule 1, §3–§6, I1, I2, I3, I5). Wrong revisions break one or the other, so the
- * server's good will is not needed. Answers without a revision, or whose revision means nothing, are left out.
+ * The main checker: linearizability by revision. Every response includes its log index, so the log order is a
+ * candidate linearization that only needs verifying. It must agree with real time, and all responses must
+ * agree on one state per resource and revision (SEMANTICS §1 rule 1, §3–§6, I1, I2, I3, I5). A wrong revision
+ * violates one of the two, so the server need not be trusted. Responses without a meaningful revision are
+ * ignored.
  */
 import { type ClaimFacts, factsOf, isConflict, isDecided, type Sighting } from "./facts.ts";
 import type { Acquire, Checker, Finding, History, LookName, Operation } from "./history.ts";
@@ -25,13 +26,14 @@ export const checkWitness: Checker = (history) => {
     ...fences(intervals),
     ...factsOf(history).names.flatMap((name) => overlaps(history, name)),
     ...history.operations.flatMap((operation) => reads(history, operation)),
-    ...history.operations.flatMap((operation) => refusals(history, operation)),
+    ...history.operations.flatMap((operation) => rejections(history, operation)),
   ];
 };
 
-// ---- real time -----------------------------------------------------------------------------------------------------
+// ---- real time
+// -----------------------------------------------------------------------------------------------------
 
-/** Whoever was answered before another one asked is not shown a later state than that one. */
+/** Checks that no response has a lower revision than one received before its request was sent. */
 function realTime(history: History): readonly Finding[] {
   const { floorBefore } = factsOf(history);
   return history.operations.filter(isDecided).flatMap((operation): readonly Finding[] => {
@@ -41,18 +43,21 @@ function realTime(history: History): readonly Finding[] {
     const before = history.operations.find(
       (other) => isDecided(other) && (other.answeredAt ?? Infinity) < sentAt && other.revision === floor,
     );
-    const detail = `${kind} of ${client} is answered with revision ${revision}, ${floor} had been shown before it was sent`;
+    const detail = `${kind} by ${client} returned revision ${revision}, but revision ${floor} was returned before it was sent`;
     return [{ rule: orderRule, detail, operations: [...(before === undefined ? [] : [before.id]), id] }];
   });
 }
 
-/** What a request did, it did at a later entry than any that was answered before it was sent, and at none unknown yet. */
+/**
+ * Checks that a request took effect after every revision returned before it was sent, and no later than its
+ * own response's revision.
+ */
 function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): readonly Finding[] {
   const { floorBefore } = factsOf(history);
   const findings: Finding[] = [];
   const [first] = claim.acquires;
   if (first !== undefined && grantFrom === grantTo && grantTo <= floorBefore(first.sentAt)) {
-    const detail = `${claim.claimId} is granted at ${grantTo}, before it was asked for`;
+    const detail = `${claim.claimId} was granted at revision ${grantTo}, before it was requested`;
     findings.push({ rule: orderRule, detail, operations: [first.id] });
   }
   const released = claim.sightings.find(
@@ -61,56 +66,60 @@ function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): 
   const [release] = claim.releases;
   const endedAt = released?.claimRevision ?? Infinity;
   if (release !== undefined && endedAt <= floorBefore(release.sentAt)) {
-    const detail = `${claim.claimId} is released at ${endedAt}, before that was asked for`;
+    const detail = `${claim.claimId} was released at revision ${endedAt}, before the release was requested`;
     findings.push({ rule: orderRule, detail, operations: [release.id] });
   }
   for (const { operation, claimRevision } of claim.sightings) {
     if (claimRevision === undefined || operation.revision === undefined) continue;
     if (claimRevision <= operation.revision) continue;
-    const detail = `${claim.claimId} is shown as of ${claimRevision} in an answer of revision ${operation.revision}`;
+    const detail = `${claim.claimId} has revision ${claimRevision} in a response at revision ${operation.revision}`;
     findings.push({ rule: orderRule, detail, operations: [operation.id] });
   }
   return findings;
 }
 
-// ---- one claim -----------------------------------------------------------------------------------------------------
+// ---- one claim
+// -----------------------------------------------------------------------------------------------------
 
-/** Not held before its grant nor from its end on, nothing granted to a session that had ended. */
+/**
+ * Checks that a claim is held only between its grant and its end, and is not granted after its session has
+ * ended.
+ */
 function contradictions(history: History, interval: Interval): readonly Finding[] {
   const { claim, grantFrom, grantTo, endTo, provenTo, wasHeld } = interval;
   const findings: Finding[] = [];
   const session = factsOf(history).sessions.get(claim.sessionId ?? "");
   const sessionEnd = session?.ends.find(({ endRevision }) => endRevision !== undefined);
   if (wasHeld && grantFrom > (sessionEnd?.endRevision ?? Infinity)) {
-    const detail = `${claim.claimId} is granted at ${grantFrom}, its session ended at ${sessionEnd?.endRevision}`;
+    const detail = `${claim.claimId} was granted at revision ${grantFrom}, but its session ended at ${sessionEnd?.endRevision}`;
     findings.push({ rule: deadSessionRule, detail, operations: idsOf(claim) });
   }
   if (provenTo >= endTo) {
-    const detail = `${claim.claimId} ended at ${endTo} and is held at ${provenTo}`;
+    const detail = `${claim.claimId} ended at revision ${endTo} but is held at ${provenTo}`;
     findings.push({
       rule: claimRule,
       detail,
       operations: claim.sightings.map(({ operation }) => operation.id),
     });
   }
-  for (const sighting of claim.sightings) {
-    const what = misfit(interval, sighting);
-    if (what === undefined) continue;
-    const detail = `${claim.claimId} (granted at ${grantTo}, ended at ${endTo}) ${what}`;
-    findings.push({ rule: claimRule, detail, operations: [sighting.operation.id] });
+  for (const observation of claim.sightings) {
+    const mismatch = stateMismatch(interval, observation);
+    if (mismatch === undefined) continue;
+    const detail = `${claim.claimId} (granted at ${grantTo}, ended at ${endTo}) ${mismatch}`;
+    findings.push({ rule: claimRule, detail, operations: [observation.operation.id] });
   }
   return findings;
 }
 
-/** A read shows the stage of exactly its entry. */
-function misfit(interval: Interval, { as, exactRevision, claimRevision }: Sighting): string | undefined {
+/** Checks that a read reports the claim's state at exactly the read's revision. */
+function stateMismatch(interval: Interval, { as, exactRevision, claimRevision }: Sighting): string | undefined {
   if (exactRevision === undefined) return undefined;
   const { grantFrom, grantTo, endTo } = interval;
-  if (as === "held" && exactRevision < grantFrom) return `is shown held at ${exactRevision}`;
+  if (as === "held" && exactRevision < grantFrom) return `is reported as held at ${exactRevision}`;
   if (as === "waiting" && exactRevision >= Math.min(grantTo, endTo))
-    return `is shown waiting at ${exactRevision}`;
-  if (as === "ended" && exactRevision < (claimRevision ?? 0)) return `is shown ended at ${exactRevision}`;
-  if (as === "ended" && isHeldAt(interval, exactRevision)) return `is shown ended at ${exactRevision}`;
+    return `is reported as waiting at ${exactRevision}`;
+  if (as === "ended" && exactRevision < (claimRevision ?? 0)) return `is reported as ended at ${exactRevision}`;
+  if (as === "ended" && isHeldAt(interval, exactRevision)) return `is reported as ended at ${exactRevision}`;
   return undefined;
 }
 
@@ -118,9 +127,9 @@ function idsOf({ acquires }: ClaimFacts): readonly number[] {
   return acquires.slice(0, 1).map(({ id }) => id);
 }
 
-// ---- fences --------------------------------------------------------------------------------------------------------
+// ---- fencing tokens ----
 
-/** Over the whole cluster: whoever was granted at a later entry has a higher fence (I3). */
+/** Checks that a later grant has a higher fencing token, across all resources (I3). */
 function fences(intervals: readonly Interval[]): readonly Finding[] {
   const granted = intervals.flatMap((interval) => {
     const { claim, grantTo } = interval;
@@ -147,19 +156,22 @@ function fences(intervals: readonly Interval[]): readonly Finding[] {
   return findings;
 }
 
-// ---- one name ------------------------------------------------------------------------------------------------------
+// ---- one resource ----
 
-/** No two conflicting holds at one entry: it is enough to look at every grant (I1). Permits: `permits.ts`. */
+/**
+ * Checks that no two conflicting holds exist at one revision (I1). Checking at each grant suffices. See
+ * `permits.ts` for semaphores.
+ */
 function overlaps(history: History, name: string): readonly Finding[] {
   const held = intervalsIn(history, name)
     .filter(({ wasHeld, grantTo, claim }) => wasHeld && grantTo < Infinity && claim.asked?.mode !== "permits")
     .sort((a, b) => a.grantTo - b.grantTo);
   const findings: Finding[] = [];
-  let alive: Interval[] = [];
+  let active: Interval[] = [];
   for (const interval of held) {
     const at = interval.grantTo;
-    alive = alive.filter((other) => isHeldAt(other, at));
-    const other = alive.find(
+    active = active.filter((other) => isHeldAt(other, at));
+    const other = active.find(
       ({ claim }) => claim.asked && interval.claim.asked && isConflict(claim.asked, interval.claim.asked),
     );
     if (other !== undefined && isHeldAt(interval, at)) {
@@ -170,17 +182,18 @@ function overlaps(history: History, name: string): readonly Finding[] {
         operations: [...idsOf(other.claim), ...idsOf(interval.claim)],
       });
     }
-    alive.push(interval);
+    active.push(interval);
   }
   return findings;
 }
 
-// ---- reads ---------------------------------------------------------------------------------------------------------
+// ---- reads
+// ---------------------------------------------------------------------------------------------------------
 
 function reads(history: History, operation: Operation): readonly Finding[] {
   const { revision, answer } = operation;
   if (revision === undefined || answer === undefined) return [];
-  if (operation.kind === "look-name") return nameShown(history, operation, revision);
+  if (operation.kind === "look-name") return checkResourceRead(history, operation, revision);
   const interval =
     operation.kind === "check" || operation.kind === "look-claim"
       ? intervalsOf(history).get(operation.claimId)
@@ -194,78 +207,80 @@ function reads(history: History, operation: Operation): readonly Finding[] {
     operation.name === interval.claim.asked?.name &&
     answer.status !== "current";
   if (!isDenied && !isWrong) return [];
-  const said = answer.kind === "checked" ? answer.status : "not-found";
-  const detail = `${interval.claim.claimId} is held at ${revision} and ${operation.kind} says ${said}`;
+  const status = answer.kind === "checked" ? answer.status : "not-found";
+  const detail = `${interval.claim.claimId} is held at revision ${revision}, but ${operation.kind} returned ${status}`;
   return [{ rule: lookRule, detail, operations: [operation.id] }];
 }
 
-/** The holders are those that must be held at this entry, and none that cannot be. */
-function nameShown(history: History, look: LookName, revision: number): readonly Finding[] {
-  const { answer, name, id } = look;
+/** Checks that a read lists every claim that must be held at its revision, and none that cannot be. */
+function checkResourceRead(history: History, read: LookName, revision: number): readonly Finding[] {
+  const { answer, name, id } = read;
   if (answer?.kind !== "shown") return [];
-  const faults: string[] = [];
+  const problems: string[] = [];
   const { claims } = factsOf(history);
   const shown = new Set(answer.holders.map(({ claimId }) => claimId));
   for (const interval of intervalsIn(history, name)) {
     const { claimId } = interval.claim;
-    if (isHeldAt(interval, revision) && !shown.has(claimId)) faults.push(`does not show ${claimId}`);
+    if (isHeldAt(interval, revision) && !shown.has(claimId)) problems.push(`omits ${claimId}`);
     if (shown.has(claimId) && interval.endTo <= revision)
-      faults.push(`shows ${claimId}, ended at ${interval.endTo}`);
+      problems.push(`lists ${claimId}, which ended at ${interval.endTo}`);
   }
   for (const { claimId, fence, permits } of answer.holders) {
     const claim = claims.get(claimId);
     if (claim?.asked?.name !== name) {
-      faults.push(`shows ${claimId}, which nobody asked for`);
+      problems.push(`lists ${claimId}, which was never requested`);
       continue;
     }
-    if (claim.fence !== fence) faults.push(`shows ${claimId} with fence ${fence}, not ${claim.fence}`);
+    if (claim.fence !== fence) problems.push(`lists ${claimId} with fence ${fence}, not ${claim.fence}`);
     const { least, most } = keptAt(claim, revision);
     if (permits < least || permits > most)
-      faults.push(`shows ${claimId} with ${permits} of ${least}…${most} permits`);
+      problems.push(`lists ${claimId} with ${permits} permits, expected ${least}…${most}`);
   }
   for (const claimId of answer.queue) {
     if (claims.get(claimId)?.asked?.name !== name)
-      faults.push(`shows ${claimId} waiting, which nobody asked for`);
+      problems.push(`lists the waiter ${claimId}, which was never requested`);
   }
   const modes = answer.holders.map(({ claimId }) => claims.get(claimId)?.asked?.mode);
-  if (modes.length > 1 && modes.includes("exclusive")) faults.push("shows an exclusive holder beside others");
+  if (modes.length > 1 && modes.includes("exclusive")) problems.push("lists an exclusive holder together with other holders");
   const isFree = answer.state === "free" || answer.state === "delayed";
   if (!history.capacities.has(name) && isFree !== (answer.holders.length === 0)) {
-    faults.push(`is ${answer.state} with ${answer.holders.length} holders`);
+    problems.push(`is ${answer.state} with ${answer.holders.length} holders`);
   }
-  return faults.map((fault) => ({
+  return problems.map((problem) => ({
     rule: lookRule,
-    detail: `${name} at ${revision} ${fault}`,
+    detail: `${name} at ${revision} ${problem}`,
     operations: [id],
   }));
 }
 
-// ---- refusals ------------------------------------------------------------------------------------------------------
+// ---- rejections ----
 
-/** A try-lock that was refused: something may have been in its way, at an entry at which it may have been decided. */
-function refusals(history: History, operation: Operation): readonly Finding[] {
+/**
+ * Checks that a rejected try-lock can have been blocked at some revision at which it can have been applied.
+ */
+function rejections(history: History, operation: Operation): readonly Finding[] {
   if (operation.kind !== "acquire" || operation.answer?.kind !== "refused") return [];
   const { answer, claimId, asked, revision, id, answeredAt = Infinity } = operation;
   const first = factsOf(history).claims.get(claimId)?.acquires[0];
   if (answer.code !== "locked" || revision === undefined || first === undefined) return [];
   const window = { from: factsOf(history).floorBefore(first.sentAt), to: revision };
-  // Whoever had not asked by then was in nobody's way.
+  // A claim sent after the response arrived cannot have been a blocker.
   const others = intervalsIn(history, asked.name).filter(
     ({ claim, sentAt }) => claim.claimId !== claimId && sentAt < answeredAt,
   );
-  const faults = answer.blockedBy
+  const problems = answer.blockedBy
     .filter((other) => !others.some(({ claim }) => claim.claimId === other))
-    .map((other) => `${other} never asked for it`);
+    .map((other) => `the blocker ${other} never requested the resource`);
   if (!isJustified(history, operation, { reason: answer.reason, others, window })) {
-    faults.push(`nothing in its way that is ${answer.reason}`);
+    problems.push(`no claim justifies the reason ${answer.reason}`);
   }
   for (const interval of others) {
     if (!answer.blockedBy.includes(interval.claim.claimId)) continue;
     const isPossible = mayBeHeldWithin(interval, window) || mayWaitWithin(interval, window);
-    if (!isPossible) faults.push(`${interval.claim.claimId} was not in its way any more, or not yet`);
+    if (!isPossible) problems.push(`${interval.claim.claimId} was neither held nor waiting at that time`);
   }
-  return faults.map((fault) => {
-    const detail = `${claimId} is refused ${asked.name} between ${window.from} and ${window.to}: ${fault}`;
+  return problems.map((problem) => {
+    const detail = `${claimId} was rejected for ${asked.name} between revisions ${window.from} and ${window.to}: ${problem}`;
     return { rule: refusalRule, detail, operations: [id] };
   });
 }
@@ -294,13 +309,13 @@ function isJustified(
       return others.some((interval) => mayWaitWithin(interval, window));
     case "lock-delay":
     case "hand-back":
-      return others.some((interval) => mayKeepBack(interval, window));
+      return others.some((interval) => mayCauseLockDelay(interval, window));
     default:
       return true;
   }
 }
 
-/** It may have stood in the queue. */
+/** Returns true if the claim may have been queued during the window. */
 function mayWaitWithin({ claim, grantTo, endTo }: Interval, { from }: Window): boolean {
   return claim.acquires.some(({ waitMs }) => waitMs > 0) && Math.min(grantTo, endTo) > from;
 }
@@ -314,7 +329,7 @@ const cleanReasons = new Set([
   "exceeds-capacity",
 ]);
 
-/** It may have ended uncleanly by then. */
-function mayKeepBack({ wasNeverHeld, grantFrom, endReason }: Interval, { to }: Window): boolean {
+/** Returns true if the claim may have ended uncleanly by the end of the window. */
+function mayCauseLockDelay({ wasNeverHeld, grantFrom, endReason }: Interval, { to }: Window): boolean {
   return grantFrom < to && !wasNeverHeld && !cleanReasons.has(endReason ?? "");
 }

@@ -1,4 +1,4 @@
-/** Writes down what clients do, are told and believe, in the form that the checkers judge. Judges nothing. */
+/** Records clients' requests, responses and lease intervals in the history format. Performs no checks. */
 import type {
   Abandoned,
   Belief,
@@ -11,24 +11,24 @@ import type {
   Use,
 } from "./history.ts";
 
-type Facts<T> = T extends Operation ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer"> : never;
+type OperationFields<T> = T extends Operation ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer"> : never;
 
-/** A claim that nobody attends, but by looking at all claims of its session. */
+/** An abandoned waiting claim, which is polled only incidentally by reads that cover it. */
 export interface Neglect {
-  /** From now on until `ended` it is attended. */
+  /** Marks the claim as polled until `ended` is called. */
   begun(): void;
   ended(): void;
 }
 
-/** One operation under way. */
+/** Handle for an in-flight operation. */
 export interface Calling {
-  /** What came of it; never called when nobody was told. */
-  answered(answer: Operation["answer"], revision: number | undefined): void;
-  /** The first answer that said "waiting" came now. */
+  /** Records the final response. Not called if none arrives. */
+  answered(response: Operation["answer"], revision: number | undefined): void;
+  /** Records that the first "waiting" response has just arrived. */
   queued(): void;
-  /** Its client hung up, or let nobody poll: not before this. */
+  /** Records the earliest time at which the client disconnected or stopped polling. */
   left(at: number): void;
-  /** Its client walked away from it while it waited, and lives on. The server may let it wait so long. */
+  /** Records that a live client abandoned this waiting claim. The server may keep it queued for `graceMs`. */
   unattended(claimId: string, graceMs: number): Neglect;
 }
 
@@ -47,7 +47,7 @@ export class HistoryWriter {
   readonly #healthy: Healthy[] = [];
   readonly #notes: NoteRecord[] = [];
   readonly #jobs: JobCall[] = [];
-  /** Operations that were answered so far. */
+  /** The number of operations that have received a response. */
   answered = 0;
 
   constructor(now: () => number) {
@@ -58,13 +58,13 @@ export class HistoryWriter {
     return this.#operations;
   }
 
-  call(facts: Facts<Operation>): Calling {
+  call(fields: OperationFields<Operation>): Calling {
     const at = this.#operations.length;
     const sentAt = this.#now();
-    // In place: there are thousands of them, and nobody looks before the end.
+    // Mutates in place: there are thousands of operations, and they are read only at the end.
     const change = (part: object): void => void Object.assign(this.#operations[at] as Operation, part);
     this.#operations.push({
-      ...facts,
+      ...fields,
       id: at + 1,
       sentAt,
       answeredAt: undefined,
@@ -72,9 +72,9 @@ export class HistoryWriter {
       answer: undefined,
     } as Operation);
     return {
-      answered: (answer, revision) => {
+      answered: (response, revision) => {
         this.answered++;
-        change({ answer, revision, answeredAt: this.#now() });
+        change({ answer: response, revision, answeredAt: this.#now() });
       },
       queued: () => {
         const operation = this.#operations[at] as Operation;
@@ -86,16 +86,16 @@ export class HistoryWriter {
         if (operation.kind === "acquire" && operation.leftAt === undefined) change({ leftAt: time });
       },
       unattended: (claimId, graceMs) => {
-        const place = this.#unattended.length;
-        const since = (time: number): void => void (this.#unattended[place] = { claimId, at: time, graceMs });
+        const index = this.#unattended.length;
+        const since = (time: number): void => void (this.#unattended[index] = { claimId, at: time, graceMs });
         since(this.#now());
         return { begun: () => since(Infinity), ended: () => since(this.#now()) };
       },
     };
   }
 
-  believed(belief: Belief): void {
-    if (belief.to > belief.from) this.#beliefs.push(belief);
+  believed(interval: Belief): void {
+    if (interval.to > interval.from) this.#beliefs.push(interval);
   }
 
   used(use: Use): void {
@@ -106,14 +106,14 @@ export class HistoryWriter {
     this.#notes.push({ ...seen, how: "seen" });
   }
 
-  /** Call what is returned when the cluster has said that the note is written. */
+  /** Records a note write as attempted. Call the returned function once the cluster confirms it. */
   noteWritten(tried: Omit<NoteRecord, "how">): () => void {
     const at = this.#notes.push({ ...tried, how: "tried" }) - 1;
     return () => void (this.#notes[at] = { ...tried, how: "written" });
   }
 
-  jobCalled(facts: Pick<JobCall, "client" | "name" | "key">): JobLog {
-    const call: JobCall = { ...facts, calledAt: this.#now(), isLegacy: false };
+  jobCalled(fields: Pick<JobCall, "client" | "name" | "key">): JobLog {
+    const call: JobCall = { ...fields, calledAt: this.#now(), isLegacy: false };
     this.#jobs.push(call);
     return (progress) => void Object.assign(call, progress);
   }
@@ -126,7 +126,7 @@ export class HistoryWriter {
     if (to > from) this.#healthy.push({ from, to });
   }
 
-  /** What the clients of this process did, for a history of several processes. */
+  /** Returns this process's records, to be merged into a multi-process history. */
   get records(): Records {
     return {
       operations: this.#operations,
@@ -136,10 +136,12 @@ export class HistoryWriter {
     };
   }
 
-  /** `keys`: what the cluster calls the claims of Redis clients, who do not know it. */
+  /**
+   * Builds the history. `keys` gives the cluster's IDs for the claims of Redis clients, which never see them.
+   */
   finish({
     keys,
-    ...facts
+    ...fields
   }: Pick<History, "capacities" | "drift" | "lockDelayMs" | "remembered"> & {
     readonly keys: ReadonlyMap<string, { readonly claimId: string }>;
   }): History {
@@ -156,7 +158,7 @@ export class HistoryWriter {
       healthy: this.#healthy,
       notes: this.#notes,
       jobs: this.#jobs,
-      ...facts,
+      ...fields,
     };
   }
 }
