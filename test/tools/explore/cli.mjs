@@ -1,4 +1,5 @@
-// `npm run explore -- …`: compiles the explorer with the core that it runs, then runs it with the same arguments.
+// `npm run explore -- …`: compiles the explorer and the Raft core, then runs the explorer with the given
+// arguments.
 import { compile, run } from "../compile.mjs";
 
 compile("test/tools/explore/tsconfig.json");

@@ -1,6 +1,6 @@
 /**
- * The whole cluster as a row of numbers, and everything that can happen next. A row has the members, the queues by sender and receiver, the
- * memory of the checks, and the purse.
+ * Encodes a cluster state as a row of integers and enumerates its successors. A row holds the members, one
+ * message queue per sender and receiver, the invariant checker's state, and the remaining budget.
  */
 
 import { chainOf, chainStart, emptyBoundary } from "../../../src/core/raft/chain.ts";
@@ -15,14 +15,17 @@ import { type Budget, costs, type Scope } from "./scope.ts";
 
 export type Row = Int32Array;
 
-/** `fault`: the promise that this step breaks. `text`: what happens, if somebody wants to know. The row is used again. */
-export type Visit = (row: Row, fault: string | undefined, text: string) => void;
+/**
+ * Receives a successor state. `violation` is the invariant that the step violates, and `text` describes the
+ * step if descriptions were requested. `row` is reused after the call.
+ */
+export type Visit = (row: Row, violation: string | undefined, text: string) => void;
 
 interface Permutation {
-  /** `sources[i]`: the member that gets the name of the i-th. */
+  /** `sources[i]` is the member that is renamed to the i-th ID. */
   readonly sources: readonly number[];
   readonly names: Readonly<Record<MemberId, MemberId>>;
-  /** Where the queues of the new row stand in the old one. */
+  /** For each queue of the new row, its position in the old row. */
   readonly links: readonly number[];
 }
 
@@ -66,15 +69,15 @@ export class Cluster {
     return this.scope.ids.map((_, who) => this.#knownAt(row, who).member);
   }
 
-  // ---- what can happen next ------------------------------------------------------------------------------------------
+  // ---- successors ----
 
-  successors(row: Row, visit: Visit, isTold = false): void {
+  successors(row: Row, visit: Visit, withText = false): void {
     const next = new Int32Array(this.width);
-    this.#happen(row, next, visit, isTold);
-    this.#arrive(row, next, visit, isTold);
+    this.#happen(row, next, visit, withText);
+    this.#arrive(row, next, visit, withText);
   }
 
-  /** Visits the row after this step of a member. `next` has the rest of it already. */
+  /** Applies a member's step to `next`, which already has the other changes, and visits the result. */
   #apply(next: Row, who: number, step: Step, visit: Visit, text: string): void {
     if (step.fault !== undefined) return visit(next, step.fault, text);
     next[who] = step.next;
@@ -84,17 +87,17 @@ export class Cluster {
     }
     if (step.news !== undefined) {
       const diskOf = (id: MemberId): Disk => this.#knownAt(next, this.scope.ids.indexOf(id)).member.disk;
-      const memory = this.#memories.after(next[this.#memoryAt] as number, step.news, diskOf);
-      if (typeof memory === "string") return visit(next, memory, text);
-      next[this.#memoryAt] = memory;
+      const invariantState = this.#memories.after(next[this.#memoryAt] as number, step.news, diskOf);
+      if (typeof invariantState === "string") return visit(next, invariantState, text);
+      next[this.#memoryAt] = invariantState;
     }
     visit(next, undefined, text);
   }
 
-  /** Everything but messages. */
-  #happen(row: Row, next: Row, visit: Visit, isTold: boolean): void {
-    const purse = row[this.#purseAt] as number;
-    const left = this.#purses.leftIn(purse);
+  /** Visits the successors caused by local events, as opposed to message deliveries. */
+  #happen(row: Row, next: Row, visit: Visit, withText: boolean): void {
+    const budgetId = row[this.#purseAt] as number;
+    const left = this.#purses.leftIn(budgetId);
     for (const [who, id] of this.scope.ids.entries()) {
       const known = this.#knownAt(row, who);
       known.inputs ??= inputsOf(known.member, this.scope);
@@ -102,20 +105,20 @@ export class Cluster {
         const input = this.#asked(possible, row);
         const { event, cost, detail } = input;
         if (cost !== undefined && left[cost] === 0) continue;
-        for (const manner of this.#manners) {
-          if (manner.isLoyal || (manner.isHeld && canWait[event] === undefined) || !isPaid(manner, left))
+        for (const variant of this.#manners) {
+          if (variant.isLoyal || (variant.isHeld && canWait[event] === undefined) || !isAffordable(variant, left))
             continue;
-          if (manner.cost === "slow" && known.member.job !== undefined && event !== "write") continue;
-          const key = `${event}${detail && ` ${detail}`}${manner.text}`;
-          const step = this.#stepOf(row, who, key, input, manner);
-          if (this.#isNothingSlow(manner, step)) continue;
-          const paid = this.#purses.spend(this.#purses.spend(purse, cost), manner.cost);
-          // The messages of a crashed process, and those for it, arrive later or never.
+          if (variant.cost === "slow" && known.member.job !== undefined && event !== "write") continue;
+          const key = `${event}${detail && ` ${detail}`}${variant.text}`;
+          const step = this.#stepOf(row, who, key, input, variant);
+          if (this.#isNothingSlow(variant, step)) continue;
+          const paid = this.#purses.spend(this.#purses.spend(budgetId, cost), variant.cost);
+          // After a crash, messages to and from the member are either delayed or lost.
           for (const isLost of event === "crash" ? [true, false] : [false]) {
             next.set(row);
             next[this.#purseAt] = paid;
             if (isLost) this.#lose(next, who);
-            const text = isTold ? `${id}: ${key}${isLost ? ", and all its messages are lost" : ""}` : "";
+            const text = withText ? `${id}: ${key}${isLost ? ", and all its messages are lost" : ""}` : "";
             this.#apply(next, who, step, visit, text);
           }
         }
@@ -123,19 +126,19 @@ export class Cluster {
     }
   }
 
-  /** A read must not miss what is committed at the moment. */
+  /** Tags a read with the current number of committed entries, all of which it must observe. */
   #asked(input: Input, row: Row): Input {
     if (input.event !== "read") return input;
     const { committed } = this.#memories.at(row[this.#memoryAt] as number);
     return { ...input, detail: String(committed.length) };
   }
 
-  #stepOf(row: Row, who: number, key: string, { event, detail }: Input, manner: Manner): Step {
+  #stepOf(row: Row, who: number, key: string, { event, detail }: Input, variant: Manner): Step {
     const { steps } = this.#knownAt(row, who);
     let step = steps.get(key);
     if (step === undefined) {
       const input = (member: Member, post: Post): void => this.members.take(event, member, post, detail);
-      step = this.members.run(row[who] as number, input, manner);
+      step = this.members.run(row[who] as number, input, variant);
       steps.set(key, step);
     }
     return step;
@@ -146,80 +149,80 @@ export class Cluster {
       if (other !== who) row[this.#linkAt(who, other)] = row[this.#linkAt(other, who)] = this.#queues.empty;
   }
 
-  #arrive(row: Row, next: Row, visit: Visit, isTold: boolean): void {
+  #arrive(row: Row, next: Row, visit: Visit, withText: boolean): void {
     const { ids } = this.scope;
-    const purse = row[this.#purseAt] as number;
-    const left = this.#purses.leftIn(purse);
+    const budgetId = row[this.#purseAt] as number;
+    const left = this.#purses.leftIn(budgetId);
     for (let from = 0; from < this.#count; from++)
       for (let to = 0; to < this.#count; to++) {
         if (from === to) continue;
         const at = this.#linkAt(from, to);
         const queue = row[at] as number;
         const list = this.#queues.listOf(queue);
-        const told = (message: number | undefined, more = ""): string =>
-          isTold
-            ? `${ids[from]} -> ${ids[to]}: ${more}${inWords(this.members.messages.at(message ?? 0))}`
+        const describe = (message: number | undefined, more = ""): string =>
+          withText
+            ? `${ids[from]} -> ${ids[to]}: ${more}${formatMessage(this.members.messages.at(message ?? 0))}`
             : "";
         for (const [position, message] of list.entries()) {
           if (position > 0 && left.overtakes === 0) break;
-          const paid = this.#purses.spend(purse, position > 0 ? "overtakes" : undefined);
-          for (const manner of this.#manners) {
-            if (!isPaid(manner, left)) continue;
-            const step = this.#received(row[to] as number, from, message, manner);
-            if (step === undefined || this.#isNothingSlow(manner, step)) continue;
+          const paid = this.#purses.spend(budgetId, position > 0 ? "overtakes" : undefined);
+          for (const variant of this.#manners) {
+            if (!isAffordable(variant, left)) continue;
+            const step = this.#received(row[to] as number, from, message, variant);
+            if (step === undefined || this.#isNothingSlow(variant, step)) continue;
             next.set(row);
             next[at] = this.#queues.without(queue, position);
-            next[this.#purseAt] = this.#purses.spend(paid, manner.cost);
-            this.#apply(next, to, step, visit, isTold ? told(message) + manner.text : "");
+            next[this.#purseAt] = this.#purses.spend(paid, variant.cost);
+            this.#apply(next, to, step, visit, withText ? describe(message) + variant.text : "");
           }
         }
         if (left.losses === 0 || list.length === 0) continue;
         next.set(row);
         next[at] = this.#queues.without(queue, 0);
-        next[this.#purseAt] = this.#purses.spend(purse, "losses");
-        visit(next, undefined, told(list[0], "lost: "));
+        next[this.#purseAt] = this.#purses.spend(budgetId, "losses");
+        visit(next, undefined, describe(list[0], "lost: "));
       }
   }
 
-  /** No write has begun, so none can be slow. */
+  /** Returns true if the variant calls for a slow write but the step starts no write. */
   #isNothingSlow({ cost }: Manner, step: Step): boolean {
     if (cost !== "slow" || step.fault !== undefined) return false;
     return this.members.known.at(step.next).member.job === undefined;
   }
 
-  /** Undefined when the manner makes no difference. */
-  #received(number: number, from: number, message: number, manner: Manner): Step | undefined {
+  /** Returns the step for a message delivery, or undefined if this variant is redundant. */
+  #received(number: number, from: number, message: number, variant: Manner): Step | undefined {
     const { member, steps } = this.members.known.at(number);
     const content = this.members.messages.at(message);
     const { kind } = content;
-    if (manner.cost === "slow" && member.job !== undefined) return undefined;
-    if (manner.isLoyal) {
+    if (variant.cost === "slow" && member.job !== undefined) return undefined;
+    if (variant.isLoyal) {
       if (kind !== "pre-vote" && kind !== "vote") return undefined;
-      // A member without a leader refuses only those who say that theirs has ended.
+      // A member without a leader rejects only requests that carry a lost-leader hint.
       if (member.core.leader === undefined && content.hint === undefined) return undefined;
     }
-    const key = (message * this.#count + from) * this.#manners.length + manner.number;
+    const key = (message * this.#count + from) * this.#manners.length + variant.number;
     let step = steps.get(key);
     if (step === undefined) {
-      const hear = (receiver: Member): void => {
-        if (manner.isLoyal) stayLoyal(receiver);
+      const receive = (receiver: Member): void => {
+        if (variant.isLoyal) stayLoyal(receiver);
         const { currentTerm, votedFor, role } = receiver.core;
         raftOf(receiver).message(this.scope.ids[from] as string, content);
         const { core: after } = receiver;
         const isSame =
           after.currentTerm === currentTerm && after.votedFor === votedFor && after.role === role;
         if (kind === "pre-vote" && !isSame)
-          throw new Error("a pre-vote changes the member that is asked (Raft §9.6)");
+          throw new Error("a pre-vote request changed the receiver's state (Raft §9.6)");
       };
       step = member.isGone
         ? { next: number, posts: [], news: undefined }
-        : this.members.run(number, hear, manner);
+        : this.members.run(number, receive, variant);
       steps.set(key, step);
     }
     return step;
   }
 
-  // ---- members are alike ---------------------------------------------------------------------------------------------
+  // ---- symmetry reduction ----
 
   #allPermutations(): readonly Permutation[] {
     const { ids } = this.scope;
@@ -239,7 +242,7 @@ export class Cluster {
     return (renamed[permutation] ??= this.members.add(copy(member, this.#permutations[permutation]?.names)));
   }
 
-  /** Of all rows that differ only in the names of members: always the same one. It is used again. */
+  /** Returns the canonical row among those that differ only in member IDs. The returned buffer is reused. */
   canonical(row: Row): Row {
     if (!this.scope.isSymmetric) return row;
     const [best, other] = [this.#best, this.#other];
@@ -260,7 +263,7 @@ export class Cluster {
     return best;
   }
 
-  // ---- the start -----------------------------------------------------------------------------------------------------
+  // ---- initial state ----
 
   first(): Row {
     const row = this.#founded();
@@ -268,7 +271,7 @@ export class Cluster {
   }
 
   #founded(): Row {
-    const { ids, founders, logs: terms, compacted: count, budget } = this.scope;
+    const { ids, founders: initialMembers, logs: terms, compacted: count, budget } = this.scope;
     const logs = terms.map(logOf);
     const currentTerm = Math.max(0, ...terms.flat());
     const compacted = logs[0]?.slice(0, count) ?? [];
@@ -277,7 +280,7 @@ export class Cluster {
     for (const [i, id] of ids.entries()) {
       const configuration = {
         index: 0,
-        configuration: founders.includes(id) ? createConfiguration(founders) : noMembers,
+        configuration: initialMembers.includes(id) ? createConfiguration(initialMembers) : noMembers,
       };
       const log = logs[i] ?? [];
       const hasSnapshot = last !== undefined && log[last.index - 1]?.chain === last.chain;
@@ -301,16 +304,18 @@ export class Cluster {
     return row;
   }
 
-  /** Goes on until the first member leads, and its first entry is committed everywhere. */
-  #led(founded: Row): Row {
-    let row = founded;
+  /**
+   * Runs the cluster until the first member is the leader and its first entry is committed on all members.
+   */
+  #led(initial: Row): Row {
+    let row = initial;
     const take = (event?: string): boolean => {
       let chosen: Row | undefined;
       row[this.#purseAt] = this.#purses.of(
         Object.fromEntries(costs.map((name) => [name, event === undefined ? 0 : 1])) as unknown as Budget,
       );
-      const choose: Visit = (next, fault, text) => {
-        if (fault !== undefined) throw new Error(fault);
+      const choose: Visit = (next, violation, text) => {
+        if (violation !== undefined) throw new Error(violation);
         if (event === undefined || text.startsWith(event)) chosen ??= next.slice();
       };
       this.successors(row, choose, true);
@@ -326,7 +331,7 @@ export class Cluster {
   }
 }
 
-function isPaid({ cost }: Manner, left: Budget): boolean {
+function isAffordable({ cost }: Manner, left: Budget): boolean {
   return cost === undefined || left[cost] > 0;
 }
 
@@ -344,16 +349,16 @@ function logOf(terms: readonly Term[]): readonly Entry[] {
   });
 }
 
-function inWords({ kind, term, ...more }: Message): string {
+function formatMessage({ kind, term, ...more }: Message): string {
   const shown = ["nextTerm", "granted", "result", "prevLogIndex", "entries", "leaderCommit", "last", "hint"];
-  const facts = Object.entries(more).filter(([name, value]) => shown.includes(name) && value !== undefined);
-  const said = facts.map(([name, value]) => `, ${name} ${factInWords(value)}`);
-  return `${kind} of term ${term}${said.join("")}`;
+  const fields = Object.entries(more).filter(([name, value]) => shown.includes(name) && value !== undefined);
+  const parts = fields.map(([name, value]) => `, ${name} ${formatField(value)}`);
+  return `${kind} of term ${term}${parts.join("")}`;
 }
 
-function factInWords(value: unknown): string {
+function formatField(value: unknown): string {
   if (Array.isArray(value)) return value.map((entry: Entry) => `${entry.index}.${entry.term}`).join(" ");
   if (typeof value !== "object" || value === null) return String(value);
-  const { chain: _, time: __, ...facts } = value as Record<string, unknown>;
-  return Object.values(facts).join(" ");
+  const { chain: _, time: __, ...fields } = value as Record<string, unknown>;
+  return Object.values(fields).join(" ");
 }

@@ -1,4 +1,6 @@
-/** A member as the explorer has it: the record of the real core, its disk, and what its host has in hand. */
+/**
+ * The explorer's model of a member: the state of the real Raft core, its disk, and its host's pending work.
+ */
 import { createPrng } from "../../../src/base/prng.ts";
 import { EntryList } from "../../../src/core/raft/entry-list.ts";
 import { defaultRaftConfig } from "../../../src/core/raft/options.ts";
@@ -20,17 +22,20 @@ export interface Member {
   readonly id: MemberId;
   core: RaftState;
   disk: Disk;
-  /** The write under way. */
+  /** The write in flight. */
   job: WriteJob | undefined;
   /** The snapshot that is being fetched. */
   fetch: LogBoundary | undefined;
-  /** True when it has learned of its removal. */
+  /** True once the member has learned of its removal. */
   isGone: boolean;
-  /** True when its host has not taken the output yet. */
+  /** True while the host has not yet taken the core's output. */
   isHeld: boolean;
 }
 
-/** Every moment is this one. Ages are set where they matter: any timer may run out at any moment, which allows more than reality. */
+/**
+ * The constant current tick. Timer ages are set explicitly where they matter, so any timer may fire at any
+ * moment, which over-approximates real timing.
+ */
 export const now = 100;
 
 export function boot(id: MemberId, disk: Disk): RaftState {
@@ -40,7 +45,7 @@ export function boot(id: MemberId, disk: Disk): RaftState {
 
 const shortest = Object.assign(createPrng(0, "explore"), { between: (least: number) => least });
 
-/** The core, going on from the record of this member. It changes the record. */
+/** Returns a Raft core that resumes from the member's state and mutates it. */
 export function raftOf({ core: state }: Member): Raft {
   return new Raft({ state });
 }
@@ -52,7 +57,8 @@ function isShared(value: object): boolean {
 type Names = Readonly<Record<MemberId, MemberId>>;
 
 /**
- * A deep copy. Parts that are shared stay shared, and entries never change, so they are not copied. `names` gives other names to the members.
+ * Returns a deep copy that preserves aliasing. Entries are immutable and are not copied. `names` renames the
+ * members.
  */
 export function copy<T>(value: T, names?: Names, copies = new Map<unknown, unknown>()): T {
   return copyOf(value, names, copies) as T;
@@ -65,56 +71,59 @@ function copyOf(value: unknown, names: Names | undefined, copies: Map<unknown, u
   if (known !== undefined) return known;
   const copied = (one: unknown): unknown => copyOf(one, names, copies);
   if (value instanceof EntryList) {
-    const made = new EntryList();
-    copies.set(value, made);
-    for (const entry of entriesIn(value)) made.push(entry);
-    return made;
+    const result = new EntryList();
+    copies.set(value, result);
+    for (const entry of entriesIn(value)) result.push(entry);
+    return result;
   }
   if (value instanceof Map) {
-    const made = new Map(Array.from(value, ([key, one]) => [copied(key), copied(one)]));
-    copies.set(value, made);
-    return made;
+    const result = new Map(Array.from(value, ([key, one]) => [copied(key), copied(one)]));
+    copies.set(value, result);
+    return result;
   }
   if (Array.isArray(value)) {
-    const made = value.map(copied);
-    // Lists of members have the order of their names.
-    if (names !== undefined && typeof made[0] === "string") made.sort();
-    copies.set(value, made);
-    return made;
+    const result = value.map(copied);
+    // Member lists are sorted by ID.
+    if (names !== undefined && typeof result[0] === "string") result.sort();
+    copies.set(value, result);
+    return result;
   }
-  const made: Record<string, unknown> = {};
-  copies.set(value, made);
-  for (const [key, one] of Object.entries(value)) made[key] = copied(one);
-  return made;
+  const result: Record<string, unknown> = {};
+  copies.set(value, result);
+  for (const [key, one] of Object.entries(value)) result[key] = copied(one);
+  return result;
 }
 
 export function entriesIn(list: EntryList): readonly Entry[] {
   return Array.from({ length: list.length }, (_, i) => list.at(i) as Entry);
 }
 
-/** All of a member as text, except what never changes. New fields of the core are in it by themselves. */
+/** Serializes all mutable state of a member. New fields of the core are included automatically. */
 export function textOf(member: Member): string {
   return JSON.stringify(member, (key, value: unknown) => {
     if (key === "config" || key === "prng") return undefined;
     if (typeof value !== "object" || value === null) return value;
-    // The chain identifies an entry and all before it.
+    // The chain hash identifies an entry and all entries before it.
     if ("data" in value) return (value as unknown as Entry).chain;
     if (value instanceof Map) return [...value].sort(([a], [b]) => (a < b ? -1 : 1));
     return value instanceof EntryList ? entriesIn(value).map(({ chain }) => chain) : value;
   });
 }
 
-/** Removes what no rule can tell apart: moments, numbers of jobs, and counters that nothing reads within this budget. */
+/**
+ * Normalizes state that cannot affect behavior: timestamps, job IDs, and counters that are never read within
+ * this budget.
+ */
 export function settle(member: Member, { budget }: Scope): void {
   const { core: state } = member;
-  const heard = (tick: number): number => (tick < 0 ? -1 : now);
+  const normalizeTick = (tick: number): number => (tick < 0 ? -1 : now);
   state.ticks = now;
   state.heardLeaderTick = 0;
   state.electionElapsed = 0;
   state.electionTimeout = state.config.electionTicks;
   state.nextJobId = state.job === undefined ? 1 : 2;
   if (state.job !== undefined) state.job = { ...state.job, jobId: 1, startedTick: now };
-  // Each receiver has its own queue, so only the order of the messages to one receiver counts.
+  // Each receiver has its own queue, so only the order of messages per receiver matters.
   const byReceiver = (envelopes: readonly Envelope[]): Envelope[] =>
     envelopes.toSorted((a, b) => (a.to < b.to ? -1 : a.to > b.to ? 1 : 0));
   state.awaitingWrite = byReceiver(state.awaitingWrite);
@@ -129,22 +138,25 @@ export function settle(member: Member, { budget }: Scope): void {
   Object.assign(leading, {
     sinceTick: now,
     majorityProgressTick: now,
-    // Only the moment of the last progress depends on it, and a leader may step down at any moment anyway.
+    // Affects only the time of the last progress, and the explorer lets a leader step down at any time.
     majorityIndex: 0,
-    // Only the moment of the next heartbeat depends on these.
+    // These affect only the time of the next heartbeat.
     heartbeatElapsed: 0,
     toldIndex: 0,
     transfer: transfer && { ...transfer, startedTick: now },
   });
-  for (const gone of leading.departing.keys()) leading.departing.set(gone, now);
+  for (const id of leading.departing.keys()) leading.departing.set(id, now);
   for (const progress of leading.progress.values()) {
-    progress.heardTick = heard(progress.heardTick);
-    progress.ackedSentTick = heard(progress.ackedSentTick);
+    progress.heardTick = normalizeTick(progress.heardTick);
+    progress.ackedSentTick = normalizeTick(progress.ackedSentTick);
     if (progress.catchUp !== undefined) progress.catchUp = { ...progress.catchUp, sinceTick: now };
-    // Only reads compare it.
+    // Only linearizable reads use this field.
     if (budget.reads === 0) progress.ackedRound = 0;
   }
 }
 
-/** Snapshots of one index are equal on all members, so the chain of its last entry tells the configuration of each. */
+/**
+ * Snapshots at the same index are identical on all members, so the chain hash of the last entry determines
+ * the configuration.
+ */
 export type SnapshotConfigurations = Map<number, ConfigurationAt>;

@@ -1,6 +1,7 @@
 /**
- * The explorer plays the host of each core. What it assumes of a host, the real driver must do: here it runs in the simulator, and each call of
- * its core is watched. Both also check by `test/core/raft/promises.ts` that no message leaves before the write that it needs.
+ * The explorer acts as the host of each Raft core, so the real driver must satisfy the explorer's assumptions
+ * about a host. This test runs the driver in the simulator and observes every call into its core. Both also
+ * use `test/core/raft/promises.ts` to check that no message is sent before the write that it depends on.
  */
 import { afterEach, expect, it } from "vitest";
 import { Raft } from "../../../src/core/raft/raft.ts";
@@ -8,11 +9,11 @@ import { type FaultKind, planOf } from "../sim/plan.ts";
 import { World } from "../sim/world.ts";
 import { canWait } from "./inputs.ts";
 
-const patient = ["message", ...Object.values(canWait)];
-/** The output comes within the same event as these, and no other input comes in between but new entries. */
+const deferrable = ["message", ...Object.values(canWait)];
+/** After these calls, the output is taken within the same event, and only proposals may come in between. */
 const urgent = ["tick", "propose", "writeDone", "snapshotTaken", "snapshotFetched"];
-const calls = [...patient, ...urgent, "takeOutput"];
-/** `tick` stands for the type of all of them. */
+const calls = [...deferrable, ...urgent, "takeOutput"];
+/** The type of `tick` is a stand-in for all the methods. */
 const cores = Raft.prototype as unknown as Record<string, Raft["tick"]>;
 const originals = calls.map((name) => [name, cores[name] as Raft["tick"]] as const);
 
@@ -20,25 +21,25 @@ afterEach(() => {
   for (const [name, original] of originals) cores[name] = original;
 });
 
-/** Notes each call of a core in `seen`, and an output that comes too late in `late`. */
+/** Records every core method that is called in `seen`, and every output that is taken too late in `late`. */
 function watch({ scheduler }: World, seen: Set<string>, late: Set<string>): void {
   const waiting = new WeakMap<Raft, { readonly name: string; readonly event: number }>();
   for (const [name, original] of originals)
-    cores[name] = function (this: Raft, ...words: []) {
+    cores[name] = function (this: Raft, ...args: []) {
       seen.add(name);
       const event = scheduler.eventCount;
       const one = waiting.get(this);
       const isNext = name === "takeOutput" || name === "propose";
       if (one !== undefined && !(isNext && one.event === event)) late.add(`${one.name}, then ${name}`);
       waiting.delete(this);
-      const result = original.apply(this, words);
-      // Of most ticks nothing comes, so there is no output to take.
+      const result = original.apply(this, args);
+      // Most ticks produce no output.
       if (urgent.includes(name) && (name !== "tick" || result)) waiting.set(this, { name, event });
       return result;
     };
 }
 
-it("the driver takes the output of its core as the explorer does", async () => {
+it("the real driver takes the Raft core's output at the points that the explorer assumes", async () => {
   const size = {
     members: 3,
     joiners: 1,
@@ -50,10 +51,10 @@ it("the driver takes the output of its core as the explorer does", async () => {
     faultyMs: 20_000,
   };
   const faults: readonly FaultKind[] = ["crash", "transfer"];
-  const often = { everyMs: 200, wishEveryMs: 500, downMaxMs: 9_000, snapshotEveryBytes: 3_000, faults };
+  const frequentFaults = { everyMs: 200, wishEveryMs: 500, downMaxMs: 9_000, snapshotEveryBytes: 3_000, faults };
   const [seen, late] = [new Set<string>(), new Set<string>()];
   for (let seed = 1; seen.size < calls.length && seed <= 50; seed++) {
-    const world = new World(seed, { ...planOf(seed), ...size, ...often }, false);
+    const world = new World(seed, { ...planOf(seed), ...size, ...frequentFaults }, false);
     watch(world, seen, late);
     expect((await world.run()).violation).toBeUndefined();
   }

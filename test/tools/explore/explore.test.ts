@@ -1,4 +1,7 @@
-/** Small scopes, explored completely at every run of the tests. `npm run explore` has the larger ones, and the faults that must be found. */
+/**
+ * Small scopes that every test run explores exhaustively. `npm run explore` covers larger scopes and the
+ * seeded bugs.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -14,23 +17,26 @@ it.each([
   "timeouts=2 slow=0",
   "led timeouts=1 reads=1 slow=0",
   "members=2 joiners=1 led changes=1 slow=0 wishes=n1+n2+n3",
-])("no order of events breaks a promise: %s", (text) => {
+])("no ordering of events violates a Raft invariant in the scope %s", (text) => {
   expect(search(scopeOf(text), { recoveries: 3 })).toMatchObject({ isWhole: true, fault: undefined });
 });
 
-/** All rows that can be reached, by name. `known`: the row that stands for another one. `before`: called before the steps of each row are taken. */
+/**
+ * Returns all reachable rows by key. `canonical` maps a row to its representative, and `before` runs before
+ * each row is expanded.
+ */
 function reached(
   cluster: Cluster,
-  known: (row: Row) => Row = (row) => row,
+  canonical: (row: Row) => Row = (row) => row,
   before: () => void = () => undefined,
 ): ReadonlyMap<string, Row> {
   const rows = new Map<string, Row>();
   const add = (row: Row): void => {
-    const one = known(row).slice();
+    const one = canonical(row).slice();
     if (!rows.has(one.join())) rows.set(one.join(), one);
   };
   add(cluster.first());
-  // A map also gives what is added while it is walked through.
+  // Map iteration also visits entries that are added during the iteration.
   for (const row of rows.values()) {
     before();
     cluster.successors(row, (next) => add(next));
@@ -38,23 +44,23 @@ function reached(
   return rows;
 }
 
-it("steps that are looked up lead to the same states as steps that run each time", () => {
+it("the explorer reaches the same states with and without its step cache", () => {
   const cluster = new Cluster(scopeOf("timeouts=1 proposals=1 crashes=1 slow=0"));
-  const lookedUp = reached(cluster);
+  const cached = reached(cluster);
   const { known } = cluster.members;
-  const forget = (): void => {
+  const clearCache = (): void => {
     for (let number = 0; number < known.size; number++) known.at(number).steps.clear();
   };
 
-  expect(new Set(reached(cluster, undefined, forget).keys())).toEqual(new Set(lookedUp.keys()));
+  expect(new Set(reached(cluster, undefined, clearCache).keys())).toEqual(new Set(cached.keys()));
 });
 
-it("the search takes no state for another one", () => {
+it("the explorer's state table never conflates two distinct states", () => {
   const scope = scopeOf("timeouts=1 proposals=1 symmetry=0");
   expect(search(scope, { recoveries: 0 }).states).toBe(reached(new Cluster(scope)).size);
 });
 
-it("members are alike: what is left out differs from a visited state only in names", () => {
+it("symmetry reduction skips only states that equal a visited state up to member IDs", () => {
   const cluster = new Cluster(scopeOf("timeouts=1 proposals=1 slow=0"));
   const all = reached(cluster);
   const visited = reached(cluster, (row) => cluster.canonical(row));
@@ -64,20 +70,20 @@ it("members are alike: what is left out differs from a visited state only in nam
   expect(all.size).toBeGreaterThan(3 * visited.size);
 });
 
-it("a search that is stopped does not say that it saw everything", () => {
+it("a search that hits its state limit is reported as incomplete", () => {
   expect(search(scopeOf("timeouts=2"), { statesMax: 1_000, recoveries: 0 })).toMatchObject({
     isWhole: false,
   });
 });
 
-it("all scopes can be read, and all faults still have their place in the core", () => {
+it("all explorer scopes parse, and all seeded bugs still apply to the Raft core", () => {
   for (const text of [...usual, ...nightly, ...planted.map(({ scope }) => scope)])
     expect(scopeOf(text).ids.length).toBeGreaterThan(1);
-  for (const fault of planted)
+  for (const bug of planted)
     applyMutant(
-      fault,
+      bug,
       (file) => readFileSync(join(root, file), "utf8"),
       (_, text) => expect(text).not.toBe(""),
     );
-  expect(() => scopeOf("timeout=1")).toThrow("no word timeout");
+  expect(() => scopeOf("timeout=1")).toThrow("unknown scope parameter timeout");
 });

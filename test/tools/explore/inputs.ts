@@ -1,4 +1,6 @@
-/** What can happen to one member without a message, and how the core is told. */
+/**
+ * The local events that can happen to a member, as opposed to messages, and how each is fed to the Raft core.
+ */
 import { isNamed, votersWithout } from "../../../src/core/raft/configuration.ts";
 import type { Raft } from "../../../src/core/raft/raft.ts";
 import type { Leadership } from "../../../src/core/raft/state.ts";
@@ -8,8 +10,8 @@ import type { Cost, Scope } from "./scope.ts";
 
 export type Post = (to: MemberId, message: Message) => void;
 
-/** How an event changes a member. `detail`: what the input says. */
-type Take = (
+/** Applies an event to a member. `detail` is the event's argument. */
+type ApplyEvent = (
   member: Member,
   at: { readonly post: Post; readonly detail: string; readonly snapshots: SnapshotConfigurations },
 ) => void;
@@ -23,10 +25,10 @@ function leadershipOf({ core }: Member): Leadership {
   return core.leading as Leadership;
 }
 
-/** A write is done: the disk has it, and the messages that waited for it leave. */
-const write: Take = (member, { post, snapshots }) => {
+/** Completes the pending write: persists it and sends the messages that were waiting for it. */
+const write: ApplyEvent = (member, { post, snapshots }) => {
   const { job, disk } = member;
-  if (job === undefined) throw new Error("no write is under way");
+  if (job === undefined) throw new Error("no write is in flight");
   member.job = undefined;
   const isKept = ({ index }: Entry): boolean =>
     job.snapshot?.isInstalled !== true && index < (job.truncateFrom ?? Infinity);
@@ -46,7 +48,10 @@ const write: Take = (member, { post, snapshots }) => {
   raftOf(member).writeDone(job.jobId);
 };
 
-/** From now on, and until time passes, the member refuses to replace its leader: it has heard it, or has just started. */
+/**
+ * Makes the member reject attempts to replace its leader until time advances, as if it had just heard from
+ * the leader or just started.
+ */
 export function stayLoyal({ core: state }: Member): void {
   if (state.leader === undefined) state.ticks = 0;
   else state.heardLeaderTick = now;
@@ -59,7 +64,7 @@ const take = {
     member.core.electionElapsed = member.core.electionTimeout;
     tick(member);
   },
-  /** No majority has answered for long. */
+  /** The leader has not heard from a quorum for too long. */
   silence: (member) => {
     Object.assign(leadershipOf(member), { sinceTick: -1e6 });
     for (const progress of leadershipOf(member).progress.values()) progress.ackedSentTick = -1;
@@ -70,16 +75,19 @@ const take = {
     tick(member);
   },
   propose: (member) => void raftOf(member).propose([new Uint8Array(2)], 0),
-  /** `detail`: how many entries were committed when the read was asked. It must not miss one of them. */
+  /**
+   * `detail` is the number of entries committed when the read was requested. The read must observe all of
+   * them.
+   */
   read: (member, { detail }) => void raftOf(member).readIndex(Number(detail)),
   transfer: (member, { detail }) => void raftOf(member).transferLeadership(detail),
-  /** The transfer takes too long, or a removed member is told no more. */
+  /** A leadership transfer times out, or the leader stops notifying a removed member. */
   giveUp: (member) => {
     const leading = leadershipOf(member);
     if (leading.transfer !== undefined) leading.transfer = { ...leading.transfer, startedTick: -1e6 };
-    for (const gone of leading.departing.keys()) {
-      leading.departing.set(gone, -1e6);
-      Object.assign(leading.progress.get(gone) ?? {}, { heardTick: -1 });
+    for (const id of leading.departing.keys()) {
+      leading.departing.set(id, -1e6);
+      Object.assign(leading.progress.get(id) ?? {}, { heardTick: -1 });
     }
     tick(member);
   },
@@ -88,7 +96,7 @@ const take = {
     raft.changeMembers(detail.split("+"), raft.status().configuration.index);
   },
   lostLeader: (member) => raftOf(member).leaderLost(member.core.leader ?? ""),
-  /** It is this member's turn to replace the lost leader. */
+  /** It is this member's turn to campaign after the loss of the leader. */
   turn: (member) => {
     const { lostLeader, configuration, config } = member.core;
     if (lostLeader === undefined) throw new Error("no leader was lost");
@@ -96,8 +104,11 @@ const take = {
     member.core.lostLeader = { ...lostLeader, sinceTick: now - 2 * others.indexOf(config.self) };
     tick(member);
   },
-  /** The host could not tell whether the leader lives. `detail`: this member has heard it again, or not. */
-  answer: (member, { detail }) => {
+  /**
+   * Responds to requests that were deferred while the leader's liveness was unknown. `detail` says whether
+   * the member has since heard from the leader.
+   */
+  respond: (member, { detail }) => {
     const { lostLeader } = member.core;
     if (detail === "heard") stayLoyal(member);
     if (lostLeader !== undefined) member.core.lostLeader = { ...lostLeader, sinceTick: now + 1 };
@@ -112,67 +123,68 @@ const take = {
   fetched: (member, { snapshots }) => {
     const last = member.fetch;
     const configuration = last && snapshots.get(last.chain);
-    if (last === undefined || configuration === undefined) throw new Error("nothing is being fetched");
+    if (last === undefined || configuration === undefined) throw new Error("no snapshot is being fetched");
     member.fetch = undefined;
     raftOf(member).snapshotFetched(last, configuration);
   },
-  /** What was not written is gone. */
+  /** Discards everything that is not on disk. */
   crash: (member) => {
     member.job = member.fetch = undefined;
     member.core = boot(member.id, member.disk);
   },
-} satisfies Record<string, Take>;
+} satisfies Record<string, ApplyEvent>;
 
 export type EventName = keyof typeof take;
-export const events: Readonly<Record<EventName, Take>> = take;
+export const events: Readonly<Record<EventName, ApplyEvent>> = take;
 
 export interface Input {
   readonly event: EventName;
-  /** What the budget pays for it. */
+  /** The budget item that this event consumes. */
   readonly cost: Cost | undefined;
   readonly detail: string;
 }
 
-/** The events that can happen to this member now. */
+/** Returns the local events that are enabled for this member. */
 export function inputsOf(
   { id, core: state, job, fetch, isGone, isHeld }: Member,
-  { ids, founders, wishes }: Scope,
+  { ids, founders: initialMembers, wishes: targetConfigurations }: Scope,
 ): readonly Input[] {
   const inputs: Input[] = [];
-  const may = (event: EventName, cost?: Cost, detail = ""): void => void inputs.push({ event, cost, detail });
+  const enable = (event: EventName, cost?: Cost, detail = ""): void => void inputs.push({ event, cost, detail });
   if (isGone) return inputs;
-  if (isHeld) may("output");
-  if (job !== undefined) may("write");
-  if (fetch !== undefined) may("fetched");
-  if (state.deferred.length > 0) for (const heard of ["heard", ""]) may("answer", undefined, heard);
+  if (isHeld) enable("output");
+  if (job !== undefined) enable("write");
+  if (fetch !== undefined) enable("fetched");
+  if (state.deferred.length > 0) for (const heard of ["heard", ""]) enable("respond", undefined, heard);
   if (state.leading === undefined) {
-    may("timeout", "timeouts");
+    enable("timeout", "timeouts");
     if (state.role === "follower" && state.leader !== undefined && state.lostLeader === undefined)
-      may("lostLeader", "hints");
-    if (state.role !== "candidate" && state.lostLeader !== undefined) may("turn", "hints");
+      enable("lostLeader", "hints");
+    if (state.role !== "candidate" && state.lostLeader !== undefined) enable("turn", "hints");
   } else {
-    may("silence", "timeouts");
-    may("heartbeat", "heartbeats");
-    may("propose", "proposals");
-    may("read", "reads");
-    for (const target of ids) if (target !== id) may("transfer", "transfers", target);
-    // Hosts add only nodes that wait to join, and never one that was removed (src/server/node/membership-plan.ts).
+    enable("silence", "timeouts");
+    enable("heartbeat", "heartbeats");
+    enable("propose", "proposals");
+    enable("read", "reads");
+    for (const target of ids) if (target !== id) enable("transfer", "transfers", target);
+    // Hosts add only nodes that are waiting to join, never a removed one
+    // (src/server/node/membership-plan.ts).
     const mayBeNamed = (one: MemberId): boolean =>
-      !founders.includes(one) || isNamed(state.configuration, one);
-    for (const wished of wishes) if (wished.every(mayBeNamed)) may("change", "changes", wished.join("+"));
-    if (state.leading.transfer !== undefined || state.leading.departing.size > 0) may("giveUp");
+      !initialMembers.includes(one) || isNamed(state.configuration, one);
+    for (const target of targetConfigurations) if (target.every(mayBeNamed)) enable("change", "changes", target.join("+"));
+    if (state.leading.transfer !== undefined || state.leading.departing.size > 0) enable("giveUp");
   }
   const compacted: LogIndex = (state.snapshot ?? state.log.boundary).index;
   if (state.lastApplied > compacted)
-    for (const mayPin of ["pinned", "unpinned"]) may("snapshot", "snapshots", mayPin);
-  may("crash", "crashes");
+    for (const mayPin of ["pinned", "unpinned"]) enable("snapshot", "snapshots", mayPin);
+  enable("crash", "crashes");
   return inputs;
 }
 
 /**
- * A way in which an input is taken. `isHeld`: the host takes the output in its next turn, and other inputs can come before that
- * (src/server/node/driver.ts). `isLoyal`: this member refuses to replace its leader. `isQuick`: a write that begins now is
- * done at once.
+ * A variant of how an input is processed. `isHeld`: the host takes the output in its next turn, so other
+ * inputs can come first (src/server/node/driver.ts). `isSticky`: the member rejects attempts to replace its
+ * leader. `isQuick`: a write that starts now completes immediately.
  */
 export interface Manner {
   readonly isLoyal: boolean;
@@ -184,25 +196,26 @@ export interface Manner {
 }
 
 export function mannersOf({ budget, isDiskSlow }: Scope): readonly Manner[] {
-  const manners: Manner[] = [];
-  for (const isLoyal of [false, true])
+  const variants: Manner[] = [];
+  for (const isSticky of [false, true])
     for (const isHeld of budget.batches > 0 ? [false, true] : [false])
       for (const isQuick of isDiskSlow ? [false] : [true, false]) {
         if (isHeld && isQuick) continue;
         const cost = isHeld ? "batches" : isDiskSlow || isQuick ? undefined : "slow";
         const text = [
-          isLoyal ? ", while it is loyal to its leader" : "",
-          isHeld ? ", and more before its output" : "",
-          cost === "slow" ? ", and a slow write" : "",
+          isSticky ? ", with leader stickiness" : "",
+          isHeld ? ", with its output deferred" : "",
+          cost === "slow" ? ", with a slow write" : "",
         ].join("");
-        manners.push({ isLoyal, isHeld, isQuick, cost, text, number: manners.length });
+        variants.push({ isLoyal: isSticky, isHeld, isQuick, cost, text, number: variants.length });
       }
-  return manners;
+  return variants;
 }
 
 /**
- * Events after which the host may take other inputs before it takes the output, as it may after messages, with the method of the core. After
- * all others it takes the output at once. `driver.test.ts` holds the driver to it.
+ * Events after which the host may process other inputs before it takes the output, as it may after messages,
+ * mapped to their core methods. After any other event it takes the output immediately. `driver.test.ts`
+ * checks this against the real driver.
  */
 export const canWait: Partial<Record<EventName, keyof Raft>> = {
   lostLeader: "leaderLost",

@@ -1,6 +1,6 @@
 /**
- * The steps of single members. What a member does depends only on its own state and on the input, so each such step runs the core once, and is
- * looked up from then on: half a million states of a cluster need a few thousand of members.
+ * Steps of individual members. A step depends only on the member's state and the input, so the core runs once
+ * per step and the result is cached. Half a million cluster states need only a few thousand member states.
  */
 import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";
@@ -11,7 +11,10 @@ import { events, type Input, type Manner, type Post } from "./inputs.ts";
 import { Numbering } from "./numbering.ts";
 import type { Scope } from "./scope.ts";
 
-/** What the checks of the whole cluster must know of a step: a term that has a leader now, and entries that count as committed now. */
+/**
+ * The effects of a step that the cluster-wide invariants need: a newly elected leader, and newly committed
+ * entries.
+ */
 export interface News {
   readonly isElected: boolean;
   readonly isLeader: boolean;
@@ -19,11 +22,11 @@ export interface News {
   readonly log: RaftState["log"];
   readonly committed: readonly (readonly [index: LogIndex, chain: number])[];
   readonly configurations: readonly Configuration[];
-  /** The memory after this news, by the memory before. */
+  /** Cache from the invariant checker's state before these effects to its state afterward. */
   readonly memories: Map<number, number | string>;
 }
 
-/** What the rest of the cluster sees of a step. */
+/** The effects of a step that are visible to the rest of the cluster. */
 export type Step =
   | { readonly fault: string }
   | {
@@ -35,10 +38,10 @@ export type Step =
 
 export interface KnownMember {
   readonly member: Member;
-  /** What can happen here without a message. */
+  /** The local events that are enabled in this state. */
   inputs: readonly Input[] | undefined;
   readonly steps: Map<string | number, Step>;
-  /** The same member under other names, by permutation. */
+  /** The number of the renamed member state, indexed by permutation. */
   readonly renamed: number[];
 }
 
@@ -61,13 +64,13 @@ export class Members {
     }));
   }
 
-  /** Settles the member, which nobody may change from now on. */
+  /** Normalizes and interns the member, which must not be mutated afterward. */
   add(member: Member): number {
     settle(member, this.#scope);
     return this.numberOf(member);
   }
 
-  /** Runs the core. */
+  /** Runs the core on one input. */
   run(
     number: number,
     input: (member: Member, post: Post) => void,
@@ -79,8 +82,8 @@ export class Members {
     const post: Post = (to, message) => {
       const { hardState, entries, boundary } = member.disk;
       const lastIndex = entries.at(-1)?.index ?? boundary.index;
-      const fault = whyTooEarly(member.id, { hardState, lastIndex }, to, message);
-      if (fault !== undefined) throw new Error(fault);
+      const violation = whyTooEarly(member.id, { hardState, lastIndex }, to, message);
+      if (violation !== undefined) throw new Error(violation);
       const text = JSON.stringify(message, (_, value) => value?.chain ?? value);
       posts.push({ to: this.#scope.ids.indexOf(to), message: this.messages.of(text, () => message) });
     };
@@ -94,7 +97,7 @@ export class Members {
         carryOut(member, post);
       }
       checkConfigurations(member.core);
-      return { next: this.add(member), posts, news: newsOf(before.core, member.core) };
+      return { next: this.add(member), posts, news: effectsOf(before.core, member.core) };
     } catch (error) {
       return { fault: (error as Error).message };
     }
@@ -105,7 +108,7 @@ export class Members {
   }
 }
 
-/** The host takes the output: messages leave, and a write or the fetching of a snapshot begins. */
+/** Takes the core's output as the host would: sends messages, and starts a write or a snapshot fetch. */
 export function carryOut(member: Member, post: Post): void {
   const raft = raftOf(member);
   const output = raft.takeOutput();
@@ -114,29 +117,32 @@ export function carryOut(member: Member, post: Post): void {
   if (output.fetch !== undefined) member.fetch = output.fetch.last;
   for (const { readId, index } of output.reads)
     if (index < readId)
-      throw new Error(`a read is confirmed at ${index}, but ${readId} was committed before it was asked`);
+      throw new Error(`a read was confirmed at index ${index}, but index ${readId} was committed before it was requested`);
   member.isGone = raft.isRemoved;
 }
 
-/** The configurations that the core remembers are those of its log (Raft §4.1). */
+/** Checks that the configurations tracked by the core match those in its log (Raft §4.1). */
 function checkConfigurations({ configurations, log }: RaftState): void {
   const [below] = configurations;
-  if (below === undefined) throw new Error("the core knows no configuration");
+  if (below === undefined) throw new Error("the core has no configuration");
   const indexes = (list: readonly { readonly index: LogIndex }[]): string =>
     list.map(({ index }) => index).join();
   const held = configurationsIn(below, entriesIn(log.entries));
   if (indexes(held) !== indexes(configurations))
     throw new Error(
-      `the log has configurations at ${indexes(held)}, the core knows ${indexes(configurations)}`,
+      `the log has configurations at ${indexes(held)}, but the core tracks ${indexes(configurations)}`,
     );
 }
 
-/** The chain identifies the entry at `index` and all before it. Undefined where the log does not hold it. */
+/**
+ * Returns the chain hash, which identifies the entry at `index` and all earlier ones. Undefined if the log
+ * lacks that entry.
+ */
 export function chainAt({ boundary, entries }: RaftState["log"], index: LogIndex): number | undefined {
   return index === boundary.index ? boundary.chain : entries.at(index - boundary.index - 1)?.chain;
 }
 
-function newsOf(before: RaftState, after: RaftState): News | undefined {
+function effectsOf(before: RaftState, after: RaftState): News | undefined {
   const { role, currentTerm: term, commitIndex, log, configuration } = after;
   const isElected = role === "leader" && (before.role !== "leader" || before.currentTerm < term);
   if (!isElected && commitIndex <= before.commitIndex) return undefined;

@@ -1,4 +1,7 @@
-/** Numbers for things, the same one for things with equal texts. So a state of the whole cluster is a row of small numbers. */
+/**
+ * Interns values by string key and assigns each a small integer, so that a cluster state is a row of
+ * integers.
+ */
 export class Numbering<T> {
   readonly #numbers = new Map<string, number>();
   readonly #all: T[] = [];
@@ -7,11 +10,11 @@ export class Numbering<T> {
     return this.#all.length;
   }
 
-  of(text: string, make: () => T): number {
-    let number = this.#numbers.get(text);
+  of(key: string, create: () => T): number {
+    let number = this.#numbers.get(key);
     if (number === undefined) {
-      number = this.#all.push(make()) - 1;
-      this.#numbers.set(text, number);
+      number = this.#all.push(create()) - 1;
+      this.#numbers.set(key, number);
     }
     return number;
   }

@@ -1,4 +1,4 @@
-/** Queues of messages and budgets as numbers. Each change of one is computed once. */
+/** Message queues and budgets, interned as integers. Each transition is computed once. */
 import { Numbering } from "./numbering.ts";
 import type { Budget, Cost } from "./scope.ts";
 
@@ -36,27 +36,27 @@ export class Queues {
   }
 }
 
-interface Purse {
+interface RemainingBudget {
   readonly left: Budget;
   readonly less: Partial<Record<Cost, number>>;
 }
 
-/** What is left of the budget. */
+/** The remaining budgets, interned. */
 export class Purses {
-  readonly #all = new Numbering<Purse>();
+  readonly #all = new Numbering<RemainingBudget>();
 
   of(left: Budget): number {
     return this.#all.of(JSON.stringify(left), () => ({ left, less: {} }));
   }
 
-  leftIn(purse: number): Budget {
-    return this.#all.at(purse).left;
+  leftIn(budgetId: number): Budget {
+    return this.#all.at(budgetId).left;
   }
 
-  /** The purse after this cost was paid. */
-  spend(purse: number, cost: Cost | undefined): number {
-    if (cost === undefined) return purse;
-    const { left, less } = this.#all.at(purse);
+  /** Returns the budget that remains after `cost` is spent. */
+  spend(budgetId: number, cost: Cost | undefined): number {
+    if (cost === undefined) return budgetId;
+    const { left, less } = this.#all.at(budgetId);
     return (less[cost] ??= this.of({ ...left, [cost]: left[cost] - 1 }));
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Tries whether the cluster recovers from a state by itself: all messages under way are lost, and then time passes without new faults. One
- * leader must bring all up to date, and stay.
+ * Liveness check: tests whether the cluster recovers from a state unaided. All in-flight messages are lost,
+ * and then time passes without new faults. One leader must bring all members up to date and remain the
+ * leader.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { isJoint, isNamed, isQuorum } from "../../../src/core/raft/configuration.ts";
@@ -11,54 +12,54 @@ import { copy, type Member, raftOf } from "./core.ts";
 import type { Post } from "./inputs.ts";
 import { carryOut } from "./member.ts";
 
-/** Ticks within which the cluster must be whole again. An election timeout is 15 to 29 ticks. */
+/** The cluster must recover within this many ticks. An election timeout is 15 to 29 ticks. */
 const recoveryTicks = 300;
-/** A leader that nothing disturbs stays for so long. */
+/** The leader must remain stable for this many ticks. */
 const steadyTicks = 60;
 
-/** What stays broken: nothing, one member that is dead from now on, or one link that is cut. */
-interface Damage {
+/** The failure that persists during recovery: none, one dead member, or one cut link. */
+interface LastingFailure {
   readonly text: string;
   readonly dead: MemberId | undefined;
   readonly cut: readonly [MemberId, MemberId] | undefined;
 }
 
-function damagesOf(ids: readonly MemberId[]): readonly Damage[] {
+function failuresOf(ids: readonly MemberId[]): readonly LastingFailure[] {
   const links = ids.flatMap((a, i) => ids.slice(i + 1).map((b) => [a, b] as const));
   return [
     { text: "", dead: undefined, cut: undefined },
     ...ids.map((dead) => ({ text: ` without ${dead}`, dead, cut: undefined })),
     ...links.map((cut) => ({
-      text: ` while ${cut[0]} and ${cut[1]} cannot talk`,
+      text: ` while ${cut[0]} and ${cut[1]} are partitioned`,
       dead: undefined,
       cut,
     })),
   ];
 }
 
-function isCut({ cut }: Damage, one: MemberId, two: MemberId): boolean {
+function isCut({ cut }: LastingFailure, one: MemberId, two: MemberId): boolean {
   return cut !== undefined && cut.includes(one) && cut.includes(two) && one !== two;
 }
 
-/** What is still wrong in the end. Undefined if all is well. */
+/** Returns why the cluster fails to recover, or undefined if it recovers. */
 export function whyNotRecovered(cluster: Cluster, row: Row): string | undefined {
-  for (const damage of damagesOf(cluster.scope.ids)) {
+  for (const failure of failuresOf(cluster.scope.ids)) {
     let why: string | undefined;
     try {
-      why = whyNotWith(damage, cluster, row);
+      why = whyNotWith(failure, cluster, row);
     } catch (error) {
       why = (error as Error).message;
     }
-    if (why !== undefined) return `the cluster does not recover${damage.text}: ${why}`;
+    if (why !== undefined) return `the cluster does not recover${failure.text}: ${why}`;
   }
   return undefined;
 }
 
-function whyNotWith(damage: Damage, cluster: Cluster, row: Row): string | undefined {
+function whyNotWith(failure: LastingFailure, cluster: Cluster, row: Row): string | undefined {
   const prng: Prng = createPrng(1, "recovery");
   const copies = cluster.membersIn(row).map((member) => copy(member));
-  let alive = copies.filter(({ id, isGone }) => id !== damage.dead && !isGone);
-  if (!mayRecover(alive, damage)) return undefined;
+  let alive = copies.filter(({ id, isGone }) => id !== failure.dead && !isGone);
+  if (!mayRecover(alive, failure)) return undefined;
   let wire: { readonly from: MemberId; readonly to: MemberId; readonly message: Message }[] = [];
   const work = (member: Member): void => {
     const post: Post = (to, message) => void wire.push({ from: member.id, to, message });
@@ -70,7 +71,7 @@ function whyNotWith(damage: Damage, cluster: Cluster, row: Row): string | undefi
     if (member.isGone) alive = alive.filter((one) => one !== member);
   };
   for (const member of alive) Object.assign(member.core, { prng });
-  let [why, steady, term] = ["nobody leads", 0, 0];
+  let [why, steady, term] = ["there is no leader", 0, 0];
   for (let ticks = 0; ticks < recoveryTicks && steady < steadyTicks; ticks++) {
     for (const member of alive) {
       raftOf(member).tick();
@@ -81,21 +82,21 @@ function whyNotWith(damage: Damage, cluster: Cluster, row: Row): string | undefi
       wire = [];
       for (const { from, to, message } of arriving) {
         const receiver = alive.find(({ id }) => id === to);
-        if (receiver === undefined || isCut(damage, from, to)) continue;
+        if (receiver === undefined || isCut(failure, from, to)) continue;
         raftOf(receiver).message(from, message);
         work(receiver);
       }
     }
-    const affairs = affairsOf(alive, damage, cluster.scope.ids);
-    steady = affairs.why === undefined && affairs.term === term ? steady + 1 : 0;
-    term = affairs.term;
-    why = affairs.why ?? "leaders do not stay";
+    const status = clusterStatusOf(alive, failure, cluster.scope.ids);
+    steady = status.why === undefined && status.term === term ? steady + 1 : 0;
+    term = status.term;
+    why = status.why ?? "the leader keeps changing";
   }
   return steady === steadyTicks ? undefined : why;
 }
 
-/** Nothing can be decided unless one voter reaches a majority of the voters, now and after a change that is under way. */
-function mayRecover(alive: readonly Member[], damage: Damage): boolean {
+/** Progress requires one voter that reaches a quorum, both now and after any pending membership change. */
+function mayRecover(alive: readonly Member[], failure: LastingFailure): boolean {
   const lists = alive
     .flatMap(({ core: { configuration } }) => [
       configuration.voters,
@@ -105,40 +106,41 @@ function mayRecover(alive: readonly Member[], damage: Damage): boolean {
     .filter((voters) => voters.length > 0);
   const canLead = (hub: Member): boolean => {
     const reaches = (id: MemberId): boolean =>
-      !isCut(damage, hub.id, id) && alive.some((member) => member.id === id);
+      !isCut(failure, hub.id, id) && alive.some((member) => member.id === id);
     const isEnough = (voters: readonly MemberId[]): boolean =>
       voters.includes(hub.id) && isQuorum({ voters, outgoing: [], wished: [] }, reaches);
     return lists.length > 0 && lists.every(isEnough);
   };
-  // With a cut link, the one that reaches a majority can have an older log than those that do not. Then Raft itself must wait.
+  // With a cut link, the member that reaches a quorum may have an older log than those that do not. Raft
+  // cannot make progress then.
   const isNewest = ({ core: { log } }: Member): boolean =>
     alive.every((other) => isUpToDate(other.core.log, lastIndex(log), lastTerm(log)));
-  return alive.some((hub) => canLead(hub) && (damage.cut === undefined || isNewest(hub)));
+  return alive.some((hub) => canLead(hub) && (failure.cut === undefined || isNewest(hub)));
 }
 
-function affairsOf(
+function clusterStatusOf(
   alive: readonly Member[],
-  damage: Damage,
+  failure: LastingFailure,
   ids: readonly MemberId[],
 ): { readonly term: number; readonly why: string | undefined } {
-  // A removed member that was cut off learns of it from the transport, and not from the core.
+  // A removed member that was partitioned learns of its removal from the transport, not from the core.
   const isBelow = (other: Member, { id, core: state }: Member): boolean =>
     other.core.currentTerm <= state.currentTerm ||
     !isNamed(state.configuration, other.id) ||
-    isCut(damage, id, other.id);
+    isCut(failure, id, other.id);
   const leader = alive.find(
     (one) => one.core.role === "leader" && alive.every((other) => isBelow(other, one)),
   );
-  if (leader === undefined) return { term: 0, why: "nobody leads" };
+  if (leader === undefined) return { term: 0, why: "there is no leader" };
   const { configuration, commitIndex, log, currentTerm: term } = leader.core;
   if (commitIndex < lastIndex(log)) return { term, why: "entries are not committed" };
-  // Learners that are dead or cut off never catch up.
-  const isHindered = damage.dead !== undefined || ids.some((id) => isCut(damage, leader.id, id));
+  // Dead or partitioned learners never catch up.
+  const isHindered = failure.dead !== undefined || ids.some((id) => isCut(failure, leader.id, id));
   if (isJoint(configuration) || (configuration.wished.length > 0 && !isHindered))
-    return { term, why: "the change of members does not end" };
+    return { term, why: "the membership change does not finish" };
   const behind = alive.find(
     ({ id, core: state }) =>
-      isNamed(configuration, id) && state.commitIndex < commitIndex && !isCut(damage, leader.id, id),
+      isNamed(configuration, id) && state.commitIndex < commitIndex && !isCut(failure, leader.id, id),
   );
-  return { term, why: behind && `${behind.id} stays behind` };
+  return { term, why: behind && `${behind.id} does not catch up` };
 }

@@ -1,12 +1,14 @@
 /**
- * What an exploration begins with, and how often each thing may happen in it. Written as `led timeouts=1 reads=2 slow=0`: words for the start,
- * and numbers for the budget. Everything that a budget does not name is free: messages arrive, and writes end, in any order.
+ * A scope defines an exploration's initial state and how often each kind of event may occur. In
+ * `led timeouts=1 reads=2 slow=0`, `led` sets the initial state and the numbers are the budget. Events
+ * without a budget are unlimited: messages arrive and writes complete in any order.
  */
 import type { MemberId } from "../../../src/core/raft/types.ts";
 
 /**
- * `overtakes`: a message arrives before an older one. `hints`: evidence that the leader's process has ended, and turns to replace it.
- * `batches`: a member takes another input before its output. `slow`: a write takes time, while all others are done at once.
+ * `overtakes`: a message arrives before an older one. `hints`: evidence that the leader's process has exited,
+ * and turns to replace it. `batches`: a member processes another input before its output is taken. `slow`: a
+ * write takes time, while all others complete immediately.
  */
 export const costs = [
   "timeouts",
@@ -29,40 +31,45 @@ export type Budget = Readonly<Record<Cost, number>>;
 
 export interface Scope {
   readonly budget: Budget;
-  /** False with `slow=N`, which reaches further, and misses what needs more slow writes. */
+  /** False with `slow=N`, which explores deeper but misses bugs that need more than N slow writes. */
   readonly isDiskSlow: boolean;
   readonly ids: readonly MemberId[];
-  /** The first members. The others wait to join. */
+  /** The initial members. The other nodes wait to join. */
   readonly founders: readonly MemberId[];
-  /** The lists of members to which a leader may be asked to change. */
+  /** The member lists that a membership change may target. */
   readonly wishes: readonly (readonly MemberId[])[];
-  /** The terms of the entries that each member has at the start. */
+  /** The terms of each member's initial log entries. */
   readonly logs: readonly (readonly number[])[];
-  /** So many entries of the first member are committed, and compacted by all members that have them. */
+  /**
+   * This many entries of the first member's log are committed, and compacted on every member that has them.
+   */
   readonly compacted: number;
-  /** True: begins with a leader whose first entry is committed everywhere. */
+  /** If true, the initial state has a leader whose first entry is committed on all members. */
   readonly isLed: boolean;
-  /** States that differ only in the names of members are one. Not where a rule looks at the order of names, or a wish names them. */
+  /**
+   * If true, states that differ only in member IDs are merged. Must be false if behavior depends on ID order
+   * or a target configuration names members.
+   */
   readonly isSymmetric: boolean;
 }
 
 const starts = ["members", "joiners", "wishes", "logs", "compacted", "led", "symmetry"] as const;
 
-/** Throws for a word that is unknown. */
+/** Parses a scope. Throws on an unknown parameter. */
 export function scopeOf(text: string): Scope {
   const given = new Map<string, string>();
   for (const word of text.split(" ").filter(Boolean)) {
     const [name = "", value = "1"] = word.split("=");
-    if (![...costs, ...starts].includes(name as Cost)) throw new Error(`a scope has no word ${name}`);
+    if (![...costs, ...starts].includes(name as Cost)) throw new Error(`unknown scope parameter ${name}`);
     given.set(name, value);
   }
-  const numberOf = (name: string, otherwise = 0): number => Number(given.get(name) ?? otherwise);
+  const numberOf = (name: string, fallback = 0): number => Number(given.get(name) ?? fallback);
   const budget = Object.fromEntries(costs.map((name) => [name, numberOf(name)])) as unknown as Budget;
   const members = numberOf("members", 3);
   const joiners = numberOf("joiners");
   const ids = Array.from({ length: members + joiners }, (_, i) => `n${i + 1}`);
-  const without = ids.map((gone) => ids.filter((id) => id !== gone).join("+")).join();
-  const namesCount = budget.hints + budget.changes + joiners > 0;
+  const without = ids.map((removed) => ids.filter((id) => id !== removed).join("+")).join();
+  const idsMatter = budget.hints + budget.changes + joiners > 0;
   return {
     budget,
     isDiskSlow: !given.has("slow"),
@@ -72,6 +79,6 @@ export function scopeOf(text: string): Scope {
     logs: ids.map((_, i) => (given.get("logs")?.split("/")[i] ?? "").split(".").filter(Boolean).map(Number)),
     compacted: numberOf("compacted"),
     isLed: numberOf("led") === 1,
-    isSymmetric: numberOf("symmetry", namesCount ? 0 : 1) === 1,
+    isSymmetric: numberOf("symmetry", idsMatter ? 0 : 1) === 1,
   };
 }

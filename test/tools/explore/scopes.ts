@@ -1,14 +1,17 @@
-/** What `npm run explore` explores: scopes in which no promise may break, and faults of Raft that it must find. `scope.ts` explains the words. */
+/**
+ * The inputs of `npm run explore`: scopes in which no invariant may be violated, and seeded Raft bugs that it
+ * must find. See `scope.ts` for the scope syntax.
+ */
 import type { Mutant } from "../sim/mutants.ts";
 
 /** The third member has a conflicting log, and needs a snapshot. */
 const lagging = "logs=1.2.2/1.2.2/1.1.1.1.1 compacted=2";
-/** Three members become two, or one. */
+/** Three members shrink to two or one. */
 const change = "led changes=1 wishes=n1+n2,n2+n3,n2";
-/** Two members and a new one. */
+/** Two members and one joining node. */
 const join = "members=2 joiners=1 led changes=1 heartbeats=1 wishes=n1+n2+n3,n1+n3,n2+n3";
 
-/** Explored at every change, in about a minute. */
+/** The default scopes, explored on every change in about a minute. */
 export const usual: readonly string[] = [
   "timeouts=2 proposals=1",
   "timeouts=1 proposals=1 heartbeats=1 crashes=1",
@@ -27,7 +30,7 @@ export const usual: readonly string[] = [
   `${join} timeouts=1 slow=0`,
 ];
 
-/** `npm run explore -- --nightly`. */
+/** The scopes for `npm run explore -- --nightly`. */
 export const nightly: readonly string[] = [
   "timeouts=2 proposals=1 heartbeats=1 crashes=1 slow=0",
   "timeouts=2 proposals=1 reads=1 slow=0",
@@ -46,10 +49,10 @@ export const nightly: readonly string[] = [
   "members=2 joiners=2 led changes=1 timeouts=1 heartbeats=1 slow=0 wishes=n1+n2+n3+n4,n3+n4,n2+n3",
 ];
 
-/** A fault that is put into a copy of the core, and a scope in which it shows. */
+/** A bug that is seeded into a copy of the core, and a scope that exposes it. */
 export interface Planted extends Pick<Mutant, "name" | "file" | "changes" | "also"> {
   readonly scope: string;
-  /** No promise is broken, but the cluster is stuck. */
+  /** The bug breaks liveness but no safety invariant. */
   readonly isStuck?: true;
 }
 
@@ -63,7 +66,7 @@ export const planted: readonly Planted[] = [
     scope: "timeouts=2",
   },
   {
-    name: "sends a vote before it is on the disk",
+    name: "sends a vote before persisting it",
     file: "src/core/raft/state.ts",
     changes: [
       [
@@ -94,7 +97,7 @@ export const planted: readonly Planted[] = [
     scope: "timeouts=2",
   },
   {
-    name: "changes its term when it is asked for a pre-vote",
+    name: "changes its term on a pre-vote request",
     file: "src/core/raft/election.ts",
     changes: [
       [
@@ -106,19 +109,19 @@ export const planted: readonly Planted[] = [
     scope: "timeouts=1",
   },
   {
-    name: "a follower acknowledges entries before they are on the disk",
+    name: "a follower acknowledges entries before persisting them",
     file: "src/core/raft/state.ts",
     changes: [[" && promisedIndex(message) <= state.durableIndex", ""]],
     scope: "timeouts=1",
   },
   {
-    name: "a leader counts itself before its disk has the entries",
+    name: "a leader counts itself before persisting the entries",
     file: "src/core/raft/commit.ts",
     changes: [["Math.max(own.matchIndex, state.durableIndex)", "lastIndex(state.log)"]],
     scope: "timeouts=1 proposals=1",
   },
   {
-    name: "an acknowledgement of an older term raises matchIndex",
+    name: "an acknowledgment from an older term raises matchIndex",
     file: "src/core/raft/raft.ts",
     changes: [
       [
@@ -139,7 +142,7 @@ export const planted: readonly Planted[] = [
     scope: "timeouts=3",
   },
   {
-    name: "a late answer lowers matchIndex",
+    name: "a late response lowers matchIndex",
     file: "src/core/raft/replication.ts",
     changes: [["if (matchIndex > progress.matchIndex) progress", "progress"]],
     scope: "timeouts=1 proposals=1 heartbeats=1 overtakes=1",
@@ -151,13 +154,13 @@ export const planted: readonly Planted[] = [
     scope: "logs=1.1/1/1.1.1 timeouts=2 heartbeats=1",
   },
   {
-    name: "takes a write for that of the entry that replaced its own",
+    name: "treats a replacement entry as durable when the truncated entry's write completes",
     file: "src/core/raft/durability.ts",
     changes: [["state.job.durableIndexAfter = Math.min(state.job.durableIndexAfter, from - 1)", "void 0"]],
     scope: "timeouts=2",
   },
   {
-    name: "answers a read before a commit of its term",
+    name: "serves a read before committing an entry in its term",
     file: "src/core/raft/reads.ts",
     changes: [
       ["if (state.commitIndex < state.termStartIndex) return;", ""],
@@ -166,7 +169,7 @@ export const planted: readonly Planted[] = [
     scope: "led timeouts=1 proposals=1 reads=1",
   },
   {
-    name: "answers a read without asking a majority",
+    name: "serves a read without confirming leadership with a quorum",
     file: "src/core/raft/reads.ts",
     changes: [["read.round > confirmed", "false"]],
     scope: "led timeouts=1 reads=1",
@@ -195,7 +198,7 @@ export const planted: readonly Planted[] = [
     scope: `${lagging} timeouts=1 crashes=1`,
   },
   {
-    name: "a lost append is never repeated",
+    name: "a lost append is never retried",
     file: "src/core/raft/replication.ts",
     changes: [
       [
@@ -208,7 +211,7 @@ export const planted: readonly Planted[] = [
     isStuck: true,
   },
   {
-    name: "a refused pre-vote does not raise the term",
+    name: "a rejected pre-vote does not raise the term",
     file: "src/core/raft/election.ts",
     changes: [["if (response.term > state.currentTerm)", "if (response.term < 0)"]],
     scope: "logs=1.1/1/1 timeouts=2 slow=0",

@@ -1,6 +1,6 @@
 /**
- * Visits every state that a scope allows, the nearest first, and stops at the first broken promise with a shortest way to it. Whole rows are
- * compared, so no state is taken for another.
+ * Breadth-first search of every state that a scope allows. Stops at the first invariant violation and returns
+ * a shortest trace to it. Rows are compared in full, so hash collisions cannot merge states.
  */
 import { Cluster, type Row } from "./cluster.ts";
 import { whyNotRecovered } from "./recovery.ts";
@@ -10,24 +10,27 @@ export interface Found {
   readonly states: number;
   readonly steps: number;
   readonly depth: number;
-  /** True when there is no state that was not visited. */
+  /** True if every reachable state was visited. */
   readonly isWhole: boolean;
-  /** The broken promise, and the way to it. */
+  /** The violated invariant and the trace that leads to it. */
   readonly fault: { readonly what: string; readonly way: readonly string[] } | undefined;
 }
 
 export interface SearchOptions {
   readonly statesMax?: number;
-  /** It is tried whether the cluster recovers from the first so many states, and then from ever fewer. 0: from none. Default 50. */
+  /**
+   * Recovery is checked from this many initial states, and then at a decreasing rate. 0 disables the check.
+   * Default 50.
+   */
   readonly recoveries?: number;
 }
 
-/** The rows in the order in which they were found. */
+/** A hash set of rows, kept in discovery order. */
 class Rows {
   readonly #width: number;
   #rows: Int32Array;
   #parents: Int32Array;
-  /** Open addressing: the number of a row, plus one. */
+  /** Open-addressing table. Each slot holds a row's number plus one. */
   #slots: Int32Array;
   count = 0;
 
@@ -46,7 +49,7 @@ class Rows {
     return this.#parents[number] as number;
   }
 
-  /** Does nothing with a row that is known. */
+  /** Adds a row unless it is already present. */
   add(row: Row, parent: number): void {
     let slot = this.#slotOf(row);
     for (; this.#slots[slot] !== 0; slot = (slot + 1) & (this.#slots.length - 1))
@@ -88,9 +91,9 @@ class Rows {
 }
 
 function longer(numbers: Int32Array): Int32Array {
-  const made = new Int32Array(2 * numbers.length);
-  made.set(numbers);
-  return made;
+  const grown = new Int32Array(2 * numbers.length);
+  grown.set(numbers);
+  return grown;
 }
 
 export function search(scope: Scope, { statesMax = 30e6, recoveries = 50 }: SearchOptions = {}): Found {
@@ -106,54 +109,57 @@ export function search(scope: Scope, { statesMax = 30e6, recoveries = 50 }: Sear
       depth++;
       levelEnd = rows.count;
     }
-    let broken: string | undefined;
+    let firstViolation: string | undefined;
     const row = rows.at(at);
-    cluster.successors(row, (next, fault) => {
+    cluster.successors(row, (next, violation) => {
       steps++;
-      if (fault === undefined) rows.add(cluster.canonical(next), at);
-      else broken ??= fault;
+      if (violation === undefined) rows.add(cluster.canonical(next), at);
+      else firstViolation ??= violation;
     });
     const found = { states: rows.count, steps, depth, isWhole: false };
-    if (broken !== undefined)
-      return { ...found, fault: { what: broken, way: wayTo(cluster, rows, first, at, true) } };
+    if (firstViolation !== undefined)
+      return { ...found, fault: { what: firstViolation, way: traceTo(cluster, rows, first, at, true) } };
     if (at !== nextRecovery) continue;
     nextRecovery += 1 + Math.floor(at / recoveries);
     const stuck = whyNotRecovered(cluster, row);
     if (stuck !== undefined)
-      return { ...found, fault: { what: stuck, way: wayTo(cluster, rows, first, at, false) } };
+      return { ...found, fault: { what: stuck, way: traceTo(cluster, rows, first, at, false) } };
   }
   return { states: rows.count, steps, depth, isWhole: true, fault: undefined };
 }
 
-/** The steps from the start to a row, and to the fault after it, with the same names all the way. */
-function wayTo(
+/**
+ * Reconstructs the trace from the initial state to a row, and optionally to the violation after it, with
+ * consistent member IDs.
+ */
+function traceTo(
   cluster: Cluster,
   rows: Rows,
   first: Row,
   number: number,
-  isFaultNext: boolean,
+  isViolationNext: boolean,
 ): readonly string[] {
-  const way: (Row | undefined)[] = isFaultNext ? [undefined] : [];
-  for (let at = number; at > 0; at = rows.parentOf(at)) way.unshift(rows.at(at));
-  const said: string[] = [];
+  const targets: (Row | undefined)[] = isViolationNext ? [undefined] : [];
+  for (let at = number; at > 0; at = rows.parentOf(at)) targets.unshift(rows.at(at));
+  const trace: string[] = [];
   let row = first;
-  for (const target of way) {
+  for (const target of targets) {
     let chosen: { readonly row: Row; readonly text: string } | undefined;
     cluster.successors(
       row,
-      (next, fault, text) => {
+      (next, violation, text) => {
         if (chosen !== undefined) return;
-        const isIt =
+        const isMatch =
           target === undefined
-            ? fault !== undefined
-            : fault === undefined && cluster.canonical(next).every((value, i) => value === target[i]);
-        if (isIt) chosen = { row: next.slice(), text };
+            ? violation !== undefined
+            : violation === undefined && cluster.canonical(next).every((value, i) => value === target[i]);
+        if (isMatch) chosen = { row: next.slice(), text };
       },
       true,
     );
-    if (chosen === undefined) throw new Error("a state has no way from the one before it");
-    said.push(chosen.text);
+    if (chosen === undefined) throw new Error("no step leads to this state from its parent");
+    trace.push(chosen.text);
     row = chosen.row;
   }
-  return said;
+  return trace;
 }

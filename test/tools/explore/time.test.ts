@@ -1,6 +1,7 @@
 /**
- * To the explorer time is no number: any timer may run out at any moment. So a member whose clock runs must do nothing that the explorer does not
- * try. Here a cluster lives by the clock, and each of its steps is looked for among those that the explorer knows of the same member.
+ * The explorer abstracts time away: any timer may fire at any moment. So a member driven by a real clock must
+ * take no step that the explorer does not try. This test runs a cluster on a clock and looks up each of its
+ * steps among the explorer's steps for the same member state.
  */
 import { expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -12,25 +13,25 @@ import { type EventName, inputsOf, type Post, stayLoyal } from "./inputs.ts";
 import { carryOut } from "./member.ts";
 import { scopeOf } from "./scope.ts";
 
-type Take = (member: Member, post: Post) => void;
-/** The number of the member without its ages, and the messages that leave. */
+type ApplyEvent = (member: Member, post: Post) => void;
+/** The number of the member state without timer ages, and the messages sent. */
 type Result = readonly [member: number, posts: readonly string[]];
 
-const byClock = new Set<EventName>(["timeout", "silence", "heartbeat", "giveUp", "turn", "answer"]);
+const byClock = new Set<EventName>(["timeout", "silence", "heartbeat", "giveUp", "turn", "respond"]);
 const scope = scopeOf("symmetry=0");
 const cluster = new Cluster(scope);
 const { members } = cluster;
 
-/** The same message, as if it had been sent now. */
+/** Returns the message as if it had been sent at the current tick. */
 function sentNow(message: Message): Message {
   return "echo" in message ? { ...message, echo: { ...message.echo, sentTick: now } } : message;
 }
 
-function inWords(to: MemberId | undefined, message: Message): string {
+function formatMessage(to: MemberId | undefined, message: Message): string {
   return `${to} ${JSON.stringify(sentNow(message))}`;
 }
 
-/** Each receiver has its own queue, so only the order of the messages to one receiver counts. */
+/** Each receiver has its own queue, so only the order of messages per receiver matters. */
 function inQueues(posts: readonly string[]): string {
   return scope.ids.map((id) => posts.filter((post) => post.startsWith(id)).join("")).join("\n");
 }
@@ -44,14 +45,14 @@ function withoutAges(member: Member, prng: Prng): number {
   return members.add(one);
 }
 
-function explored(member: number, take: Take): Result {
+function explored(member: number, take: ApplyEvent): Result {
   const step = members.run(member, take, { isHeld: false, isQuick: false });
   if (step.fault !== undefined) throw new Error(step.fault);
-  const posts = step.posts.map(({ to, message }) => inWords(scope.ids[to], members.messages.at(message)));
+  const posts = step.posts.map(({ to, message }) => formatMessage(scope.ids[to], members.messages.at(message)));
   return [step.next, posts];
 }
 
-/** All that can come of a tick: up to `timers` timers run out. */
+/** Yields every possible result of a tick in which up to `timers` timers fire. */
 function* ticked(member: number, timers = 2): Generator<Result> {
   yield [member, []];
   if (timers === 0) return;
@@ -62,48 +63,50 @@ function* ticked(member: number, timers = 2): Generator<Result> {
   }
 }
 
-/** What happens to a member that lives by the clock, and all that the explorer knows to come of it. */
-interface Happening {
+/** An event for a clock-driven member, and all the results that the explorer predicts for it. */
+interface TimedEvent {
   readonly name: string;
-  readonly take: Take;
+  readonly take: ApplyEvent;
   readonly known: (before: number) => Iterable<Result>;
 }
 
-const tick: Happening = { name: "tick", take: (member) => void raftOf(member).tick(), known: ticked };
+const tick: TimedEvent = { name: "tick", take: (member) => void raftOf(member).tick(), known: ticked };
 
-function event(name: EventName): Happening {
-  const take: Take = (member, post) => members.take(name, member, post);
+function event(name: EventName): TimedEvent {
+  const take: ApplyEvent = (member, post) => members.take(name, member, post);
   return { name, take, known: (before) => [explored(before, take)] };
 }
 
-function arrival(from: MemberId, message: Message): Happening {
-  const heard = (isLoyal: boolean): Take => {
+function arrival(from: MemberId, message: Message): TimedEvent {
+  const receive = (isSticky: boolean): ApplyEvent => {
     return (member) => {
-      if (isLoyal) stayLoyal(member);
+      if (isSticky) stayLoyal(member);
       raftOf(member).message(from, sentNow(message));
     };
   };
   return {
     name: message.kind,
     take: (member) => raftOf(member).message(from, message),
-    known: (before) => [explored(before, heard(false)), explored(before, heard(true))],
+    known: (before) => [explored(before, receive(false)), explored(before, receive(true))],
   };
 }
 
-/** Three members live for a while. Returns what happened, and what of it the explorer does not know. */
-function live(seed: number): { readonly happened: readonly string[]; readonly unknown: readonly string[] } {
+/**
+ * Runs three members for a while. Returns all events, and those whose result the explorer does not predict.
+ */
+function runCluster(seed: number): { readonly happened: readonly string[]; readonly unknown: readonly string[] } {
   const random = createPrng(seed, "time");
   const [happened, unknown] = [[] as string[], [] as string[]];
   const loss = random.next() / 4;
-  const founded = cluster.membersIn(cluster.first());
-  const still = founded[0]?.core.prng as Prng;
-  const alive = founded.map((member) => {
+  const initial = cluster.membersIn(cluster.first());
+  const still = initial[0]?.core.prng as Prng;
+  const alive = initial.map((member) => {
     const { core, ...rest } = copy(member);
     return { ...rest, core: { ...core, prng: createPrng(seed, member.id) } };
   });
   const wire: (Envelope & { readonly from: MemberId })[] = [];
 
-  const choose = (member: Member): Happening => {
+  const choose = (member: Member): TimedEvent => {
     const at = wire.findIndex(({ to }) => to === member.id);
     if (at >= 0 && random.chance(0.8)) {
       const [{ from, message }] = wire.splice(at, 1) as [(typeof wire)[number]];
@@ -120,7 +123,7 @@ function live(seed: number): { readonly happened: readonly string[]; readonly un
     const before = withoutAges(member, still);
     const posts: string[] = [];
     const post: Post = (to, message) => {
-      posts.push(inWords(to, message));
+      posts.push(formatMessage(to, message));
       if (!random.chance(loss)) wire.push({ from: member.id, to, message });
     };
     take(member, post);
@@ -133,12 +136,12 @@ function live(seed: number): { readonly happened: readonly string[]; readonly un
   return { happened, unknown };
 }
 
-it("what a member does by its clock is among what the explorer tries", () => {
+it("every step of a clock-driven Raft member is one that the explorer tries", () => {
   const happened = new Set<string>();
   for (let seed = 1; seed <= scaled(100); seed++) {
-    const life = live(seed);
-    expect(life.unknown, `seed ${seed}`).toEqual([]);
-    for (const name of life.happened) happened.add(name);
+    const run = runCluster(seed);
+    expect(run.unknown, `seed ${seed}`).toEqual([]);
+    for (const name of run.happened) happened.add(name);
   }
   expect([...happened]).toEqual(expect.arrayContaining(["tick", "crash", "lostLeader", "pre-vote", "vote"]));
 });
