@@ -1,6 +1,7 @@
 /**
- * Follows the changes of all locks (`GET /v1/changes`), asks another member each time, and holds each answer against what the applied entries
- * did. It takes no part in the run: it draws from its own randomness, and crosses no network, so a seed gives the same run without it.
+ * Follows the change feed (`GET /v1/changes`) through a random member each time, and compares each response
+ * with the changes made by applied entries. It has its own PRNG and bypasses the network, so a seed produces
+ * the same run with or without it.
  */
 import type { ChangesView } from "../../../src/api/types.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -18,13 +19,13 @@ export interface ChangeWatcherOptions {
   readonly members: readonly SimMember[];
 }
 
-/** Longer than any request of this watcher is held. */
-const patienceMs = 3_000;
+/** Longer than any of this watcher's long polls. */
+const timeoutMs = 3_000;
 
 export class ChangeWatcher {
   readonly #o: ChangeWatcherOptions;
   readonly #random: Prng;
-  /** What happened, by the revision. Entries that changed nothing are missing. */
+  /** The applied changes in revision order. Entries that changed nothing are omitted. */
   readonly #happened: { readonly revision: number; readonly what: string }[] = [];
   #appliedUpTo = 0;
   #since = 0;
@@ -35,19 +36,19 @@ export class ChangeWatcher {
     this.#random = createPrng(options.seed, "change watcher");
   }
 
-  /** A member has applied an entry. The first one to do so says what it did. */
+  /** Records the changes made by an entry, when the first member applies it. */
   applied(revision: number, changes: readonly ClaimChange[]): void {
     if (revision <= this.#appliedUpTo) return;
     this.#appliedUpTo = revision;
     for (const { claim, state, leftMs, noted } of changes) {
-      const isTold =
+      const isReported =
         state === "waiting"
           ? claim.state === "waiting"
           : state === "ended"
             ? claim.end?.reason !== "refused"
             : !isKey(claim) || claim.grant?.revision === revision;
-      const told = noted !== undefined ? "noted" : leftMs === undefined ? state : "revoked";
-      if (isTold) this.#happened.push({ revision, what: `${revision} ${claim.id} ${told}` });
+      const kind = noted !== undefined ? "noted" : leftMs === undefined ? state : "revoked";
+      if (isReported) this.#happened.push({ revision, what: `${revision} ${claim.id} ${kind}` });
     }
   }
 
@@ -61,14 +62,14 @@ export class ChangeWatcher {
         if (this.#asked === number) this.ask();
       });
     this.#random.pick(members).look(target, operatorToken, ({ status, body }) => {
-      // In an event of its own: nothing may be thrown through the member.
+      // Runs in a separate event, so that a violation is not thrown through the member.
       scheduler.after(0, () => {
         if (this.#asked !== number) return;
         if (status === 200) this.#check(body as unknown as ChangesView);
         next(this.#random.between(1, 500));
       });
     });
-    next(patienceMs);
+    next(timeoutMs);
   }
 
   #check({ changes, revoked = [], notes = [], revision, forgotten = false }: ChangesView): void {
@@ -76,22 +77,22 @@ export class ChangeWatcher {
     const since = forgotten
       ? (toldIn({ changes, revoked, notes })[0]?.revision ?? revision + 1) - 1
       : this.#since;
-    const told = [...changes, ...revoked, ...notes].map(
+    const reported = [...changes, ...revoked, ...notes].map(
       (one) => `${one.revision} ${one.claimId} ${one.state}`,
     );
     const happened = this.#happened
       .filter((one) => one.revision > since && one.revision <= revision)
       .map(({ what }) => what);
-    // The answer has revoked holds and notes in lists of their own.
+    // The response lists revocations and notes separately.
     const listOf = (what: string): number => ["revoked", "noted"].indexOf(what.split(" ")[2] ?? "");
     const expected = happened.toSorted((a, b) => listOf(a) - listOf(b));
-    if (told.join() !== expected.join())
+    if (reported.join() !== expected.join())
       throw new Violation(
         "changes",
-        `after ${since} up to ${revision} a watcher was told ${told.join() || "nothing"}`,
+        `the change feed from revision ${since} to ${revision} returned the wrong changes: ${reported.join() || "none"}`,
       );
-    if (revision < this.#since) throw new Violation("changes", `from ${this.#since} back to ${revision}`);
-    if (told.length > 0) recorder.count("changes told");
+    if (revision < this.#since) throw new Violation("changes", `the change feed went back from revision ${this.#since} to ${revision}`);
+    if (reported.length > 0) recorder.count("changes told");
     if (forgotten) recorder.count("changes forgotten");
     this.#since = revision;
   }

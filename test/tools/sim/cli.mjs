@@ -1,6 +1,6 @@
-// `npm run sim -- …`: compiles the simulator with the sources it drives, then runs it with the same arguments.
+// `npm run sim -- …`: compiles the simulator and the code under test, then runs it with the given arguments.
 import { compile, run } from "../compile.mjs";
 
 compile("test/tools/sim/tsconfig.json");
-// Every seed runs other code for the first time: it is compiled at once, without an interpreter in between.
+// Each seed runs different code for the first time, so skip the interpreter and compile immediately.
 run("--always-sparkplug", "test/.artifacts/sim/test/tools/sim/main.js");

@@ -1,6 +1,7 @@
 /**
- * How a simulated client asks: one connection for each request, the leader by hint and redirect, an attempt that is given
- * up after a while, and now and then a stray copy of a request that arrives much later. Decides nothing by itself.
+ * The HTTP layer of a simulated client: one connection per request, leader discovery through hints and
+ * redirects, a timeout per attempt, and occasional duplicate requests that arrive much later. Retries are up
+ * to the caller.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { HttpAnswer, HttpRequestSent, SimMember } from "./member.ts";
@@ -18,27 +19,30 @@ export interface ClientHttpOptions {
   readonly network: SimNetwork;
   readonly recorder: Recorder;
   readonly members: readonly SimMember[];
-  /** Chance of a copy that arrives once more, up to ten seconds later, from a connection that is closed by then. */
+  /**
+   * The probability that a duplicate of a request arrives up to ten seconds later, on a connection that has
+   * since closed.
+   */
   readonly strays: number;
-  /** The token that its program would be given now. */
+  /** Returns the client's current token. */
   readonly token?: () => SimToken | undefined;
-  /** Knows what must be refused. Without it nothing is. */
+  /** Knows which requests must be rejected. If absent, none must be. */
   readonly book?: TokenBook | undefined;
 }
 
 interface Attempt {
   readonly member: SimMember;
-  /** Its client's end of the connection closes. */
+  /** Closes the client's end of the connection. */
   close(): void;
-  finish(answer: HttpAnswer | undefined): void;
+  finish(response: HttpAnswer | undefined): void;
 }
 
 export class ClientHttp {
   readonly #o: ClientHttpOptions;
   #leader: string | undefined;
-  /** By session. */
+  /** The token that opened each session, keyed by session ID. */
   readonly #opened = new Map<string, SimToken>();
-  /** Stray copies that were sent so far. */
+  /** The number of duplicate requests sent so far. */
   strays = 0;
   #attempts = new Set<Attempt>();
 
@@ -47,58 +51,61 @@ export class ClientHttp {
   }
 
   /**
-   * One attempt: its answer, or undefined when none came within `limitMs` of the client's clock. `goesTo` learns which
-   * member gets it, unless this is refused for the client's own token.
+   * Makes one attempt and returns its response, or undefined after `limitMs` on the client's clock. `goesTo`
+   * is called with the target member, unless the request uses a token other than the client's current one.
    */
   attempt(
-    asked: HttpRequestSent,
+    request: HttpRequestSent,
     limitMs: number,
     goesTo?: (member: SimMember) => void,
   ): Wait<HttpAnswer | undefined> {
     return (resume) => {
       const { members, random, network, process, recorder, name } = this.#o;
       const member = members.find((each) => each.name === this.#leader) ?? random.pick(members);
-      const token = this.#tokenFor(asked);
+      const token = this.#tokenFor(request);
       const headers =
-        token === undefined ? asked.headers : { ...asked.headers, "holdfast-token": token.secret };
-      const sent = { ...asked, headers };
-      const judge = this.#o.book?.expect(token?.secret, sent);
+        token === undefined ? request.headers : { ...request.headers, "holdfast-token": token.secret };
+      const sent = { ...request, headers };
+      const verify = this.#o.book?.expect(token?.secret, sent);
       if (token === this.#o.token?.()) goesTo?.(member);
       const life = process.life;
       let close: (() => void) | undefined;
-      let isOver = false;
+      let isFinished = false;
       const attempt: Attempt = {
         member,
         close: () => network.carry(name, member.name, () => close?.()),
-        finish: (answer) => {
-          if (isOver) return;
-          isOver = true;
+        finish: (response) => {
+          if (isFinished) return;
+          isFinished = true;
           this.#attempts.delete(attempt);
-          const judged = answer === undefined ? undefined : (judge?.(answer) ?? answer);
-          this.#noteLeader(judged, member);
-          resume(judged);
+          const verified = response === undefined ? undefined : (verify?.(response) ?? response);
+          this.#noteLeader(verified, member);
+          resume(verified);
         },
       };
       this.#attempts.add(attempt);
       network.carry(name, member.name, () => {
-        close = member.request(sent, (answer) => {
-          recorder.answered(answer);
-          network.carry(member.name, name, () => process.run(life, () => attempt.finish(answer)));
+        close = member.request(sent, (response) => {
+          recorder.answered(response);
+          network.carry(member.name, name, () => process.run(life, () => attempt.finish(response)));
         });
-        // Nobody listens there: the host says so, if it can be reached.
+        // The member is down: its host refuses the connection, if it is reachable.
         if (close === undefined)
           network.carry(member.name, name, () => process.run(life, () => attempt.finish(undefined)));
       });
       this.#sendStray(sent, member);
       process.after(limitMs, () => {
-        if (isOver) return;
+        if (isFinished) return;
         attempt.finish(undefined);
         attempt.close();
       });
     };
   }
 
-  /** Each session goes on with the token that opened it, which may have a new secret by now: other tokens do not know it. */
+  /**
+   * Each session keeps using the token that opened it, possibly with a rotated secret, because other tokens
+   * cannot see the session.
+   */
   #tokenFor(sent: HttpRequestSent): SimToken | undefined {
     const current = this.#o.token?.();
     const session = sessionOf(sent);
@@ -115,19 +122,20 @@ export class ClientHttp {
     this.strays++;
     scheduler.after(random.next() * random.pick([50, 1_000, 10_000]), () => {
       recorder.count("stray copy");
-      // A connection that is closed: what is answered goes nowhere, and at once or never is it noticed.
+      // The connection is already closed: the response is discarded, and the server notices either
+      // immediately or never.
       const close = member.request(sent, () => undefined);
       if (random.chance(0.5)) close?.();
     });
   }
 
-  #noteLeader(answer: HttpAnswer | undefined, member: SimMember): void {
-    if (answer === undefined || answer.status === 503) this.#leader = undefined;
-    else if (answer.status === 307) this.#leader = answer.headers["holdfast-leader"]?.replace("http://", "");
+  #noteLeader(response: HttpAnswer | undefined, member: SimMember): void {
+    if (response === undefined || response.status === 503) this.#leader = undefined;
+    else if (response.status === 307) this.#leader = response.headers["holdfast-leader"]?.replace("http://", "");
     else this.#leader = member.name;
   }
 
-  /** A member's process ended: its connections break, for whoever can be reached. */
+  /** Breaks the connections to a member whose process has died, if the network delivers the reset. */
   handleDeath(member: SimMember): void {
     const { network, process, name } = this.#o;
     const life = process.life;
@@ -137,7 +145,7 @@ export class ClientHttp {
     }
   }
 
-  /** This process ended: so do its connections. */
+  /** Closes all connections when the client's process dies. */
   crash(): void {
     for (const attempt of this.#attempts) attempt.close();
     this.#attempts = new Set();

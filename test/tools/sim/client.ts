@@ -1,8 +1,9 @@
 /**
- * A simulated client: sessions one after another, each kept alive by the real lease machine (`src/clients/typescript/lease.ts`), and
- * threads that lock, work and release through the real request handlers. It believes in a hold as SEMANTICS says: from
- * the answer on until its own deadline, counted from the *send* time of what was answered. It can crash, be paused, hang
- * up, be cut off, and its clocks may drift and jump. Everything that it does and is told goes into the history.
+ * A simulated client. It opens one session after another, keeps each alive with the real lease state machine
+ * (`src/clients/typescript/lease.ts`), and runs threads that acquire, work and release through the real
+ * request handlers. As SEMANTICS specifies, it considers a hold valid from the response until its own
+ * deadline, measured from the request's *send* time. It can crash, pause, disconnect and be partitioned, and
+ * its clocks can drift and jump. All its requests and responses are recorded in the history.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { advanceElapsed, beginElapsed, type Elapsed } from "../../../src/clients/typescript/elapsed.ts";
@@ -51,32 +52,32 @@ export interface ClientOptions {
   readonly history: HistoryWriter;
   readonly resource: Resource;
   readonly members: readonly SimMember[];
-  /** `pool-…` are semaphores, all others locks. */
+  /** Names that start with `pool-` are semaphores. All others are locks. */
   readonly names: readonly string[];
   readonly capacity: number;
-  /** Refs of live sessions of all clients, for whoever plays the operator. */
+  /** Returns the refs of all clients' live sessions, as targets for operator actions. */
   readonly refs: () => readonly string[];
-  /** Claims that some client holds now. */
+  /** Returns the claims that any client currently holds. */
   readonly others: () => readonly string[];
   readonly ttlMs: number;
   readonly lockDelayMs: number;
-  /** How fast its clocks run. */
+  /** The rates of the client's monotonic and wall clocks. */
   readonly rates: { readonly clock: number; readonly wall: number };
-  /** No setting lets a claim wait longer for somebody who attends it. */
+  /** An upper bound on the disconnect grace period under any settings. */
   readonly graceMaxMs: number;
-  /** Members answer within seconds when all is well. */
+  /** True if healthy members respond within seconds. */
   readonly isPrompt: boolean;
-  /** From now on whatever this member is asked must be answered. */
+  /** Returns true if the member must respond to every request from now on. */
   readonly isWell: (member: SimMember) => boolean;
   readonly cancelOnDisconnect: boolean;
   readonly threads: number;
-  /** Until then it works as fast as it can, with the claims that it asks for. */
+  /** Until this time, the client acquires and releases as fast as it can. */
   readonly rushUntil: number;
   readonly thinkMs: number;
   readonly holdMs: number;
   readonly impatience: number;
   readonly strays: number;
-  /** Chance that a claim asks for two or three things. */
+  /** The probability that a claim requests two or three resources. */
   readonly several: number;
   readonly ownIds: boolean;
   readonly token: () => SimToken | undefined;
@@ -87,20 +88,20 @@ interface Session {
   readonly id: string;
   readonly ref: string;
   lease: Lease;
-  /** The newest renewal whose list of ended holds was acted on. */
+  /** The revision of the latest renewal whose ended holds the client has processed. */
   seen: number | undefined;
   claims: number;
   threads: number;
   isOver: boolean;
-  /** Who waits for its end. */
+  /** Resumes the routine that is waiting for the session to finish. */
   left: (() => void) | undefined;
   readonly holds: Hold[];
-  /** Claims that its threads walked away from, by id. */
+  /** Waiting claims that the session's threads abandoned, keyed by ID. */
   readonly neglected: Map<string, Neglect>;
 }
 
-interface Wanted extends Asked {
-  /** Further things. */
+interface ClaimRequest extends Asked {
+  /** Additional resources. */
   readonly also: readonly Asked[];
   readonly claimId: string;
   readonly waitMs: number;
@@ -109,15 +110,15 @@ interface Wanted extends Asked {
 }
 
 interface Hold extends Holding {
-  readonly wanted: Wanted;
+  readonly wanted: ClaimRequest;
   readonly session: Session;
   readonly fence: number;
   readonly sequencer: string;
-  /** True time. */
+  /** When the hold began, in true time. */
   readonly from: number;
-  /** True time of the last reading of the clocks that found it believed. */
+  /** The true time of the last clock reading at which the hold was still valid. */
   believedAt: number;
-  /** Its max-hold, in elapsed time. */
+  /** The max-hold deadline, in the client's elapsed time. */
   readonly untilMs: number;
   isOver: boolean;
 }
@@ -129,7 +130,7 @@ interface OldSequencer {
   readonly text: string;
 }
 
-/** A request that nobody answered for so long is given up. */
+/** The timeout for one attempt. */
 const attemptMs = 1_500;
 
 export class SimClient implements Believer {
@@ -137,12 +138,12 @@ export class SimClient implements Believer {
   readonly #process: ClientProcess;
   readonly #http: ClientHttp;
   readonly #pending = new Set<string>();
-  /** Acquires that await their answer. */
+  /** Acquires that are waiting for a response. */
   readonly #acquiring = new Set<Calling>();
   #elapsed: Elapsed;
-  /** True time of the last reading of the clocks. */
+  /** The true time of the last clock reading. */
   #readAt = 0;
-  /** True time at which its wall clock was set back last. */
+  /** The true time at which the wall clock was last set back. */
   #setBackAt = -Infinity;
   #sessions = 0;
   #session: Session | undefined;
@@ -152,7 +153,7 @@ export class SimClient implements Believer {
 
   constructor(options: ClientOptions) {
     this.#o = options;
-    const { name, random, scheduler, network, recorder, members, strays, rates, token, book } = options;
+    const { name, random, scheduler, network, recorder, members, strays, rates, token, book: tokenModel } = options;
     this.#process = new ClientProcess(scheduler, rates);
     this.#http = new ClientHttp({
       name,
@@ -164,7 +165,7 @@ export class SimClient implements Believer {
       members,
       strays,
       token,
-      book,
+      book: tokenModel,
     });
     this.#elapsed = beginElapsed(this.#process.sample());
   }
@@ -173,7 +174,7 @@ export class SimClient implements Believer {
     return this.#o.name;
   }
 
-  /** True when nothing is under way any more. */
+  /** True if no operation is pending and no lock is held. */
   get isIdle(): boolean {
     return this.#pending.size === 0 && (this.#session?.holds.length ?? 0) === 0;
   }
@@ -182,7 +183,7 @@ export class SimClient implements Believer {
     return [...this.#pending];
   }
 
-  /** Of its live session, for others to see. */
+  /** The ref of the client's live session. */
   get sessionRef(): string | undefined {
     return this.#session?.ref;
   }
@@ -191,9 +192,9 @@ export class SimClient implements Believer {
     return this.#session?.holds.map(({ wanted }) => wanted.claimId) ?? [];
   }
 
-  // ---- belief ------------------------------------------------------------------------------------------------------
+  // ---- lease validity ----
 
-  /** Reads both clocks, as a client must at least once a second. */
+  /** Reads both clocks, which a client must do at least once per second. */
   #now(): number {
     this.#elapsed = advanceElapsed(this.#elapsed, this.#process.sample());
     const { elapsedMs } = this.#elapsed;
@@ -204,7 +205,7 @@ export class SimClient implements Believer {
     return elapsedMs;
   }
 
-  /** The same without reading: what it would find. */
+  /** Returns what `#now` would, without recording a clock reading. */
   #peek(): number {
     return advanceElapsed(this.#elapsed, this.#process.sample()).elapsedMs;
   }
@@ -213,7 +214,7 @@ export class SimClient implements Believer {
     const now = this.#peek();
     const holds = this.#session?.holds ?? [];
     return holds
-      .filter((hold) => isBelieved(hold, now))
+      .filter((hold) => isHoldValid(hold, now))
       .flatMap((hold): readonly Holding[] => {
         const { wanted } = hold;
         return wanted.name === name ? [hold] : wanted.also.filter((one) => one.name === name);
@@ -244,7 +245,10 @@ export class SimClient implements Believer {
     }
   }
 
-  /** It acts on this hold no more. The belief may have ended before, unnoticed. */
+  /**
+   * Stops using the hold and records its lease interval, which may have ended earlier without the client
+   * noticing.
+   */
   #stopBelieving(hold: Hold): void {
     if (hold.isOver) return;
     hold.isOver = true;
@@ -254,21 +258,22 @@ export class SimClient implements Believer {
     const lateMs = Math.max(0, this.#peek() - deadlineOf(hold));
     const to = Math.max(hold.believedAt, trueNow - lateMs / this.#process.fastestRate);
     const { claimId } = wanted;
-    for (const asked of thingsOf(wanted))
-      this.#o.history.believed({ client: this.name, sessionId: session.id, claimId, asked, fence, from, to });
+    for (const target of resourcesOf(wanted))
+      this.#o.history.believed({ client: this.name, sessionId: session.id, claimId, asked: target, fence, from, to });
   }
 
   #stopBelievingAll({ holds }: Session): void {
     for (let hold = holds[0]; hold !== undefined; hold = holds[0]) this.#stopBelieving(hold);
   }
 
-  // ---- the process ---------------------------------------------------------------------------------------------------
+  // ---- the process
+  // ---------------------------------------------------------------------------------------------------
 
   start(): void {
     this.#process.after(this.#o.random.next() * 200, () => this.#process.spawn(this.#live()));
   }
 
-  /** The process is gone; what it had is abandoned, and another one starts later. */
+  /** Kills the process, abandoning its session and holds. A new process starts later. */
   crash(): void {
     const { recorder, history, random } = this.#o;
     recorder.note(this.name, "crashes");
@@ -279,8 +284,8 @@ export class SimClient implements Believer {
     }
     this.#session = undefined;
     this.#pending.clear();
-    // Their connections close: the server may cancel what they asked for.
-    for (const calling of this.#acquiring) this.#left(calling, this.#o.scheduler.now);
+    // The connections close, so the server may cancel the pending acquires.
+    for (const call of this.#acquiring) this.#left(call, this.#o.scheduler.now);
     this.#acquiring.clear();
     this.#http.crash();
     this.#process.crash();
@@ -294,7 +299,10 @@ export class SimClient implements Believer {
     return true;
   }
 
-  /** Not right after its wall clock was set back, nor the other way round: what one clock missed the other one hides. */
+  /**
+   * Never combined with a wall clock setback between two readings, which would hide the suspension from both
+   * clocks.
+   */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#readAt || !this.#process.suspend(ms)) return false;
     this.#o.recorder.note(this.name, `is suspended for ${ms} ms`);
@@ -309,47 +317,50 @@ export class SimClient implements Believer {
     return true;
   }
 
-  /** The server may have noticed that nobody listens. */
-  #left(calling: Calling, at: number): void {
-    if (this.#o.cancelOnDisconnect) calling.left(at);
+  /** Records that the server may have noticed a disconnect. */
+  #left(call: Calling, at: number): void {
+    if (this.#o.cancelOnDisconnect) call.left(at);
   }
 
   handleDeath(member: SimMember): void {
     this.#http.handleDeath(member);
   }
 
-  /** From now on it looks more than it works. */
+  /** Switches to a read-heavy workload. */
   lookOn(): void {
     this.#isLookingOn = true;
   }
 
-  /** No new work; what is held is released, then the session is closed. */
+  /** Stops starting new work, releases all holds and closes the session. */
   stopSoon(): void {
     this.#isStopping = true;
   }
 
-  // ---- asking --------------------------------------------------------------------------------------------------------
+  // ---- requests ----
 
-  /** Repeats the request until it is decided; undefined when `isEnough` says so first. */
+  /**
+   * Retries the request until it gets a definitive response. Returns undefined if `shouldStop` returns true
+   * first.
+   */
   *#decide(
     sent: HttpRequestSent,
-    isEnough: () => boolean,
+    shouldStop: () => boolean,
     limitMs: () => number = () => attemptMs,
   ): Routine<HttpAnswer | undefined> {
     for (let tries = 1; ; tries++) {
-      const answer = yield* until(this.#http.attempt(sent, limitMs()));
-      if (answer !== undefined && answer.status === 500)
-        throw new Violation("no-500", JSON.stringify(answer.body));
-      if (answer !== undefined && !isUndecided(answer)) return answer;
-      if (isEnough()) return undefined;
-      yield* this.#backOff(answer, tries);
+      const response = yield* until(this.#http.attempt(sent, limitMs()));
+      if (response !== undefined && response.status === 500)
+        throw new Violation("no-500", JSON.stringify(response.body));
+      if (response !== undefined && !isUndecided(response)) return response;
+      if (shouldStop()) return undefined;
+      yield* this.#backOff(response, tries);
     }
   }
 
-  /** At once after a redirect; otherwise longer each time, and never all clients together. */
-  *#backOff(answer: HttpAnswer | undefined, tries: number): Routine {
+  /** Retries immediately after a redirect, and otherwise with exponential backoff and jitter. */
+  *#backOff(response: HttpAnswer | undefined, tries: number): Routine {
     const longestMs = Math.min(1_000, 20 * 2 ** Math.min(tries, 10));
-    yield* this.#process.sleep(answer?.status === 307 ? 1 : 5 + this.#o.random.next() * longestMs);
+    yield* this.#process.sleep(response?.status === 307 ? 1 : 5 + this.#o.random.next() * longestMs);
   }
 
   #begin(label: string): void {
@@ -360,7 +371,8 @@ export class SimClient implements Believer {
     this.#pending.delete(label);
   }
 
-  // ---- sessions ------------------------------------------------------------------------------------------------------
+  // ---- sessions
+  // ------------------------------------------------------------------------------------------------------
 
   *#live(): Routine {
     while (!this.#isStopping) {
@@ -382,7 +394,7 @@ export class SimClient implements Believer {
     }
   }
 
-  /** Until it is over, or nobody works under it any more. */
+  /** Waits until the session has ended or all its threads have finished. */
   *#untilLeft(session: Session): Routine {
     if (session.isOver || session.threads === 0) return;
     yield* until<void>((resume) => {
@@ -402,22 +414,22 @@ export class SimClient implements Believer {
     const id = `${this.name}-session-${++this.#sessions}`.padEnd(20, "x");
     const label = `open ${id}`;
     this.#begin(label);
-    const calling = history.call({ kind: "open", client: this.name, sessionId: id, ttlMs });
+    const call = history.call({ kind: "open", client: this.name, sessionId: id, ttlMs });
     const sentAtMs = this.#now();
-    const answer = yield* this.#decide(
+    const response = yield* this.#decide(
       post("/v1/sessions", { sessionId: id, ttlMs, lockDelayMs, label: this.name }),
       () => this.#now() > sentAtMs + ttlMs / 2,
     );
     this.#done(label);
-    if (answer === undefined) return undefined;
-    const told = openAnswer(answer);
-    calling.answered(told, revisionOf(answer));
-    recorder.note(this.name, `session ${id} ${told.kind}`);
-    if (told.kind !== "live") return undefined;
-    const lease = beginLease({ grant: grantOf(answer), sentAtMs, nowMs: this.#now() });
+    if (response === undefined) return undefined;
+    const result = openAnswer(response);
+    call.answered(result, revisionOf(response));
+    recorder.note(this.name, `session ${id} ${result.kind}`);
+    if (result.kind !== "live") return undefined;
+    const lease = beginLease({ grant: grantOf(response), sentAtMs, nowMs: this.#now() });
     return {
       id,
-      ref: told.sessionRef,
+      ref: result.sessionRef,
       lease,
       seen: undefined,
       claims: 0,
@@ -429,9 +441,9 @@ export class SimClient implements Believer {
     };
   }
 
-  /** Keepalives until the lease is over. */
+  /** Sends keepalives until the lease ends. */
   *#keep(session: Session): Routine {
-    let calling: Calling | undefined;
+    let call: Calling | undefined;
     for (;;) {
       if (session.isOver) return;
       const lease = this.#step(session, { kind: "checked", nowMs: this.#now() });
@@ -442,37 +454,37 @@ export class SimClient implements Believer {
         continue;
       }
       const { seen, id } = session;
-      calling ??= this.#o.history.call({ kind: "keepalive", client: this.name, sessionId: id, seen });
+      call ??= this.#o.history.call({ kind: "keepalive", client: this.name, sessionId: id, seen });
       this.#step(session, { kind: "asked", nowMs: this.#now() });
       const sent = post(`/v1/sessions/${id}:keepalive`, seen === undefined ? {} : { seen });
-      const answer = yield* until(
+      const response = yield* until(
         this.#http.attempt(sent, Math.min(attemptMs, lease.validUntilMs - lease.nowMs + 1)),
       );
-      if (answer === undefined || isUndecided(answer)) {
+      if (response === undefined || isUndecided(response)) {
         this.#step(session, { kind: "unanswered", nowMs: this.#now() });
         continue;
       }
-      calling.answered(keepAliveAnswer(answer), revisionOf(answer));
-      calling = undefined;
-      this.#takeRenewal(session, answer);
+      call.answered(keepAliveAnswer(response), revisionOf(response));
+      call = undefined;
+      this.#takeRenewal(session, response);
     }
   }
 
-  #takeRenewal(session: Session, answer: HttpAnswer): void {
+  #takeRenewal(session: Session, response: HttpAnswer): void {
     const { recorder } = this.#o;
-    const told = keepAliveAnswer(answer);
-    if (told.kind === "gone") {
-      recorder.toldGone(session.ref, told.reason === "unknown");
-      this.#step(session, { kind: "gone", nowMs: this.#now(), detail: told.reason });
+    const result = keepAliveAnswer(response);
+    if (result.kind === "gone") {
+      recorder.toldGone(session.ref, result.reason === "unknown");
+      this.#step(session, { kind: "gone", nowMs: this.#now(), detail: result.reason });
       return;
     }
-    if (told.kind === "denied") throw new Violation("renewals-are-taken", told.code);
-    const grant = grantOf(answer);
+    if (result.kind === "denied") throw new Violation("renewals-are-taken", result.code);
+    const grant = grantOf(response);
     this.#step(session, { kind: "answered", nowMs: this.#now(), grant });
     if (grant.ended.length === 0) return;
-    // What the lease machine makes of it, which every client goes by.
+    // Use the lease state machine's view of ended holds, as real clients do.
     const ended = new Set(session.lease.ended.map(({ claimId }) => claimId));
-    // It stops before it says that it has seen it.
+    // Stop using the holds before acknowledging their ends.
     recorder.note(this.name, `is told of ends: ${[...ended].join(" ")}`);
     recorder.count("told of ends");
     const over = session.holds.filter(({ wanted }) => ended.has(wanted.claimId));
@@ -495,7 +507,7 @@ export class SimClient implements Believer {
     this.#begin(label);
     this.#stopBelievingAll(session);
     session.isOver = true;
-    const calling = history.call({ kind: "close", client: this.name, sessionId: session.id });
+    const call = history.call({ kind: "close", client: this.name, sessionId: session.id });
     const giveUpAt = this.#now() + this.#o.ttlMs;
     const sent: HttpRequestSent = {
       method: "DELETE",
@@ -503,15 +515,16 @@ export class SimClient implements Believer {
       headers: {},
       body: undefined,
     };
-    const answer = yield* this.#decide(sent, () => this.#now() > giveUpAt);
+    const response = yield* this.#decide(sent, () => this.#now() > giveUpAt);
     this.#done(label);
-    if (answer === undefined) return;
-    const told = closeAnswer(answer);
-    calling.answered(told, revisionOf(answer));
-    if (told.kind === "gone") recorder.toldGone(session.ref, told.reason === "unknown");
+    if (response === undefined) return;
+    const result = closeAnswer(response);
+    call.answered(result, revisionOf(response));
+    if (result.kind === "gone") recorder.toldGone(session.ref, result.reason === "unknown");
   }
 
-  // ---- threads -------------------------------------------------------------------------------------------------------
+  // ---- threads
+  // -------------------------------------------------------------------------------------------------------
 
   *#thread(session: Session, thread: number): Routine {
     const { random, thinkMs } = this.#o;
@@ -538,23 +551,23 @@ export class SimClient implements Believer {
     return this.#o.scheduler.now < this.#o.rushUntil;
   }
 
-  /** Takes something other than what it holds, works under it, lets it go. */
+  /** Acquires a resource that the thread does not hold yet, works under it and releases it. */
   *#useLock(session: Session, thread: number, held: readonly string[]): Routine {
     const { random, names } = this.#o;
     const wanted = this.#want(session, thread, held);
     const hold = yield* this.#acquire(session, wanted);
     if (hold === undefined) return;
     yield* this.#work(hold);
-    // Sometimes a second one while it holds the first: clients cross each other.
+    // Sometimes acquires a second resource while holding the first, so that clients can wait for each other.
     const isCrossing = names.length > held.length + 1 && held.length === 0 && random.chance(0.2);
     if (isCrossing && this.#isTrusted(session)) yield* this.#useLock(session, thread, [...held, wanted.name]);
-    // The last ones may leave by closing the session, with all that it still holds.
+    // At shutdown, some holds are released by closing the session.
     if (this.#isStopping && random.chance(0.3)) return;
     this.#stopBelieving(hold);
     yield* this.#release(session, wanted.claimId);
   }
 
-  #want(session: Session, thread: number, held: readonly string[]): Wanted {
+  #want(session: Session, thread: number, held: readonly string[]): ClaimRequest {
     const { random, names, ownIds } = this.#o;
     const others = names.filter((each) => !held.includes(each));
     const name = random.pick(others);
@@ -563,7 +576,7 @@ export class SimClient implements Believer {
       claimId: ownIds && random.chance(0.3) ? `${session.id}-own-${number}` : `${session.ref}_${number}`,
       ...this.#thing(name),
       also: this.#further(others.filter((each) => each !== name)),
-      // Whoever waits does nothing else; there is time for that once the rush is over.
+      // A waiting thread does nothing else, so long waits are used only after the rush phase.
       waitMs: this.#isRushing()
         ? random.pick([0, 0, 0, 40, 400])
         : random.pick([0, 0, 40, 400, 3_000, 8_000]),
@@ -579,7 +592,7 @@ export class SimClient implements Believer {
     return { name, mode, permits: isPool ? random.between(1, capacity) : 1 };
   }
 
-  /** Mostly none. */
+  /** Picks the additional resources of a multi-lock claim, usually none. */
   #further(names: readonly string[]): readonly Asked[] {
     const { random, several } = this.#o;
     if (several === 0 || names.length === 0 || !random.chance(several)) return [];
@@ -589,8 +602,8 @@ export class SimClient implements Believer {
     return [first, ...more].map((name) => this.#thing(name));
   }
 
-  /** Begins the operation in the history. */
-  #callAcquire(session: Session, wanted: Wanted): Calling {
+  /** Records the start of an acquire in the history. */
+  #callAcquire(session: Session, wanted: ClaimRequest): Calling {
     const { claimId, name, mode, permits, also, waitMs, maxHoldMs, owner } = wanted;
     return this.#o.history.call({
       kind: "acquire",
@@ -608,75 +621,76 @@ export class SimClient implements Believer {
     });
   }
 
-  *#acquire(session: Session, wanted: Wanted): Routine<Hold | undefined> {
-    const { random, recorder, scheduler, isPrompt, isWell } = this.#o;
+  *#acquire(session: Session, wanted: ClaimRequest): Routine<Hold | undefined> {
+    const { random, recorder, scheduler, isPrompt, isWell: isHealthy } = this.#o;
     const { claimId, mode, waitMs } = wanted;
     const label = `acquire ${claimId}`;
     this.#begin(label);
-    const calling = this.#callAcquire(session, wanted);
-    this.#acquiring.add(calling);
+    const call = this.#callAcquire(session, wanted);
+    this.#acquiring.add(call);
     const isImpatient = random.chance(this.#o.impatience);
-    const patienceMs = isImpatient ? random.between(1, 300) : waitMs + 6_000;
-    const giveUpAt = this.#now() + patienceMs;
+    const timeoutMs = isImpatient ? random.between(1, 300) : waitMs + 6_000;
+    const giveUpAt = this.#now() + timeoutMs;
     const first = this.#acquireRequest(session, wanted);
     let sent = first;
     const straysBefore = this.#http.strays;
-    // The server may miss it for so long that it cancels the claim: not sooner than 500 ms after an answer.
+    // After this time the server may cancel the claim as unpolled, which takes at least 500 ms after a
+    // response.
     let missedAtMs = Infinity;
     let missedFrom = scheduler.now;
     let tries = 0;
-    /** Attempts at members of which all is well; a first one may be sent on. */
-    let unheard = 0;
+    /** Counts attempts at healthy members. The first may be redirected. */
+    let healthyAttempts = 0;
     for (;;) {
       const sentAtMs = this.#now();
       const attemptAt = scheduler.now;
-      if (sentAtMs > missedAtMs) this.#left(calling, missedFrom);
+      if (sentAtMs > missedAtMs) this.#left(call, missedFrom);
       missedFrom = attemptAt;
       missedAtMs = sentAtMs + (sent.pollMs ?? 0) + 450;
-      const whole = yield* until(
+      const raw = yield* until(
         this.#http.attempt(sent, Math.min(attemptMs, Math.max(1, giveUpAt - sentAtMs)), (member) => {
-          if (isWell(member)) unheard++;
+          if (isHealthy(member)) healthyAttempts++;
         }),
       );
-      const answer = whole === undefined ? undefined : fromBatch(sent, whole);
-      const isCopied = this.#http.strays > straysBefore;
-      if (answer === undefined || isUndecided(answer) || isCopied) this.#left(calling, attemptAt);
-      if (answer?.status === 500) throw new Violation("no-500", JSON.stringify(answer.body));
-      if (answer === undefined || isUndecided(answer)) {
+      const response = raw === undefined ? undefined : fromBatch(sent, raw);
+      const isDuplicated = this.#http.strays > straysBefore;
+      if (response === undefined || isUndecided(response) || isDuplicated) this.#left(call, attemptAt);
+      if (response?.status === 500) throw new Violation("no-500", JSON.stringify(response.body));
+      if (response === undefined || isUndecided(response)) {
         if (!this.#isTrusted(session)) break;
         if (this.#now() >= giveUpAt) {
-          if (isPrompt && !isImpatient && unheard > 2)
+          if (isPrompt && !isImpatient && healthyAttempts > 2)
             throw new Violation(
               "liveness-answer",
-              `nobody answered ${label} for ${patienceMs} ms, and all is well`,
+              `${label} got no response for ${timeoutMs} ms from a healthy cluster`,
             );
           recorder.count("gave an acquire up");
-          this.#acquiring.delete(calling);
+          this.#acquiring.delete(call);
           this.#done(label);
           yield* this.#release(session, claimId);
           return undefined;
         }
         sent = first;
-        yield* this.#backOff(answer, ++tries);
+        yield* this.#backOff(response, ++tries);
         continue;
       }
       const isPoll = sent.method === "GET";
-      const acquired = isPoll && answer.status === 404 ? undefined : acquireAnswer(answer);
+      const acquired = isPoll && response.status === 404 ? undefined : acquireAnswer(response);
       if (acquired === undefined) {
-        // Cancelled and forgotten while nobody polled: the acquire itself says what it was.
+        // The claim was canceled and forgotten while unpolled. Resend the acquire to learn its outcome.
         sent = first;
         continue;
       }
       if (acquired.kind === "waiting") {
-        calling.queued();
-        unheard = 0;
+        call.queued();
+        healthyAttempts = 0;
         if (!this.#isTrusted(session)) break;
-        // A copy of it may arrive late, and is attended then.
-        if (!isCopied && this.#walksAway(first)) {
+        // A late duplicate of the request would count as polling.
+        if (!isDuplicated && this.#walksAway(first)) {
           recorder.count("walked away");
-          this.#left(calling, attemptAt);
-          if (isPrompt) session.neglected.set(claimId, calling.unattended(claimId, this.#o.graceMaxMs));
-          this.#acquiring.delete(calling);
+          this.#left(call, attemptAt);
+          if (isPrompt) session.neglected.set(claimId, call.unattended(claimId, this.#o.graceMaxMs));
+          this.#acquiring.delete(call);
           this.#done(label);
           return undefined;
         }
@@ -685,10 +699,11 @@ export class SimClient implements Believer {
         yield* this.#process.sleep(random.pick([1, 1, 40]));
         continue;
       }
-      calling.answered(acquired, revisionOf(answer));
-      this.#acquiring.delete(calling);
+      call.answered(acquired, revisionOf(response));
+      this.#acquiring.delete(call);
       this.#done(label);
-      // A member of an older release decides nothing for good: a late copy of the request may come after the upgrade.
+      // A rejection by an older release is not final: a late duplicate of the request may arrive after the
+      // upgrade.
       if (acquired.kind !== "denied" || acquired.code !== "config-conflict")
         recorder.decided(claimId, acquired.kind);
       if (acquired.kind === "gone") {
@@ -698,8 +713,8 @@ export class SimClient implements Believer {
       }
       if (acquired.kind !== "held" || !this.#isTrusted(session)) return undefined;
       const { fence } = acquired;
-      const [resource] = answer.body["resources"] as readonly { readonly sequencer: string }[];
-      const leftMs = answer.body["maxHoldLeftMs"] as number | undefined;
+      const [resource] = response.body["resources"] as readonly { readonly sequencer: string }[];
+      const leftMs = response.body["maxHoldLeftMs"] as number | undefined;
       const hold: Hold = {
         mode,
         permits: acquired.permits,
@@ -712,28 +727,31 @@ export class SimClient implements Believer {
         untilMs: leftMs === undefined ? Infinity : sentAtMs + leftMs,
         isOver: false,
       };
-      const isGoneAlready = session.lease.ended.some((end) => end.claimId === claimId);
-      if (isGoneAlready || this.#now() >= hold.untilMs) {
+      const hasEnded = session.lease.ended.some((end) => end.claimId === claimId);
+      if (hasEnded || this.#now() >= hold.untilMs) {
         yield* this.#release(session, claimId);
         return undefined;
       }
       this.#believe(hold);
       return hold;
     }
-    this.#acquiring.delete(calling);
+    this.#acquiring.delete(call);
     this.#done(label);
     return undefined;
   }
 
-  /** It asks no more for a claim that waits, says nothing, and lives on: the server has to notice. */
+  /**
+   * Decides whether to silently stop polling a waiting claim while the session stays live, which the server
+   * must detect.
+   */
   #walksAway(first: HttpRequestSent): boolean {
     const { random, cancelOnDisconnect } = this.#o;
-    // A batch asks to be kept.
+    // Batched acquires stay queued after a disconnect.
     if (!cancelOnDisconnect || first.target === "/v1/batch") return false;
     return !this.#isRushing() && random.chance(0.02);
   }
 
-  #acquireRequest(session: Session, wanted: Wanted): HttpRequestSent {
+  #acquireRequest(session: Session, wanted: ClaimRequest): HttpRequestSent {
     const { random, capacity, cancelOnDisconnect } = this.#o;
     const { claimId, name, mode, permits, also, waitMs, maxHoldMs, owner } = wanted;
     const common = {
@@ -744,16 +762,16 @@ export class SimClient implements Believer {
       ...(owner === undefined ? {} : { owner }),
       ...(cancelOnDisconnect ? {} : { onDisconnect: "keep" }),
     };
-    // Every second claim wants numbers.
+    // Every other claim requests slot numbers.
     const pool = { permits, capacity, slots: claimId.charCodeAt(claimId.length - 1) % 2 === 0 };
-    const resources = thingsOf(wanted).map((one) =>
+    const resources = resourcesOf(wanted).map((one) =>
       one.mode === "permits"
         ? { ...pool, semaphore: one.name, permits: one.permits }
         : { lock: one.name, mode: one.mode },
     );
     if (random.chance(0.1)) {
       const what = also.length > 0 ? { resources } : resources[0];
-      // It looks at another claim by the way, and so attends it: nobody knows until when.
+      // The batch also reads another claim, which counts as polling it for an unknown time.
       session.neglected.get(`${session.ref}_1`)?.begun();
       return post("/v1/batch", {
         operations: [
@@ -787,7 +805,7 @@ export class SimClient implements Believer {
     if (random.chance(0.05)) this.#process.spawn(this.#repeatAndHangUp(session, wanted));
     if (random.chance(0.05)) yield* this.#repeat(session, wanted);
     if (wanted.also.length === 0 && hold.permits > 1 && random.chance(0.3)) yield* this.#shrink(hold);
-    const accounts = thingsOf(wanted).filter(({ mode }) => mode === "exclusive");
+    const accounts = resourcesOf(wanted).filter(({ mode }) => mode === "exclusive");
     do {
       if (accounts.length > 1) yield* this.#move(hold, accounts);
       else if (wanted.mode !== "permits") yield* this.#use(hold);
@@ -796,56 +814,59 @@ export class SimClient implements Believer {
   }
 
   #isHeld(hold: Hold): boolean {
-    return !hold.isOver && this.#isTrusted(hold.session) && isBelieved(hold, this.#now());
+    return !hold.isOver && this.#isTrusted(hold.session) && isHoldValid(hold, this.#now());
   }
 
-  /** What the lock is for. Between the look at the lease and the write anything may happen to this process. */
+  /**
+   * Accesses the protected resource. Anything can happen to the process between the lease check and the
+   * write.
+   */
   *#use(hold: Hold): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
     const { name, mode } = hold.wanted;
     if (mode === "permits" || !this.#isHeld(hold)) return;
-    const grip: Grip = { client: this.name, name, mode, fence: hold.fence };
-    const onTheWay = <T>(ask: () => T): Routine<T> =>
-      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(ask())));
-    const value = yield* onTheWay(() => resource.read(grip));
+    const access: Grip = { client: this.name, name, mode, fence: hold.fence };
+    const withLatency = <T>(run: () => T): Routine<T> =>
+      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
+    const value = yield* withLatency(() => resource.read(access));
     if (value === undefined) return recorder.count("stale use refused");
-    // The longer it takes, the likelier that this process sleeps through its lease before it writes.
+    // A longer delay makes it more likely that the lease lapses before the write.
     if (random.chance(0.5)) yield* this.#process.sleep(random.next() * Math.max(3, this.#o.holdMs / 4));
-    const accepted = yield* onTheWay(() => resource.write(grip, value));
+    const accepted = yield* withLatency(() => resource.write(access, value));
     recorder.count(accepted ? "use" : "stale use refused");
   }
 
-  /** Moves money between two accounts, of which it has both locks. */
+  /** Transfers money between two accounts while holding both locks. */
   *#move(hold: Hold, accounts: readonly Asked[]): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
     if (!this.#isHeld(hold)) return;
-    const grips = accounts.map(
+    const accesses = accounts.map(
       ({ name }): Grip => ({ client: this.name, name, mode: "exclusive", fence: hold.fence }),
     );
-    const [from, to] = grips as [Grip, Grip];
-    const onTheWay = <T>(ask: () => T): Routine<T> =>
-      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(ask())));
-    const read = [yield* onTheWay(() => resource.read(from)), yield* onTheWay(() => resource.read(to))];
+    const [from, to] = accesses as [Grip, Grip];
+    const withLatency = <T>(run: () => T): Routine<T> =>
+      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
+    const read = [yield* withLatency(() => resource.read(from)), yield* withLatency(() => resource.read(to))];
     const [fromValue, toValue] = read;
     if (fromValue === undefined || toValue === undefined) return recorder.count("stale use refused");
     if (random.chance(0.5)) yield* this.#process.sleep(random.next() * Math.max(3, this.#o.holdMs / 4));
-    const accepted = yield* onTheWay(() =>
+    const accepted = yield* withLatency(() =>
       resource.move([from, to], [fromValue, toValue], random.between(1, 100)),
     );
     recorder.count(accepted ? "money moved" : "stale use refused");
   }
 
-  /** The same acquire again while it is held: the same answer. */
-  *#repeat(session: Session, wanted: Wanted): Routine {
-    const calling = this.#callAcquire(session, wanted);
+  /** Resends the acquire of a held claim, which must return the same grant. */
+  *#repeat(session: Session, wanted: ClaimRequest): Routine {
+    const call = this.#callAcquire(session, wanted);
     const sent = this.#acquireRequest(session, wanted);
-    const answer = yield* this.#decide(sent, () => !this.#isTrusted(session));
-    const told = answer === undefined ? undefined : fromBatch(sent, answer);
-    if (told !== undefined && !isUndecided(told)) calling.answered(acquireAnswer(told), revisionOf(told));
+    const response = yield* this.#decide(sent, () => !this.#isTrusted(session));
+    const result = response === undefined ? undefined : fromBatch(sent, response);
+    if (result !== undefined && !isUndecided(result)) call.answered(acquireAnswer(result), revisionOf(result));
   }
 
-  /** A repetition whose connection closes before it is answered: it must not cost the hold. */
-  *#repeatAndHangUp(session: Session, wanted: Wanted): Routine {
+  /** Resends the acquire and disconnects before the response, which must not cancel the hold. */
+  *#repeatAndHangUp(session: Session, wanted: ClaimRequest): Routine {
     yield* until(this.#http.attempt(this.#acquireRequest(session, wanted), this.#o.random.pick([0.1, 2, 8])));
     this.#o.recorder.count("hung up on a hold");
   }
@@ -855,91 +876,94 @@ export class SimClient implements Believer {
     const { session, wanted } = hold;
     const { claimId } = wanted;
     const permits = 1;
-    const calling = history.call({
+    const call = history.call({
       kind: "shrink",
       client: this.name,
       sessionId: session.id,
       claimId,
       permits,
     });
-    // It gives permits up with the sending.
+    // The client stops using the permits as soon as it sends the request.
     this.#stopBelieving(hold);
     const sent = {
       ...post(`/v1/claims/${claimId}:shrink`, { permits }),
       headers: { "holdfast-session": session.id },
     };
-    const answer = yield* this.#decide(sent, () => !this.#isTrusted(session));
-    if (answer !== undefined) calling.answered(shrinkAnswer(answer), revisionOf(answer));
+    const response = yield* this.#decide(sent, () => !this.#isTrusted(session));
+    if (response !== undefined) call.answered(shrinkAnswer(response), revisionOf(response));
   }
 
-  /** Until it is answered or the session's end makes it unnecessary. */
+  /** Retries the release until it gets a response or the session ends. */
   *#release(session: Session, claimId: string): Routine {
     if (!this.#isTrusted(session)) return;
     const { history, recorder } = this.#o;
     const label = `release ${claimId}`;
     this.#begin(label);
     recorder.note(this.name, `releases ${claimId}`);
-    const calling = history.call({ kind: "release", client: this.name, sessionId: session.id, claimId });
+    const call = history.call({ kind: "release", client: this.name, sessionId: session.id, claimId });
     const sent: HttpRequestSent = {
       method: "DELETE",
       target: `/v1/claims/${claimId}`,
       headers: { "holdfast-session": session.id },
       body: undefined,
     };
-    const answer = yield* this.#decide(sent, () => !this.#isTrusted(session));
+    const response = yield* this.#decide(sent, () => !this.#isTrusted(session));
     this.#done(label);
-    if (answer === undefined) return;
-    const told = releaseAnswer(answer);
-    calling.answered(told, revisionOf(answer));
+    if (response === undefined) return;
+    const result = releaseAnswer(response);
+    call.answered(result, revisionOf(response));
     recorder.decided(claimId, "released");
-    if (told.kind === "gone") recorder.toldGone(session.ref, told.reason === "unknown");
+    if (result.kind === "gone") recorder.toldGone(session.ref, result.reason === "unknown");
   }
 
-  // ---- looks and operators -------------------------------------------------------------------------------------------
+  // ---- reads and operator actions ----
 
-  /** One linearizable look: it must show everything that anybody was answered before it began (`R10-stale-read`). */
+  /**
+   * Performs a linearizable read, which must reflect every response returned before it started
+   * (`R10-stale-read`).
+   */
   *#look(target: string): Routine<HttpAnswer | undefined> {
     const floor = this.#o.recorder.acknowledgedUpTo;
     const sent: HttpRequestSent = { method: "GET", target, headers: {}, body: undefined };
-    const answer = yield* this.#decide(sent, () => this.#isStopping);
-    if (answer !== undefined) this.#o.recorder.readShows(revisionOf(answer) ?? 0, floor);
-    return answer;
+    const response = yield* this.#decide(sent, () => this.#isStopping);
+    if (response !== undefined) this.#o.recorder.readShows(revisionOf(response) ?? 0, floor);
+    return response;
   }
 
   *#lookName(): Routine {
     const { random, names, history } = this.#o;
     const name = random.pick(names);
-    const calling = history.call({ kind: "look-name", client: this.name, name });
+    const call = history.call({ kind: "look-name", client: this.name, name });
     const kind = name.startsWith("pool") ? "semaphores" : "locks";
-    const answer = yield* this.#look(`/v1/${kind}/${name}`);
-    if (answer !== undefined) calling.answered(lookNameAnswer(answer), revisionOf(answer));
+    const response = yield* this.#look(`/v1/${kind}/${name}`);
+    if (response !== undefined) call.answered(lookNameAnswer(response), revisionOf(response));
   }
 
   *#lookClaim(session: Session): Routine {
     const claimId = `${session.ref}_${this.#o.random.between(1, Math.max(1, session.claims))}`;
-    const calling = this.#o.history.call({ kind: "look-claim", client: this.name, claimId });
-    const neglect = session.neglected.get(claimId);
-    const looking = this.#look(`/v1/claims/${claimId}?pollMs=0`);
-    const answer = yield* this.#attending(neglect === undefined ? [] : [neglect], looking);
-    // A token that may not read the names of a claim is told that there is none.
-    if (answer === undefined || (answer.status === 404 && this.#o.book !== undefined)) return;
-    calling.answered(lookClaimAnswer(answer), revisionOf(answer));
+    const call = this.#o.history.call({ kind: "look-claim", client: this.name, claimId });
+    const unpolled = session.neglected.get(claimId);
+    const read = this.#look(`/v1/claims/${claimId}?pollMs=0`);
+    const response = yield* this.#attending(unpolled === undefined ? [] : [unpolled], read);
+    // A token without read access to the claim's resources gets a 404.
+    if (response === undefined || (response.status === 404 && this.#o.book !== undefined)) return;
+    call.answered(lookClaimAnswer(response), revisionOf(response));
   }
 
   *#checkSequencer(): Routine {
     const { random, history } = this.#o;
     if (this.#sequencers.length === 0) return;
     const { claimId, name, fence, text } = random.pick(this.#sequencers);
-    const calling = history.call({ kind: "check", client: this.name, claimId, name, fence });
-    const answer = yield* this.#decide(
+    const call = history.call({ kind: "check", client: this.name, claimId, name, fence });
+    const response = yield* this.#decide(
       post("/v1/sequencers:check", { sequencers: [text] }),
       () => this.#isStopping,
     );
-    if (answer === undefined) return;
-    const checked = checkAnswer(answer);
-    // A token that may not read the name is told that the grant is unknown.
+    if (response === undefined) return;
+    const checked = checkAnswer(response);
+    // A token without read access to the resource gets the status `unknown`.
     if (checked.kind === "checked" && checked.status === "unknown" && this.#o.book !== undefined) return;
-    calling.answered(checked, revisionOf(answer));
+    call.answered(checked, revisionOf(response));
   }
 
   *#pollClaims(session: Session): Routine {
@@ -947,29 +971,31 @@ export class SimClient implements Believer {
     yield* this.#attending([...session.neglected.values()], this.#look(target));
   }
 
-  /** Whoever asks for a claim attends it, for as long as it asks; and a late copy does so later. */
-  *#attending<T>(neglected: readonly Neglect[], asking: Routine<T>): Routine<T> {
+  /** Counts the claims as polled while `request` runs, and indefinitely if a late duplicate was sent. */
+  *#attending<T>(unpolled: readonly Neglect[], request: Routine<T>): Routine<T> {
     const straysBefore = this.#http.strays;
-    for (const claim of neglected) claim.begun();
-    const answer = yield* asking;
-    if (this.#http.strays === straysBefore) for (const claim of neglected) claim.ended();
-    return answer;
+    for (const claim of unpolled) claim.begun();
+    const response = yield* request;
+    if (this.#http.strays === straysBefore) for (const claim of unpolled) claim.ended();
+    return response;
   }
 
-  /** Plays the operator: ends somebody's session, perhaps its own. Once, whatever comes of it. */
+  /** Acts as an operator and kills a random session, possibly its own. Does not retry. */
   *#kill(): Routine {
     const { random, refs, history } = this.#o;
     const all = refs();
     if (all.length === 0) return;
     const sessionRef = random.pick(all);
-    const calling = history.call({ kind: "kill", client: this.name, sessionRef });
+    const call = history.call({ kind: "kill", client: this.name, sessionRef });
     const sent = post(`/v1/sessions/${sessionRef}:kill`, { reason: this.name });
-    const answer = yield* until(this.#http.attempt(sent, attemptMs));
-    if (answer === undefined || isUndecided(answer)) return;
-    calling.answered(killAnswer(answer), revisionOf(answer));
+    const response = yield* until(this.#http.attempt(sent, attemptMs));
+    if (response === undefined || isUndecided(response)) return;
+    call.answered(killAnswer(response), revisionOf(response));
   }
 
-  /** A claim id is known to others and opens nothing: its holder keeps it. */
+  /**
+   * Tries to release another session's claim. Knowing a claim ID grants no access, so the holder keeps it.
+   */
   *#releaseAnothers(session: Session): Routine {
     const { random, others, recorder } = this.#o;
     const all = others().filter((claimId) => !session.holds.some(({ wanted }) => wanted.claimId === claimId));
@@ -980,11 +1006,11 @@ export class SimClient implements Believer {
       headers: { "holdfast-session": session.id },
       body: undefined,
     };
-    const answer = yield* until(this.#http.attempt(sent, attemptMs));
-    if (answer?.body["code"] === "not-holder") recorder.count("not the holder");
+    const response = yield* until(this.#http.attempt(sent, attemptMs));
+    if (response?.body["code"] === "not-holder") recorder.count("not the holder");
   }
 
-  /** Settings roll through the cluster while it works; none of these may change what anybody is promised. */
+  /** Changes cluster settings under load. None of these changes may affect any guarantee. */
   *#changeSettings(): Routine {
     const { random } = this.#o;
     const body = random.pick([
@@ -994,21 +1020,21 @@ export class SimClient implements Believer {
       { defaultTtlMs: random.pick([10_000, 15_000]) },
     ]);
     const sent: HttpRequestSent = { method: "PUT", target: "/v1/cluster/settings", headers: {}, body };
-    const answer = yield* until(this.#http.attempt(sent, attemptMs));
-    if (answer?.status === 200) this.#o.recorder.count("settings changed");
+    const response = yield* until(this.#http.attempt(sent, attemptMs));
+    if (response?.status === 200) this.#o.recorder.count("settings changed");
   }
 }
 
-/** In elapsed time. */
+/** Returns when the hold stops being valid, in the client's elapsed time. */
 function deadlineOf({ session, untilMs }: Hold): number {
   return Math.min(session.lease.validUntilMs, untilMs);
 }
 
-function thingsOf({ name, mode, permits, also }: Wanted): readonly Asked[] {
+function resourcesOf({ name, mode, permits, also }: ClaimRequest): readonly Asked[] {
   return [{ name, mode, permits }, ...also];
 }
 
-function isBelieved(hold: Hold, elapsedMs: number): boolean {
+function isHoldValid(hold: Hold, elapsedMs: number): boolean {
   const { session, wanted } = hold;
   const { lease } = session;
   if (session.isOver || isOver(lease) || elapsedMs >= deadlineOf(hold)) return false;
@@ -1032,9 +1058,9 @@ function grantOf({ body }: HttpAnswer): LeaseGrant {
   return { leaseMs, ttlMs, renewAfterMs, revision, ended };
 }
 
-/** The first result of a batch, as if it had been asked alone. */
-function fromBatch(sent: HttpRequestSent, answer: HttpAnswer): HttpAnswer {
-  if (sent.target !== "/v1/batch" || answer.status !== 200) return answer;
-  const [first] = answer.body["results"] as readonly { status: number; body: HttpAnswer["body"] }[];
-  return { headers: answer.headers, status: first?.status ?? 0, body: first?.body ?? {} };
+/** Returns the first result of a batch as if it were a standalone response. */
+function fromBatch(sent: HttpRequestSent, response: HttpAnswer): HttpAnswer {
+  if (sent.target !== "/v1/batch" || response.status !== 200) return response;
+  const [first] = response.body["results"] as readonly { status: number; body: HttpAnswer["body"] }[];
+  return { headers: response.headers, status: first?.status ?? 0, body: first?.body ?? {} };
 }

@@ -1,4 +1,7 @@
-/** The simulated disk keeps the same promises as the real one, and its faults are those of a real one. */
+/**
+ * Checks that the simulated disk satisfies the same storage contract as the real one, and fails in realistic
+ * ways.
+ */
 import { expect, it } from "vitest";
 import { type Identity, memberId } from "../../../src/base/identity.ts";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -8,7 +11,7 @@ import { entriesAfter, hardState, mustWrite, stepOf } from "../../server/storage
 import { type Opened, SimDisk } from "./disk.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** Virtual time that passes by itself, one event a turn of the real loop. */
+/** A scheduler that runs one event per turn of the real event loop. */
 const scheduler: Scheduler = {
   now: 0,
   eventCount: 0,
@@ -62,7 +65,7 @@ storageContract("the simulated disk", () => {
   };
 });
 
-it("a crash in the middle of a step leaves the step whole or not at all, torn and zeroed as it may be", async () => {
+it("a write to the simulated disk is atomic across a crash, even if its bytes are torn or zeroed", async () => {
   const left = new Set<string>();
   for (let each = 0; each < 300; each++) {
     const disk = diskOf(each);
@@ -82,8 +85,8 @@ it("a crash in the middle of a step leaves the step whole or not at all, torn an
   expect([...left].sort()).toEqual(["kept", "lost", "torn", "zeroed"]);
 });
 
-it("a rotten bit is harmless or refused, never an opening with something else", async () => {
-  let refused = 0;
+it("a flipped bit on the simulated disk is either harmless or fails the open, and never yields wrong data", async () => {
+  let rejected = 0;
   for (let each = 0; each < 300; each++) {
     const disk = diskOf(each);
     const storage = await mustOpen(disk);
@@ -95,16 +98,16 @@ it("a rotten bit is harmless or refused, never an opening with something else", 
 
     const opened = await open(disk);
 
-    if (opened.kind === "refused") refused++;
+    if (opened.kind === "refused") rejected++;
     else {
       expect(opened.storage.restored.entries.length).toBe(20);
       expect(opened.storage.restored.hardState).toEqual(hardState(2, "n1@a"));
     }
   }
-  expect(refused).toBeGreaterThan(150);
+  expect(rejected).toBeGreaterThan(150);
 });
 
-it("a full disk and a failed sync are errors of the write, and of every later one", async () => {
+it("a full simulated disk or a failed fsync fails the write and every later write", async () => {
   for (const fault of ["full", "sync"]) {
     const disk = diskOf(7);
     const storage = await mustOpen(disk);
@@ -119,7 +122,7 @@ it("a full disk and a failed sync are errors of the write, and of every later on
   }
 });
 
-it("holds what is on the platter, and nothing that no member ever applied", async () => {
+it("`SimDisk.holds` is true only for durable entries whose chain hash matches", async () => {
   const disk = diskOf(1);
   const storage = await mustOpen(disk);
   const written = entriesAfter(undefined, { count: 3, term: 1 });

@@ -1,8 +1,8 @@
 /**
- * The simulated disk of one member: bytes that are on the platter, bytes that a crash may take, and the real protocol of
- * durable steps (`src/server/storage/durable-steps.ts`), the real anchor and the real recovery on top. A crash loses, keeps,
- * tears or zeroes what was not synced; a sync can fail, hang or find the disk full; bits of a stopped member can rot.
- * What is on the platter is visible to the checkers.
+ * The simulated disk of one member. It separates durable bytes from bytes that a crash may lose, and runs the
+ * real durable-step protocol (`src/server/storage/durable-steps.ts`), anchor and recovery on top. A crash
+ * loses, keeps, tears or zeroes unsynced data. An fsync can fail, hang or find the disk full, and a stopped
+ * member's data can suffer bit rot. The checkers can inspect the durable state.
  */
 import type { Identity } from "../../../src/base/identity.ts";
 import type { Prng } from "../../../src/base/prng.ts";
@@ -36,7 +36,7 @@ import { type Change, LevelFile } from "./level-file.ts";
 import { MemoryFolder } from "./memory-snapshots.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** What a start finds. A refusal is for good: the directory remembers it. */
+/** The result of opening the disk. A rejection is permanent, because the directory records it. */
 export type Opened =
   | { readonly kind: "opened"; readonly storage: RaftStorage; readonly snapshotFiles: SnapshotFiles }
   | { readonly kind: "refused"; readonly why: string };
@@ -44,28 +44,28 @@ export type Opened =
 export interface DiskOptions {
   readonly scheduler: Scheduler;
   readonly random: Prng;
-  /** What happens to the files of snapshots is drawn from it. */
+  /** The PRNG for faults in snapshot files. */
   readonly snapshotRandom: Prng;
-  /** Of one sync, in milliseconds. */
+  /** The maximum latency of one fsync. */
   readonly latencyMaxMs: number;
-  /** A founded one. */
+  /** The identity of a bootstrapped node. */
   readonly identity: Identity;
   readonly memberId: string;
 }
 
-/** What of a log matters to who starts with it. Invariant: `entries[i].index === boundary.index + 1 + i`. */
-interface Kept {
+/** The log state that a restarting member needs. Invariant: `entries[i].index === boundary.index + 1 + i`. */
+interface DurableLog {
   boundary: LogBoundary;
-  /** The newest snapshot that it tells of. */
+  /** The newest snapshot that the log refers to. */
   snapshot: LogBoundary | undefined;
   entries: Entry[];
   hardState: HardState;
 }
 
-/** What a crash did to the bytes that were not synced. */
+/** What a crash did to the unsynced bytes. */
 export type CrashLeft = "nothing to lose" | "lost" | "kept" | "torn" | "zeroed";
 
-/** Carries completions into the process: later, when it is paused; never, when it is gone. */
+/** Delivers an I/O completion to the process: later if it is paused, and never if it has died. */
 type Run = (completion: () => void) => void;
 
 export class SimDisk {
@@ -73,14 +73,14 @@ export class SimDisk {
   readonly #log = new LevelFile();
   readonly #snapshots = new MemoryFolder();
   #synced = 0;
-  /** Where each batch ended; the first made step 1. */
+  /** The end offset of each batch. The first batch is step 1. */
   #ends: number[] = [];
   #anchor: Uint8Array;
   #anchorWriting: { readonly bytes: Uint8Array; readonly position: number } | undefined;
   readonly #live = new Map<string, Uint8Array>();
-  #durable: Kept = nothing();
-  /** What was on it when it was wiped, or found to be damaged. */
-  #lost: Kept = nothing();
+  #durable: DurableLog = emptyLog();
+  /** The contents at the time the disk was wiped or found to be damaged. */
+  #lost: DurableLog = emptyLog();
   #boot = 0;
   #stalledUntil = 0;
   #isFull = false;
@@ -88,33 +88,36 @@ export class SimDisk {
   #refusal: string | undefined;
   #wasRefused = false;
   #isDamaged = false;
-  /** What was handed over last, synced or not. */
+  /** The most recently submitted batch, synced or not. */
   #inFlight: readonly Change[] = [];
-  /** The mirror in memory is what the bytes say. */
+  /** True if the in-memory mirror matches the bytes. */
   #isKnown = false;
-  /** What a start must find: what was on the platter before the last crash, with the step that was kept whole. */
-  #expected: Kept | undefined;
+  /**
+   * What the next start must find: the durable state before the last crash, plus the in-flight step if it
+   * survived intact.
+   */
+  #expected: DurableLog | undefined;
 
   constructor(options: DiskOptions) {
     this.#o = options;
     const { identity, memberId } = options;
-    const { clusterId = "", founders = {} } = identity;
+    const { clusterId = "", founders: initialMembers = {} } = identity;
     const { hardState } = this.#durable;
     const head = { hardState, lastIndex: 0, lastTerm: 0, lastChain: chainStart, step: 1 };
     this.#log.append([
-      { key: foundingKey, value: encodeFounding({ clusterId, memberId, founders }) },
+      { key: foundingKey, value: encodeFounding({ clusterId, memberId, founders: initialMembers }) },
       { key: headKey, value: encodeHead(head) },
     ]);
     this.#noteSynced();
     this.#anchor = encodeAnchor({ clusterId, memberId, term: 0, vote: undefined, step: 1 });
   }
 
-  /** The last entry on the platter, as its bytes say. */
+  /** The index of the last durable entry. */
   get lastIndex(): number {
     return this.#durable.boundary.index + this.#durable.entries.length;
   }
 
-  /** A start was possible in all but this. It is remembered. */
+  /** Makes every later open fail with this reason. */
   refuse(why: string): void {
     this.#refuseFrom(why);
     this.#wasRefused = true;
@@ -124,7 +127,7 @@ export class SimDisk {
     return this.#durable.hardState;
   }
 
-  /** False when a start found something else than what was there. */
+  /** Returns false if the state found at startup differs from the durable state before the crash. */
   isExpected({ boundary, snapshot, entries, hardState }: StoredState): boolean {
     if (this.#expected === undefined) return true;
     const before = this.#expected;
@@ -141,29 +144,29 @@ export class SimDisk {
   }
 
   /**
-   * True when the entry is on the platter, now or when all of it was lost: itself, or in a snapshot that stands for it.
-   * `chainAt` knows the chains of what is committed.
+   * Returns true if the entry is durable, in the log or in a snapshot, or was durable when the disk was lost.
+   * `chainAt` returns the chain hashes of committed entries.
    */
   holds(index: number, chainAt: (index: number) => number | undefined): boolean {
     const isLost = this.#refusal !== undefined;
     const { boundary, snapshot, entries } = isLost ? this.#lost : this.#durable;
-    // A revision that nobody applied is nowhere: nothing must not compare equal to nothing.
+    // A revision that no member applied is on no disk. Avoid comparing undefined with undefined.
     const chain = chainAt(index);
     if (chain === undefined) return false;
     if (index > boundary.index) return heldAt({ boundary, entries }, index)?.chain === chain;
     const { indexes } = this.#snapshots;
-    // One that no step tells of yet is removed by a start.
-    const isToldOf = (at: number): boolean => at >= boundary.index && at <= (snapshot?.index ?? 0);
-    const hasFile = indexes.some((at) => isToldOf(at) && this.#snapshots.isDurable(at));
+    // A snapshot file that no step refers to yet is deleted at startup.
+    const isReferenced = (at: number): boolean => at >= boundary.index && at <= (snapshot?.index ?? 0);
+    const hasFile = indexes.some((at) => isReferenced(at) && this.#snapshots.isDurable(at));
     return boundary.chain === chainAt(boundary.index) && (isLost || hasFile);
   }
 
-  /** Of the entry there on the platter; undefined when there is none. */
+  /** Returns the chain hash of the durable entry at `index`, or undefined if there is none. */
   chainAt(index: number): number | undefined {
     return heldAt(this.#durable, index)?.chain;
   }
 
-  /** A start was refused, and every later one will be. */
+  /** True if an open has been rejected, in which case every later one is too. */
   get isRefused(): boolean {
     return this.#wasRefused;
   }
@@ -173,9 +176,10 @@ export class SimDisk {
     this.#ends.push(this.#log.length);
   }
 
-  // ---- faults ------------------------------------------------------------------------------------------------------
+  // ---- faults
+  // ------------------------------------------------------------------------------------------------------
 
-  /** The process died: of what was not synced, anything may be left. */
+  /** Simulates a crash, which may leave any part of the unsynced data. */
   crash(): CrashLeft {
     this.#boot++;
     this.#snapshots.crash(this.#o.snapshotRandom);
@@ -190,7 +194,7 @@ export class SimDisk {
     else if (left === "torn") this.#log.cut(random.chance(0.5) ? at : Math.max(this.#synced, at & ~511));
     else if (left === "zeroed") this.#log.zeroFrom(at);
     const batches = this.#ends.length;
-    // All of the step may have been kept: then that is what a start finds, and nothing else.
+    // If the whole step survived, the next start must find exactly that.
     if (this.#recover() && this.#ends.length > batches) {
       for (const change of this.#inFlight) applyTo(this.#expected, change);
     }
@@ -204,28 +208,28 @@ export class SimDisk {
     this.#anchor.set(bytes.subarray(0, this.#o.random.pick([0, bytes.length, 17, 256, 509])), position);
   }
 
-  /** Syncs that begin or run before this (true) time take at least until then. */
+  /** Delays every pending or new fsync until at least this true time. */
   stallUntil(time: number): void {
     this.#stalledUntil = Math.max(this.#stalledUntil, time);
   }
 
-  /** From now on (or no more) every write fails for want of room. */
+  /** While the disk is full, every write fails with ENOSPC. */
   setFull(isFull: boolean): void {
     this.#isFull = isFull;
   }
 
-  /** The next sync fails; what it should have made durable may be lost. */
+  /** Makes the next fsync fail, possibly losing the data that it covers. */
   failNextSync(): void {
     this.#failsNext = true;
   }
 
   /**
-   * One bit of a stopped member turns, among those that the anchor answers for: what came in its last 20 ms could be lost
-   * unnoticed, which docs/FAILURES.md says. False when there is nothing to turn.
+   * Flips one bit on a stopped member's disk, within the data that the anchor covers. Writes from the last 20
+   * ms could be lost undetected, as docs/FAILURES.md explains. Returns false if there is nothing to flip.
    */
   rot(): boolean {
     const { random } = this.#o;
-    // Once is enough: a second flip could meet the first one.
+    // Flip only once, because a second flip could undo the first.
     if (this.#isDamaged) return false;
     const { snapshotRandom } = this.#o;
     if (snapshotRandom.chance(0.5) && this.#snapshots.rot(snapshotRandom)) {
@@ -240,7 +244,7 @@ export class SimDisk {
     }
     const end = this.#ends[this.#anchorState().step - 1];
     if (end === undefined || this.#refusal !== undefined) return false;
-    // The last step is where a lost one looks most like a torn one.
+    // Favor the last step, where corruption is hardest to tell from a torn write.
     const start = random.chance(0.3) ? (this.#ends[this.#anchorState().step - 2] ?? 0) : 0;
     this.#damage();
     this.#log.flip(random.between(8 * start, 8 * end - 1));
@@ -252,28 +256,28 @@ export class SimDisk {
     this.#isDamaged = true;
   }
 
-  /** Bits of it were turned, or all of them. */
+  /** True if the disk has suffered bit rot or was wiped. */
   get isDamaged(): boolean {
     return this.#isDamaged;
   }
 
-  /** True time; syncs hang before it. */
+  /** The true time until which fsyncs hang. */
   get stalledUntil(): number {
     return this.#stalledUntil;
   }
 
-  /** Full, or hanging. */
+  /** True if the disk is full or stalled. */
   get isBroken(): boolean {
     return this.#isFull || this.#o.scheduler.now < this.#stalledUntil;
   }
 
-  /** What can be repaired is; what is lost stays lost. */
+  /** Clears transient faults. Lost data stays lost. */
   heal(): void {
     this.#isFull = false;
     this.#failsNext = false;
   }
 
-  /** False when there is nothing left to lose. */
+  /** Erases the disk. Returns false if it is already unusable. */
   wipe(): boolean {
     if (this.#refusal !== undefined) return false;
     this.#isDamaged = true;
@@ -285,19 +289,20 @@ export class SimDisk {
   #refuseFrom(why: string): void {
     if (this.#refusal === undefined) this.#lost = this.#expected ?? this.#durable;
     this.#refusal = why;
-    this.#durable = { ...nothing(), hardState: this.#durable.hardState };
+    this.#durable = { ...emptyLog(), hardState: this.#durable.hardState };
   }
 
-  // ---- recovery ----------------------------------------------------------------------------------------------------
+  // ---- recovery
+  // ----------------------------------------------------------------------------------------------------
 
-  /** Bytes of a stopped member were changed: what it has is what a start will find, or nothing. */
+  /** Rebuilds the durable state from the bytes, as a start would. Returns false if the log is damaged. */
   #recover(): boolean {
     const scan = scanLevelLog(this.#log.bytes);
     if (scan.kind === "damaged") return false;
     if (scan.kind === "torn") this.#log.cut(scan.at);
     this.#ends = this.#ends.filter((end) => end <= this.#log.length);
     this.#live.clear();
-    this.#durable = { ...nothing(), hardState: this.#durable.hardState };
+    this.#durable = { ...emptyLog(), hardState: this.#durable.hardState };
     let length = 0;
     for (const changes of this.#log.batches()) {
       length++;
@@ -317,7 +322,7 @@ export class SimDisk {
     applyTo(this.#durable, change);
   }
 
-  /** Everything, as a start reads it: the log is looked at, every record verified. */
+  /** Reads the whole store as a start does, scanning the log and verifying every record. */
   #readAll(): StoreContent {
     if (!this.#recover()) throw new DamageError("the write-ahead log is damaged");
     return this.#readLive();
@@ -331,16 +336,18 @@ export class SimDisk {
     return reader.end();
   }
 
-  /** The same without reading, when no byte was touched since it was read or written: most starts, to save time. */
+  /**
+   * Fast path for most starts: returns the mirror if no byte has changed since it was last read or written.
+   */
   #known(): StoreContent {
     const head = decodeHead(this.#live.get(nameOf(headKey)) as Uint8Array);
-    // A log that was cut has more to it: what is given up and not deleted.
+    // A compacted log may still contain discarded entries that have not been deleted.
     if (this.#live.has(nameOf(startKey))) return this.#readLive();
-    const founding = this.#live.get(nameOf(foundingKey));
+    const bootstrap = this.#live.get(nameOf(foundingKey));
     const entries = this.#durable.entries.slice();
     return {
       head,
-      founding,
+      founding: bootstrap,
       start: undefined,
       boundary: emptyBoundary,
       entries,
@@ -349,14 +356,17 @@ export class SimDisk {
     };
   }
 
-  /** What the real start does: look at the log, read and verify everything, hold it against the anchor, renew that. */
+  /**
+   * Follows the real startup: scans the log, reads and verifies all records, checks them against the anchor,
+   * and renews the anchor.
+   */
   open(run: Run, opened: (result: Opened) => void): void {
     const boot = ++this.#boot;
-    const refuse = (why: string): void => {
+    const reject = (why: string): void => {
       this.refuse(why);
       opened({ kind: "refused", why });
     };
-    if (this.#refusal !== undefined) return refuse(this.#refusal);
+    if (this.#refusal !== undefined) return reject(this.#refusal);
     try {
       const content = this.#isKnown && boot % 4 !== 0 ? this.#known() : this.#readAll();
       const anchor = openAnchor(this.#anchor.slice(), this.#anchorDevice(boot, run));
@@ -377,7 +387,7 @@ export class SimDisk {
       });
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      refuse(`${error.name}: ${error.message}`);
+      reject(`${error.name}: ${error.message}`);
     }
   }
 
@@ -386,15 +396,15 @@ export class SimDisk {
     return openAnchor(this.#anchor.slice(), device).state;
   }
 
-  // ---- what the protocol writes to -----------------------------------------------------------------------------------
+  // ---- devices used by the storage protocol ----
 
-  /** Runs `completion` when the disk is done, if the process is still the one that asked. */
+  /** Runs `completion` after the disk's latency, unless the process has restarted since. */
   #later(boot: number, run: Run, completion: () => void, random = this.#o.random): void {
     const { scheduler, latencyMaxMs } = this.#o;
     const time = scheduler.now + 0.05 + random.next() * latencyMaxMs;
     scheduler.at(Math.max(time, this.#stalledUntil), () => {
       if (this.#boot !== boot) return;
-      // A disk that hangs now holds what it took before, too.
+      // A stall also delays operations that were submitted before it began.
       if (scheduler.now < this.#stalledUntil) this.#later(boot, run, completion, random);
       else completion();
     });
@@ -430,7 +440,8 @@ export class SimDisk {
     if (this.#failsNext) {
       this.#failsNext = false;
       this.#isKnown = false;
-      // The pages are marked clean, written or not: whoever syncs again is told that all is well.
+      // After a failed fsync the pages are marked clean even if unwritten, so a retried fsync reports
+      // success.
       if (this.#o.random.chance(0.5)) this.#log.zeroFrom(this.#synced);
       run(() => done(new Error("EIO: fdatasync failed")));
       return;
@@ -458,12 +469,12 @@ export class SimDisk {
   #timers(boot: number, run: Run): StepTimers {
     return {
       after: (ms, expired) => {
-        let isOff = false;
+        let isCanceled = false;
         this.#o.scheduler.after(ms, () => {
-          if (!isOff && this.#boot === boot) run(expired);
+          if (!isCanceled && this.#boot === boot) run(expired);
         });
         return () => {
-          isOff = true;
+          isCanceled = true;
         };
       },
       defer: (completion) => this.#o.scheduler.after(0, () => this.#boot === boot && run(completion)),
@@ -480,7 +491,7 @@ function changesOf(fill: (batch: StepBatch) => void): readonly Change[] {
   return changes;
 }
 
-function nothing(): Kept {
+function emptyLog(): DurableLog {
   return {
     boundary: emptyBoundary,
     snapshot: undefined,
@@ -489,11 +500,11 @@ function nothing(): Kept {
   };
 }
 
-function copyOf(kept: Kept): Kept {
+function copyOf(kept: DurableLog): DurableLog {
   return { ...kept, entries: kept.entries.slice() };
 }
 
-function applyTo(kept: Kept, { key, value }: Change): void {
+function applyTo(kept: DurableLog, { key, value }: Change): void {
   const decoded = decodeKey(key);
   if (decoded.kind === "head" && value !== undefined) kept.hardState = decodeHead(value).hardState;
   if (decoded.kind === "start" && value !== undefined) {
@@ -508,7 +519,7 @@ function applyTo(kept: Kept, { key, value }: Change): void {
   else kept.entries[at] = decodeEntry(value);
 }
 
-/** Order of these strings is order of the keys. */
+/** Converts a key to a string that sorts in the same order. */
 function nameOf(key: Uint8Array): string {
   return Buffer.from(key).toString("latin1");
 }

@@ -1,6 +1,6 @@
 /**
- * What is broken when, and how. The times and kinds of all faults are drawn before the run, each fault has a random stream
- * of its own: leaving one out (`without`) leaves all others as they were, so that a failure can be made smaller.
+ * Fault injection. The times and kinds of all faults are drawn before the run, and each fault has its own
+ * random stream. Omitting one (`without`) leaves the others unchanged, so a failing run can be shrunk.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { SimClient } from "./client.ts";
@@ -22,11 +22,11 @@ export interface FaultWorld {
   readonly jobRunners: readonly JobRunner[];
   readonly redisClients: readonly RedisClient[];
   leader(): SimMember | undefined;
-  /** The process ends; another one starts after so long. False when none runs. */
+  /** Kills the member's process and restarts it after `downMs`. Returns false if it is not running. */
   crash(member: SimMember, downMs: number): boolean;
-  /** All connections between two members break and come back at once. */
+  /** Breaks all connections between two members and restores them immediately. */
   reset(a: SimMember, b: SimMember): void;
-  /** True when this member may be lost for good: a majority remains that never was. */
+  /** Returns true if this member's data may be destroyed, because a quorum of undamaged members remains. */
   mayLose(member: SimMember): boolean;
 }
 
@@ -36,7 +36,7 @@ export class Faults {
   readonly #world: FaultWorld;
   readonly #plan: Plan;
   #isOver = false;
-  /** What is under way now, by number. */
+  /** The numbers of the active faults. */
   readonly #active = new Set<number>();
 
   constructor(world: FaultWorld, plan: Plan) {
@@ -44,9 +44,9 @@ export class Faults {
     this.#plan = plan;
   }
 
-  /** Faults that broke something so far. */
+  /** The number of faults that have had an effect so far. */
   count = 0;
-  /** The highest number of a fault. */
+  /** The highest fault number scheduled. */
   scheduled = 0;
 
   /** Schedules all faults. */
@@ -62,15 +62,15 @@ export class Faults {
       if (without.includes(own)) continue;
       this.#world.scheduler.at(at, () => {
         if (this.#isOver) return;
-        const isDone = this.#inject(kind, own, createPrng(seed, `fault ${own}`));
-        // What found nothing to break proves nothing, and is not counted.
-        this.#world.recorder.count(isDone ? `fault ${kind}` : "fault without effect, or of another kind");
-        if (isDone) this.count++;
+        const hadEffect = this.#inject(kind, own, createPrng(seed, `fault ${own}`));
+        // A fault that had no effect proves nothing, so it is not counted.
+        this.#world.recorder.count(hadEffect ? `fault ${kind}` : "fault without effect, or of another kind");
+        if (hadEffect) this.count++;
       });
     }
   }
 
-  /** Nothing more is broken. What was stays until it is healed. */
+  /** Stops injecting faults. Existing damage remains until it is healed. */
   stop(): void {
     this.#isOver = true;
     this.#active.clear();
@@ -80,7 +80,7 @@ export class Faults {
     return this.#active.size > 0;
   }
 
-  /** The leader half of the time: most faults matter there. */
+  /** Picks the leader half of the time, because most faults matter most there. */
   #victim(random: Prng): SimMember {
     const { members } = this.#world;
     return (random.chance(0.5) ? this.#world.leader() : undefined) ?? random.pick(members);
@@ -107,12 +107,12 @@ export class Faults {
     return true;
   }
 
-  /** False when there was nothing that it could break. */
+  /** Injects one fault. Returns false if it had no effect. */
   #inject(kind: FaultKind, number: number, random: Prng): boolean {
     const { members, redisClients, scheduler, network, recorder } = this.#world;
     const clients = [...this.#world.clients, ...this.#world.jobRunners];
     const victim = this.#victim(random);
-    // A cut from another one is a cut, but not what its name says.
+    // Leader faults that hit another member still take effect, but are not counted as their kind.
     const isLeader = victim === this.#world.leader();
     const others = members.filter((member) => member !== victim);
     const names = members.map(({ name }) => name);
@@ -138,7 +138,7 @@ export class Faults {
         this.#during(number, random.pick([150, 2_000, 9_000]) * random.next(), () => victim.resume());
         return true;
       case "cut": {
-        // One of them on each side at least.
+        // At least one member is on each side.
         const side = [
           victim.name,
           ...without(names, [victim.name, random.pick(names)]).filter(() => random.chance(0.4)),
@@ -157,7 +157,7 @@ export class Faults {
           random.between(200, 5_000),
         );
       case "bridge": {
-        // Two halves that only the victim reaches.
+        // Two halves that are connected only through the victim.
         const half = without(names, [victim.name]).filter((_, i) => i % 2 === 0);
         return this.#cut(
           number,
@@ -166,7 +166,7 @@ export class Faults {
         );
       }
       case "ring": {
-        // Everybody reaches a majority, and no two the same one.
+        // Every member reaches a quorum, but no two reach the same one.
         const links = names.flatMap((from, i) =>
           names.flatMap((to, j) => {
             const distance = Math.min(
@@ -228,7 +228,7 @@ export class Faults {
         return true;
       case "client-pause":
       case "client-suspend": {
-        // Rather one that holds something: that is where a pause hurts.
+        // Prefer a client that holds a lock, because that is when a pause is dangerous.
         const holding = clients.filter(({ heldClaims }) => heldClaims.length > 0);
         const client = random.pick(holding.length > 0 ? holding : clients);
         const ms = random.pick([0.1, 1.2, 2]) * random.next() * this.#plan.ttlMs + 50;
@@ -237,7 +237,7 @@ export class Faults {
       case "client-clock":
         return random.pick(clients).jumpWallClock(random.pick([-60_000, -500, 300, 2_000, 60_000]));
       case "reset": {
-        // All connections of one member at once: what a short outage of its switch port looks like.
+        // Resets all connections of one member, like a brief outage of its switch port.
         for (const other of others) this.#world.reset(victim, other);
         return others.length > 0;
       }
@@ -255,7 +255,7 @@ export class Faults {
     }
   }
 
-  /** On and off, on and off. */
+  /** Repeatedly cuts and restores the links. */
   #flap(number: number, random: Prng, links: readonly Link[]): boolean {
     const { network, recorder, scheduler } = this.#world;
     if (links.length === 0) return false;
@@ -281,7 +281,7 @@ function without(names: readonly string[], left: readonly string[]): readonly st
   return names.filter((name) => !left.includes(name));
 }
 
-/** Both directions between every two of different sides. */
+/** Returns the links, in both directions, between every pair of nodes on opposite sides. */
 function between(side: readonly string[], rest: readonly string[]): readonly Link[] {
   return side.flatMap((a) => rest.flatMap((b) => [[a, b] as const, [b, a] as const]));
 }

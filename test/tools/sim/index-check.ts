@@ -1,4 +1,7 @@
-/** The indexes of packed records, against the records. The product needs no such check: it reads and writes both together. */
+/**
+ * Checks the indexes of packed records against the records. Production code needs no such check, because it
+ * reads and writes both together.
+ */
 import { assert } from "../../../src/base/assert.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
@@ -7,8 +10,8 @@ import type { LockState } from "../../../src/core/locks/records.ts";
 export function checkIndexes(state: LockState): void {
   const { held, ended } = tableOf(state);
   for (const index of [held.byId, held.byName, ended.byId])
-    for (let place = 1; place <= index.size; place++) {
-      const key = index.keyAt(place);
-      assert(index.placeOf(key) === place, "a packed record is found by its key", { key });
+    for (let position = 1; position <= index.size; position++) {
+      const key = index.keyAt(position);
+      assert(index.placeOf(key) === position, "the index finds every packed record by its key", { key });
     }
 }

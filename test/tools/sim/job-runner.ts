@@ -1,6 +1,7 @@
 /**
- * A simulated host that runs jobs with the library's `once`, by key and by number, alone or as a step of a named holder. Like `holdfast run`,
- * each job has a client of its own. Only the calls go into the history (`check/once.ts`); their locks are separate from all other workloads.
+ * A simulated host that runs jobs with the library's `once`, by key and by number, alone or as a step of a
+ * named holder. Like `holdfast run`, each job has a client of its own. Only the calls go into the history
+ * (`check/once.ts`); their locks are separate from all other workloads.
  */
 import { HoldfastError, NotAcquiredError, RefusedError } from "../../../src/clients/typescript/errors.ts";
 import { createHoldfastOn, type Holdfast } from "../../../src/clients/typescript/holdfast.ts";
@@ -24,7 +25,10 @@ const periodMs = 500;
 /** Keys repeat after this many, which is fewer than a lock remembers. */
 const keysMax = 300;
 
-/** The named holder that concurrent steps share. It gets a new name after the last step, so that a late release cannot hit a running one. */
+/**
+ * The named holder that concurrent steps share. It gets a new name after the last step, so that a late
+ * release cannot hit a running one.
+ */
 export class SharedHolder {
   readonly #steps = new Set<JobRunner>();
   #generation = 1;
@@ -34,7 +38,7 @@ export class SharedHolder {
     return `build-${this.#generation}`;
   }
 
-  /** Returns true for the last step, which should release what the name holds. */
+  /** Returns true for the last step, which should release the named holder's locks. */
   leave(step: JobRunner): boolean {
     if (!this.#steps.delete(step) || this.#steps.size > 0) return false;
     this.#generation++;
@@ -44,7 +48,7 @@ export class SharedHolder {
 
 export class JobRunner extends LibraryProcess {
   readonly #o: JobRunnerOptions;
-  /** Of the latest call. */
+  /** The history record of the latest call. */
   #log: JobLog | undefined;
   #heldClaims: readonly string[] = [];
 
@@ -93,7 +97,7 @@ export class JobRunner extends LibraryProcess {
     }
   }
 
-  /** Mostly the one that is due now, so that hosts compete for it. Otherwise an earlier one. */
+  /** Usually picks the key that is due now, so that hosts compete for it, and otherwise an earlier one. */
   #pickKey(): JobCall["key"] {
     const { random, scheduler } = this.#o;
     const due = Math.floor(scheduler.now / periodMs);
@@ -130,7 +134,7 @@ export class JobRunner extends LibraryProcess {
     }
   }
 
-  /** Ignores the loss of its lock, so that it may try to record its success late. */
+  /** Runs the job, ignoring the loss of its lock so that it may try to record its success late. */
   async #work(claimId: string, log: JobLog): Promise<void> {
     const { random, scheduler, recorder } = this.#o;
     recorder.note(this.name, `starts a job under ${claimId}`);

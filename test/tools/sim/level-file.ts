@@ -1,13 +1,13 @@
 /**
- * The write-ahead log of the simulated store, byte for byte in LevelDB's log format: what a crash leaves of it is judged
- * by the very code that looks at the real files (`src/server/storage/level-log.ts`, which has the format). Only appends, cuts
- * and reads; knows nothing of what the batches mean.
+ * The write-ahead log of the simulated store, byte for byte in LevelDB's log format, so that the code that
+ * scans real files can scan it after a crash (`src/server/storage/level-log.ts`, which documents the format).
+ * Only appends, truncates and reads, without interpreting the batches.
  */
 
 const blockBytes = 32_768;
 const headerBytes = 7;
 
-/** One change of a batch; without a value it is a deletion. */
+/** One change in a batch. An undefined value is a deletion. */
 export interface Change {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
@@ -33,8 +33,8 @@ export class LevelFile {
     do {
       const left = blockBytes - (this.#length % blockBytes);
       if (left < headerBytes) this.#grow(left);
-      const room = blockBytes - (this.#length % blockBytes) - headerBytes;
-      const part = rest.subarray(0, room);
+      const available = blockBytes - (this.#length % blockBytes) - headerBytes;
+      const part = rest.subarray(0, available);
       rest = rest.subarray(part.length);
       const isLast = rest.length === 0;
       this.#record(part, isFirst ? (isLast ? 1 : 2) : isLast ? 4 : 3);
@@ -63,12 +63,15 @@ export class LevelFile {
     this.#length = length;
   }
 
-  /** Everything from `at` on is gone. */
+  /** Truncates the file at offset `at`. */
   cut(at: number): void {
     this.#length = Math.min(this.#length, at);
   }
 
-  /** The length stays, the bytes from `at` on are zero: what a file system leaves that had grown the file first. */
+  /**
+   * Zeroes the bytes from `at` on but keeps the length, like a file system that extended the file before
+   * writing the data.
+   */
   zeroFrom(at: number): void {
     this.#bytes.fill(0, at, this.#length);
   }
@@ -78,7 +81,7 @@ export class LevelFile {
     this.#bytes[at] = (this.#bytes[at] as number) ^ (1 << (bit & 7));
   }
 
-  /** All batches, in order. The file must be whole. */
+  /** Yields all batches in order. The file must be intact. */
   *batches(): Generator<readonly Change[], void, undefined> {
     let parts: Uint8Array[] = [];
     let at = 0;

@@ -1,4 +1,7 @@
-/** A simulated process that runs the real client library, and the faults that can hit its machine. Subclasses supply the workload. */
+/**
+ * A simulated process that runs the real client library, and the faults that can hit its machine. Subclasses
+ * supply the workload.
+ */
 import type { ClientOptions } from "./client.ts";
 import type { SimMember } from "./member.ts";
 import { ClientProcess } from "./process.ts";
@@ -74,8 +77,8 @@ export abstract class LibraryProcess {
   }
 
   /**
-   * Never within a second of setting the wall clock back, in either order: one clock would hide what the other missed. The library reads both
-   * once a second.
+   * Never within a second of a wall clock setback, in either order, which would hide the suspension from both
+   * clocks. The library reads both once per second.
    */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#o.scheduler.now - 1_000 || !this.process.suspend(ms)) return false;

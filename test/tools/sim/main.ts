@@ -1,7 +1,7 @@
 /**
- * The simulator's command line: `--seeds N [--from S]` runs many seeds on all cores, `--seed S --trace` shows one, line by
- * line. stdout is the same, to the byte, from run to run and machine to machine: no wall time and no path; what took how
- * long goes to stderr.
+ * The simulator's command line. `--seeds N [--from S]` runs many seeds on all cores, and `--seed S --trace`
+ * prints the trace of one. Standard output is byte-identical across runs and machines, so it contains no wall
+ * time or paths. Timings go to standard error.
  */
 import { writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -17,27 +17,30 @@ interface Share {
   readonly from: number;
   readonly count: number;
   readonly step: number;
-  readonly planFor: PlanFor;
-  /** No seed is begun after this time of day. */
+  readonly planFor: PlanOverrides;
+  /** No seed is started after this wall-clock time. */
   readonly untilMs: number | undefined;
 }
 
-/** Parts of a plan that are forced. */
-interface PlanFor {
+/** Overrides for the generated plan. */
+interface PlanOverrides {
   readonly plan: Partial<Plan>;
   readonly isChanging: boolean;
 }
 
-function forced({ plan, isChanging }: PlanFor, seed: number): Partial<Plan> {
+function forced({ plan, isChanging }: PlanOverrides, seed: number): Partial<Plan> {
   return isChanging ? { ...changingPlanOf(seed), ...plan } : plan;
 }
 
-/** What a worker says: before each run and after it. */
-type Said =
+/** The messages that a worker posts before and after each run. */
+type WorkerMessage =
   | { readonly kind: "begins"; readonly seed: number }
   | { readonly kind: "ran"; readonly totals: Totals };
 
-/** A run that takes longer has no end: its worker is ended, and its seed has failed. The longest take seconds. */
+/**
+ * A run that takes longer is considered hung: its worker is terminated and its seed fails. The longest runs
+ * take seconds.
+ */
 const runMsMax = 10 * 60_000;
 
 if (isMainThread) process.exitCode = await main();
@@ -50,37 +53,40 @@ async function main(): Promise<number> {
       from: { type: "string", default: "1" },
       seed: { type: "string" },
       trace: { type: "boolean", default: false },
-      /** Makes a failing seed as small as it gets, and prints the command that shows it. */
+      /** Minimizes a failing seed and prints the command that reproduces it. */
       shrink: { type: "boolean", default: false },
-      /** JSON with parts of a plan to force, for directed runs. */
+      /** Plan overrides as JSON, for directed runs. */
       plan: { type: "string", default: "{}" },
-      /** Every seed makes snapshots and changes members. */
+      /** Enables snapshots and membership changes for every seed. */
       changing: { type: "boolean", default: false },
       /** Stops at the first violation and prints it as JSON. */
       first: { type: "boolean", default: false },
-      /** With --first: only so many simulated milliseconds of each seed. */
+      /** With --first: simulates only this many milliseconds of each seed. */
       until: { type: "string" },
       jobs: { type: "string", default: String(availableParallelism()) },
-      /** Goes on with seeds from --from for so long; with --seeds too, until either ends, and what is left over is skipped. */
+      /**
+       * Runs seeds starting at --from for this many minutes. With --seeds, stops at whichever limit comes
+       * first and reports the rest as skipped.
+       */
       minutes: { type: "string" },
-      /** The figures, for programs. */
+      /** Writes the statistics to this JSON file. */
       json: { type: "string" },
     },
   });
-  const planFor = { plan: JSON.parse(values.plan) as Partial<Plan>, isChanging: values.changing };
+  const overrides = { plan: JSON.parse(values.plan) as Partial<Plan>, isChanging: values.changing };
   const from = Number(values.from);
   const isTimed = values.minutes !== undefined;
   const isEndless = isTimed && values.seeds === undefined;
   const count = isEndless ? Number.MAX_SAFE_INTEGER - from : Number(values.seeds ?? 200);
   if (values.seed !== undefined && values.shrink)
-    return showShrunk(Number(values.seed), forced(planFor, Number(values.seed)));
+    return showShrunk(Number(values.seed), forced(overrides, Number(values.seed)));
   if (values.seed !== undefined)
-    return showOne(Number(values.seed), forced(planFor, Number(values.seed)), values.trace);
+    return showOne(Number(values.seed), forced(overrides, Number(values.seed)), values.trace);
   const untilMs = values.until === undefined ? undefined : Number(values.until);
-  if (values.first) return showFirst(from, count, planFor, untilMs);
+  if (values.first) return showFirst(from, count, overrides, untilMs);
   const jobs = Math.min(Number(values.jobs), count);
   const endMs = isTimed ? Date.now() + Number(values.minutes) * 60_000 : undefined;
-  return showMany({ from, count, step: jobs, planFor, untilMs: endMs }, { isEndless, json: values.json });
+  return showMany({ from, count, step: jobs, planFor: overrides, untilMs: endMs }, { isEndless, json: values.json });
 }
 
 async function showOne(seed: number, plan: Partial<Plan>, isTraced: boolean): Promise<number> {
@@ -98,15 +104,15 @@ function summary({ seed, traceHash, events, operations, unknown, violation }: Ru
   return `seed ${seed} hash ${traceHash.toString(16)} events ${events} operations ${operations} unknown ${unknown}: ${verdict}`;
 }
 
-/** With the simulated time of it, if the run ended there. */
+/** Prints the first violation as JSON, with its simulated time if it aborted the run. */
 async function showFirst(
   from: number,
   count: number,
-  planFor: PlanFor,
+  overrides: PlanOverrides,
   untilMs: number | undefined,
 ): Promise<number> {
   for (let seed = from; seed < from + count; seed++) {
-    const { violation, isBrokenOff, simulatedMs } = await run(seed, { plan: forced(planFor, seed), untilMs });
+    const { violation, isBrokenOff, simulatedMs } = await run(seed, { plan: forced(overrides, seed), untilMs });
     if (violation === undefined) continue;
     const atMs = isBrokenOff ? simulatedMs : undefined;
     process.stdout.write(`${JSON.stringify({ seed, rule: violation.rule, atMs })}\n`);
@@ -118,7 +124,7 @@ async function showFirst(
 async function showShrunk(seed: number, plan: Partial<Plan>): Promise<number> {
   const small = await shrink(seed, plan, (text) => process.stderr.write(`${text}\n`));
   if (small === undefined) {
-    process.stdout.write(`seed ${seed} finds nothing\n`);
+    process.stdout.write(`seed ${seed} causes no violation\n`);
     return 1;
   }
   const { violation, plan: smallest, faults } = small;
@@ -127,13 +133,13 @@ async function showShrunk(seed: number, plan: Partial<Plan>): Promise<number> {
   return 0;
 }
 
-async function work({ from, count, step, planFor, untilMs = Infinity }: Share): Promise<void> {
-  const say = (said: Said): void => parentPort?.postMessage(said);
+async function work({ from, count, step, planFor: overrides, untilMs = Infinity }: Share): Promise<void> {
+  const post = (message: WorkerMessage): void => parentPort?.postMessage(message);
   for (let seed = from; seed < from + count && Date.now() < untilMs; seed += step) {
-    say({ kind: "begins", seed });
+    post({ kind: "begins", seed });
     const totals = noTotals();
-    addRun(totals, await run(seed, { plan: forced(planFor, seed) }));
-    say({ kind: "ran", totals });
+    addRun(totals, await run(seed, { plan: forced(overrides, seed) }));
+    post({ kind: "ran", totals });
   }
 }
 
@@ -141,8 +147,8 @@ async function showMany(
   all: Share,
   { isEndless, json }: { readonly isEndless: boolean; readonly json: string | undefined },
 ): Promise<number> {
-  const { from, count, step, planFor } = all;
-  const { plan, isChanging } = planFor;
+  const { from, count, step, planFor: overrides } = all;
+  const { plan, isChanging } = overrides;
   const started = performance.now();
   const totals = noTotals();
   const note = (more: Totals): void => {
@@ -152,7 +158,7 @@ async function showMany(
     }
   };
   const shares = Array.from({ length: step }, (_, i) => ({ ...all, from: from + i, count: count - i }));
-  await Promise.all(shares.map((share) => worked(share, note)));
+  await Promise.all(shares.map((share) => runInWorker(share, note)));
   const seconds = (performance.now() - started) / 1_000;
   const speed = {
     seconds: Math.round(seconds),
@@ -161,7 +167,7 @@ async function showMany(
     eventsPerSecond: Math.round(totals.events / seconds / step),
   };
   process.stderr.write(
-    `${speed.seconds} s on ${step} cores: ${speed.timesRealTime} × real time and ${speed.eventsPerSecond} events/s a core\n`,
+    `${speed.seconds} s on ${step} cores: ${speed.timesRealTime} × real time and ${speed.eventsPerSecond} events/s per core\n`,
   );
   if (json !== undefined)
     writeFileSync(json, `${JSON.stringify({ from, ...totals, speed }, undefined, 1)}\n`);
@@ -170,36 +176,36 @@ async function showMany(
   return report(totals, { from, skipped, missing, more: isChanging ? " --changing" : "" });
 }
 
-/** Runs a share in a worker. One that has no end costs the rest of the share, and fails under its seed. */
-function worked(share: Share, note: (totals: Totals) => void): Promise<void> {
+/** Runs a share of the seeds in a worker. A hung run fails its seed, and the rest of the share is skipped. */
+function runInWorker(share: Share, note: (totals: Totals) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    // Most objects die young: a large nursery saves a tenth of the time.
+    // Most objects die young, so a large young generation saves 10% of the time.
     const resourceLimits = { maxYoungGenerationSizeMb: 128 };
     const worker = new Worker(new URL(import.meta.url), { workerData: share, resourceLimits });
     let current: number | undefined;
     const endless = setTimeout(() => {
-      const seed = present(current, "a seed that runs");
-      const message = `endless: no end after ${runMsMax / 60_000} minutes`;
+      const seed = present(current, "the running seed");
+      const message = `endless: the run did not finish within ${runMsMax / 60_000} minutes`;
       note({ ...noTotals(), seeds: 1, failed: [{ seed, rule: "endless", message }] });
       worker.removeAllListeners();
       void worker.terminate();
       resolve();
     }, runMsMax);
-    worker.on("message", (said: Said) => {
+    worker.on("message", (message: WorkerMessage) => {
       endless.refresh();
-      if (said.kind === "ran") note(said.totals);
-      else current = said.seed;
+      if (message.kind === "ran") note(message.totals);
+      else current = message.seed;
     });
     worker.once("error", reject);
     worker.once("exit", (code) => {
       clearTimeout(endless);
       if (code === 0) resolve();
-      else reject(new Error(`a worker ended with ${code}`));
+      else reject(new Error(`a worker exited with ${code}`));
     });
   });
 }
 
-/** Floors that these runs stayed below. */
+/** Returns the coverage and throughput minimums that these runs missed. */
 function missed(totals: Totals, isChanging: boolean): readonly string[] {
   if (totals.seeds < 100) return [];
   return isChanging ? neverIn(totals, changes) : shortcomings(totals, { withSeldom: totals.seeds >= 1_000 });
@@ -216,7 +222,7 @@ function report(
     readonly from: number;
     readonly skipped: number;
     readonly missing: readonly string[];
-    /** Of the command line that shows a seed again. */
+    /** Extra arguments for the command that replays a seed. */
     readonly more: string;
   },
 ): number {
@@ -229,13 +235,13 @@ function report(
     `${seeds} seeds from ${from}: ${(simulatedMs / 3_600_000).toFixed(2)} h of cluster time, ${events} events, ${faults} faults`,
   );
   out(
-    `${operations} operations, ${((100 * unknown) / Math.max(1, operations)).toFixed(2)} % of unknown outcome; ` +
+    `${operations} operations, ${((100 * unknown) / Math.max(1, operations)).toFixed(2)}% with unknown outcome; ` +
       `${perSecond(calm).toFixed(0)}/s before faults, ${perSecond(quorumSafe).toFixed(0)}/s in quorum-safe fault windows`,
   );
   for (const { seed, message } of failed)
     out(`FAILED seed ${seed}: ${message.split("\n")[0]}\n  npm run sim -- --seed ${seed} --trace${more}`);
   for (const what of missing) out(`MISSED ${what}`);
-  if (skipped > 0) out(`${skipped} seeds were not run: the time was over, or another run had no end`);
+  if (skipped > 0) out(`${skipped} seeds were not run, because time ran out or an earlier run hung`);
   out(`${seeds - failed.length} passed, ${failed.length + missing.length} failed, ${skipped} skipped`);
   return failed.length + missing.length === 0 ? 0 : 1;
 }

@@ -1,6 +1,7 @@
 /**
- * One simulated member: the real driver, core, machine, storage protocol, request handlers and door for Redis clients on a simulated disk, network
- * and clock, in a process that can crash at any effect, restart, end over its disk and be paused with a backlog.
+ * One simulated member: the real driver, Raft core, lock machine, storage protocol, request handlers and
+ * Redis listener, on a simulated disk, network and clock. Its process can crash at any side effect, restart,
+ * exit on a disk error, and pause while input queues up.
  */
 
 import { queuedStatus } from "../../../src/api/frames.ts";
@@ -37,7 +38,10 @@ import type { SimDisk } from "./disk.ts";
 import { type Recorder, Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** Thrown through the driver to end a process between two of its effects; as hard to swallow as a broken invariant. */
+/**
+ * Thrown through the driver to kill a process between two side effects. Extends InvariantError so that
+ * nothing swallows it.
+ */
 class CrashSignal extends InvariantError {}
 
 export interface HttpRequestSent {
@@ -46,7 +50,7 @@ export interface HttpRequestSent {
   readonly target: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: unknown;
-  /** How long it may be held, as it says itself. */
+  /** The long-poll duration that the request specifies. */
   readonly pollMs?: number;
 }
 
@@ -60,9 +64,9 @@ export interface MemberOptions {
   readonly seed: number;
   readonly id: string;
   readonly name: string;
-  /** Nobody, when it joins others later. */
+  /** Empty for a member that joins later. */
   readonly founders: readonly string[];
-  /** Ids of all processes. */
+  /** The IDs of all processes. */
   readonly everybody: readonly string[];
   readonly scheduler: Scheduler;
   readonly disk: SimDisk;
@@ -72,25 +76,28 @@ export interface MemberOptions {
   readonly electionTicks: number;
   readonly inflightMessagesMax: number;
   readonly appendBytesMax: number;
-  /** How fast its monotonic clock runs. */
+  /** The rate of the member's monotonic clock. */
   readonly clockRate: number;
-  /** Without it everybody may do everything. */
+  /** If undefined, access control is off. */
   readonly access: AccessOptions | undefined;
-  /** What its wall clock says more than the true time; it decides nothing. */
+  /** The offset of the member's wall clock from true time, which must not affect any decision. */
   readonly wallOffsetMs: number;
   readonly logBytes: number;
   readonly snapshotEveryBytes: number;
   readonly snapshotPartBytes: number;
-  /** The newest version of the lock machine that a process knows that starts now. */
+  /** Returns the newest lock machine version supported by a process that starts now. */
   readonly knownVersion: () => number;
-  /** What its connections say of the others. */
+  /** Returns the status of the member's peer connections. */
   readonly peers: (from: SimMember) => readonly PeerStatus[];
   readonly send: (from: SimMember, to: string, message: PeerMessage) => void;
   readonly probe: (from: SimMember, member: string) => void;
-  /** A member has applied an entry. */
+  /** Called when the member has applied an entry. */
   readonly changed: (revision: number, changes: readonly ClaimChange[]) => void;
-  /** The process ended by itself: in the middle of a turn, or over its disk. `isForGood`: no start will succeed. */
-  readonly ended: (member: SimMember, isForGood: boolean) => void;
+  /**
+   * Called when the process exits on its own, mid-turn or on a disk error. If `isPermanent`, no restart can
+   * succeed.
+   */
+  readonly ended: (member: SimMember, isPermanent: boolean) => void;
 }
 
 const clusterId = "simulated";
@@ -103,14 +110,14 @@ export class SimMember {
   #boot = 0;
   #requests = 0;
   #isOpening = false;
-  /** True time until which it was last seen alive. */
+  /** The true time at which the process was last alive. */
   #aliveUntil = 0;
   #isPaused = false;
   #isGone = false;
   #knownVersion = 1;
   #backlog: (() => void)[] = [];
   #tickMissed = false;
-  /** Effects until the process dies in the middle of a turn; undefined is never. */
+  /** The number of side effects until the process crashes mid-turn. Undefined means never. */
   #fuse: number | undefined;
 
   constructor(options: MemberOptions) {
@@ -129,7 +136,7 @@ export class SimMember {
     return this.#o.name;
   }
 
-  /** Of the process that runs, or ran last. */
+  /** The lock machine version of the current or most recent process. */
   get knownVersion(): number {
     return this.#knownVersion;
   }
@@ -142,12 +149,12 @@ export class SimMember {
     return this.#driver;
   }
 
-  /** Its process runs: it answers, or reads its disk before it can. */
+  /** True if the process is running, even if it is still reading its disk. */
   get isUp(): boolean {
     return this.#driver !== undefined || this.#isOpening;
   }
 
-  /** Its process ran at some time since then. */
+  /** Returns true if the process was running at any point since `time`. */
   wasAliveSince(time: number): boolean {
     return this.#driver !== undefined || this.#aliveUntil >= time;
   }
@@ -156,7 +163,8 @@ export class SimMember {
     return this.#isPaused;
   }
 
-  // ---- the process -------------------------------------------------------------------------------------------------
+  // ---- the process
+  // -------------------------------------------------------------------------------------------------
 
   start(): void {
     const { recorder, disk } = this.#o;
@@ -185,7 +193,7 @@ export class SimMember {
 
   #load(boot: number, storage: RaftStorage, files: SnapshotFiles): void {
     const { recorder, disk, seed, id } = this.#o;
-    // Members differ in which holds are packed, and must agree in all else.
+    // Members pack different holds, but must agree on everything else.
     const idleEntries = 10 ** Math.floor(4 * createPrng(seed, `patience ${id} ${boot}`).next());
     recorder.opened(this, storage.restored);
     const scope = { clusterId, knownVersion: this.#knownVersion, table: { idleEntries } };
@@ -233,7 +241,8 @@ export class SimMember {
         wallMs: () => this.#wallMs(),
         defer: (turn) => scheduler.after(0, () => this.#run(boot, turn)),
         send: (to, message) => {
-          // Nothing rests on a tally: no process dies of one, and seeds do what they did before there were any.
+          // Tallies do not affect correctness. They never trigger a crash, so seeds recorded before tallies
+          // existed still replay.
           if (message.kind !== "tally") this.#burnFuse();
           recorder.sent(this, to, message);
           this.#o.send(this, to, message);
@@ -252,7 +261,7 @@ export class SimMember {
         },
         removed: () => this.#leave(),
         diverged: (index) => {
-          throw new Violation("I12-state-hash", `${this.name} takes itself for astray at ${index}`);
+          throw new Violation("I12-state-hash", `${this.name} reports that its state diverged at index ${index}`);
         },
         storageFailed: (error) => this.#end(`exits 70: ${error.message}`),
       },
@@ -270,7 +279,7 @@ export class SimMember {
     return 1_700_000_000_000 + this.#o.wallOffsetMs + this.#o.scheduler.now;
   }
 
-  /** The same storage, with a place to die before and after each write is handed over. */
+  /** Wraps the storage with a crash point before and after each write is submitted. */
   #watched(storage: RaftStorage): RaftStorage {
     return withWrites(storage, (step, done) => {
       this.#burnFuse();
@@ -279,7 +288,7 @@ export class SimMember {
     });
   }
 
-  /** Runs an input of this boot now, or when the pause ends; a crash in the middle of it is caught here. */
+  /** Runs an input for this boot, now or when the pause ends, and catches an injected crash. */
   #run(boot: number, input: () => void): void {
     if (this.#boot !== boot) return;
     if (this.#isPaused) {
@@ -294,7 +303,7 @@ export class SimMember {
     }
   }
 
-  /** Anything that arrives at this process. What arrives at a dead one is lost. */
+  /** Delivers an input to the process. Inputs to a dead process are dropped. */
   receive(input: (driver: NodeDriver) => void): void {
     this.#run(this.#boot, () => {
       if (this.#driver !== undefined) input(this.#driver);
@@ -304,20 +313,22 @@ export class SimMember {
   #burnFuse(): void {
     if (this.#fuse === undefined) return;
     this.#fuse--;
-    if (this.#fuse <= 0) throw new CrashSignal("a crash by order");
+    if (this.#fuse <= 0) throw new CrashSignal("injected crash");
   }
 
-  /** The process dies at its n-th effect from now: a message, an answer, a write, an applied entry. */
+  /**
+   * Crashes the process at its n-th side effect from now: a message, a response, a write or an applied entry.
+   */
   armFuse(effects: number): void {
     this.#fuse = effects;
   }
 
-  /** No crash is ahead any more. */
+  /** Cancels a pending injected crash. */
   disarm(): void {
     this.#fuse = undefined;
   }
 
-  /** It is no member any more: its process ends, and no other one is started under its id. */
+  /** Handles removal from the cluster: the process exits and is never restarted under this ID. */
   #leave(): void {
     this.#isGone = true;
     this.crash("exits 72: it was removed");
@@ -358,7 +369,7 @@ export class SimMember {
     this.#isPaused = true;
   }
 
-  /** Input that queued up comes first, in one burst; then one late tick. */
+  /** Processes the queued input in one burst, followed by one late tick. */
   resume(): void {
     if (!this.#isPaused) return;
     this.#o.recorder.note(this.name, `resumes backlog=${this.#backlog.length}`);
@@ -370,21 +381,22 @@ export class SimMember {
     this.#tickMissed = false;
   }
 
-  // ---- HTTP --------------------------------------------------------------------------------------------------------
+  // ---- HTTP
+  // --------------------------------------------------------------------------------------------------------
 
   #httpContext(boot: number): HttpContext {
-    const { scheduler, seed, id, everybody } = this.#o;
+    const { scheduler, seed, id, everybody: allMembers } = this.#o;
     const random = createPrng(seed, `ids ${id} ${boot}`);
     const host: HttpHost = {
       after: (ms, run) => {
-        let isOff = false;
+        let isCanceled = false;
         scheduler.after(ms / this.#o.clockRate, () => {
           this.#run(boot, () => {
-            if (!isOff) run();
+            if (!isCanceled) run();
           });
         });
         return () => {
-          isOff = true;
+          isCanceled = true;
         };
       },
       randomHex: (bytes) =>
@@ -394,7 +406,7 @@ export class SimMember {
       name: this.#o.name,
       node: () => this.#driver,
       starting: () => "starting",
-      urlOf: (who) => everybody.filter((one) => memberName(one) === memberName(who)).map(urlOf)[0],
+      urlOf: (who) => allMembers.filter((one) => memberName(one) === memberName(who)).map(urlOf)[0],
       listen: { host: "", port: 0 },
       bodyBytes: 65_536,
       access: () => this.#o.access,
@@ -408,32 +420,32 @@ export class SimMember {
   }
 
   /**
-   * One request, on a connection of its own. `respond` runs in a turn of this process, at most once. Returns what its
-   * client's end of the connection does to it: undefined when no process is there to take it.
+   * Handles one request on its own connection. `respond` is called at most once, in a turn of this process.
+   * Returns a function that closes the client's end, or undefined if the process is down.
    */
-  request(sent: HttpRequestSent, respond: (answer: HttpAnswer) => void): (() => void) | undefined {
+  request(sent: HttpRequestSent, respond: (response: HttpAnswer) => void): (() => void) | undefined {
     const boot = this.#boot;
     if (!this.isUp) return undefined;
     let hangUp: (() => void) | undefined;
     this.#run(boot, () => {
-      const answered = (answer: HttpAnswer): void => {
+      const onResponse = (response: HttpAnswer): void => {
         this.#burnFuse();
-        respond(answer);
+        respond(response);
       };
-      // The same requests by the other way in, at the same times: every second seed takes it.
-      hangUp = this.#o.seed % 2 === 0 ? this.#handle(sent, answered) : this.#handleFrame(sent, answered);
+      // Odd seeds send the same requests at the same times as WebSocket frames.
+      hangUp = this.#o.seed % 2 === 0 ? this.#handle(sent, onResponse) : this.#handleFrame(sent, onResponse);
     });
     return () => this.#run(boot, () => hangUp?.());
   }
 
-  /** A GET by somebody who changes nothing in the run: no order to crash counts his answer. */
-  look(target: string, token: string, respond: (answer: HttpAnswer) => void): void {
+  /** Handles a GET from a passive observer. Its response does not count toward an injected crash. */
+  look(target: string, token: string, respond: (response: HttpAnswer) => void): void {
     const sent = { method: "GET", target, headers: { "holdfast-token": token }, body: undefined };
     this.#run(this.#boot, () => void this.#handle(sent, respond));
   }
 
-  /** As a frame of a connection. */
-  #handleFrame(sent: HttpRequestSent, respond: (answer: HttpAnswer) => void): (() => void) | undefined {
+  /** Handles a request as a WebSocket frame. */
+  #handleFrame(sent: HttpRequestSent, respond: (response: HttpAnswer) => void): (() => void) | undefined {
     const http = this.#http;
     if (this.#driver === undefined || http === undefined) return this.#handle(sent, respond);
     const id = `${this.name}-${this.#boot}-${++this.#requests}`;
@@ -444,7 +456,7 @@ export class SimMember {
       send(text) {
         const { status, location, body } = JSON.parse(text) as HttpAnswer & { readonly location?: string };
         if (status === queuedStatus) return;
-        // The recorder reads what HTTP says beside the body.
+        // The recorder needs the headers that HTTP would send.
         const leader = location?.replace(path, "");
         const moved = leader === undefined ? {} : { "holdfast-leader": leader, location: String(location) };
         respond({ status, headers: { ...commonHeaders(http.options, id), ...moved }, body });
@@ -452,7 +464,7 @@ export class SimMember {
       unread: () => 0,
       close: () => undefined,
     };
-    const message = signed(headers);
+    const message = senderOf(headers);
     const frames = new Frames(http, carrier, id, {
       identify: () => identifyCaller(http.options, message),
       address: "",
@@ -462,26 +474,27 @@ export class SimMember {
     return () => frames.handleClose();
   }
 
-  #handle(sent: HttpRequestSent, respond: (answer: HttpAnswer) => void): (() => void) | undefined {
+  #handle(sent: HttpRequestSent, respond: (response: HttpAnswer) => void): (() => void) | undefined {
     const http = this.#http;
     if (this.#driver === undefined || http === undefined) {
       respond({ status: 503, headers: {}, body: { code: "no-leader" } });
       return undefined;
     }
     const id = `${this.name}-${this.#boot}-${++this.#requests}`;
-    const identify = (): Identified => identifyCaller(http.options, signed(sent.headers));
-    // What the schemas refuse is for the tests of HTTP: simulated clients are well-behaved in form.
+    const identify = (): Identified => identifyCaller(http.options, senderOf(sent.headers));
+    // Simulated clients send only well-formed requests. The HTTP tests cover schema validation.
     return askHere(http, { ...sent, id, identify }, (status, headers, body) =>
       respond({ status, headers, body: JSON.parse(body as string) as HttpAnswer["body"] }),
     );
   }
 
-  // ---- Redis -------------------------------------------------------------------------------------------------------
+  // ---- Redis
+  // -------------------------------------------------------------------------------------------------------
 
   #redisSurroundings(boot: number): Surroundings {
     const { scheduler } = this.#o;
     const unknown = (what: string): never => {
-      throw new Error(`a simulated Redis client asks for what is not understood: ${what}`);
+      throw new Error(`a simulated Redis client sent an unsupported request: ${what}`);
     };
     return {
       keys: new Keys({
@@ -508,33 +521,34 @@ export class SimMember {
   }
 
   /**
-   * A connection of a Redis client. `told` gets what this process writes to it, in its turns, and undefined when it closes it. Returns where the
-   * client's bytes go: undefined when no process is there. Who does not lead hangs up; it passes nothing on.
+   * Opens a Redis connection. `onData` receives the server's output during its turns, and undefined when the
+   * server closes the connection. Returns a function that sends bytes, or undefined if the process is down. A
+   * non-leader closes the connection instead of proxying.
    */
-  openRedis(told: (text: string | undefined) => void): ((text: string) => void) | undefined {
+  openRedis(onData: (text: string | undefined) => void): ((text: string) => void) | undefined {
     if (!this.isUp) return undefined;
     const boot = this.#boot;
     let connection: Connection | undefined;
     const write = (text: string): void => {
       this.#burnFuse();
       this.#o.recorder.answeredAt(this.#driver?.staleView().revision ?? 0);
-      told(text);
+      onData(text);
     };
     return (text) =>
       this.#run(boot, () => {
-        if (this.#redis === undefined || this.#driver?.isServing !== true) return told(undefined);
-        connection ??= new Connection(this.#redis, write, () => told(undefined));
+        if (this.#redis === undefined || this.#driver?.isServing !== true) return onData(undefined);
+        connection ??= new Connection(this.#redis, write, () => onData(undefined));
         connection.take(Buffer.from(text, "latin1"));
       });
   }
 }
 
-/** On a connection of its own. */
-function signed(headers: HttpRequestSent["headers"]): Sender {
+/** Returns a sender with these headers on a new connection. */
+function senderOf(headers: HttpRequestSent["headers"]): Sender {
   return { headers, socket: {} as Sender["socket"] };
 }
 
-/** Public URL of a member, whose name it shows. */
+/** Returns a member's public URL, whose host is the member's name. */
 export function urlOf(member: string): string {
   return `http://${member.split("@")[0]}`;
 }

@@ -1,6 +1,7 @@
 /**
- * The files of a member's snapshots in memory: what they promise (`src/server/storage/contract.ts`), and no more than that. A crash
- * takes or tears what was not synced, takes back renames and brings back removed files, as a real folder may.
+ * A member's snapshot files in memory, with exactly the guarantees of `src/server/storage/contract.ts` and no
+ * more. As in a real directory, a crash can lose or tear unsynced data, undo renames and restore deleted
+ * files.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { LogIndex } from "../../../src/core/raft/types.ts";
@@ -13,29 +14,29 @@ import type {
 } from "../../../src/server/storage/contract.ts";
 
 export interface MemoryFolderOptions {
-  /** Runs `step` when the disk gets to it. */
+  /** Runs `step` after the disk's latency. */
   readonly later: (step: () => void) => void;
-  /** Asked before each write: why it fails. */
+  /** Called before each write. Returns an error to make the write fail. */
   readonly fault?: () => Error | undefined;
 }
 
 interface Part {
   bytes: Uint8Array;
-  /** So many of them survive a crash. */
+  /** The number of bytes that survive a crash. */
   synced: number;
 }
 
-/** What is on the platter, over restarts; `open` gives one process its view of it. */
+/** The directory's contents, which persist across restarts. `open` returns one process's view of them. */
 export class MemoryFolder {
   readonly #whole = new Map<LogIndex, Uint8Array>();
-  /** By name; the unfinished. */
+  /** Unfinished files by name. */
   readonly #parts = new Map<string, Part>();
-  /** Renamed, and not synced. */
+  /** Renames that have not been synced. */
   readonly #renamed = new Map<LogIndex, string>();
-  /** Removed, and not synced. */
+  /** Deletions that have not been synced. */
   readonly #removed = new Map<LogIndex, Uint8Array>();
 
-  /** Indexes of the whole files, ascending. */
+  /** The indexes of the complete files, in ascending order. */
   get indexes(): readonly LogIndex[] {
     return [...this.#whole.keys()].sort((a, b) => a - b);
   }
@@ -44,19 +45,19 @@ export class MemoryFolder {
     return this.#whole.get(index);
   }
 
-  /** True: the file, and its name, are there whatever happens. */
+  /** Returns true if both the file and its directory entry survive any crash. */
   isDurable(index: LogIndex): boolean {
     return this.#whole.has(index) && !this.#renamed.has(index);
   }
 
-  /** Bytes of unfinished transfers. */
+  /** The total size of unfinished transfers. */
   get fetchedBytes(): number {
     let sum = 0;
     for (const [name, { bytes }] of this.#parts) if (name.endsWith(".part")) sum += bytes.length;
     return sum;
   }
 
-  /** True when something was there to be lost. */
+  /** Simulates a crash. Returns true if it affected any unsynced state. */
   crash(random: Prng): boolean {
     let isTouched = false;
     for (const [index, name] of this.#renamed) {
@@ -90,7 +91,7 @@ export class MemoryFolder {
     for (const map of [this.#whole, this.#parts, this.#renamed, this.#removed]) map.clear();
   }
 
-  /** One bit of a whole file or of a transfer turns; false when there is none. */
+  /** Flips one bit in a complete or unfinished file. Returns false if there is none. */
   rot(random: Prng): boolean {
     const files = [...this.#whole.values(), ...[...this.#parts.values()].map(({ bytes }) => bytes)];
     const file = files.length === 0 ? undefined : random.pick(files);
@@ -103,7 +104,7 @@ export class MemoryFolder {
   open({ later, fault = () => undefined }: MemoryFolderOptions): SnapshotFiles {
     const whole = this.#whole;
     const parts = this.#parts;
-    /** The disk does one thing after the other. */
+    /** Disk operations run sequentially. */
     const queue: ((next: () => void) => void)[] = [];
     const run = (): void => {
       const [step] = queue;
@@ -114,7 +115,7 @@ export class MemoryFolder {
         }),
       );
     };
-    const inTurn = (step: () => void): void => {
+    const enqueue = (step: () => void): void => {
       const isIdle = queue.length === 0;
       queue.push((next) => {
         next();
@@ -123,7 +124,7 @@ export class MemoryFolder {
       if (isIdle) run();
     };
     const written = (done: FileDone, change: () => void): void =>
-      inTurn(() => {
+      enqueue(() => {
         const error = fault();
         if (error === undefined) change();
         done(error);
@@ -133,7 +134,7 @@ export class MemoryFolder {
       get bytes() {
         return part.bytes.length;
       },
-      read: (offset, bytesMax, done) => inTurn(() => done(undefined, pieceOf(part.bytes, offset, bytesMax))),
+      read: (offset, bytesMax, done) => enqueue(() => done(undefined, pieceOf(part.bytes, offset, bytesMax))),
       append: (bytes, done) =>
         written(done, () => {
           const joined = new Uint8Array(part.bytes.length + bytes.length);
@@ -142,15 +143,15 @@ export class MemoryFolder {
           part.bytes = joined;
         }),
       finish: (done) =>
-        inTurn(() => {
+        enqueue(() => {
           const error = fault();
           if (error !== undefined) return done(error);
           part.synced = part.bytes.length;
-          inTurn(() => {
+          enqueue(() => {
             parts.delete(name);
             whole.set(index, part.bytes);
             this.#renamed.set(index, name);
-            inTurn(() => {
+            enqueue(() => {
               this.#renamed.delete(index);
               this.#removed.clear();
               done(undefined);
@@ -158,16 +159,16 @@ export class MemoryFolder {
           });
         }),
       abandon: (how, done) =>
-        inTurn(() => {
+        enqueue(() => {
           if (how === "remove") parts.delete(name);
           done(undefined);
         }),
     });
 
     return {
-      list: (done) => inTurn(() => done(undefined, this.indexes)),
+      list: (done) => enqueue(() => done(undefined, this.indexes)),
       keepOnly: (from, to, done) =>
-        inTurn(() => {
+        enqueue(() => {
           for (const [index, bytes] of whole) {
             if (index >= from && index <= to) continue;
             whole.delete(index);
@@ -176,12 +177,12 @@ export class MemoryFolder {
           done(undefined);
         }),
       read: (index, offset, bytesMax, done: ReadDone) =>
-        inTurn(() => {
+        enqueue(() => {
           const bytes = whole.get(index);
           done(undefined, bytes === undefined ? undefined : pieceOf(bytes, offset, bytesMax));
         }),
       create: (index, origin, done) =>
-        inTurn(() => {
+        enqueue(() => {
           const name = origin === "own" ? "own.tmp" : `${index}.part`;
           for (const other of parts.keys())
             if (origin === "fetched" && other.endsWith(".part") && other !== name) parts.delete(other);

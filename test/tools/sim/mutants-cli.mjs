@@ -1,5 +1,5 @@
-// `npm run mutants -- …`: compiles the sound simulator and the runner of the mutants, then runs that with the same
-// arguments.
+// `npm run mutants -- …`: compiles the unmodified simulator and the mutant runner, then runs the latter with
+// the given arguments.
 import { compile, run } from "../compile.mjs";
 
 compile("test/tools/sim/mutants-tsconfig.json");

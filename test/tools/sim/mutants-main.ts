@@ -1,11 +1,12 @@
 /**
- * `npm run mutants`: compiles every deliberately broken variant and runs it with the seed that is recorded for it in
- * `mutants.json`. It must break one of the rules that it names, and the sound code must pass with the same seed and plan until some
- * seconds after that.
- * A change of behaviour moves what a seed does: whom its own seed does not catch any more must be caught by one of the
- * first `movedSeedsMax`, and is said to have moved.
- * `--search` looks for the first such seed of each and records it, `--mend` only for those that their seed does not catch
- * any more; `--only TEXT` takes those whose name contains it; `--jobs N` at a time. Runs in the root of the repository.
+ * `npm run mutants`: compiles each mutant and runs it with its seed from `mutants.json`. The mutant must
+ * violate one of its expected rules, and the unmodified code must pass with the same seed and plan until a
+ * few seconds later. Any behavior change alters what a seed does, so a mutant that survives its seed must be
+ * killed by one of the first `movedSeedsMax` seeds, and is reported as moved.
+ *
+ * `--search` finds and records the first killing seed of every mutant, and `--mend` only of those that
+ * survive their seed. `--only TEXT` selects mutants whose name contains TEXT. `--jobs N` sets the
+ * parallelism. Run from the repository root.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -17,43 +18,49 @@ import { type Kill, type Kills, type Mutant, mutants, seedsMax } from "./mutants
 import { copyWithBug } from "./patched.ts";
 import type { Plan } from "./plan.ts";
 
-const place = "test/.artifacts/mutants";
+const outDir = "test/.artifacts/mutants";
 const record = "test/tools/sim/mutants.json";
 const tsc = "node_modules/typescript/bin/tsc";
-/** Seed 1 happens to be a crowd of two hundred clients: it catches most of them, and takes its time. */
+/** Seed 1 happens to have 200 clients: it kills most mutants, but is slow. */
 const firstSeed = 2;
-/** A seed takes some seconds, on a busy machine many. What takes so much longer turns in circles. */
+/** A seed takes seconds, even on a busy machine. A run that exceeds this limit is hung. */
 const seedMsMax = 600_000;
-/** One seed is over before most of the code is worth optimising: a fifth less work. */
+/** V8 flags for runs that end before most code is worth optimizing. They save about 20%. */
 const forShortRuns = ["--always-sparkplug", "--interrupt-budget=200000", "--max-semi-space-size=64"];
 /**
- * Simulated time that the sound code runs on after the moment at which the bug was caught: a check that is wrong about that moment must
- * convict it too, and it may come there a little later.
+ * How long the unmodified code runs past the simulated time at which the mutant was killed. If the check
+ * itself is wrong, the unmodified code must fail too, but may do so slightly later.
  */
-const soundForMs = 5_000;
-/** As far as a seeded bug is looked for whose seed has moved: the median of all is 3. */
+const baselineExtraMs = 5_000;
+/** How many seeds to try for a mutant that survives its recorded seed. The median killing seed is 3. */
 const movedSeedsMax = 100;
 
-/** `atMs`: the simulated time at which the run ended with it; undefined when it was found in the history of the whole run. */
+/**
+ * `atMs` is the simulated time at which the violation aborted the run. Undefined if it was found in the final
+ * history.
+ */
 type Found = Kill & { readonly atMs?: number };
 
 interface Verdict {
   readonly mutant: Mutant;
   readonly kill: Kill | undefined;
-  /** What is wrong with it; undefined when it was caught as it should be. */
+  /** Why the mutant's check failed. Undefined if it was killed as expected. */
   readonly fault: string | undefined;
-  /** The recorded seed, which does not catch it any more. */
+  /** The recorded seed, if it no longer kills the mutant. */
   readonly movedFrom?: number;
 }
 
 /**
- * Programs with the library, wishes for other members, clients of Redis and claims of several things make a run longer, and another one: only
- * what is wrong about them needs them.
+ * Library clients, membership changes, Redis clients and multi-lock claims change and lengthen a run, so only
+ * mutants that need them enable them.
  */
 const basis: Partial<Plan> = { programs: 0, joiners: 0, redis: 0, pipelines: 0, jobRunners: 0, several: 0 };
 
-/** What the sound code does with a plan and a seed, up to a moment: mutants that need the whole run may share it. */
-const sound = new Map<string, Promise<Found | undefined>>();
+/**
+ * Cached results of the unmodified code by seed, end time and plan. Mutants that need a full run can share
+ * one.
+ */
+const baselineRuns = new Map<string, Promise<Found | undefined>>();
 
 process.exitCode = await main();
 
@@ -64,7 +71,7 @@ async function main(): Promise<number> {
       mend: { type: "boolean", default: false },
       only: { type: "string", multiple: true, default: [""] },
       jobs: { type: "string", default: String(availableParallelism()) },
-      /** Of a search. */
+      /** The maximum number of seeds to search. */
       seeds: { type: "string", default: String(seedsMax) },
     },
   });
@@ -73,12 +80,12 @@ async function main(): Promise<number> {
   const started = performance.now();
   const isSearch = values.search || values.mend;
   const known: Verdict[] = [];
-  const verdicts = await inLanes(chosen, Number(values.jobs), async (mutant) => {
+  const verdicts = await mapConcurrently(chosen, Number(values.jobs), async (mutant) => {
     const begun = performance.now();
-    const verdict = await judged(mutant, async (main) => {
-      const again = values.search ? undefined : await repeated(mutant, main, recorded[mutant.name]);
+    const verdict = await testMutant(mutant, async (main) => {
+      const again = values.search ? undefined : await replayRecordedSeed(mutant, main, recorded[mutant.name]);
       const isEnough = again !== undefined && (!values.mend || again.fault === undefined);
-      return isEnough ? again : searched(mutant, main, Number(values.seeds));
+      return isEnough ? again : searchSeeds(mutant, main, Number(values.seeds));
     });
     process.stdout.write(`${lineOf(verdict)}\n`);
     process.stderr.write(`${((performance.now() - begun) / 1_000).toFixed(1)} s for ${mutant.name}\n`);
@@ -91,31 +98,32 @@ async function main(): Promise<number> {
   return report(verdicts, isSearch);
 }
 
-function lineOf({ mutant, kill, fault, movedFrom }: Verdict): string {
-  const moved = movedFrom === undefined ? "" : ` (moved: no more by seed ${movedFrom})`;
+function lineOf({ mutant, kill, fault: failure, movedFrom }: Verdict): string {
+  const moved = movedFrom === undefined ? "" : ` (moved: seed ${movedFrom} no longer catches it)`;
   const how = kill === undefined ? "" : `seed ${kill.seed}, ${kill.rule}${moved}`;
-  return `${fault === undefined ? "caught" : "FAILED"} ${mutant.name}: ${fault ?? how}`;
+  return `${failure === undefined ? "caught" : "FAILED"} ${mutant.name}: ${failure ?? how}`;
 }
 
-/** All of them, `lanes` at a time; the results in their order. */
-async function inLanes<T, R>(
+/** Maps over the items, at most `concurrency` at a time, and returns the results in order. */
+async function mapConcurrently<T, R>(
   items: readonly T[],
-  lanes: number,
+  concurrency: number,
   work: (item: T) => Promise<R>,
 ): Promise<readonly R[]> {
   const results: R[] = [];
   let next = 0;
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (let i = next++; i < items.length; i = next++) results[i] = await work(items[i] as T);
   };
-  await Promise.all(Array.from({ length: Math.max(1, lanes) }, lane));
+  await Promise.all(Array.from({ length: Math.max(1, concurrency) }, worker));
   return results;
 }
 
-// ---- one mutant ----------------------------------------------------------------------------------------------------
+// ---- one mutant
+// ----------------------------------------------------------------------------------------------------
 
-/** Builds it and asks `find` for the seed that kills it. */
-async function judged(
+/** Builds the mutant and calls `find` to get the seed that kills it. */
+async function testMutant(
   mutant: Mutant,
   find: (main: string) => Promise<Omit<Verdict, "mutant">>,
 ): Promise<Verdict> {
@@ -126,8 +134,8 @@ async function judged(
   }
 }
 
-/** With the recorded seed, or where that has moved with the first ones. */
-async function repeated(
+/** Runs the recorded seed, and searches the first seeds if the mutant survives it. */
+async function replayRecordedSeed(
   mutant: Mutant,
   main: string,
   known: Kill | undefined,
@@ -135,12 +143,12 @@ async function repeated(
   if (known === undefined) return { kill: undefined, fault: "no seed is recorded" };
   const { seed } = known;
   const found = await firstKill(main, mutant.plan, { from: seed, seeds: 1 });
-  if (found === undefined) return { ...(await searched(mutant, main, movedSeedsMax)), movedFrom: seed };
+  if (found === undefined) return { ...(await searchSeeds(mutant, main, movedSeedsMax)), movedFrom: seed };
   return judge(mutant, found);
 }
 
-/** The first seed that kills it and lets the sound code pass. */
-async function searched(mutant: Mutant, main: string, seeds: number): Promise<Omit<Verdict, "mutant">> {
+/** Finds the first seed that kills the mutant, and checks that the unmodified code passes it. */
+async function searchSeeds(mutant: Mutant, main: string, seeds: number): Promise<Omit<Verdict, "mutant">> {
   const found = await firstKill(main, mutant.plan, { from: firstSeed, seeds });
   if (found === undefined) return { kill: undefined, fault: `not caught within ${seeds} seeds` };
   return judge(mutant, found);
@@ -148,44 +156,45 @@ async function searched(mutant: Mutant, main: string, seeds: number): Promise<Om
 
 async function judge(mutant: Mutant, found: Found): Promise<Omit<Verdict, "mutant">> {
   const { seed, rule } = found;
-  const ofSound = await soundKill(mutant.plan, found);
+  const baselineKill = await runBaseline(mutant.plan, found);
   const kill: Kill = { seed, rule };
-  if (ofSound !== undefined)
-    return { kill, fault: `the sound code breaks ${ofSound.rule} with seed ${seed} too` };
+  if (baselineKill !== undefined)
+    return { kill, fault: `the unmodified code also violates ${baselineKill.rule} with seed ${seed}` };
   const { killedBy } = mutant;
-  const isIts = killedBy.includes(rule);
-  return { kill, fault: isIts ? undefined : `seed ${seed} breaks ${rule}, not ${killedBy.join(" or ")}` };
+  const isExpected = killedBy.includes(rule);
+  return { kill, fault: isExpected ? undefined : `seed ${seed} violates ${rule}, expected ${killedBy.join(" or ")}` };
 }
 
-/** A copy of the sources with its patch, compiled. Returns the path of the simulator. */
+/** Compiles a patched copy of the sources. Returns the path of its simulator. */
 async function build(mutant: Mutant): Promise<string> {
-  const copy = join(place, String(mutants.indexOf(mutant)));
+  const copy = join(outDir, String(mutants.indexOf(mutant)));
   copyWithBug(copy, mutant);
-  // Its types may be wrong, as all of it is.
-  const built = await ended([join(process.cwd(), tsc), "-p", "test/tools/sim/tsconfig.json", "--noCheck"], {
+  // The patched code may not type-check.
+  const built = await runNode([join(process.cwd(), tsc), "-p", "test/tools/sim/tsconfig.json", "--noCheck"], {
     cwd: copy,
     limitMs: seedMsMax,
   });
-  if (built.status !== 0) throw new Error(`it does not compile: ${built.output}`);
+  if (built.status !== 0) throw new Error(`compilation failed: ${built.output}`);
   return join(copy, "test/.artifacts/sim/test/tools/sim/main.js");
 }
 
-// ---- running -------------------------------------------------------------------------------------------------------
+// ---- running
+// -------------------------------------------------------------------------------------------------------
 
-function soundKill(plan: Mutant["plan"], { seed, atMs }: Found): Promise<Found | undefined> {
+function runBaseline(plan: Mutant["plan"], { seed, atMs }: Found): Promise<Found | undefined> {
   const key = `${seed} ${atMs} ${JSON.stringify(plan)}`;
   const known =
-    sound.get(key) ??
-    firstKill(join(place, "sound/test/tools/sim/main.js"), plan, {
+    baselineRuns.get(key) ??
+    firstKill(join(outDir, "sound/test/tools/sim/main.js"), plan, {
       from: seed,
       seeds: 1,
-      untilMs: atMs === undefined ? undefined : atMs + soundForMs,
+      untilMs: atMs === undefined ? undefined : atMs + baselineExtraMs,
     });
-  sound.set(key, known);
+  baselineRuns.set(key, known);
   return known;
 }
 
-/** The first violation among these seeds; undefined when there is none. */
+/** Returns the first violation among these seeds, or undefined if there is none. */
 async function firstKill(
   main: string,
   plan: Mutant["plan"],
@@ -205,26 +214,26 @@ async function firstKill(
     String(seeds),
     ...(untilMs === undefined ? [] : ["--until", String(untilMs)]),
   ];
-  const ran = await ended([...forShortRuns, main, ...args], { limitMs: seedMsMax + 10_000 * seeds });
+  const ran = await runNode([...forShortRuns, main, ...args], { limitMs: seedMsMax + 10_000 * seeds });
   if (ran.status === 0) return undefined;
   try {
     return JSON.parse(ran.output) as Found;
   } catch {
-    throw new Error(`the simulator ended with ${ran.status}: ${ran.errors}`);
+    throw new Error(`the simulator exited with ${ran.status}: ${ran.errors}`);
   }
 }
 
-interface Ended {
+interface ProcessResult {
   readonly status: number | null;
   readonly output: string;
   readonly errors: string;
 }
 
-/** A process of this Node, to its end; killed when it takes too long. */
-function ended(
+/** Runs a Node.js process to completion, killing it after `limitMs`. */
+function runNode(
   args: readonly string[],
   { cwd, limitMs }: { readonly cwd?: string; readonly limitMs: number },
-): Promise<Ended> {
+): Promise<ProcessResult> {
   return new Promise((resolve, reject) => {
     const child: ChildProcess = spawn(process.execPath, args, { cwd, timeout: limitMs });
     let output = "";
@@ -236,9 +245,9 @@ function ended(
   });
 }
 
-// ---- what came of it -----------------------------------------------------------------------------------------------
+// ---- results ----
 
-/** In the order of the list. What was not searched keeps its seed, what was not found has none. */
+/** Writes the seeds in list order. Mutants that were not searched keep their seed, and survivors get none. */
 function save(recorded: Kills, verdicts: readonly Verdict[]): void {
   const kills = mutants.flatMap(({ name }): [string, Kill][] => {
     const verdict = verdicts.find(({ mutant }) => mutant.name === name);
@@ -261,11 +270,11 @@ function showSeeds(): void {
 }
 
 function report(verdicts: readonly Verdict[], isSearch: boolean): number {
-  const failed = verdicts.filter(({ fault }) => fault !== undefined).length;
+  const failed = verdicts.filter(({ fault: failure }) => failure !== undefined).length;
   const moved = verdicts.filter(({ movedFrom }) => movedFrom !== undefined).length;
   if (!isSearch && failed + moved > 0)
     process.stdout.write(
-      "Whatever changes behaviour moves what a seed does. Search anew: npm run mutants -- --mend\n",
+      "Any behavior change alters what a seed does. To find new seeds, run: npm run mutants -- --mend\n",
     );
   const skipped = mutants.length - verdicts.length;
   process.stdout.write(`${verdicts.length - failed} passed, ${failed} failed, ${skipped} skipped\n`);

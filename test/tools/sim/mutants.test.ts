@@ -1,5 +1,6 @@
 /**
- * The list of mutants fits today's sources. Whether each is caught is `npm run mutants`, which takes minutes.
+ * Checks that the mutant list matches the current sources. `npm run mutants`, which takes minutes, checks
+ * that each is killed.
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -7,21 +8,21 @@ import { expect, it } from "vitest";
 import { applyMutant, type Kills, mutants, seedsMax } from "./mutants.ts";
 
 const root = new URL("../../../", import.meta.url);
-const textOf = (path: string): string => readFileSync(fileURLToPath(new URL(path, root)), "utf8");
-const kills = JSON.parse(textOf("test/tools/sim/mutants.json")) as Kills;
+const readSource = (path: string): string => readFileSync(fileURLToPath(new URL(path, root)), "utf8");
+const kills = JSON.parse(readSource("test/tools/sim/mutants.json")) as Kills;
 
-it("has thirty and more, each under a name of its own", () => {
+it("there are at least 30 mutants, each with a unique name", () => {
   expect(mutants.length).toBeGreaterThanOrEqual(30);
   expect(new Set(mutants.map(({ name }) => name)).size).toBe(mutants.length);
 });
 
 for (const mutant of mutants) {
-  it(`finds its place in today's sources: ${mutant.name}`, () => {
-    applyMutant(mutant, textOf, (file, text) => expect(text).not.toBe(textOf(file)));
+  it(`the mutant's patch applies to the current sources: ${mutant.name}`, () => {
+    applyMutant(mutant, readSource, (file, text) => expect(text).not.toBe(readSource(file)));
   });
 }
 
-it("records a seed for each, found within the bound, and for nothing else", () => {
+it("mutants.json records a seed within the limit and an expected rule for exactly the listed mutants", () => {
   expect(Object.keys(kills).sort()).toEqual(mutants.map(({ name }) => name).sort());
   for (const { name, killedBy } of mutants) {
     expect(kills[name]?.seed, name).toBeLessThanOrEqual(seedsMax);

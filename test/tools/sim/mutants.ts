@@ -1,49 +1,50 @@
 /**
- * Deliberately broken variants. Each is a patch of a source file: the product has no switch for being wrong.
- * The simulator must catch every one, by a rule it names; a checker that never failed proves nothing. With which seed
- * stands in `mutants.json`, found by a search from 2 on; `npm run mutants` runs them all.
+ * Mutants: deliberately broken variants of the product. Each is a source patch, so production code has no
+ * switches for bugs. The simulator must kill every mutant through one of its expected rules, because a
+ * checker that has never failed proves nothing. `mutants.json` records the killing seeds, found by searching
+ * upward from 2. `npm run mutants` runs them all.
  */
 import type { Plan } from "./plan.ts";
 
-/** What is changed in one file. */
+/** The changes to one file. */
 interface Patch {
   readonly file: string;
-  /** Exact text to find (once) and what stands there instead. */
+  /** Pairs of exact text to find, which must occur once, and its replacement. */
   readonly changes: readonly (readonly [find: string, put: string])[];
 }
 
 export interface Mutant extends Patch {
   readonly name: string;
-  /** What the bug needs in a second file. */
+  /** Changes to a second file, if the bug needs them. */
   readonly also?: Patch;
-  /** Rules of which the first violation must be one. */
+  /** The first violation must be of one of these rules. */
   readonly killedBy: readonly string[];
-  /** Parts of the plan to force: what this bug needs to show. The unbroken code must pass under it too. */
+  /** Plan overrides needed to expose the bug. The unmodified code must pass under them too. */
   readonly plan?: Partial<Plan>;
 }
 
-/** The first seed that kills a mutant, and the rule that it breaks. */
+/** The first seed that kills a mutant, and the rule that is violated. */
 export interface Kill {
   readonly seed: number;
   readonly rule: string;
 }
 
-/** By name. */
+/** Keyed by mutant name. */
 export type Kills = Readonly<Record<string, Kill>>;
 
-/** A mutant that survives more seeds than that is not caught. */
+/** A mutant that survives this many seeds counts as not killed. */
 export const seedsMax = 500;
 
-/** The text of its file with the bug in it. Throws when a place is not there, or there twice. */
+/** Returns the file's text with the patch applied. Throws unless each search string occurs exactly once. */
 function applyPatch(name: string, { file, changes }: Patch, text: string): string {
   return changes.reduce((patched, [find, put]) => {
     const count = patched.split(find).length - 1;
-    if (count !== 1) throw new Error(`${name}: "${find}" stands ${count} times in ${file}`);
+    if (count !== 1) throw new Error(`${name}: "${find}" occurs ${count} times in ${file}, expected once`);
     return patched.replace(find, () => put);
   }, text);
 }
 
-/** Puts the bug into its files. */
+/** Applies the mutant's patches to its files. */
 export function applyMutant(
   mutant: Pick<Mutant, "name" | "file" | "changes" | "also">,
   read: (file: string) => string,
@@ -53,7 +54,7 @@ export function applyMutant(
     write(patch.file, applyPatch(mutant.name, patch, read(patch.file)));
 }
 
-/** What comes of quorums that do not meet. */
+/** The rules that non-overlapping quorums violate. */
 const splitBrain = [
   "one-leader-per-term",
   "acknowledged-means-durable",
@@ -62,7 +63,7 @@ const splitBrain = [
   "check-quorum",
 ] as const;
 
-/** Many changes of members, under faults of leaders. */
+/** Frequent membership changes combined with leader faults. */
 const members: Partial<Plan> = {
   members: 3,
   joiners: 3,
@@ -73,13 +74,13 @@ const members: Partial<Plan> = {
   everyMs: 600,
 };
 
-const severalThings: Partial<Plan> = { several: 0.5, locks: 3, isUpgraded: false, hasTokens: false };
+const withMultiLockClaims: Partial<Plan> = { several: 0.5, locks: 3, isUpgraded: false, hasTokens: false };
 
-const onlyPrograms: Partial<Plan> = { programs: 99, isUpgraded: false, hasTokens: false };
+const onlyLibraryClients: Partial<Plan> = { programs: 99, isUpgraded: false, hasTokens: false };
 const withJobs: Partial<Plan> = { jobRunners: 5, clients: 1, isUpgraded: false, hasTokens: false };
-const withNames: Partial<Plan> = { pipelines: 3, strays: 0.05, isUpgraded: false, hasTokens: false };
+const withNamedHolders: Partial<Plan> = { pipelines: 3, strays: 0.05, isUpgraded: false, hasTokens: false };
 
-const withNumbers: Partial<Plan> = { pools: 2, clients: 4, isUpgraded: false, hasTokens: false };
+const withSlots: Partial<Plan> = { pools: 2, clients: 4, isUpgraded: false, hasTokens: false };
 
 const withTokens: Partial<Plan> = { hasTokens: true, isUpgraded: false };
 
@@ -108,7 +109,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "acknowledged before sync",
+    name: "entries are acknowledged before fsync",
     file: "src/server/node/driver.ts",
     changes: [
       [
@@ -119,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["durable-before-sent"],
   },
   {
-    name: "an older term is committed by counting",
+    name: "an entry of an older term is committed by counting replicas",
     file: "src/core/raft/commit.ts",
     changes: [
       [
@@ -130,7 +131,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["no-crash", "one-entry-per-index"],
   },
   {
-    name: "a leader expires sessions from its memory",
+    name: "a leader expires sessions outside the log",
     file: "src/server/node/leader-term.ts",
     changes: [
       [
@@ -151,7 +152,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I6-fifo"],
   },
   {
-    name: "a reset is taken as evidence that the leader is lost",
+    name: "a connection reset is treated as proof that the leader has died",
     file: "test/tools/sim/world.ts",
     changes: [
       [
@@ -172,7 +173,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "a batch is stamped when it opens",
+    name: "a batch is timestamped when it opens instead of when it is proposed",
     file: "src/server/node/leader-term.ts",
     changes: [
       [
@@ -195,7 +196,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "a terminal answer comes from local state",
+    name: "a session is reported as unknown from local state",
     file: "src/server/node/leader-term.ts",
     changes: [
       [
@@ -207,8 +208,8 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "disk-stall"], members: 1, downMaxMs: 30, diskMaxMs: 10, faultyMs: 60_000 },
   },
   {
-    // Found by the simulator in its first run, as a fault of ours; kept as a patch so that it stays found.
-    name: "a cancel that came too late ends the doom of an unheard-of grant",
+    // A real bug that the simulator found in its first run, kept as a regression mutant.
+    name: "a late cancel stops the cleanup of an undelivered grant",
     file: "src/server/node/leader-term.ts",
     changes: [
       ["if (fence !== undefined) this.#undelivered.remove(claimId);", "this.#undelivered.remove(claimId);"],
@@ -234,8 +235,8 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    // Clients that never hang up on a hold that they have do not show it.
-    name: "a grant of an older term is given back",
+    // Only clients that disconnect while holding a lock expose this bug.
+    name: "a new leader cancels a grant from an older term",
     file: "src/server/node/leader-term.ts",
     changes: [
       [
@@ -261,7 +262,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "the head of the queue is forgotten when a lock is released",
+    name: "the next waiter is not granted when a lock is released",
     file: "src/core/locks/claims.ts",
     changes: [
       [
@@ -270,30 +271,30 @@ export const mutants: readonly Mutant[] = [
       ],
     ],
     killedBy: ["lock-invariants", "I6-handed-on"],
-    // Of such a state no snapshot can be read.
+    // Snapshots are disabled because a snapshot of such a state cannot be read.
     plan: { snapshotEveryBytes: 1 << 28, logBytes: 1 << 30 },
   },
   {
-    name: "a shared claim passes an exclusive one that waits",
+    name: "a shared claim overtakes a waiting exclusive one",
     file: "src/core/locks/resources.ts",
     changes: [["if (claimed.resource.exclusiveWaiters === 0) return false;", "return false;"]],
     killedBy: ["I6-fifo"],
   },
   {
-    name: "a killed session hands nothing back",
+    name: "a killed session's locks skip the hand-back",
     file: "src/core/locks/endings.ts",
     changes: [["isHandedBack ? session.expiresAt : 0", "0"]],
     killedBy: ["I8-lock-delay", "I10-belief"],
   },
   {
-    name: "permits that cool are given out",
+    name: "cooling permits are granted",
     file: "src/core/locks/barriers.ts",
     changes: [["return capacity - held - cooling;", "return capacity - held - 0 * cooling;"]],
     killedBy: ["I8-lock-delay", "I10-belief", "lock-invariants"],
   },
   // ---- Raft ----
   {
-    name: "a vote leaves before it is written",
+    name: "a vote is sent before it is persisted",
     file: "src/core/raft/state.ts",
     changes: [
       [
@@ -304,7 +305,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["durable-before-sent"],
   },
   {
-    name: "a campaign's term leaves before it is written",
+    name: "a vote request is sent before its term is persisted",
     file: "src/core/raft/state.ts",
     changes: [
       [
@@ -315,7 +316,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["durable-before-sent"],
   },
   {
-    name: "an answer that waits for the disk outlives its term",
+    name: "a response that waits for a write is sent in a later term",
     file: "src/core/raft/state.ts",
     changes: [
       ["  state.lostLeader = undefined;\n  state.awaitingWrite = [];\n", "  state.lostLeader = undefined;\n"],
@@ -323,7 +324,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["no-crash", "durable-before-sent"],
   },
   {
-    name: "a longer log is taken for a newer one",
+    name: "a longer log is treated as more up to date",
     file: "src/core/raft/log.ts",
     changes: [
       [
@@ -356,7 +357,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "a vote for whoever asks",
+    name: "a vote is granted to a candidate with an outdated log",
     file: "src/core/raft/log.ts",
     changes: [
       [
@@ -367,7 +368,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["no-crash", "one-entry-per-index", "acknowledged-means-durable"],
   },
   {
-    name: "two votes in one term",
+    name: "a member votes twice in one term",
     file: "src/core/raft/election.ts",
     changes: [
       [
@@ -378,7 +379,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["no-crash", "one-vote-per-term", "one-leader-per-term"],
   },
   {
-    name: "a refused vote is counted",
+    name: "a rejected vote is counted",
     file: "src/core/raft/election.ts",
     changes: [
       [
@@ -389,7 +390,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["one-leader-per-term", "no-crash"],
   },
   {
-    name: "half of the members are a majority",
+    name: "half of the members count as a quorum",
     file: "src/core/raft/configuration.ts",
     changes: [
       ["if (2 * count > voters.length) best = number;", "if (2 * count + 1 >= voters.length) best = number;"],
@@ -397,7 +398,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["acknowledged-means-durable", "one-leader-per-term", "no-crash"],
   },
   {
-    name: "the logs are not compared before appending",
+    name: "the log consistency check is skipped on append",
     file: "src/core/raft/append.ts",
     changes: [
       [
@@ -423,7 +424,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "a log is cut where nothing conflicts",
+    name: "a log is truncated without a conflict",
     file: "src/core/raft/append.ts",
     changes: [
       [
@@ -434,7 +435,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["acknowledged-means-durable", "no-crash", "durable-before-sent", "one-entry-per-index"],
   },
   {
-    name: "a leader counts its own entries before they are written",
+    name: "a leader counts its own entries before they are persisted",
     file: "src/core/raft/commit.ts",
     changes: [
       [
@@ -445,7 +446,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["acknowledged-means-durable", "no-crash"],
   },
   {
-    name: "a heartbeat commits what the follower may not have",
+    name: "a heartbeat commits entries that the follower may not have",
     file: "src/core/raft/replication.ts",
     changes: [
       [
@@ -456,7 +457,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["one-entry-per-index", "no-crash"],
   },
   {
-    name: "a write under way counts for the entries that replaced its own",
+    name: "an in-flight write marks the entries that replaced its own as durable",
     file: "src/core/raft/durability.ts",
     changes: [
       [
@@ -484,7 +485,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "a new leader reads before an entry of its term is committed",
+    name: "a new leader serves reads before committing an entry in its term",
     file: "src/core/raft/reads.ts",
     changes: [
       ["if (state.commitIndex < state.termStartIndex) return;\n", ""],
@@ -493,7 +494,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["R10-stale-read", "witness-order"],
   },
   {
-    name: "a leader without a majority goes on",
+    name: "a leader without a quorum does not step down",
     file: "src/core/raft/progress.ts",
     changes: [
       [
@@ -511,7 +512,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "an answer of an older term counts",
+    name: "an append response from an older term is counted",
     file: "src/core/raft/raft.ts",
     changes: [
       [
@@ -535,13 +536,13 @@ export const mutants: readonly Mutant[] = [
   },
   // ---- storage ----
   {
-    name: "a failed commit is reported as done",
+    name: "a failed storage commit is reported as successful",
     file: "src/server/storage/durable-steps.ts",
     changes: [["if (error !== undefined) return this.#finish(this.#fail(error), done);", "void error;"]],
     killedBy: ["durable-before-sent", "acknowledged-means-durable", "restart-finds-all", "no-crash"],
   },
   {
-    name: "a failed sync is tried again",
+    name: "a failed fsync is retried",
     file: "src/server/storage/durable-steps.ts",
     changes: [
       [
@@ -553,7 +554,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["sync-error", "crash"], members: 3 },
   },
   {
-    name: "what was cut stays on the disk",
+    name: "truncated entries stay on disk",
     file: "src/server/storage/durable-steps.ts",
     changes: [
       [
@@ -586,7 +587,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "fuse", "disk-stall"], diskMaxMs: 10, everyMs: 600 },
   },
   {
-    name: "a lost step is not missed at start",
+    name: "a lost storage step is not detected at startup",
     file: "src/server/storage/directory-check.ts",
     changes: [
       ["if (head.step < state.step) {", "if (head.step < 0) {"],
@@ -596,7 +597,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["bit-rot", "crash"], members: 5, everyMs: 600 },
   },
   {
-    name: "the checksums of the write-ahead log are not looked at",
+    name: "write-ahead log checksums are not verified",
     file: "src/server/storage/level-log.ts",
     changes: [
       [
@@ -608,7 +609,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "fuse"] },
   },
   {
-    name: "a torn end is taken for damage",
+    name: "a torn tail is treated as corruption",
     file: "src/server/storage/level-log.ts",
     changes: [
       [
@@ -620,7 +621,7 @@ export const mutants: readonly Mutant[] = [
   },
   // ---- snapshots ----
   {
-    name: "a snapshot counts before it is on the disk",
+    name: "a snapshot is used before it is durable",
     file: "src/server/node/snapshot-maker.ts",
     changes: [
       [
@@ -632,7 +633,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "fuse", "crash-all"], snapshotEveryBytes: 700, diskMaxMs: 10, everyMs: 600 },
   },
   {
-    name: "a fetched snapshot counts before it is on the disk",
+    name: "a fetched snapshot is used before it is durable",
     file: "src/server/node/snapshots.ts",
     changes: [
       [
@@ -659,7 +660,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "a snapshot is of the moment when it is written",
+    name: "a snapshot omits its last entry",
     file: "src/server/node/snapshot-maker.ts",
     changes: [
       [
@@ -671,7 +672,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "isolate-leader"], snapshotEveryBytes: 2_000 },
   },
   {
-    name: "a snapshot forgets who is being delayed",
+    name: "a snapshot omits the lock-delay barriers",
     file: "src/core/locks/snapshot/image.ts",
     changes: [
       [
@@ -683,7 +684,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "client-crash"], snapshotEveryBytes: 700, lockDelayMs: 1_000, everyMs: 600 },
   },
   {
-    name: "an install counts as durable at once",
+    name: "an installed snapshot counts as durable immediately",
     file: "src/core/raft/durability.ts",
     changes: [
       [
@@ -695,7 +696,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "isolate-leader"], snapshotEveryBytes: 700, members: 3, diskMaxMs: 10 },
   },
   {
-    name: "the snapshot that the log begins behind is removed",
+    name: "the snapshot that the log starts from is deleted",
     file: "src/server/node/driver.ts",
     changes: [
       [
@@ -707,7 +708,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash"], snapshotEveryBytes: 2_000 },
   },
   {
-    name: "the log is given up to the newest snapshot before that is on the disk",
+    name: "the log is compacted before the snapshot is durable",
     file: "src/server/node/snapshots.ts",
     changes: [
       [
@@ -720,7 +721,7 @@ export const mutants: readonly Mutant[] = [
   },
   // ---- the driver ----
   {
-    name: "a keepalive is answered when it came, not when it applied",
+    name: "a keepalive is acknowledged on arrival instead of on apply",
     file: "src/server/node/leader-term.ts",
     changes: [
       [
@@ -731,7 +732,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I10-expiry-too-early", "I10-belief", "witness-order", "witness-claim", "L9-never-early"],
   },
   {
-    name: "cluster time is the wall clock of whoever leads",
+    name: "cluster time is the leader's wall clock",
     file: "src/server/node/leader-term.ts",
     changes: [
       [
@@ -750,7 +751,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    name: "cluster time runs a fifth too fast",
+    name: "cluster time runs 20% too fast",
     file: "src/server/node/clock.ts",
     changes: [
       [
@@ -762,13 +763,13 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["client-cut", "client-pause"], lockDelayMs: 0, members: 3, loss: 0 },
   },
   {
-    name: "the answers of one batch go to each other's callers",
+    name: "the responses of a batch go to the wrong callers",
     file: "src/server/node/leader-term.ts",
     changes: [["term, command, waiter });", "term, command, waiter: batch[batch.length - 1 - i].waiter });"]],
     killedBy: ["no-500", "no-crash", "truth-code", "witness-claim", "witness-order"],
   },
   {
-    name: "each member applies by the settings of its own file",
+    name: "each member applies entries with its local settings",
     file: "src/server/node/driver.ts",
     changes: [
       [
@@ -779,7 +780,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I12-state-hash"],
   },
   {
-    name: "a read shows a grant that is being given back",
+    name: "a read reports a grant that is being canceled",
     file: "src/server/node/leader-term.ts",
     changes: [
       [
@@ -808,7 +809,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "whoever is away for a moment loses its place",
+    name: "a briefly disconnected waiter loses its queue position",
     file: "src/server/node/attachments.ts",
     changes: [
       ["if (monotonicMs - since < graceMs) break;", "if (monotonicMs - since < graceMs / 100) break;"],
@@ -816,14 +817,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["truth-code", "truth-cause", "I6-fifo"],
   },
   {
-    name: "a hold that was told is taken for unheard of",
+    name: "a delivered grant is treated as undelivered",
     file: "src/server/node/attachments.ts",
     changes: [["this.#noteHeard(claim.id);", "this.#gone.delete(claim.id);"]],
     killedBy: ["L12-given-back-unheard", "I10-belief", "truth-cause", "L5-linearizability"],
   },
-  // ---- the machine ----
+  // ---- the lock machine ----
   {
-    name: "whoever is due is granted still",
+    name: "a claim past its deadline is still granted",
     file: "src/core/locks/grants.ts",
     changes: [
       [
@@ -837,7 +838,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I5-dead-session"],
   },
   {
-    name: "permits die with their session",
+    name: "an expired session leaks its permits",
     file: "src/core/locks/resources.ts",
     changes: [
       [
@@ -848,7 +849,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I6-handed-on", "lock-invariants"],
   },
   {
-    name: "permits never get warm again",
+    name: "cooling permits never become available",
     file: "src/core/locks/barriers.ts",
     changes: [
       [
@@ -859,7 +860,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I6-handed-on", "lock-invariants"],
   },
   {
-    name: "the first of two readers frees the lock",
+    name: "the first of two readers to release frees the lock",
     file: "src/core/locks/resources.ts",
     changes: [
       ["if (holders.size === 0) claimed.resource.mode = undefined;", "claimed.resource.mode = undefined;"],
@@ -867,7 +868,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["no-crash", "I1-exclusion", "lock-invariants", "witness-look"],
   },
   {
-    name: "a used id is forgotten without a trace",
+    name: "a forgotten claim ID can be reused",
     file: "src/core/locks/endings.ts",
     changes: [
       ["if (number !== undefined && number > session.forgottenUpTo) session", "if (number === -1) session"],
@@ -876,7 +877,7 @@ export const mutants: readonly Mutant[] = [
     plan: { strays: 0.05, ownIds: false },
   },
   {
-    name: "an acquire that was denied is not remembered",
+    name: "a denied acquire is not remembered",
     file: "src/core/locks/claims.ts",
     changes: [
       [
@@ -888,7 +889,7 @@ export const mutants: readonly Mutant[] = [
     plan: { strays: 0.05 },
   },
   {
-    name: "a try that was refused may be granted later",
+    name: "a rejected try-lock can be granted later",
     file: "src/core/locks/endings.ts",
     changes: [
       [
@@ -900,7 +901,7 @@ export const mutants: readonly Mutant[] = [
     plan: { strays: 0.05 },
   },
   {
-    name: "anybody may release a claim",
+    name: "any session can release a claim",
     file: "src/core/locks/claims.ts",
     changes: [
       [
@@ -911,7 +912,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I10-belief", "truth-cause", "witness-claim", "witness-order", "I1-exclusion"],
   },
   {
-    name: "a shrink frees what is kept",
+    name: "a shrink also frees the retained permits",
     file: "src/core/locks/claims.ts",
     changes: [
       ["claimed.resource.held -= claimed.kept - command.permits;", "claimed.resource.held -= claimed.kept;"],
@@ -925,7 +926,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I6-handed-on", "lock-invariants"],
   },
   {
-    name: "no lock-delay after an expiry",
+    name: "no lock-delay follows a session expiry",
     file: "src/core/locks/endings.ts",
     changes: [
       [
@@ -937,7 +938,7 @@ export const mutants: readonly Mutant[] = [
     plan: { lockDelayMs: 1_000 },
   },
   {
-    name: "any keepalive hands back",
+    name: "any keepalive ends a hand-back",
     file: "src/core/locks/sessions.ts",
     changes: [
       [
@@ -949,14 +950,14 @@ export const mutants: readonly Mutant[] = [
     plan: { lockDelayMs: 0 },
   },
   {
-    name: "a hold that ran out is not handed back",
+    name: "a hold that reaches its max-hold skips the hand-back",
     file: "src/core/locks/endings.ts",
     changes: [['"max-hold": "hand-back",', '"max-hold": "delay",']],
     killedBy: ["I8-lock-delay", "I10-belief"],
     plan: { lockDelayMs: 0 },
   },
   {
-    name: "keepalives tell of no ends",
+    name: "keepalives do not report ended holds",
     file: "src/core/locks/sessions.ts",
     changes: [
       [
@@ -967,19 +968,19 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["witness-claim"],
   },
   {
-    name: "readers share a fence",
+    name: "readers share a fencing token",
     file: "src/core/locks/grants.ts",
     changes: [["state.fence++;", 'if (claim.resources[0]?.mode !== "shared") state.fence++;']],
     killedBy: ["I3-fences"],
   },
   {
-    name: "a renewal lasts four fifths of what was told",
+    name: "a renewal lasts 80% of the reported TTL",
     file: "src/core/locks/sessions.ts",
     changes: [["state.now + session.ttlMs);", "state.now + 0.8 * session.ttlMs);"]],
     killedBy: ["L5-linearizability", "I10-expiry-too-early", "L9-never-early", "I8-lock-delay"],
   },
   {
-    name: "grace is given again and again",
+    name: "failover grace is extended indefinitely",
     file: "src/core/locks/endings.ts",
     changes: [
       ["const target = state.termStart + ", "const target = state.now + "],
@@ -988,13 +989,13 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["liveness", "L10-never-late"],
   },
   {
-    name: "ended sessions are forgotten at once",
+    name: "ended sessions are forgotten immediately",
     file: "src/core/locks/sessions.ts",
     changes: [["+ tombstoneMs <= state.now;", "+ 0 * tombstoneMs <= state.now;"]],
     killedBy: ["truth-gone"],
   },
   {
-    name: "a lost hold is told as released",
+    name: "a lost hold is reported as released",
     file: "src/core/locks/claims.ts",
     changes: [
       [
@@ -1012,7 +1013,7 @@ export const mutants: readonly Mutant[] = [
     plan: { lockDelayMs: 1_000 },
   },
   {
-    name: "a wait is over after half of its time",
+    name: "a wait times out after half of waitMs",
     file: "src/core/locks/claims.ts",
     changes: [
       [
@@ -1024,13 +1025,13 @@ export const mutants: readonly Mutant[] = [
   },
   // ---- HTTP ----
   {
-    name: "a look is answered from what this member knows",
+    name: "a read is served from stale local state",
     file: "src/server/frontend/handlers/exchange.ts",
     changes: [["    this.readConfirmed(show);\n", "    show(node.staleView());\n"]],
     killedBy: ["R10-stale-read", "witness-order", "acknowledged-means-durable"],
   },
   {
-    name: "the end of a poll is told as the end of the wait",
+    name: "a poll timeout is reported as a wait timeout",
     file: "src/server/frontend/handlers/routes/claims.ts",
     changes: [
       [
@@ -1041,7 +1042,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["truth-cause", "no-ghost-grants"],
   },
   {
-    name: "a lease is as long as its ttl",
+    name: "the reported lease has no safety margin",
     file: "src/server/frontend/handlers/render/views.ts",
     changes: [
       ["leaseMs: Math.max(0, ttlMs - marginMs(ttlMs))", "leaseMs: Math.max(0, ttlMs - 0 * marginMs(ttlMs))"],
@@ -1058,13 +1059,13 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "whoever hangs up on a repetition loses its hold",
+    name: "disconnecting during a retried acquire cancels the hold",
     file: "src/server/frontend/handlers/routes/claims.ts",
     changes: [["claimView(claim, view, exchange.room()), [claim.id]);", "claimView(claim, view));"]],
     killedBy: ["L12-given-back-unheard", "I10-belief", "truth-cause", "L5-linearizability"],
   },
   {
-    name: "the results of a batch come in another order",
+    name: "batch results are returned in the wrong order",
     file: "src/server/frontend/handlers/routes/batch.ts",
     changes: [["this.#results.join", "this.#results.reverse().join"]],
     killedBy: [
@@ -1078,7 +1079,7 @@ export const mutants: readonly Mutant[] = [
   },
   // ---- the client ----
   {
-    name: "a client believes for a whole ttl",
+    name: "a client considers its lease valid for the whole TTL",
     file: "src/clients/typescript/lease.ts",
     changes: [["attemptSinceMs + grant.leaseMs)", "attemptSinceMs + grant.ttlMs)"]],
     killedBy: ["I10-expiry-too-early", "I10-belief"],
@@ -1093,7 +1094,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: "elapsed time is that of the monotonic clock alone",
+    name: "elapsed time uses only the monotonic clock",
     file: "src/clients/typescript/elapsed.ts",
     changes: [
       [
@@ -1105,7 +1106,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["client-suspend"], drift: 0 },
   },
   {
-    name: "a claim that nobody polls waits on",
+    name: "an unpolled claim keeps waiting",
     file: "src/server/node/attachments.ts",
     changes: [
       [
@@ -1117,14 +1118,14 @@ export const mutants: readonly Mutant[] = [
     plan: { cancelOnDisconnect: true, faults: [] },
   },
   {
-    name: "a lock-delay lasts twice as long as it was asked for",
+    name: "a lock-delay lasts twice as long as requested",
     file: "src/core/locks/endings.ts",
     changes: [["how.at + delayMs", "how.at + 2 * delayMs"]],
     killedBy: ["I6-handed-on"],
     plan: { lockDelayMs: 1_000, faults: ["client-crash"] },
   },
   {
-    name: "an acknowledged end is handed back late",
+    name: "acknowledging an end does not finish the hand-back",
     file: "src/core/locks/barriers.ts",
     changes: [["  barrier.handBackUntil = 0;", "  barrier.handBackUntil += 0;"]],
     killedBy: ["I6-handed-on", "no-crash"],
@@ -1142,7 +1143,7 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["client-crash"], tickMs: 50, electionTicks: 15, ttlMs: 6_000, members: 3 },
   },
   {
-    name: "a leader of a later term steps down now and then",
+    name: "leaders after the first term step down periodically",
     file: "src/core/raft/raft.ts",
     changes: [
       [
@@ -1152,7 +1153,7 @@ export const mutants: readonly Mutant[] = [
     ],
     killedBy: ["leader-stays"],
   },
-  // ---- members ----
+  // ---- membership ----
   {
     name: "the halves of a joint configuration are counted as one",
     file: "src/core/raft/configuration.ts",
@@ -1166,7 +1167,7 @@ export const mutants: readonly Mutant[] = [
     plan: members,
   },
   {
-    name: "of a joint configuration the new half counts alone",
+    name: "only the new half of a joint configuration is counted",
     file: "src/core/raft/configuration.ts",
     changes: [
       [
@@ -1178,14 +1179,14 @@ export const mutants: readonly Mutant[] = [
     plan: members,
   },
   {
-    name: "a configuration outlives the entry that held it",
+    name: "a configuration survives the truncation of its entry",
     file: "src/core/raft/membership.ts",
     changes: [["if (newestConfiguration(state).index < from) return;", "return;"]],
     killedBy: ["no-crash"],
     plan: members,
   },
   {
-    name: "a change does not wait for the one before it",
+    name: "a membership change does not wait for the previous one",
     file: "src/core/raft/conf-change.ts",
     changes: [
       [
@@ -1209,7 +1210,7 @@ export const mutants: readonly Mutant[] = [
     plan: members,
   },
   {
-    name: "an installed snapshot leaves the old configuration",
+    name: "an installed snapshot keeps the old configuration",
     file: "src/core/raft/snapshots.ts",
     changes: [
       [
@@ -1221,7 +1222,7 @@ export const mutants: readonly Mutant[] = [
     plan: { ...members, snapshotEveryBytes: 3_000, logBytes: 1 << 30 },
   },
   {
-    name: "who joins makes snapshots before it knows who counts",
+    name: "a joining node takes a snapshot before it has a configuration",
     file: "src/server/node/driver.ts",
     changes: [
       ["if (this.#raft.configurationAt(this.#state.revision).configuration === noMembers) return;", ""],
@@ -1230,29 +1231,29 @@ export const mutants: readonly Mutant[] = [
     plan: { ...members, snapshotEveryBytes: 3_000, logBytes: 1 << 30 },
   },
   {
-    name: "the machine goes on before all know its next version",
+    name: "the cluster version is raised before all members support it",
     file: "src/server/node/leader-term.ts",
     changes: [["known.get(member) ?? 0)", "known.get(member) ?? knownVersion)"]],
     killedBy: ["no-crash"],
     plan: { isUpgraded: true },
   },
   {
-    name: "a snapshot forgets the version of the machine",
+    name: "a snapshot loses the lock machine version",
     file: "src/server/node/snapshot-reader.ts",
     changes: [["state.version = this.#version;", "state.version = Math.min(1, this.#version);"]],
     killedBy: ["restart-finds-all", "I12-state-hash"],
     plan: { ...members, isUpgraded: true, snapshotEveryBytes: 3_000, logBytes: 1 << 30 },
   },
   {
-    name: "a follower refuses by the tokens that it has",
+    name: "a follower rejects requests based on stale tokens",
     file: "src/server/frontend/handlers/request/authorize.ts",
     changes: [["isDoubtful: isClusters && (isUnsure || realm !== undefined)", "isDoubtful: false"]],
     killedBy: ["rights-are-kept"],
     plan: withTokens,
   },
-  // ---- clients of Redis ----
+  // ---- Redis clients ----
   {
-    name: "a client of Redis is answered before the entry is written",
+    name: "a Redis client gets its reply before the entry is durable",
     file: "src/server/frontend/redis/keys.ts",
     changes: [
       [
@@ -1264,21 +1265,21 @@ export const mutants: readonly Mutant[] = [
     plan: withRedis,
   },
   {
-    name: "keys change whatever has happened to them since that was decided",
+    name: "keys are updated without checking for concurrent changes",
     file: "src/core/locks/keys.ts",
     changes: [['if (!keys.every((key) => isAsSeen(state, key))) return { kind: "keys-moved" };', ""]],
     killedBy: ["no-crash", "I10-belief"],
     plan: withRedis,
   },
   {
-    name: "the lease of a key is shorter than it was asked for",
+    name: "a key's lease is shorter than requested",
     file: "src/core/locks/keys.ts",
     changes: [["maxHoldMs: leaseMs,", "maxHoldMs: leaseMs && 0.9 * leaseMs,"]],
     killedBy: ["I10-expiry-too-early"],
     plan: withRedis,
   },
   {
-    name: "a longer lease counts from the grant",
+    name: "an extended lease counts from the original grant",
     file: "src/core/locks/keys.ts",
     changes: [
       [
@@ -1289,18 +1290,18 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I10-expiry-too-early"],
     plan: withRedis,
   },
-  // ---- claims of several things ----
+  // ---- multi-lock claims ----
   {
-    name: "a claim of several things gets them when the first is free",
+    name: "a multi-lock claim is granted when its first resource is free",
     file: "src/core/locks/resources.ts",
     changes: [
       ["return claim.resources.every((claimed) =>", "return claim.resources.slice(0, 1).every((claimed) =>"],
     ],
     killedBy: ["no-crash", "I1-exclusion", "I6-fifo", "lock-invariants"],
-    plan: severalThings,
+    plan: withMultiLockClaims,
   },
   {
-    name: "a free thing is taken from the claim that waits for another one",
+    name: "a claim overtakes a multi-lock claim that waits for another resource",
     file: "src/core/locks/resources.ts",
     changes: [
       [
@@ -1309,33 +1310,33 @@ export const mutants: readonly Mutant[] = [
       ],
     ],
     killedBy: ["I6-fifo"],
-    plan: severalThings,
+    plan: withMultiLockClaims,
   },
   {
-    name: "an unclean end closes only the first of several things",
+    name: "an unclean end delays only the first resource of a multi-lock claim",
     file: "src/core/locks/endings.ts",
     changes: [
       ["raiseBarrier(state, claim, resources, {", "raiseBarrier(state, claim, resources.slice(0, 1), {"],
     ],
     killedBy: ["I8-lock-delay", "I10-belief"],
-    plan: severalThings,
+    plan: withMultiLockClaims,
   },
   {
-    name: "a late copy ends what a name got afterwards",
+    name: "a late duplicate close ends a named holder's next session",
     file: "src/core/locks/sessions.ts",
     changes: [["found.createdWallMs !== createdWallMs", "found.createdWallMs === undefined"]],
     killedBy: ["names-learn", "I10-belief"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a name that lost a lock gets it again without a word",
+    name: "a named holder reacquires a lost lock without being notified",
     file: "src/core/locks/claims.ts",
     changes: [["if (loss !== undefined && isNamed(state, session.id)) return lost(loss);", ""]],
     killedBy: ["names-learn"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a name goes on after its session has expired",
+    name: "a named holder continues after its session has expired",
     file: "src/core/locks/sessions.ts",
     changes: [
       [
@@ -1344,17 +1345,17 @@ export const mutants: readonly Mutant[] = [
       ],
     ],
     killedBy: ["names-learn"],
-    plan: { ...withNames, faults: ["cut", "client-cut", "crash-all"] },
+    plan: { ...withNamedHolders, faults: ["cut", "client-cut", "crash-all"] },
   },
   {
-    name: "a number is free as soon as its holder is lost",
+    name: "a lost holder's slot is freed immediately",
     file: "src/core/locks/endings.ts",
     changes: [["if (!isKeptBack) for (const claimed", "for (const claimed"]],
     killedBy: ["I13-slots", "lock-invariants"],
-    plan: withNumbers,
+    plan: withSlots,
   },
   {
-    name: "a holder that gives permits back keeps all of its numbers",
+    name: "a holder keeps all its slots after a shrink",
     file: "src/core/locks/claims.ts",
     changes: [
       [
@@ -1363,78 +1364,78 @@ export const mutants: readonly Mutant[] = [
       ],
     ],
     killedBy: ["I13-slots", "lock-invariants"],
-    plan: withNumbers,
+    plan: withSlots,
   },
   {
-    name: "a member that has read a snapshot forgets which numbers are kept back",
+    name: "a member forgets the cooling slots after loading a snapshot",
     file: "src/core/locks/slots.ts",
     changes: [["[...semaphore.holders, ...semaphore.barriers]", "[...semaphore.holders]"]],
     killedBy: ["I12-state-hash", "I13-slots", "lock-invariants", "no-crash"],
-    plan: { ...withNumbers, snapshotEveryBytes: 3_000 },
+    plan: { ...withSlots, snapshotEveryBytes: 3_000 },
   },
   {
-    name: "the newest claim goes to the end of the queue",
+    name: "a superseding claim goes to the back of the queue",
     file: "src/core/locks/claims.ts",
     changes: [
       ["newer.turn = turnOf(older);", ""],
       ["newer.resources.map(({ resource }) => resource.queue.after(older));", "[];"],
     ],
     killedBy: ["I6-fifo", "I6-handed-on"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "an older wish that comes again replaces the newer one",
+    name: "a resubmitted older request supersedes a newer one",
     file: "src/core/locks/claims.ts",
     changes: [
       ["return Math.min(terms.latestSince ?? Infinity, enqueuedRevision);", "return enqueuedRevision;"],
     ],
     killedBy: ["latest-only"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a snapshot forgets whose place a claim has",
+    name: "a snapshot omits a claim's inherited queue position",
     file: "src/core/locks/snapshot/image.ts",
     changes: [["turn: claim.turn,", "turn: undefined,"]],
     killedBy: ["I12-state-hash", "restart-finds-all", "lock-invariants", "I6-fifo"],
-    plan: { ...withNames, snapshotEveryBytes: 2_000 },
+    plan: { ...withNamedHolders, snapshotEveryBytes: 2_000 },
   },
   {
-    name: "a hold that is taken back is given on at once",
+    name: "a revoked lock is granted again immediately",
     file: "src/core/locks/endings.ts",
     changes: [['revoked: "hand-back",', 'revoked: "nothing",']],
     killedBy: ["I8-lock-delay", "I10-belief"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a hold goes on after an operator's end",
+    name: "a hold outlives its revocation deadline",
     file: "src/core/locks/revoke.ts",
     changes: [["markDeadline(state, claim);", ""]],
     killedBy: ["revoked-in-time"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a snapshot forgets that a hold is taken back",
+    name: "a snapshot omits a pending revocation",
     file: "src/core/locks/snapshot/image.ts",
     changes: [["revocation: claim.revocation,", "revocation: undefined,"]],
     killedBy: ["I12-state-hash", "restart-finds-all"],
-    plan: { ...withNames, snapshotEveryBytes: 2_000 },
+    plan: { ...withNamedHolders, snapshotEveryBytes: 2_000 },
   },
   {
-    name: "the grants end with one that serves other waits of its name",
+    name: "granting stops after a grant that serves other waiters of its named holder",
     file: "src/core/locks/grants.ts",
     changes: [["const isDone = !isAnyDue && !isAnyServed;", "const isDone = !isAnyDue;"]],
     killedBy: ["I6-handed-on"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a program waits on for what its name has got",
+    name: "a process keeps waiting for a resource that its named holder has acquired",
     file: "src/core/locks/grants.ts",
     changes: [["for (const waiting of served)", "for (const waiting of [...served].slice(served.size))"]],
     killedBy: ["names-have"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a program is sent to the permits that another one of its name took for itself",
+    name: "a process is referred to the private permits of another process of its named holder",
     file: "src/core/locks/owners.ts",
     changes: [
       [
@@ -1443,10 +1444,10 @@ export const mutants: readonly Mutant[] = [
       ],
     ],
     killedBy: ["names-apart"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "the programs of a name wait one at a time",
+    name: "the processes of a named holder can wait only one at a time",
     file: "src/core/locks/claims.ts",
     changes: [
       [
@@ -1455,42 +1456,42 @@ export const mutants: readonly Mutant[] = [
       ],
     ],
     killedBy: ["names-side-by-side"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a name forgets a longer ttl",
+    name: "a named holder ignores a longer TTL",
     file: "src/core/locks/sessions.ts",
     changes: [["if (found.isOneHolder) lengthen(state, found, command.ttlMs);", ""]],
     killedBy: ["names-ttl"],
-    plan: withNames,
+    plan: withNamedHolders,
   },
   {
-    name: "a program relies on its lease without a look at the clock",
+    name: "the library trusts its lease without reading the clock",
     file: "src/clients/typescript/lease-keeper.ts",
     changes: [['return this.#step({ kind: "checked", nowMs: this.clock.now() });', "return this.#lease;"]],
     killedBy: ["I10-expiry-too-early"],
-    plan: onlyPrograms,
+    plan: onlyLibraryClients,
   },
   {
     name: "only the first note of a lock is written",
     file: "src/core/locks/lock-notes.ts",
     changes: [["const isSameText = text === known.text;", 'const isSameText = known.text !== "";']],
     killedBy: ["notes"],
-    plan: onlyPrograms,
+    plan: onlyLibraryClients,
   },
   {
-    name: "a snapshot forgets the notes",
+    name: "a snapshot omits the notes",
     file: "src/core/locks/snapshot/image.ts",
     changes: [["for (const note of state.notes.values()) yield", "for (const note of []) yield"]],
     killedBy: ["I12-state-hash", "restart-finds-all"],
-    plan: { ...onlyPrograms, snapshotEveryBytes: 2_000 },
+    plan: { ...onlyLibraryClients, snapshotEveryBytes: 2_000 },
   },
   {
-    name: "a late copy of a write undoes a later one",
+    name: "a late duplicate of a note write overwrites a newer note",
     file: "src/core/locks/lock-notes.ts",
     changes: [["if (seen !== undefined && claim.revision > seen)", "if (seen === -1)"]],
     killedBy: ["notes"],
-    plan: { ...onlyPrograms, clients: 4, strays: 0.3, holdMs: 3_000, thinkMs: 1 },
+    plan: { ...onlyLibraryClients, clients: 4, strays: 0.3, holdMs: 3_000, thinkMs: 1 },
   },
   {
     name: "a lock remembers only its last once key",
@@ -1523,10 +1524,10 @@ export const mutants: readonly Mutant[] = [
     plan: withJobs,
   },
   {
-    name: "a program takes the end of its session for a refusal",
+    name: "the library treats the end of its session as a rejection",
     file: "src/clients/typescript/denials.ts",
     changes: [['if (reason.startsWith("session-")) return { kind: "not-found" };', ""]],
     killedBy: ["no-crash"],
-    plan: onlyPrograms,
+    plan: onlyLibraryClients,
   },
 ];

@@ -1,4 +1,7 @@
-/** What the steps of a pipeline were told that their name has. What one step gets, the others have too (SEMANTICS §9). */
+/**
+ * Tracks what a named holder holds, according to the responses that a pipeline's steps received. What one
+ * step acquires, the others hold too (SEMANTICS §9).
+ */
 import { type Holding, type Recorder, Violation } from "./recorder.ts";
 
 export interface HeldThing extends Holding {
@@ -10,16 +13,16 @@ export interface StepHold {
   readonly claimId: string;
   readonly fence: number;
   readonly things: readonly HeldThing[];
-  /** By the clock of the step. */
+  /** The hold's deadline on the step's clock. */
   readonly untilMs: number;
-  /** Permits that the step took for itself. */
+  /** True for permits that belong to this step rather than to the named holder. */
   readonly isOwn: boolean;
 }
 
 export class NameBook {
   readonly #name: string;
   readonly #recorder: Recorder;
-  /** The fence of each thing that the name has, as the newest answer to a step said. */
+  /** The fencing token of each held resource, according to the newest response to any step. */
   readonly #fences = new Map<string, { readonly fence: number; readonly revision: number }>();
   #overUpTo = 0;
 
@@ -28,51 +31,54 @@ export class NameBook {
     this.#recorder = recorder;
   }
 
-  /** Answers up to this revision are older than the last loss or end that a step knows. */
+  /** Responses up to this revision predate the last loss or session end that a step has seen. */
   get overUpTo(): number {
     return this.#overUpTo;
   }
 
-  /** A step goes on under this hold. `others`: what the other steps believe to have now. */
+  /**
+   * Records that a step starts working under a hold. `others` are the holds that the other steps consider
+   * valid.
+   */
   begins(hold: StepHold, revision: number, others: readonly StepHold[]): void {
-    for (const thing of hold.things) {
-      if (!hold.isOwn) this.#learn(thing.name, hold.fence, revision);
-      for (const other of others) this.#checkApart(hold, thing, other);
+    for (const resource of hold.things) {
+      if (!hold.isOwn) this.#learn(resource.name, hold.fence, revision);
+      for (const other of others) this.#checkApart(hold, resource, other);
     }
   }
 
-  #learn(thing: string, fence: number, revision: number): void {
-    const before = this.#fences.get(thing);
+  #learn(resource: string, fence: number, revision: number): void {
+    const before = this.#fences.get(resource);
     if (revision <= Math.max(this.#overUpTo, before?.revision ?? 0)) return;
     if (before !== undefined && before.fence !== fence)
       throw new Violation(
         "names-learn",
-        `${this.#name} had ${thing} by ${before.fence}, and has it by ${fence}`,
+        `${this.#name} held ${resource} with fence ${before.fence}, and now with fence ${fence}`,
       );
     if (before !== undefined) this.#recorder.count("a step went on under the hold of another");
-    this.#fences.set(thing, { fence, revision });
+    this.#fences.set(resource, { fence, revision });
   }
 
   #checkApart(hold: StepHold, { name, slots }: HeldThing, other: StepHold): void {
     if (other.claimId === hold.claimId) {
       if (!hold.isOwn) return;
-      throw new Violation("names-apart", `two steps of ${this.#name} have ${name} by ${hold.claimId}`);
+      throw new Violation("names-apart", `two steps of ${this.#name} hold ${name} through ${hold.claimId}`);
     }
-    const taken = other.things.flatMap((thing) => (thing.name === name ? thing.slots : []));
+    const taken = other.things.flatMap((resource) => (resource.name === name ? resource.slots : []));
     if (slots.some((slot) => taken.includes(slot)))
       throw new Violation(
         "names-apart",
-        `${hold.claimId} has ${slots} of ${name}, and ${other.claimId} has ${taken}`,
+        `${hold.claimId} has slots ${slots} of ${name}, which overlap slots ${taken} of ${other.claimId}`,
       );
   }
 
-  /** A step was told that the name had lost these things by then. */
-  lost(things: readonly string[], revision: number): void {
-    for (const thing of things) this.#fences.delete(thing);
+  /** Records that a step was notified that these resources were lost by `revision`. */
+  lost(resources: readonly string[], revision: number): void {
+    for (const resource of resources) this.#fences.delete(resource);
     this.#overUpTo = Math.max(this.#overUpTo, revision);
   }
 
-  /** A step was told that the name had nothing by then, or ends it. */
+  /** Records that a step ended the named holder's session, or learned that it had ended by `revision`. */
   ended(revision: number): void {
     this.lost([...this.#fences.keys()], revision);
   }

@@ -1,16 +1,16 @@
 /**
- * The simulated network between members, and between clients and members: delay, loss, duplication, reordering, cuts
- * in one direction or both. Each directed link draws from its own random stream.
+ * The simulated network between members, and between clients and members: delay, loss, duplication,
+ * reordering, and one-way or two-way partitions. Each directed link has its own random stream.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { decodeMessage, encodeMessage, type PeerMessage } from "../../../src/core/codec/message.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 export interface NetworkFaults {
-  /** Chance that a message between members is lost, or comes twice. */
+  /** The probabilities that a peer message is lost or duplicated. */
   readonly loss: number;
   readonly duplication: number;
-  /** Milliseconds. With `reorder`, messages of one link overtake each other. */
+  /** Delay bounds in milliseconds. With `reorder`, messages on one link can overtake each other. */
   readonly delayMin: number;
   readonly delayMax: number;
   readonly reorder: boolean;
@@ -20,32 +20,37 @@ export interface NetworkFaults {
 
 export interface SimNetwork {
   isCut(from: string, to: string): boolean;
-  /** In this direction, now and ever since. */
+  /** Returns true if the link has been cut in this direction continuously since `since`. */
   isCutSince(from: string, to: string, since: number): boolean;
-  /** In this direction, until what it returns is called, or everything is healed. Cuts of one link add up. */
+  /**
+   * Cuts the link in this direction until the returned function or `heal` is called. Cuts of the same link
+   * stack.
+   */
   cut(from: string, to: string): () => void;
-  /** The same with every message that much slower. */
+  /**
+   * Adds `extraMs` of latency to the link in this direction, until the returned function or `heal` is called.
+   */
   slow(from: string, to: string, extraMs: number): () => void;
-  /** No link is cut or slowed any more. */
+  /** Removes all cuts and added latency. */
   heal(): void;
-  /** No loss, duplication or long delays, as at the start; cuts stay. */
+  /** Disables loss, duplication and long delays, as at the start. Cuts remain. */
   calm(): void;
-  /** From now on it is as unruly as was asked for. */
+  /** Enables the configured loss, duplication, delay and reordering. */
   storm(): void;
-  /** A message between members; `deliver` runs at the receiver when it arrives. */
+  /** Sends a peer message. `deliver` runs when it arrives. */
   send(from: string, to: string, message: PeerMessage, deliver: (message: PeerMessage) => void): void;
-  /** A request or answer between a client and a member: it arrives in order, or never. */
+  /** Sends a request or response between a client and a member. It arrives in order or not at all. */
   carry(from: string, to: string, deliver: () => void): void;
   readonly counts: { sent: number; lost: number; duplicated: number };
 }
 
 export function createSimNetwork(seed: number, scheduler: Scheduler, configured: NetworkFaults): SimNetwork {
-  /** How many hold each link cut; a new map at each heal, so that what ends later undoes nothing. */
+  /** The number of active cuts per link. `heal` replaces the map, so that a later undo has no effect. */
   let cuts = new Map<string, number>();
   let slowed = new Map<string, number>();
   const streams = new Map<string, Prng>();
   const lastArrival = new Map<string, number>();
-  /** When each link was cut last. */
+  /** When each link was last cut. */
   const cutAt = new Map<string, number>();
   const counts = { sent: 0, lost: 0, duplicated: 0 };
   const calm = { ...configured, loss: 0, duplication: 0, delayMin: 0.1, delayMax: 1, reorder: false };
@@ -60,7 +65,10 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
     return stream;
   }
 
-  /** `lane`: of the link; what goes in another one neither delays nor moves what it draws. */
+  /**
+   * Returns a message's arrival time. Each `lane` of a link has its own ordering, so lanes do not delay each
+   * other.
+   */
   function arrival(link: string, random: Prng, isOrdered: boolean, lane = link): number {
     const spreadMs = random.next() * (faults.delayMax - faults.delayMin);
     const time = scheduler.now + faults.delayMin + spreadMs + (slowed.get(link) ?? 0);
@@ -70,7 +78,7 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
     return ordered;
   }
 
-  /** Adds to a link's number; returns how to take it off again. */
+  /** Adds `amount` to a link's counter and returns a function that undoes it. */
   function add(numbers: Map<string, number>, link: string, amount: number): () => void {
     numbers.set(link, (numbers.get(link) ?? 0) + amount);
     let isUndone = false;
@@ -106,7 +114,7 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
     },
     send(from, to, message, deliver) {
       const link = `${from}>${to}`;
-      // Tallies came later than the seeds that others are known by.
+      // Tallies use their own lane, so that seeds recorded before tallies existed still replay.
       const lane = message.kind === "tally" ? `${link} tallies` : link;
       const random = streamOf(lane);
       counts.sent++;
@@ -119,7 +127,7 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
       const bytes = faults.encode ? encodeMessage(message) : undefined;
       for (let copy = 0; copy < copies; copy++) {
         scheduler.at(arrival(link, random, !faults.reorder, lane), () => {
-          // A cut made while the message was on its way stops it too.
+          // A cut also drops messages that are already in flight.
           if (!cuts.has(link)) deliver(bytes === undefined ? message : decodeMessage(bytes));
         });
       }

@@ -1,9 +1,9 @@
-/** Copies sources and puts a bug into the copy. */
+/** Copies the sources and seeds a bug into the copy. */
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { applyMutant, type Mutant } from "./mutants.ts";
 
-/** What the simulator and the explorer are made of. */
+/** The sources that the simulator and the explorer need. */
 const parts = [
   "src",
   "test/tools/sim",
@@ -13,7 +13,7 @@ const parts = [
   "tsconfig.json",
 ];
 
-/** `copy`: the directory of the copy, made anew. */
+/** `copy` is the target directory, which is recreated. */
 export function copyWithBug(copy: string, bug: Pick<Mutant, "name" | "file" | "changes" | "also">): void {
   rmSync(copy, { recursive: true, force: true });
   mkdirSync(join(copy, "test"), { recursive: true });

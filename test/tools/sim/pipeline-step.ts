@@ -1,6 +1,7 @@
 /**
- * A step of a simulated pipeline: a program on a machine of its own. It takes what it needs under the name of the pipeline, works, and leaves
- * that with the name. Only permits that it took for itself it gives back. While it waits it may give up, or die.
+ * A step of a simulated pipeline: a process on its own machine. It acquires resources as the pipeline's named
+ * holder, works, and leaves them held. It releases only the permits that it acquired for itself. While
+ * waiting, it may give up or crash.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { isUndecided, revisionOf } from "../check/answers.ts";
@@ -14,7 +15,7 @@ import { type Recorder, Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 export interface StepOptions {
-  /** Of the pipeline. */
+  /** The pipeline's name. */
   readonly name: string;
   readonly sessionId: string;
   readonly random: Prng;
@@ -32,21 +33,21 @@ export interface StepOptions {
   readonly known: NameBook;
 }
 
-/** What the pipeline learns of one of its steps. */
+/** Events that a step reports to its pipeline. */
 export interface StepEvents {
   opened(sessionRef: string): void;
   begins(hold: StepHold, revision: number): void;
   died(): void;
 }
 
-interface Wish {
-  /** Of the request. */
+interface StepRequest {
+  /** The fields of the acquire request. */
   readonly fields: object;
-  /** Of permits that it wants for itself. */
+  /** The owner ID, if the step requests permits for itself. */
   readonly run?: string;
 }
 
-interface ClaimShown {
+interface ClaimBody {
   readonly claimId: string;
   readonly fence: number;
   readonly owner?: string;
@@ -60,7 +61,7 @@ interface ClaimShown {
   }[];
 }
 
-interface EndsShown {
+interface KeepAliveBody {
   readonly ended: readonly { readonly claimId: string; readonly names: readonly string[] }[];
   readonly revokes: readonly { readonly claimId: string; readonly leftMs: number }[];
 }
@@ -78,10 +79,10 @@ export class Step {
   #renewAtMs = 0;
   #holds: readonly StepHold[] = [];
   #claims = 0;
-  /** The claim that waits. */
+  /** The ID of the waiting claim. */
   #waitsFor: string | undefined;
 
-  /** `number`: of this step, from 0 on. */
+  /** `number` is the step's zero-based index. */
   constructor(options: StepOptions, number: number, clockRate: number, events: StepEvents) {
     this.#o = options;
     this.#number = number;
@@ -91,13 +92,13 @@ export class Step {
     this.#http = new ClientHttp({ ...options, process: this.process });
   }
 
-  // ---- belief --------------------------------------------------------------------------------------------------------
+  // ---- lease validity ----
 
   get isTrusted(): boolean {
     return this.#now() < this.#leaseUntilMs;
   }
 
-  /** What it believes to have now. */
+  /** The holds that the step currently considers valid. */
   get holds(): readonly StepHold[] {
     return this.isTrusted ? this.#holds.filter(({ untilMs }) => this.#now() < untilMs) : [];
   }
@@ -106,7 +107,7 @@ export class Step {
     return this.process.sample().monotonicMs;
   }
 
-  /** Nobody works under the name any more. */
+  /** Invalidates the lease and drops all holds. */
   forget(): void {
     this.#leaseUntilMs = 0;
     this.#holds = [];
@@ -116,7 +117,7 @@ export class Step {
     this.#http.handleDeath(member);
   }
 
-  /** Nothing of it runs any more. */
+  /** Crashes the step's process. */
   #die(): void {
     this.#o.recorder.count("a step died while it waited");
     this.#waitsFor = undefined;
@@ -126,13 +127,14 @@ export class Step {
     this.#events.died();
   }
 
-  // ---- requests ------------------------------------------------------------------------------------------------------
+  // ---- requests
+  // ------------------------------------------------------------------------------------------------------
 
   *#decide(sent: HttpRequestSent): Routine<HttpAnswer> {
     for (;;) {
-      const answer = yield* until(this.#http.attempt(sent, attemptMs));
-      if (answer !== undefined && !isUndecided(answer)) return answer;
-      yield* this.process.sleep(answer?.status === 307 ? 1 : 20 + this.#o.random.next() * 200);
+      const response = yield* until(this.#http.attempt(sent, attemptMs));
+      if (response !== undefined && !isUndecided(response)) return response;
+      yield* this.process.sleep(response?.status === 307 ? 1 : 20 + this.#o.random.next() * 200);
     }
   }
 
@@ -140,24 +142,24 @@ export class Step {
     return { method: "GET", target, headers: { "holdfast-session": this.#o.sessionId }, body: undefined };
   }
 
-  /** False when the name cannot be used now. */
+  /** Opens or joins the named holder's session. Returns false if it is currently unusable. */
   *#open(): Routine<boolean> {
     const { random, sessionId, names, name } = this.#o;
     const ttlMs = this.#o.ttlMs * random.pick([1, 1, 1, 1.25]);
     const sentAtMs = this.#now();
     const opened = yield* this.#decide(post("/v1/sessions", { sessionId, ttlMs }));
     if (opened.status === 410) yield* this.#learnEnd(opened);
-    // Before all members have the rules for names, the answer may also be 409.
+    // The response may also be 409 until all members support named holders.
     if (opened.status !== 200 && opened.status !== 201) return false;
     if ((revisionOf(opened) ?? 0) > names.since && Number(opened.body["ttlMs"]) < ttlMs)
-      throw new Violation("names-ttl", `${name} asked for ${ttlMs} ms, and got ${opened.body["ttlMs"]}`);
+      throw new Violation("names-ttl", `${name} requested a TTL of ${ttlMs} ms but got ${opened.body["ttlMs"]} ms`);
     this.#events.opened(String(opened.body["sessionRef"]));
     this.#noteLease(opened, sentAtMs);
     return true;
   }
 
   #noteLease({ body }: HttpAnswer, sentAtMs: number): void {
-    // What it had under a lease that was over is not taken up again.
+    // Holds from a lapsed lease are not resumed.
     if (!this.isTrusted) this.forget();
     const leaseMs = Number(body["leaseMs"]);
     this.#leaseUntilMs = Math.max(this.#leaseUntilMs, sentAtMs + leaseMs);
@@ -167,15 +169,15 @@ export class Step {
   *#renew(): Routine {
     if (this.#now() < this.#renewAtMs) return;
     const sentAtMs = this.#now();
-    const answer = yield* this.#decide(post(`${this.#path}:keepalive`, {}));
-    if (answer.status !== 200) return this.forget();
-    this.#noteLease(answer, sentAtMs);
-    this.#noteEnds(answer, sentAtMs);
+    const response = yield* this.#decide(post(`${this.#path}:keepalive`, {}));
+    if (response.status !== 200) return this.forget();
+    this.#noteLease(response, sentAtMs);
+    this.#noteEnds(response, sentAtMs);
   }
 
-  /** Of its holds, those that have ended or will. */
+  /** Shortens the deadlines of holds that have ended or are being revoked. */
   #noteEnds({ body }: HttpAnswer, sentAtMs: number): void {
-    const { ended, revokes } = body as unknown as EndsShown;
+    const { ended, revokes } = body as unknown as KeepAliveBody;
     const ends = new Map(ended.map(({ claimId }) => [claimId, -Infinity]));
     for (const { claimId, leftMs } of revokes) ends.set(claimId, sentAtMs + leftMs);
     this.#holds = this.#holds.map((hold) => {
@@ -184,33 +186,35 @@ export class Step {
     });
   }
 
-  /** The name has lost all that it had. Whoever knows that closes its session, so that it may be used again. */
-  *#learnEnd(gone: HttpAnswer): Routine {
-    const { createdAt } = gone.body["ended"] as { readonly createdAt: string };
+  /**
+   * Handles the loss of the whole session. The step that notices closes it, so that the name can be reused.
+   */
+  *#learnEnd(response: HttpAnswer): Routine {
+    const { createdAt } = response.body["ended"] as { readonly createdAt: string };
     this.forget();
-    this.#o.known.ended(revisionOf(gone) ?? 0);
+    this.#o.known.ended(revisionOf(response) ?? 0);
     this.#o.recorder.count("a step learned of an end");
     yield* this.#decide({ method: "DELETE", target: this.#path, headers: {}, body: { createdAt } });
   }
 
-  /** A loss is told until somebody says that it is known. */
+  /** Acknowledges a lost hold. The server keeps reporting the loss until then. */
   *#acknowledge(): Routine {
     this.#o.recorder.count("a step learned of a loss");
     const sentAtMs = this.#now();
-    const answer = yield* this.#decide(post(`${this.#path}:keepalive`, {}));
-    // The session has ended since, and the next answer says so.
-    if (answer.status !== 200) return;
-    const { body } = answer;
-    const { ended } = body as unknown as EndsShown;
-    this.#noteEnds(answer, sentAtMs);
+    const response = yield* this.#decide(post(`${this.#path}:keepalive`, {}));
+    // The session has ended in the meantime, which the next response will report.
+    if (response.status !== 200) return;
+    const { body } = response;
+    const { ended } = body as unknown as KeepAliveBody;
+    this.#noteEnds(response, sentAtMs);
     this.#o.known.lost(
       ended.flatMap(({ names }) => names),
-      revisionOf(answer) ?? 0,
+      revisionOf(response) ?? 0,
     );
     yield* this.#decide(post(`${this.#path}:keepalive`, { seen: body["revision"] }));
   }
 
-  /** The last step gives everything back. */
+  /** Closes the named holder's session, which releases everything. Called by the last step. */
   *closeName(): Routine {
     const found = yield* this.#decide(this.#get(this.#path));
     const { createdAt } = (found.body["ended"] ?? found.body) as { readonly createdAt?: string };
@@ -219,7 +223,7 @@ export class Step {
       yield* this.#decide({ method: "DELETE", target: this.#path, headers: {}, body: { createdAt } });
   }
 
-  /** An operator takes something back, from whoever has it. */
+  /** Acts as an operator and revokes the current hold on a random resource. */
   *revokeOther(): Routine {
     const { random, lines, pools, recorder } = this.#o;
     const target = random.chance(0.7)
@@ -228,22 +232,23 @@ export class Step {
     const { body } = yield* this.#decide({ method: "GET", target, headers: {}, body: undefined });
     const [holder] = (body["holders"] ?? []) as readonly { readonly claimId: string }[];
     if (holder === undefined) return;
-    const asked = { reason: "hotfix", inMs: random.pick([0, 500, 2_000]) };
-    const { status } = yield* this.#decide(post(`/v1/claims/${holder.claimId}:revoke`, asked));
+    const revocation = { reason: "hotfix", inMs: random.pick([0, 500, 2_000]) };
+    const { status } = yield* this.#decide(post(`/v1/claims/${holder.claimId}:revoke`, revocation));
     if (status === 200) recorder.count("revoked");
   }
 
-  // ---- work ----------------------------------------------------------------------------------------------------------
+  // ---- work
+  // ----------------------------------------------------------------------------------------------------------
 
   *work(): Routine {
     const { random, recorder, name } = this.#o;
     if (!(yield* this.#open())) return;
     const run = `${name}-${this.#number}-${this.#claims}`;
-    const wish = this.#wish(run);
-    const hold = yield* this.#take(wish);
+    const spec = this.#wish(run);
+    const hold = yield* this.#take(spec);
     if (hold === undefined) return;
     yield* this.#stay();
-    // A lock inside of the work for which it has taken permits.
+    // Acquires a lock nested inside the work that the permits cover.
     if (hold.isOwn && random.chance(0.3)) {
       const inner = yield* this.#take({ fields: { ...this.#lockWish(), owner: run } });
       if (inner !== undefined) yield* this.#stay();
@@ -255,7 +260,7 @@ export class Step {
     yield* this.#giveBack(hold.claimId);
   }
 
-  /** Some work takes longer than a lease. */
+  /** Works for a random time, sometimes longer than a lease. */
   *#stay(): Routine {
     const { random, ttlMs } = this.#o;
     const leaveAtMs = this.#now() + random.next() * random.pick([10, 10, 500, 3_000, 3 * ttlMs]);
@@ -275,9 +280,9 @@ export class Step {
     });
   }
 
-  #wish(run: string): Wish {
+  #wish(run: string): StepRequest {
     const { random, name, lines, pools, capacity, names } = this.#o;
-    // Before, permits belong to the claim, whoever asks.
+    // On older cluster versions, permits always belong to the claim, so request only locks.
     const kind = random.next() * (names.since < Infinity ? 1 : 0.6);
     if (kind < 0.5) return { fields: { ...this.#lockWish(), owner: name } };
     if (kind < 0.6) {
@@ -289,7 +294,7 @@ export class Step {
     return kind < 0.75 ? { fields: permits } : { fields: { ...permits, owner: run }, run };
   }
 
-  /** Mostly the lock that is its part of the pipeline. */
+  /** Usually picks the lock for this step's stage of the pipeline. */
   #lockWish(): object {
     const { random, lines } = this.#o;
     const own = lines[this.#number % lines.length] ?? "";
@@ -300,19 +305,19 @@ export class Step {
     };
   }
 
-  /** What it has got; undefined when it was refused or has given up. */
-  *#take(wish: Wish): Routine<StepHold | undefined> {
+  /** Returns the hold, or undefined if the acquire was rejected or abandoned. */
+  *#take(spec: StepRequest): Routine<StepHold | undefined> {
     const { random, name, sessionId, known } = this.#o;
     const claimId = `${name}-${this.#number}-${++this.#claims}`;
     const waitMs = random.pick([0, 3_000, 3_000]);
     const request = post("/v1/claims", {
       sessionId,
       claimId,
-      ...wish.fields,
+      ...spec.fields,
       onDisconnect: "cancel",
       ...(random.chance(0.3) && { maxHoldMs: random.between(100, 4_000) }),
       ...(waitMs > 0 && { waitMs, pollMs: random.pick([0, 300]) }),
-      // As if it had lost its place.
+      // Simulates re-queuing after a lost queue position.
       ...(random.chance(0.3) && { latestSince: known.overUpTo }),
     });
     if (waitMs > 0 && random.chance(0.1)) {
@@ -323,55 +328,56 @@ export class Step {
     this.#waitsFor = undefined;
     if (waited === undefined) {
       this.#o.recorder.count("a step gave its wait up");
-      // What its name has got may serve others by now. Nobody polls for the claim any more, so it ends if it still waits.
-      if (wish.run !== undefined) yield* this.#giveBack(claimId);
+      // Other steps may already be using the grant, so leave it. If the claim is still waiting, it ends once
+      // polling stops.
+      if (spec.run !== undefined) yield* this.#giveBack(claimId);
       return undefined;
     }
-    const { answer, sentAtMs } = waited;
-    if (answer.body["code"] === "claim-lost") yield* this.#acknowledge();
-    const claim = (answer.body["claim"] ?? answer.body) as unknown as ClaimShown;
-    const isSent = answer.body["code"] === "already-held";
-    if (!isSent && (answer.status !== 200 || answer.body["state"] !== "held")) return undefined;
-    const hold = this.#holdOf(claim, sentAtMs, wish);
+    const { response, sentAtMs } = waited;
+    if (response.body["code"] === "claim-lost") yield* this.#acknowledge();
+    const claim = (response.body["claim"] ?? response.body) as unknown as ClaimBody;
+    const isReferred = response.body["code"] === "already-held";
+    if (!isReferred && (response.status !== 200 || response.body["state"] !== "held")) return undefined;
+    const hold = this.#holdOf(claim, sentAtMs, spec);
     this.#holds = [...this.#holds, hold];
-    this.#events.begins(hold, revisionOf(answer) ?? 0);
+    this.#events.begins(hold, revisionOf(response) ?? 0);
     return hold;
   }
 
-  /** Undefined when it has had enough. */
+  /** Polls until the claim stops waiting. Returns undefined if the step gives up. */
   *#wait(
     claimId: string,
     request: HttpRequestSent,
-  ): Routine<{ readonly answer: HttpAnswer; readonly sentAtMs: number } | undefined> {
+  ): Routine<{ readonly response: HttpAnswer; readonly sentAtMs: number } | undefined> {
     const { random, recorder } = this.#o;
     const giveUpAtMs = this.#now() + (random.chance(0.1) ? random.next() * 2_000 : Infinity);
     let sentAtMs = this.#now();
-    let answer = yield* this.#decide(request);
-    const hasWaited = answer.status === 202;
-    while (answer.status === 202) {
+    let response = yield* this.#decide(request);
+    const hasWaited = response.status === 202;
+    while (response.status === 202) {
       yield* this.#renew();
       if (this.#now() > giveUpAtMs) return undefined;
       yield* this.process.sleep(random.pick([1, 100]));
       sentAtMs = this.#now();
       const poll = this.#get(`/v1/claims/${claimId}?pollMs=${random.pick([0, 300])}`);
-      answer = yield* this.#decide(random.chance(0.5) ? request : poll);
+      response = yield* this.#decide(random.chance(0.5) ? request : poll);
     }
-    if (hasWaited && answer.body["code"] === "already-held")
+    if (hasWaited && response.body["code"] === "already-held")
       recorder.count("a wait was served by another step");
-    return { answer, sentAtMs };
+    return { response, sentAtMs };
   }
 
-  #holdOf(claim: ClaimShown, sentAtMs: number, { run }: Wish): StepHold {
+  #holdOf(claim: ClaimBody, sentAtMs: number, { run }: StepRequest): StepHold {
     const { claimId, fence, owner, maxHoldLeftMs = Infinity } = claim;
-    const things = claim.resources.map(
+    const resources = claim.resources.map(
       ({ lock = "", mode = "exclusive", semaphore, permits = 1, slots = [] }): HeldThing =>
         semaphore === undefined
           ? { name: lock, mode, permits: 1, slots }
           : { name: semaphore, mode: "permits", permits, slots },
     );
-    const isOwn = owner !== undefined && things.every(({ mode }) => mode === "permits");
+    const isOwn = owner !== undefined && resources.every(({ mode }) => mode === "permits");
     if (isOwn && owner !== run)
-      throw new Violation("names-apart", `${claimId} is of ${owner}, and another step is sent to it`);
-    return { claimId, fence, things, untilMs: sentAtMs + maxHoldLeftMs, isOwn };
+      throw new Violation("names-apart", `${claimId} belongs to ${owner}, but another step was referred to it`);
+    return { claimId, fence, things: resources, untilMs: sentAtMs + maxHoldLeftMs, isOwn };
   }
 }

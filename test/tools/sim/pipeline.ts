@@ -1,6 +1,6 @@
 /**
- * A simulated pipeline: one name, and steps that say it on machines of their own (SEMANTICS §9). They run side by side, and when all of them
- * have done their work, the last one ends the name.
+ * A simulated pipeline: one named holder shared by steps on separate machines (SEMANTICS §9). The steps run
+ * concurrently, and the last one to finish closes the named holder's session.
  */
 import { namedSessionId } from "../../../src/clients/typescript/named-session.ts";
 import type { SimMember } from "./member.ts";
@@ -10,7 +10,7 @@ import type { Routine } from "./process.ts";
 import type { Believer, Holding } from "./recorder.ts";
 
 export interface PipelineOptions extends Omit<StepOptions, "sessionId" | "known"> {
-  /** Of each step. */
+  /** One clock rate per step. */
   readonly clockRates: readonly number[];
 }
 
@@ -20,11 +20,11 @@ export class Pipeline implements Believer {
   readonly #steps: readonly Step[];
   readonly #busy = new Set<Step>();
   #sessionRef: string | undefined;
-  /** Pieces of work until the name is ended. */
+  /** The number of work items left before the session is closed. */
   #workLeft = 0;
-  /** True time before which no step begins: nobody renews the lease meanwhile. */
+  /** No step starts before this true time, so the lease is not renewed in the meantime. */
   #nextAt = 0;
-  /** A step gives everything back, and no other one works meanwhile. */
+  /** True while one step closes the session and the others must not work. */
   #isEnding = false;
   #isStopping = false;
   #isClosed = false;
@@ -33,9 +33,9 @@ export class Pipeline implements Believer {
     this.#o = options;
     const { name, recorder, clockRates } = options;
     this.#known = new NameBook(name, recorder);
-    const ofSteps = { ...options, sessionId: namedSessionId(name), known: this.#known };
+    const stepOptions = { ...options, sessionId: namedSessionId(name), known: this.#known };
     this.#steps = clockRates.map((clockRate, number): Step => {
-      const step: Step = new Step(ofSteps, number, clockRate, {
+      const step: Step = new Step(stepOptions, number, clockRate, {
         opened: (sessionRef) => (this.#sessionRef = sessionRef),
         begins: (hold, revision) => this.#begin(step, hold, revision),
         died: () => {
@@ -59,14 +59,14 @@ export class Pipeline implements Believer {
     return this.#isClosed ? [] : ["the end of a pipeline"];
   }
 
-  // ---- belief --------------------------------------------------------------------------------------------------------
+  // ---- lease validity ----
 
-  /** All steps are one holder: what several have by one claim counts once. */
+  /** All steps are one holder, so a claim shared by several steps counts once. */
   holdings(name: string): readonly Holding[] {
     const claims = new Map(
-      this.#steps.flatMap(({ holds }) => holds).map(({ claimId, things }) => [claimId, things]),
+      this.#steps.flatMap(({ holds }) => holds).map(({ claimId, things: resources }) => [claimId, resources]),
     );
-    return [...claims.values()].flat().filter((thing) => thing.name === name);
+    return [...claims.values()].flat().filter((resource) => resource.name === name);
   }
 
   trusts(sessionRef: string): boolean {
@@ -82,7 +82,8 @@ export class Pipeline implements Believer {
     for (const { name } of hold.things) recorder.believes(this, name);
   }
 
-  // ---- the process ---------------------------------------------------------------------------------------------------
+  // ---- the process
+  // ---------------------------------------------------------------------------------------------------
 
   start(): void {
     for (const step of this.#steps) this.#startSoon(step);

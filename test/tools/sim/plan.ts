@@ -1,128 +1,147 @@
 /**
- * What a seed decides: swarm testing. Every seed switches each class of fault on or off and draws its own sizes, so that
- * no mix is missed because another one always drowns it. Only draws; does nothing.
+ * Generates a run's parameters from its seed, for swarm testing. Each seed enables a random subset of the
+ * fault classes and picks its own sizes, so that no combination is always masked by another. Has no side
+ * effects.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
-/** All plain data: parts of it can be forced from a command line, and shrinking makes it smaller. */
+/** Plain data, so that the command line can override fields and the shrinker can reduce them. */
 export interface Plan {
-  /** Founders. */
+  /** The number of initial members. */
   readonly members: number;
-  /** Processes beside them that belong to nobody until somebody wishes for them. */
+  /** The number of extra nodes that wait to be added by a membership change. */
   readonly joiners: number;
-  /** Between two wishes for other members, on average; without effect when nobody could join. */
+  /** The mean interval between membership changes. Ignored if there are no joiners. */
   readonly wishEveryMs: number;
   readonly clients: number;
-  /** So many of the clients are programs that use the library. */
+  /** How many of the clients use the real client library. */
   readonly programs: number;
-  /** Chance that a claim asks for two or three things. */
+  /** The probability that a claim requests two or three resources. */
   readonly several: number;
-  /** Names, each with two steps that share what it holds. */
+  /** The number of named holders, each shared by three steps. */
   readonly pipelines: number;
   /** Additional hosts that run jobs with the library's `once`. */
   readonly jobRunners: number;
-  /** Clients of Redis beside them. Clocks differ by a tenth of `drift` then: such clients allow for no more. */
+  /**
+   * The number of additional Redis clients. If nonzero, clock drift is a tenth of `drift`, the most that such
+   * clients tolerate.
+   */
   readonly redis: number;
-  /** Of each client. */
+  /** The number of threads per client. */
   readonly threads: number;
   readonly locks: number;
-  /** Semaphores. */
+  /** The number of semaphores. */
   readonly pools: number;
   readonly tickMs: number;
-  /** B, in ticks. */
+  /** The base election timeout B, in ticks. */
   readonly electionTicks: number;
   readonly ttlMs: number;
   readonly lockDelayMs: number;
-  /** Between two pieces of work of one thread, at most; before the first fault clients do not think at all. */
+  /** A thread's maximum think time between operations. Clients barely pause before the first fault. */
   readonly thinkMs: number;
-  /** Chance that an acquire is given up within 300 ms. */
+  /** The probability that a client abandons an acquire within 300 ms. */
   readonly impatience: number;
-  /** Longest hold, mostly a tenth of it. */
+  /** The maximum hold time. Most holds last at most a tenth of it. */
   readonly holdMs: number;
-  /** Nothing is broken before this. */
+  /** The duration of the initial fault-free phase. */
   readonly calmMs: number;
-  /** How long it is broken after that. */
+  /** The duration of the fault phase that follows. */
   readonly faultyMs: number;
-  /** Between two faults, on average. */
+  /** The mean interval between faults. */
   readonly everyMs: number;
   readonly loss: number;
   readonly duplication: number;
   readonly delayMax: number;
   readonly reorder: boolean;
-  /** Messages between members go through the real codec. */
+  /** If true, peer messages pass through the real codec. */
   readonly encode: boolean;
   readonly diskMaxMs: number;
   readonly inflight: number;
   readonly appendBytesMax: number;
-  /** Clock rates differ from true time by up to this share. */
+  /** The maximum relative difference between a clock's rate and true time. */
   readonly drift: number;
-  /** How long a crashed process stays away, at most. */
+  /** The maximum downtime of a crashed process. */
   readonly downMaxMs: number;
   readonly cancelOnDisconnect: boolean;
-  /** Chance that a request arrives once more, much later. */
+  /** The probability that a duplicate of a request arrives much later. */
   readonly strays: number;
-  /** Clients choose ids of their own form too; these are safe only as long as they are remembered. */
+  /**
+   * If true, clients also use free-form claim IDs, which are idempotent only while the server remembers them.
+   */
   readonly ownIds: boolean;
-  /** Bytes of entries after which a member makes a snapshot; an entry has 60 to 200. */
+  /** A member takes a snapshot after this many bytes of entries. An entry is 60 to 200 bytes. */
   readonly snapshotEveryBytes: number;
   readonly snapshotPartBytes: number;
-  /** While it is broken, one founder after the other starts again with a build that knows the next version of the lock machine. */
+  /**
+   * If true, the initial members get a rolling upgrade to a newer lock machine version during the fault
+   * phase.
+   */
   readonly isUpgraded: boolean;
-  /** Clients have tokens, which lose rights, get them back and are deleted while it is broken. */
+  /**
+   * If true, clients use tokens, which lose and regain permissions and are deleted during the fault phase.
+   */
   readonly hasTokens: boolean;
-  /** Of each member's log: beyond it nothing new is taken, and behind half of it nothing waits for who fetches. */
+  /**
+   * Each member's log size limit. Above it, new work is rejected. Above half of it, compaction does not wait
+   * for snapshot transfers.
+   */
   readonly logBytes: number;
-  /** Every so many entries the whole state is hashed and checked. */
+  /** The whole state is hashed and checked once per this many entries. */
   readonly wholeEvery: number;
-  /** What the locks protect checks fences. Without, the checker must see stale writes get through. */
+  /**
+   * If true, the protected resource checks fencing tokens. Otherwise the checker must detect stale writes.
+   */
   readonly isFenced: boolean;
-  /** After the faults, a minority stays broken. */
+  /** If true, a minority of members stays down or partitioned after the fault phase. */
   readonly staysBroken: boolean;
   readonly faults: readonly FaultKind[];
-  /** Numbers of faults that are left out: for shrinking. */
+  /** The numbers of the faults to omit, for shrinking. */
   readonly without: readonly number[];
 }
 
 export const faultKinds = [
-  // A process ends: now (`crash`), all at once (`crash-all`), or at its n-th effect from now (`fuse`). What was not synced is lost, kept, torn or zeroed.
+  // Process crashes: one member now (`crash`), all members (`crash-all`), or one at its n-th side effect from
+  // now (`fuse`). Unsynced data is lost, kept, torn or zeroed.
   "crash",
   "crash-all",
   "fuse",
-  // A member runs nothing for up to 9 s. Then all that queued up comes at once.
+  // A member freezes for up to 9 s and then processes its backlog in one burst.
   "pause",
-  // Partitions: split, one direction, two halves that only one member reaches, a ring of majorities, on and off.
+  // Partitions: a split, a one-way cut, two halves bridged by one member, a ring of overlapping quorums, and
+  // a flapping link.
   "cut",
   "one-way",
   "bridge",
   "ring",
   "flap",
-  // Links of the leader or of clients.
+  // Faults on the links of the leader or of clients.
   "isolate-leader",
   "leader-from-peers",
   "client-cut",
   "clients-from-leader",
   "slow-link",
-  // A disk that hangs, has no room, or fails a sync and may lose what it was to write.
+  // The disk hangs, is full, or fails an fsync and may lose the data.
   "disk-stall",
   "disk-full",
   "sync-error",
-  // One bit of a stopped member turns, or all of its data goes. This hits a minority only.
+  // A stopped member has one bit flipped or loses all its data. Affects only a minority.
   "bit-rot",
   "wipe",
-  // Clients that vanish, sleep through their lease, sleep while their monotonic clock stands still, or whose wall clock jumps.
+  // A client crashes, pauses past its lease, is suspended with its monotonic clock stopped, or has its wall
+  // clock jump.
   "client-crash",
   "client-pause",
   "client-suspend",
   "client-clock",
-  // Connections break and come back at once.
+  // Connections break and are restored immediately.
   "reset",
-  // Leadership is handed over without need.
+  // An unnecessary leadership transfer.
   "transfer",
 ] as const;
 
 export type FaultKind = (typeof faultKinds)[number];
 
-/** What a healthy leader keeps its place through. */
+/** Faults that must not depose a healthy leader. */
 export const calmFaults: readonly FaultKind[] = [
   "reset",
   "client-crash",
@@ -131,7 +150,7 @@ export const calmFaults: readonly FaultKind[] = [
   "client-clock",
 ];
 
-/** Ticks and their number: B of 750, 200 and 1 000 ms. */
+/** Tick settings that give a base election timeout B of 750, 200 and 1,000 ms. */
 const clocks = [
   { tickMs: 50, electionTicks: 15 },
   { tickMs: 50, electionTicks: 15 },
@@ -139,7 +158,7 @@ const clocks = [
   { tickMs: 100, electionTicks: 10 },
 ] as const;
 
-/** The smallest ttl is four times the longest election timeout: 8 B. */
+/** The minimum TTL is four times the longest election timeout, or 8 B. */
 function ttlOf(random: Prng, clock: { readonly tickMs: number; readonly electionTicks: number }): number {
   const smallest = 8 * clock.tickMs * clock.electionTicks;
   return Math.round(smallest * random.pick([1, 1, 1.5]));
@@ -150,7 +169,7 @@ export function planOf(seed: number): Plan {
   const clock = random.pick(clocks);
   const basis = sizesOf(random);
   const snapshots = snapshotsOf(seed);
-  // A crowd's state is large: one that is written every few entries takes minutes.
+  // With many clients the state is large, and snapshotting it every few entries would take minutes.
   const logBytes = basis.clients > 7 ? 1 << 30 : snapshots.logBytes;
   const several = createPrng(seed, "several").pick([0, 0.1, 0.4]);
   const fixed = { impatience: 0.03, isFenced: true, without: [], redis: 0, several, ...snapshots, logBytes };
@@ -163,11 +182,11 @@ export function planOf(seed: number): Plan {
   return {
     ...common,
     members: random.pick([3, 3, 3, 3, 5, 5, 1]),
-    ...wishesOf(seed),
+    ...membershipChangesOf(seed),
     isUpgraded,
     hasTokens,
     // Both run the library and are expensive, so a seed has at most one of them.
-    programs: hasTokens || jobRunners > 0 ? 0 : programsOf(seed, basis.clients),
+    programs: hasTokens || jobRunners > 0 ? 0 : libraryClientsOf(seed, basis.clients),
     pipelines: hasTokens ? 0 : createPrng(seed, "pipelines").pick([0, 0, 2, 3]),
     jobRunners,
     redis: isUpgraded || hasTokens ? 0 : redisOf(seed),
@@ -190,32 +209,32 @@ export function planOf(seed: number): Plan {
   };
 }
 
-/** A fifth of the seeds changes members. */
-function wishesOf(seed: number): Pick<Plan, "joiners" | "wishEveryMs"> {
+/** 20% of seeds change the membership. */
+function membershipChangesOf(seed: number): Pick<Plan, "joiners" | "wishEveryMs"> {
   const random = createPrng(seed, "wishes");
   const joiners = random.chance(0.2) ? random.between(1, 3) : 0;
   return { joiners, wishEveryMs: random.pick([1_000, 2_500, 5_000]) };
 }
 
-/** Three of ten seeds that may have them have some, or nothing else. Such a seed takes three times as long. */
-function programsOf(seed: number, clients: number): number {
+/** In 30% of eligible seeds, some or all clients use the library. Such seeds take three times as long. */
+function libraryClientsOf(seed: number, clients: number): number {
   const random = createPrng(seed, "programs");
   return random.chance(0.3) ? random.pick([random.between(1, clients), clients]) : 0;
 }
 
-/** A fifth of the seeds that may have them. */
+/** 20% of eligible seeds have job runners. */
 function jobRunnersOf(seed: number): number {
   const random = createPrng(seed, "job runners");
   return random.chance(0.2) ? random.between(3, 5) : 0;
 }
 
-/** Half of the seeds that may have them: a third of all. */
+/** Half of the eligible seeds, or a third of all seeds, have Redis clients. */
 function redisOf(seed: number): number {
   const random = createPrng(seed, "redis");
   return random.chance(0.5) ? random.between(1, 4) : 0;
 }
 
-/** Snapshots every 5 to 100 entries and other members all the time, whatever the seed would have. */
+/** Returns overrides that force frequent membership changes and a snapshot every 5 to 100 entries. */
 export function changingPlanOf(seed: number): Partial<Plan> {
   const random = createPrng(seed, "changing");
   return {
@@ -226,19 +245,23 @@ export function changingPlanOf(seed: number): Partial<Plan> {
   };
 }
 
-/** A third of the seeds make snapshots, every 5 to 100 entries; the smallest seldom, for they take much time. */
+/**
+ * A third of seeds take a snapshot every 5 to 100 entries. The shortest intervals are rare because they are
+ * slow.
+ */
 function snapshotsOf(seed: number): Pick<Plan, "snapshotEveryBytes" | "snapshotPartBytes" | "logBytes"> {
   const random = createPrng(seed, "snapshots");
-  const isMaking = random.chance(0.35);
-  const snapshotEveryBytes = isMaking ? random.between(random.chance(0.15) ? 600 : 2_500, 12_000) : 1 << 28;
+  const takesSnapshots = random.chance(0.35);
+  const snapshotEveryBytes = takesSnapshots ? random.between(random.chance(0.15) ? 600 : 2_500, 12_000) : 1 << 28;
   const snapshotPartBytes = random.pick([100, 1_000, 1_000, 1 << 16]);
-  // Less than four times it makes snapshots more often; a small one is full now and then.
-  const isSmall = isMaking && random.chance(0.3);
+  // A log limit below four snapshot intervals causes more frequent snapshots, and a small log occasionally
+  // fills up.
+  const isSmall = takesSnapshots && random.chance(0.3);
   const logBytes = isSmall ? Math.round(snapshotEveryBytes * random.pick([0.8, 1.5, 3, 6])) : 1 << 30;
   return { snapshotEveryBytes, snapshotPartBytes, logBytes };
 }
 
-/** Of the load, and how closely it is watched. */
+/** Picks the workload size and how often the state is checked. */
 function sizesOf(
   random: Prng,
 ): Pick<
@@ -270,7 +293,7 @@ function sizesOf(
   };
 }
 
-/** Nothing happens here that could cost a healthy leader its place: it must keep it. */
+/** Returns a plan with no fault that could depose a healthy leader, so the leader must not change. */
 function calmPlan(
   random: Prng,
 ): Omit<
@@ -319,9 +342,9 @@ function calmPlan(
 export function isCalm(plan: Plan): boolean {
   const { joiners, isUpgraded, loss, delayMax, diskMaxMs, staysBroken, faults } = plan;
   // An upgrade restarts members.
-  const isLeft = joiners === 0 && !isUpgraded && !staysBroken;
+  const isUndisturbed = joiners === 0 && !isUpgraded && !staysBroken;
   return (
-    isLeft &&
+    isUndisturbed &&
     loss === 0 &&
     delayMax <= 5 &&
     diskMaxMs <= 2 &&

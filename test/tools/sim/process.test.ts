@@ -1,12 +1,12 @@
-/** Virtual time always goes on, however short the waits are that a simulated process asks for. */
+/** Checks that virtual time always advances, however short a simulated process's sleeps are. */
 import { expect, it } from "vitest";
 import { ClientProcess } from "./process.ts";
 import { createScheduler } from "./scheduler.ts";
 
-it("a wait shorter than what time can express at that point passes all the same", () => {
+it("a simulated sleep shorter than the resolution of virtual time still advances the clock", () => {
   const scheduler = createScheduler(() => undefined);
   const process = new ClientProcess(scheduler, { clock: 0.97, wall: 1 });
-  // A clock that stood for long is finer than true time.
+  // After a long suspension, the process's clock reads less than true time and so has a finer resolution.
   process.suspend(16_000);
   scheduler.runUntil(16_477.95458752318, () => false);
   const now = (): number => process.sample().monotonicMs;
@@ -26,14 +26,14 @@ it("a wait shorter than what time can express at that point passes all the same"
   expect(rounds).toBe(1);
 });
 
-it("time that stands still is an error, not a run without end", () => {
+it("the scheduler throws instead of looping forever when virtual time stops advancing", () => {
   const scheduler = createScheduler(() => undefined);
   const again = (): void => scheduler.after(0, again);
   scheduler.after(5, again);
-  expect(() => scheduler.runUntil(10, () => false)).toThrow("time stands still");
+  expect(() => scheduler.runUntil(10, () => false)).toThrow("virtual time is not advancing");
 });
 
-it("a busy second is none of that", () => {
+it("the scheduler accepts many events as long as virtual time advances", () => {
   const scheduler = createScheduler(() => undefined);
   for (let i = 0; i < 300_000; i++) scheduler.at(Math.floor(i / 3), () => undefined);
   expect(scheduler.runUntil(1e6, () => false)).toBe(true);

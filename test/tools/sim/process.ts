@@ -1,26 +1,26 @@
 /**
- * A simulated client process: coroutines that sleep and wait in virtual time, and a process around them that can be
- * paused (everything that falls due runs in one burst afterwards), suspended (the same, and its monotonic clock stands
- * still, while the wall clock runs on) and crash (nothing of it ever runs again). Either clock may run fast or slow, and
- * the wall clock may jump. Knows nothing of locks.
+ * A simulated client process: coroutines that sleep and wait in virtual time. The process can be paused
+ * (everything that falls due runs in one burst afterward), suspended (paused, with its monotonic clock
+ * stopped while the wall clock runs) or crashed (none of its coroutines runs again). Either clock may run
+ * fast or slow, and the wall clock may jump. Knows nothing of locks.
  */
 import type { ClockSample } from "../../../src/clients/typescript/elapsed.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** Gives itself up until somebody calls `resume`, once. */
+/** An asynchronous operation that calls `resume` exactly once. */
 export type Wait<T> = (resume: (value: T) => void) => void;
 
-/** A coroutine: yields waits, is resumed with what came of them. */
+/** A coroutine that yields waits and is resumed with their results. */
 export type Routine<T = void> = Generator<Wait<unknown>, T, unknown>;
 
-/** Waits for `wait`, with its type. */
+/** Yields `wait` and returns its result with the right type. */
 export function* until<T>(wait: Wait<T>): Routine<T> {
   return (yield wait) as T;
 }
 
 /**
- * In the place of a wait so short that it would leave the time as it is, where doubles are too coarse to add it: who waits for
- * the rest of a while in a loop would do so for ever.
+ * Replaces a delay that is too small to change the current time in floating point. Otherwise a loop that
+ * sleeps for the remaining time would never end.
  */
 const shortestMs = 1e-6;
 
@@ -32,7 +32,10 @@ export class ClientProcess {
   #life = 0;
   #isPaused = false;
   #backlog: (() => void)[] = [];
-  /** True milliseconds for which its monotonic clock stood, and since when it stands. */
+  /**
+   * The total true time for which the monotonic clock has been stopped, and the start of the current
+   * suspension.
+   */
   #stoodMs = 0;
   #standsSince: number | undefined;
   #wokeAt = -Infinity;
@@ -43,12 +46,14 @@ export class ClientProcess {
     this.#wallRate = rates.wall;
   }
 
-  /** Of the faster one of its clocks: no more than this passes for it while a true millisecond does. */
+  /**
+   * The rate of the faster clock: the most milliseconds that the process can measure per true millisecond.
+   */
   get fastestRate(): number {
     return Math.max(this.#clockRate, this.#wallRate);
   }
 
-  /** Both clocks, now. */
+  /** Reads both clocks. */
   sample(): ClockSample {
     const wallMs = Math.floor(this.#scheduler.now * this.#wallRate) + this.#wallOffset;
     return { monotonicMs: this.#monotonicMs(), wallMs };
@@ -62,14 +67,14 @@ export class ClientProcess {
     this.#wallOffset += ms;
   }
 
-  /** Runs `input` now if this is still the same life, or when the pause ends. */
+  /** Runs `input` now or when the pause ends, unless the process has crashed since incarnation `life`. */
   run(life: number, input: () => void): void {
     if (life !== this.#life) return;
     if (this.#isPaused) this.#backlog.push(() => this.run(life, input));
     else input();
   }
 
-  /** Its monotonic clock stands, or stood at some time since then. */
+  /** Returns true if the process is suspended or has been at any point since `time`. */
   wasSuspendedSince(time: number): boolean {
     return this.#standsSince !== undefined || this.#wokeAt > time;
   }
@@ -78,13 +83,13 @@ export class ClientProcess {
     return this.#life;
   }
 
-  /** After so many milliseconds of its own clock. */
+  /** Runs `input` after `ms` milliseconds on the process's monotonic clock. */
   after(ms: number, input: () => void): void {
     const life = this.#life;
     const dueMs = this.#monotonicMs() + ms;
     const expire = (): void => {
       const leftMs = dueMs - this.#monotonicMs();
-      // It slept in between, and timers go by the clock that stood.
+      // The process was suspended in between, and timers follow the stopped monotonic clock.
       if (leftMs > 0.001) this.#scheduler.after(leftMs / this.#clockRate, () => this.run(life, expire));
       else input();
     };
@@ -93,7 +98,7 @@ export class ClientProcess {
     this.#scheduler.after(isLost ? shortestMs : delay, () => this.run(life, expire));
   }
 
-  /** Starts a coroutine of this life. */
+  /** Starts a coroutine in the current incarnation. */
   spawn(routine: Routine): void {
     const life = this.#life;
     const step = (value: unknown): void => {
@@ -120,7 +125,7 @@ export class ClientProcess {
     this.#wake();
   }
 
-  /** False when it is paused already. */
+  /** Pauses the process. Returns false if it is already paused. */
   pause(ms: number): boolean {
     if (this.#isPaused) return false;
     this.#isPaused = true;
@@ -136,7 +141,7 @@ export class ClientProcess {
     return true;
   }
 
-  /** The lid is closed: the same, with a monotonic clock that stands still. */
+  /** Pauses the process and stops its monotonic clock, as when a laptop sleeps. */
   suspend(ms: number): boolean {
     if (!this.pause(ms)) return false;
     this.#standsSince = this.#scheduler.now;

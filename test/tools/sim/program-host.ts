@@ -1,4 +1,7 @@
-/** The machine of a simulated program, as the library sees it: clocks, timers and requests of a simulated process. */
+/**
+ * The client library's host interface, implemented with the clocks, timers and network of a simulated
+ * process.
+ */
 import type { ClientHost } from "../../../src/clients/typescript/host.ts";
 import type { HttpAnswer, HttpRequest } from "../../../src/clients/typescript/http-types.ts";
 import type { Told } from "../check/answers.ts";
@@ -17,7 +20,7 @@ export type Observer = (sent: Sent) => (response: Told) => void;
 
 interface Attempt {
   readonly member: SimMember;
-  /** The member's end of the connection closes. */
+  /** Closes the member's end of the connection. */
   breakOff(): void;
   hangUp(): void;
 }
@@ -38,16 +41,16 @@ export class ProgramHost implements ClientHost {
     return this.#process.sample();
   }
 
-  /** Like a timer of the platform, this waits for whole milliseconds, and for at least one. */
+  /** Like platform timers, waits a whole number of milliseconds, and at least one. */
   after(ms: number, run: () => void): () => void {
-    let isOff = false;
+    let isCanceled = false;
     this.#process.after(Math.max(1, Math.trunc(ms)), () => {
-      if (isOff) return;
+      if (isCanceled) return;
       this.#o.scheduler.wake();
       run();
     });
     return () => {
-      isOff = true;
+      isCanceled = true;
     };
   }
 
@@ -65,12 +68,12 @@ export class ProgramHost implements ClientHost {
     return digits.join("");
   }
 
-  /** A member's process ended: its connections break, for whoever can be reached. */
+  /** Breaks the connections to a member whose process has died, if the network delivers the reset. */
   handleDeath(member: SimMember): void {
     for (const attempt of this.#attempts) if (attempt.member === member) attempt.breakOff();
   }
 
-  /** This process ended: so do its connections. */
+  /** Closes all connections when the client's process dies. */
   crash(): void {
     for (const attempt of this.#attempts) attempt.hangUp();
     this.#attempts.clear();
@@ -83,10 +86,10 @@ export class ProgramHost implements ClientHost {
     const { name, members, network, recorder, scheduler } = this.#o;
     const { origin, pathname, search } = new URL(url);
     const member = members.find(({ id }) => urlOf(id) === origin);
-    if (member === undefined) throw new Error(`the library asks ${url}`);
+    if (member === undefined) throw new Error(`the library requested an unknown endpoint: ${url}`);
     const content = body === undefined ? undefined : (JSON.parse(body) as unknown);
-    const asked = { method, target: pathname + search, headers, body: content };
-    const heard = this.#observe(asked);
+    const request = { method, target: pathname + search, headers, body: content };
+    const onResponse = this.#observe(request);
     const { life } = this.#process;
     return new Promise((resolve, reject) => {
       let close: (() => void) | undefined;
@@ -110,24 +113,24 @@ export class ProgramHost implements ClientHost {
       ending.end = () => {
         if (!isFirst()) return;
         attempt.hangUp();
-        reject(new Error("called off"));
+        reject(new Error("canceled"));
       };
       network.carry(name, member.name, () => {
-        close = member.request(asked, (answer) => {
-          // Each node tells of the cluster by itself, also before it knows anything.
-          if (pathname !== "/v1/cluster") recorder.answered(answer);
+        close = member.request(request, (response) => {
+          // Each node serves the cluster status from local state, even before it has any.
+          if (pathname !== "/v1/cluster") recorder.answered(response);
           arrive(() => {
-            heard(answer);
-            resolve({ status: answer.status, headers: answer.headers, text: JSON.stringify(answer.body) });
+            onResponse(response);
+            resolve({ status: response.status, headers: response.headers, text: JSON.stringify(response.body) });
           });
         });
         if (close === undefined) fail("ECONNREFUSED", false);
       });
-      this.#sendStray(() => member.request(asked, () => undefined));
+      this.#sendStray(() => member.request(request, () => undefined));
     });
   }
 
-  /** Now and then a copy of the request arrives much later. */
+  /** Occasionally delivers a duplicate of the request much later. */
   #sendStray(send: () => void): void {
     const { random, strays, scheduler, recorder } = this.#o;
     if (!random.chance(strays)) return;

@@ -1,6 +1,6 @@
 /**
- * A simulated program that uses the real library (`src/clients/typescript`). It works under its locks for as long as the library says that it may, and can
- * crash, be paused and be cut off.
+ * A simulated application that uses the real client library (`src/clients/typescript`). It works under its
+ * locks for as long as the library reports them as held, and can crash, pause and be partitioned.
  */
 import { setMaxListeners } from "node:events";
 import { HoldfastError, RefusedError } from "../../../src/clients/typescript/errors.ts";
@@ -19,7 +19,7 @@ import { type Believer, type Holding, Violation } from "./recorder.ts";
 interface Held extends Asked {
   readonly lock: Lock;
   readonly from: number;
-  /** True time of the last look that found it held. */
+  /** The true time of the last check that found the lock held. */
   to: number;
 }
 
@@ -50,7 +50,7 @@ export class Program extends LibraryProcess implements Believer {
     return [...this.#held].map(({ lock }) => lock.claimId);
   }
 
-  // ---- belief --------------------------------------------------------------------------------------------------------
+  // ---- lease validity ----
 
   holdings(name: string): readonly Holding[] {
     return [...this.#held].filter((held) => held.name === name && isStillHeld(held));
@@ -62,10 +62,10 @@ export class Program extends LibraryProcess implements Believer {
     );
   }
 
-  #believe(lock: Lock, things: readonly Asked[]): readonly Held[] {
+  #believe(lock: Lock, targets: readonly Asked[]): readonly Held[] {
     const { scheduler, recorder } = this.#o;
     const from = scheduler.now;
-    const held = things.map((thing): Held => ({ ...thing, lock, from, to: from }));
+    const held = targets.map((target): Held => ({ ...target, lock, from, to: from }));
     for (const each of held) this.#held.add(each);
     for (const { name } of held) {
       recorder.note(this.name, `believes ${name} ${lock.claimId} fence=${lock.fence}`);
@@ -92,7 +92,8 @@ export class Program extends LibraryProcess implements Believer {
     }
   }
 
-  // ---- the process ---------------------------------------------------------------------------------------------------
+  // ---- the process
+  // ---------------------------------------------------------------------------------------------------
 
   protected override async main(): Promise<void> {
     const { ttlMs, lockDelayMs, threads, members, name } = this.#o;
@@ -117,10 +118,10 @@ export class Program extends LibraryProcess implements Believer {
     this.#history.abandon();
   }
 
-  /** It never looks at others, so it goes on as before. */
+  /** Does nothing: this workload has no reads. */
   lookOn(): void {}
 
-  // ---- the program ---------------------------------------------------------------------------------------------------
+  // ---- the workload ----
 
   get #isRushing(): boolean {
     return this.#o.scheduler.now < this.#o.rushUntil;
@@ -135,9 +136,9 @@ export class Program extends LibraryProcess implements Believer {
         await this.#use(holdfast, []);
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
-        // An older member may not know yet what is asked for. Nothing else that a program does may be refused.
+        // An older member may not support the request yet. No other request may be rejected.
         if (error instanceof RefusedError && error.code !== "config-conflict")
-          throw new Error(`refused: ${JSON.stringify(error.problem)}`);
+          throw new Error(`rejected: ${JSON.stringify(error.problem)}`);
         recorder.count(`a program is told ${error.name}`);
       }
     }
@@ -146,7 +147,7 @@ export class Program extends LibraryProcess implements Believer {
   async #use(holdfast: Holdfast, held: readonly string[]): Promise<void> {
     const { random, names } = this.#o;
     const free = names.filter((name) => !held.includes(name));
-    const things = this.#things(free);
+    const targets = this.#things(free);
     const waitMs = this.#isRushing ? random.pick([0, 0, 40, 400]) : random.pick([0, 40, 400, 3_000, 8_000]);
     const maxHoldMs = random.chance(0.03) ? random.pick([20, 150, 1_500]) : undefined;
     const abort = new AbortController();
@@ -156,13 +157,13 @@ export class Program extends LibraryProcess implements Believer {
     const { signal } = abort;
     try {
       await holdfast.withLock(
-        things.map((thing) => this.#thingOf(thing)),
+        targets.map((target) => this.#thingOf(target)),
         { waitMs, signal, ...(maxHoldMs === undefined ? {} : { maxHoldMs }) },
         async (lock) => {
-          const all = this.#believe(lock, things);
+          const all = this.#believe(lock, targets);
           try {
             await this.#work(all);
-            const taken = [...held, ...things.map(({ name }) => name)];
+            const taken = [...held, ...targets.map(({ name }) => name)];
             if (held.length === 0 && names.length > taken.length && random.chance(0.2))
               await this.#use(holdfast, taken);
           } finally {
@@ -206,35 +207,35 @@ export class Program extends LibraryProcess implements Believer {
     } while (scheduler.now < until && this.#isHeld(all));
   }
 
-  /** Now and then. Each text is written once, so that the checkers know whose it is. */
+  /** Occasionally writes a note. Each value is unique, so that the checkers can identify its writer. */
   async #writeNote(all: readonly Held[]): Promise<void> {
     const { random } = this.#o;
-    const alone = all.filter(({ mode }) => mode === "exclusive");
-    if (alone.length === 0 || !random.chance(0.2) || !this.#isHeld(all)) return;
-    const { lock, name } = random.pick(alone);
+    const exclusive = all.filter(({ mode }) => mode === "exclusive");
+    if (exclusive.length === 0 || !random.chance(0.2) || !this.#isHeld(all)) return;
+    const { lock, name } = random.pick(exclusive);
     await lock.write(`${lock.claimId} ${this.#notes++}`, name);
   }
 
-  /** Between the look at the lock and the write anything may happen to this process. */
-  async #write(grip: Grip): Promise<void> {
+  /** Anything can happen to the process between the lock check and the write. */
+  async #write(access: Grip): Promise<void> {
     const { random, resource, recorder, holdMs } = this.#o;
-    const value = await this.#onTheWay(() => resource.read(grip));
+    const value = await this.#onTheWay(() => resource.read(access));
     if (value === undefined) return recorder.count("stale use refused");
     if (random.chance(0.5)) await this.sleep(random.next() * Math.max(3, holdMs / 4));
-    const accepted = await this.#onTheWay(() => resource.write(grip, value));
+    const accepted = await this.#onTheWay(() => resource.write(access, value));
     recorder.count(accepted ? "use" : "stale use refused");
   }
 
-  #onTheWay<T>(ask: () => T): Promise<T> {
+  #onTheWay<T>(run: () => T): Promise<T> {
     const { random, scheduler } = this.#o;
     const process = this.process;
     const life = process.life;
     return new Promise((resolve) =>
       scheduler.after(0.1 + random.next() * 2, () => {
-        const answer = ask();
+        const result = run();
         process.run(life, () => {
           scheduler.wake();
-          resolve(answer);
+          resolve(result);
         });
       }),
     );

@@ -1,7 +1,8 @@
 /**
- * The all-knowing observer: sees every message, every byte on a platter, every applied entry, every answer and every
- * belief, and stops the run at the first broken promise. It is outside of the members and shares no code with what it
- * checks but the record types and the state hash. What follows from the clients' side alone is `test/tools/check`.
+ * The omniscient observer. It sees every message, durable byte, applied entry, response and client-side
+ * lease, and stops the run at the first violation. It runs outside the members and shares only the record
+ * types and the state hash with the code that it checks. Checks that need only the clients' view are in
+ * `test/tools/check`.
  */
 import { createHasher } from "../../../src/base/hash.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
@@ -27,39 +28,45 @@ import { checkIndexes } from "./index-check.ts";
 import type { HttpAnswer, SimMember } from "./member.ts";
 
 /**
- * A promise was broken. These are the rules; `I1` to `I12` are the invariants of SEMANTICS §11.
+ * A promise was broken. The rules are listed below. `I1` to `I12` are the invariants of SEMANTICS §11.
  *
- * - `one-leader-per-term`, `one-vote-per-term`: recorded outside of the members.
- * - `durable-before-sent`: no message leaves a member before what it promises is on its disk.
- * - `acknowledged-means-durable`: what a client is told is on the disks of a majority.
- * - `one-entry-per-index`, `I12-state-hash`: each index has one entry, one outcome and one state, on every member.
- * - `restart-finds-all`: a start finds what was there, or is refused.
- * - `lock-invariants`, `I1-exclusion`, `I2-permits`, `I3-fences`, `I6-fifo`, `I6-handed-on`: who holds and who waits, from the records. What is
- *   free is granted at once.
- * - `I5-dead-session`, `no-ghost-grants`: nothing is granted to a session that has ended or is due, nor to a claim whose request had a final
- *   answer.
- * - `I8-lock-delay`: nothing is granted in a lock-delay or hand-back. This follows from how holds ended, not from the machine's own barriers.
- * - `I11-money`: what is moved from one account to another, under both locks, changes no sum.
- * - `I10-belief`, `I10-expiry-too-early`: no two clients believe in holds that exclude each other, and nothing expires while its client trusts
- *   it.
- * - `I13-slots`: nobody gets a number that another hold has or that is kept back.
- * - `latest-only`: a waiting claim is replaced only by a newer wish for the same.
- * - `revoked-in-time`: no hold outlives the end that an operator has set to it.
- * - `names-learn`: whoever says a name gets what it has, or was told that it lost that.
- * - `names-have`: nobody asks anew or waits for what his name has.
- * - `names-side-by-side`: a program of a name gets what is free, whoever else of that name waits.
- * - `names-apart`: permits that a program took for itself are no other program's, and no two holds have the same slot.
- * - `names-ttl`: the longest ttl that anybody named counts for as long as the name is used.
- * - `R10-stale-read`: a read shows all that was acknowledged before it began.
- * - `changes`: who follows the changes of locks at one member after the other sees each once and in order, or is told that some are missing.
- * - `terminal-answers-are-true`: a session that is told gone is gone.
- * - `renewals-are-taken`, `no-500`: a keepalive is refused for no other reason, and no answer is 500.
- * - `rights-are-kept`, `no-rights-no-answer`, `tokens-are-set`: while it is certain what a token may do, nothing of that is refused and nothing
- *   else is answered. A change of a token is taken.
- * - `check-quorum`, `leader-stays`: a leader without a majority steps down, and a healthy one stays.
- * - `liveness-leader`, `liveness-tokens`, `liveness-answer`, `liveness`: once a majority is well, a leader serves, everything is answered and all members become
- *   equal.
- * - `no-crash`: no process ends by a bug.
+ * - `one-leader-per-term`, `one-vote-per-term`: tracked outside the members.
+ * - `durable-before-sent`: a member sends no message before the state that it depends on is on disk.
+ * - `acknowledged-means-durable`: every result returned to a client is on disk on a quorum.
+ * - `one-entry-per-index`, `I12-state-hash`: all members have the same entry, outcome and state at each
+ *   index.
+ * - `restart-finds-all`: a restart recovers all durable state, or fails.
+ * - `lock-invariants`, `I1-exclusion`, `I2-permits`, `I3-fences`, `I6-fifo`, `I6-handed-on`: holders and
+ *   waiters are consistent in the records, and a free resource is granted immediately.
+ * - `I5-dead-session`, `no-ghost-grants`: nothing is granted to a session that has ended or is due to expire,
+ *   or to a claim whose request already got a final response.
+ * - `I8-lock-delay`: nothing is granted during a lock-delay or hand-back. Derived from how holds ended, not
+ *   from the lock machine's barriers.
+ * - `I11-money`: transfers between two accounts, made under both locks, preserve the total.
+ * - `I10-belief`, `I10-expiry-too-early`: no two clients consider conflicting holds valid, and nothing
+ *   expires while its client's lease is valid.
+ * - `I13-slots`: no claim gets a slot that is held or cooling.
+ * - `latest-only`: a waiting claim is superseded only by a newer request for the same resources.
+ * - `revoked-in-time`: no hold outlives its revocation deadline.
+ * - `names-learn`: every process of a named holder either gets its existing hold or is notified of the loss.
+ * - `names-have`: no claim is created or keeps waiting for resources that its named holder already holds.
+ * - `names-side-by-side`: a process of a named holder is granted a free resource even if its other processes
+ *   are waiting.
+ * - `names-apart`: permits that a process acquired for itself are not shared, and no two holds have the same
+ *   slot.
+ * - `names-ttl`: the longest requested TTL applies for as long as the named holder's session lasts.
+ * - `R10-stale-read`: a read reflects everything acknowledged before it began.
+ * - `changes`: a client that follows the change feed across members sees each change once and in order, or is
+ *   notified of a gap.
+ * - `terminal-answers-are-true`: a session reported as ended has ended.
+ * - `renewals-are-taken`, `no-500`: a keepalive is rejected only if its session has ended, and no response is
+ *   a 500.
+ * - `rights-are-kept`, `no-rights-no-answer`, `tokens-are-set`: while a token's permissions are known,
+ *   permitted requests are accepted and all others are rejected. Token updates succeed.
+ * - `check-quorum`, `leader-stays`: a leader without a quorum steps down, and a healthy one does not.
+ * - `liveness-leader`, `liveness-tokens`, `liveness-answer`, `liveness`: once a quorum is healthy, a leader
+ *   serves, every request gets a response and all members converge.
+ * - `no-crash`: no process crashes because of a bug.
  */
 export class Violation extends Error {
   override readonly name = "Violation";
@@ -71,84 +78,90 @@ export class Violation extends Error {
   }
 }
 
-/** What somebody believes to hold of a name. */
+/** The mode and permits with which a resource is held or requested. */
 export interface Holding {
   readonly mode: "exclusive" | "shared" | "permits";
   /** 1 for a lock. */
   readonly permits: number;
 }
 
-/** Somebody who may believe that it holds something. */
+/** A client that may consider itself the holder of resources. */
 export interface Believer {
   readonly name: string;
-  /** What it believes, now, to hold of this name. */
+  /** Returns the holds on this resource that the client currently considers valid. */
   holdings(name: string): readonly Holding[];
-  /** True while it trusts that the session of this ref lives, or the key of this id (`keyId`). */
+  /** Returns true while the client considers its lease valid. `id` is a session ref or a `keyId`. */
   trusts(id: string): boolean;
 }
 
-/** A hold of a Redis client, by what its answers said. */
+/** A Redis client's hold on a key. */
 export interface KeyHold {
-  /** For clients of HTTP. */
+  /** The claim ID that HTTP clients see. */
   readonly claimId: string;
   readonly fence: number;
   readonly grantedAt: number;
-  /** Revisions, like `grantedAt`; undefined while it is held. */
+  /** A revision, like `grantedAt`. Undefined while the key is held. */
   readonly endedAt: number | undefined;
 }
 
-/** Clients take a name with a value that nobody used before. */
+/** Returns a unique ID for a Redis hold. Clients never reuse a value. */
 export function keyId(name: string, value: string): string {
   return `${name} ${value}`;
 }
 
-interface Canon {
+interface CanonicalEntry {
   readonly term: number;
   readonly chain: number;
   readonly outcome: string;
-  /** Of some entries only, and of those that a snapshot was made of: hashing is linear in the state. */
+  /** Set only for sampled entries and snapshot points, because hashing is linear in the state size. */
   hash: string | undefined;
 }
 
 export interface RecorderOptions {
   readonly now: () => number;
   readonly members: () => readonly SimMember[];
-  /** Ids. */
+  /** The IDs of the initial members. */
   readonly founders: readonly string[];
   readonly believers: () => readonly Believer[];
   readonly keepLines: boolean;
-  /** Of every simulated semaphore. */
+  /** The capacity of every simulated semaphore. */
   readonly capacity: number;
-  /** Every so many entries the whole state is hashed and its invariants are checked. */
+  /** The whole state is hashed and its invariants are checked once per this many entries. */
   readonly wholeEvery: number;
-  /** Looks at each entry once, after its first apply anywhere. */
+  /** Called once per entry, after the first member applies it. */
   readonly look: (state: LockState, outcome: Outcome) => void;
 }
 
-/** What was known of a claim when it was granted. */
+/** The recorder's record of a granted claim. */
 interface Held {
   readonly claim: Claim;
   readonly lockDelayMs: number;
-  /** As of the last look: an ended claim has let them go. */
+  /** The permits held at the last check. An ended claim no longer has them. */
   readonly permits: number;
-  /** The numbers of its permits, by the name of the semaphore. */
+  /** The claim's slots, by semaphore name. */
   readonly slots: ReadonlyMap<string, readonly number[]>;
 }
 
-/** A hold that ended uncleanly: what its mode excludes may not be granted before (I8), and must be right after (I6). */
-interface Closed extends Holding {
+/**
+ * The barrier left by an uncleanly ended hold. Conflicting claims must not be granted before it lifts (I8),
+ * and must be granted right after (I6).
+ */
+interface ExpectedBarrier extends Holding {
   readonly slots: readonly number[];
-  /** Cluster time at which its lock-delay is over. */
+  /** The cluster time at which the lock-delay ends. */
   readonly until: number;
-  /** Its hand-back: over at this time, or when the session acknowledged that end. */
+  /** The hand-back, which lasts until `until` or until the session acknowledges the end. */
   readonly handBack:
     | {
         readonly until: number;
-        /** It may last until then. */
+        /** The latest time at which the hand-back may end. */
         readonly latest: number;
         readonly sessionId: string;
         readonly revision: number;
-        /** Taken back from a name: only who closes its session can say that nobody works there any more. */
+        /**
+         * True if the hold was revoked from a named holder. Only closing its session confirms that all its
+         * processes have stopped.
+         */
         readonly isOfName: boolean;
       }
     | undefined;
@@ -156,20 +169,20 @@ interface Closed extends Holding {
 
 export class Recorder {
   readonly #o: RecorderOptions;
-  readonly #canon: Canon[] = [];
+  readonly #canon: CanonicalEntry[] = [];
   readonly #seenUpTo = new Map<SimMember, number>();
   readonly #leaderOf = new Map<number, string>();
   readonly #voteOf = new Map<string, string>();
-  /** By ref: the id that the cluster keeps is not the client's. */
+  /** Live session IDs, keyed by ref, because the cluster's internal ID differs from the client's. */
   readonly #live = new Map<string, string>();
-  /** Of sessions, after the last entry. */
+  /** Each session's expiry time as of the last entry. */
   readonly #expiresAt = new Map<string, number>();
   readonly #graceLeft = new Map<string, number>();
   readonly #held = new Map<string, Held>();
-  readonly #closed = new Map<string, Closed[]>();
-  /** Of each name, the youngest claim that was granted it. */
+  readonly #closed = new Map<string, ExpectedBarrier[]>();
+  /** For each resource, the queue position and mode of the most recently queued claim that was granted. */
   readonly #lastGranted = new Map<string, { readonly revision: number; readonly mode: Holding["mode"] }>();
-  /** Claims whose request was answered for good with something else than a hold. */
+  /** Claims whose request got a final response other than a grant. */
   readonly #finished = new Set<string>();
   readonly #hasher = createHasher();
   readonly counts: Record<string, number> = {};
@@ -186,7 +199,7 @@ export class Recorder {
     this.counts[what] = (this.counts[what] ?? 0) + 1;
   }
 
-  /** One line of the trace: true time, who, what. */
+  /** Appends a line to the trace, with the true time and the actor. */
   note(who: string, text: string): void {
     const now = this.#o.now();
     this.#hasher
@@ -200,7 +213,8 @@ export class Recorder {
     return this.#hasher.digest();
   }
 
-  // ---- Raft ----------------------------------------------------------------------------------------------------------
+  // ---- Raft
+  // ----------------------------------------------------------------------------------------------------------
 
   sent(member: SimMember, to: string, message: PeerMessage): void {
     if (message.kind === "vote-response" && message.granted) this.#vote(member.id, message.term, to);
@@ -209,7 +223,10 @@ export class Recorder {
     this.#checkPromised(member, to, message);
   }
 
-  /** What the leader of a term has in its log, as far as it showed it: the last entry of each append, and the one before it. */
+  /**
+   * For each term, the chain hashes that its leader has sent, by index: the last entry of each append and the
+   * entry that precedes the append.
+   */
   readonly #shown = new Map<number, Map<number, number>>();
 
   #noteAppend({ term, prevLogIndex, prevLogChain, entries }: Extract<PeerMessage, { kind: "append" }>): void {
@@ -226,7 +243,7 @@ export class Recorder {
     if (before !== undefined && before !== candidate) {
       throw new Violation(
         "one-vote-per-term",
-        `${voter} votes for ${candidate} and ${before} in term ${term}`,
+        `${voter} voted for both ${candidate} and ${before} in term ${term}`,
       );
     }
     this.#voteOf.set(key, candidate);
@@ -241,12 +258,12 @@ export class Recorder {
     const shown = this.#shown.get(message.term)?.get(matchIndex);
     const written = member.disk.chainAt(matchIndex);
     if (shown !== undefined && written !== undefined && shown !== written)
-      throw new Violation("durable-before-sent", `${member.name} acknowledges another entry ${matchIndex}`);
+      throw new Violation("durable-before-sent", `${member.name} acknowledged index ${matchIndex} but has a different entry on disk`);
   }
 
   traced(member: SimMember, event: NodeEvent): void {
-    const { kind, ...facts } = event;
-    this.note(member.name, `${kind} ${JSON.stringify(facts)}`);
+    const { kind, ...fields } = event;
+    this.note(member.name, `${kind} ${JSON.stringify(fields)}`);
     if (event.kind === "role") this.#noteRole(member, event);
     if (event.kind === "truncate") this.count(event.to > event.from ? "truncated two or more" : "truncated");
     if (event.kind === "leader-lost") this.count("leader lost");
@@ -258,7 +275,10 @@ export class Recorder {
 
   readonly #configurationOf = new Map<SimMember, number>();
 
-  /** It goes by the configuration of this entry; one before that which it went by means that what held that is gone. */
+  /**
+   * Records the index of a member's current configuration. A lower index than before means that the
+   * configuration entry was truncated.
+   */
   #noteMembers(member: SimMember, index: number): void {
     if (index < (this.#configurationOf.get(member) ?? 0)) this.count("members undone");
     this.#configurationOf.set(member, index);
@@ -269,7 +289,7 @@ export class Recorder {
       this.count("leader elected");
       const before = this.#leaderOf.get(term);
       if (before !== undefined && before !== member.id) {
-        throw new Violation("one-leader-per-term", `${before} and ${member.id} lead term ${term}`);
+        throw new Violation("one-leader-per-term", `${before} and ${member.id} are both leaders of term ${term}`);
       }
       this.#leaderOf.set(term, member.id);
     }
@@ -289,24 +309,24 @@ export class Recorder {
     if (event.kind === "install") this.count(event.lost > 0 ? "install over entries" : "install");
   }
 
-  /** The state of this member is that of this committed entry: as all others had it, or will. */
+  /** Checks that a member's state at a committed index matches that of all other members. */
   #noteHash(name: string, state: LockState, index: number): void {
     const canon = this.#canon[index - 1];
-    if (canon === undefined) throw new Error("a state of no committed entry");
+    if (canon === undefined) throw new Error("a member has state for an uncommitted entry");
     const hash = stateHash(state);
     if (canon.hash !== undefined && canon.hash !== hash)
-      throw new Violation("I12-state-hash", `${name} has another state at ${index}`);
+      throw new Violation("I12-state-hash", `${name} has a different state at index ${index}`);
     canon.hash = hash;
   }
 
-  /** Its state is now another member's, of this entry. */
+  /** Checks a snapshot that the member installed from a peer. */
   installed(member: SimMember, last: LogBoundary): void {
     this.note(member.name, `installs ${last.index}`);
     this.#checkSnapshot(member.name, last);
     this.#noteHash(member.name, stateOf(member), last.index);
   }
 
-  /** What a start made of snapshots and log. A damaged one may be passed over for the one before. */
+  /** Checks the state loaded at startup. A damaged snapshot may be skipped in favor of the previous one. */
   loaded(member: SimMember, { state, snapshot, damaged }: StartState, isDamaged: boolean): void {
     if (damaged.length > 0 && !isDamaged)
       throw new Violation("restart-finds-all", `${member.name}: ${damaged.join("; ")}`);
@@ -320,66 +340,71 @@ export class Recorder {
 
   #checkSnapshot(name: string, { index, chain }: LogBoundary): void {
     if (this.#canon[index - 1]?.chain !== chain)
-      throw new Violation("one-entry-per-index", `${name} has a snapshot of another log at ${index}`);
+      throw new Violation("one-entry-per-index", `${name} has a snapshot of a different log at index ${index}`);
   }
 
-  /** It says that it leads, and for that long it could not reach a majority. Twice B is what check-quorum takes. */
+  /**
+   * Reports a leader that has not reached a quorum for `ms`. Check-quorum takes two base election timeouts.
+   */
   leadsWithoutQuorum(member: SimMember, ms: number): void {
-    throw new Violation("check-quorum", `${member.name} leads ${ms} ms after it lost its majority`);
+    throw new Violation("check-quorum", `${member.name} is still the leader ${ms} ms after losing its quorum`);
   }
 
-  // ---- processes and disks -------------------------------------------------------------------------------------------
+  // ---- processes and disks
+  // -------------------------------------------------------------------------------------------
 
   crashed(_member: SimMember, left: CrashLeft): void {
     this.count("crash");
     if (left !== "nothing to lose") this.count(`crash: unsynced bytes ${left}`);
   }
 
-  /** `isDamaged`: somebody turned bits of this disk, or wiped it. */
+  /** Checks a failed startup. `isDamaged` is true if the disk suffered bit rot or was wiped. */
   refused(member: SimMember, why: string, isDamaged: boolean): void {
     if (!isDamaged)
-      throw new Violation("restart-finds-all", `${member.name} is refused, and nothing was damaged: ${why}`);
+      throw new Violation("restart-finds-all", `${member.name} failed to start on an undamaged disk: ${why}`);
     this.count(why.startsWith("missing") ? "wiped member refused" : "damaged member refused");
   }
 
-  /** A start found this on its disk: all that the platter showed before, nothing else. */
+  /** Checks that a start found exactly the state that was durable before. */
   opened(member: SimMember, stored: StoredState): void {
     const { entries, hardState } = stored;
     if (!member.disk.isExpected(stored))
-      throw new Violation("restart-finds-all", `${member.name} opened with another state than it had`);
+      throw new Violation("restart-finds-all", `${member.name} recovered a state that differs from its durable state`);
     this.note(member.name, `opens entries=${entries.length} term=${hardState.currentTerm}`);
   }
 
-  // ---- entries -------------------------------------------------------------------------------------------------------
+  // ---- entries
+  // -------------------------------------------------------------------------------------------------------
 
   applied(member: SimMember, entry: Entry, outcome: Outcome): void {
     const { driver } = member;
     if (driver === undefined) throw new Error("a crashed member applied an entry");
     const state = driver.staleView().state as LockState;
-    // After a restart the whole log is applied again: what this member was seen to do before is looked at less often.
+    // A restart reapplies the whole log, so entries that this member has applied before are checked less
+    // often.
     const seenUpTo = this.#seenUpTo.get(member) ?? 0;
     const every = this.#o.wholeEvery * (entry.index <= seenUpTo ? 10 : 1);
     this.#seenUpTo.set(member, Math.max(seenUpTo, entry.index));
     const isWhole = entry.index % every === 0;
-    const said = describe(outcome);
+    const outcomeSummary = describe(outcome);
     const known = this.#canon[entry.index - 1];
     const hash = isWhole ? stateHash(state) : undefined;
     if (known !== undefined) {
       if (known.chain !== entry.chain || known.term !== entry.term) {
-        throw new Violation("one-entry-per-index", `${member.name} commits another entry at ${entry.index}`);
+        throw new Violation("one-entry-per-index", `${member.name} committed a different entry at index ${entry.index}`);
       }
       const isSame = hash === undefined || known.hash === undefined || known.hash === hash;
-      if (!isSame || known.outcome !== said) {
-        throw new Violation("I12-state-hash", `${member.name} has another state at ${entry.index}`);
+      if (!isSame || known.outcome !== outcomeSummary) {
+        throw new Violation("I12-state-hash", `${member.name} has a different state at index ${entry.index}`);
       }
       return;
     }
     if (entry.index !== this.#canon.length + 1)
       throw new Violation("one-entry-per-index", "a gap in the applied log");
-    this.#canon.push({ term: entry.term, chain: entry.chain, outcome: said, hash });
+    this.#canon.push({ term: entry.term, chain: entry.chain, outcome: outcomeSummary, hash });
     this.note(
       member.name,
-      `apply ${entry.index} term=${entry.term} time=${entry.time} ${said} ${hash ?? "-"}`,
+      `apply ${entry.index} term=${entry.term} time=${entry.time} ${outcomeSummary} ${hash ?? "-"}`,
     );
     this.count(`outcome ${outcome.kind}`);
     this.#noteConfiguration(entry);
@@ -390,7 +415,7 @@ export class Recorder {
     this.#o.look(state, outcome);
   }
 
-  /** When the sessions of names were closed last. */
+  /** The revision at which each named holder's session was last closed. */
   readonly #closedAt = new Map<string, number>();
 
   #noteClosed(
@@ -401,10 +426,13 @@ export class Recorder {
     if (reason === "closed" || lost === "told") this.#closedAt.set(session.id, revision);
   }
 
-  /** The voters of the newest configuration that is committed: of a joint one, the new half. */
+  /** The voters of the newest committed configuration. For a joint configuration, the new voters. */
   #voters: readonly string[];
 
-  /** Of what is committed, a majority of them holds all. What only the old half kept back may not be there. */
+  /**
+   * Returns true if the members are a quorum of the current voters, which must hold everything committed.
+   * Outgoing voters are ignored.
+   */
   isQuorum(members: readonly SimMember[]): boolean {
     return isQuorumOf({ voters: this.#voters, outgoing: [] }, members);
   }
@@ -418,9 +446,9 @@ export class Recorder {
     const {
       voters = [],
       outgoing = [],
-      wished = [],
+      wished: target = [],
     } = JSON.parse(new TextDecoder().decode(data)) as Partial<Record<string, string[]>>;
-    if (outgoing.length === 0) this.count(wished.length === 0 ? "members changed" : "members wished for");
+    if (outgoing.length === 0) this.count(target.length === 0 ? "members changed" : "members wished for");
     else {
       this.count("members joint");
       if (voters.some((member) => !outgoing.includes(member))) this.count("learner promoted");
@@ -437,7 +465,7 @@ export class Recorder {
     }
   }
 
-  /** At the first apply anywhere: what this entry did must be allowed. */
+  /** Checks an entry's effects when the first member applies it. */
   #checkFrontier(state: LockState, index: number): void {
     this.#noteEnds(state);
     this.#checkSessions(state);
@@ -448,11 +476,11 @@ export class Recorder {
         if (claim.grant?.revision === index) granted.push({ resource, claim, fence: claim.grant.fence });
       }
     }
-    const placeOf = ({ claim, resource }: (typeof granted)[number]): number =>
+    const positionOf = ({ claim, resource }: (typeof granted)[number]): number =>
       claim.resources.findIndex((claimed) => claimed.resource === resource);
-    granted.sort((a, b) => a.fence - b.fence || placeOf(a) - placeOf(b));
+    granted.sort((a, b) => a.fence - b.fence || positionOf(a) - positionOf(b));
     for (const { resource, claim, fence } of granted) {
-      // The things of one claim share its fence.
+      // All resources of a multi-lock claim share one fencing token.
       const isFirst = claim.resources[0]?.resource === resource;
       if (isFirst ? fence <= this.#lastFence : fence !== this.#lastFence)
         throw new Violation("I3-fences", `fence ${fence} after ${this.#lastFence}`);
@@ -466,7 +494,7 @@ export class Recorder {
     }
   }
 
-  /** All that there ever were, by `keyId`. */
+  /** All Redis holds of the run, by `keyId`. */
   readonly keys = new Map<string, KeyHold>();
 
   #noteKey({ id, asked, terms, grant, end }: Claim): void {
@@ -476,14 +504,17 @@ export class Recorder {
     this.keys.set(key, { claimId: id, fence, grantedAt: revision, endedAt: end?.revision });
     if (end?.reason !== "lease-over") return;
     this.count("redis lease over");
-    for (const believer of this.#o.believers())
-      if (believer.trusts(key))
-        throw new Violation("I10-expiry-too-early", `${believer.name} still trusts in its lease of ${key}`);
+    for (const client of this.#o.believers())
+      if (client.trusts(key))
+        throw new Violation("I10-expiry-too-early", `the lease of ${key} expired while ${client.name} still considered it valid`);
   }
 
-  /** Holds that this entry ended: what they leave behind, judged from their facts and not with the machine's barriers. */
+  /**
+   * Derives the barriers left by the holds that this entry ended, independently of the lock machine's own
+   * barriers.
+   */
   #noteEnds(state: LockState): void {
-    // What was granted and ended by one and the same entry stood in no state that anybody saw.
+    // A claim that one entry both granted and ended never appeared as held in any state.
     for (const { claim, state: became } of state.changes) {
       if (claim.session.id === keysSessionId) this.#noteKey(claim);
       this.#notePlace(state, claim);
@@ -497,7 +528,7 @@ export class Recorder {
       const now = state.claims.get(id) ?? claim;
       if (now.state === "held") {
         const kept = wantOf(now, now.resources[0]?.resource).permits;
-        // Another replica may be ahead now; its record is the one to look at.
+        // Another replica may be ahead now, so track its record instead.
         if (now !== claim || kept !== permits)
           this.#held.set(id, { claim: now, lockDelayMs, permits: kept, slots: slotsOf(now) });
         continue;
@@ -512,15 +543,17 @@ export class Recorder {
       const isByOthers = ["max-hold", "session-killed", "revoked"].includes(end.reason);
       for (const claimed of claim.asked) {
         const mode = claimed.kind === "semaphore" ? "permits" : claimed.mode;
-        // The entry that ended it may have renewed the session afterwards: what counts is how it stood before.
+        // The entry that ended the hold may have renewed the session afterward, so use the expiry from before
+        // it.
         const until = this.#expiresAt.get(session.id) ?? 0;
-        // Unless a fail-over's grace had moved it, which that renewal hides: that late it may be, not that it must be.
+        // That renewal may hide an extension by failover grace, so the hand-back may last longer but need
+        // not.
         const latest = Math.max(until, this.#mayHaveMoved(session, end.revision) ? session.expiresAt : 0);
-        const isOfName = end.reason === "revoked" && session.id.startsWith("as.");
+        const isNamedHolder = end.reason === "revoked" && session.id.startsWith("as.");
         const handBack = isByOthers
-          ? { until, latest, sessionId: session.id, revision: end.revision, isOfName }
+          ? { until, latest, sessionId: session.id, revision: end.revision, isOfName: isNamedHolder }
           : undefined;
-        // Only a claim of one thing can give back some of its permits.
+        // Only a single-resource claim can be shrunk.
         const left = claim.asked.length === 1 ? permits : permitsAsked(claimed);
         const numbers = slots.get(claimed.name) ?? [];
         const closed = {
@@ -542,9 +575,9 @@ export class Recorder {
       const end = state.tombstones.get(id)?.end;
       this.count(`session ${end?.reason ?? "forgotten"}`);
       if (end?.reason !== "expired") continue;
-      for (const believer of this.#o.believers()) {
-        if (believer.trusts(ref))
-          throw new Violation("I10-expiry-too-early", `${believer.name} still trusts ${ref}`);
+      for (const client of this.#o.believers()) {
+        if (client.trusts(ref))
+          throw new Violation("I10-expiry-too-early", `session ${ref} expired while ${client.name} still considered it valid`);
       }
     }
     for (const session of state.sessions.values()) {
@@ -554,7 +587,7 @@ export class Recorder {
     }
   }
 
-  /** Of claims that got the place of an older one, when that one had come. */
+  /** For each claim that superseded an older one, the queue position that it inherited. */
   readonly #places = new Map<string, number>();
 
   #placeOf({ id, enqueuedRevision }: Claim): number {
@@ -563,7 +596,8 @@ export class Recorder {
 
   #notePlace(state: LockState, claim: Claim): void {
     const [newer] = claim.end?.refusal?.blockedBy ?? [];
-    // A claim that came with this entry was no older one: it was made anew, and a newer one waited already.
+    // A claim created by this entry had no position to pass on: it was resubmitted while a newer one was
+    // already waiting.
     if (
       claim.end?.reason !== "superseded" ||
       newer === undefined ||
@@ -572,11 +606,11 @@ export class Recorder {
       return;
     this.count("superseded");
     const by = state.claims.get(newer.claimId);
-    const isSame = by !== undefined && by.terms.latest === claim.terms.latest && wishOf(by) === wishOf(claim);
+    const isSame = by !== undefined && by.terms.latest === claim.terms.latest && requestKeyOf(by) === requestKeyOf(claim);
     if (!isSame || ageOf(by) <= ageOf(claim))
       throw new Violation(
         "latest-only",
-        `${claim.id} gives its place to ${newer.claimId}, which is no newer wish`,
+        `${claim.id} was superseded by ${newer.claimId}, which is not a newer request for the same resources`,
       );
     this.#places.set(newer.claimId, this.#placeOf(claim));
   }
@@ -584,26 +618,27 @@ export class Recorder {
   #checkGrant(state: LockState, resource: Resource, claim: Claim): void {
     const { name } = resource;
     const want = wantOf(claim, resource);
-    // Who shares a lock may pass others who want to share it, and wait for another of their things.
+    // A shared claim may overtake shared multi-lock claims that are waiting for another resource.
     const mayBePassed = (other: Claim): boolean =>
       other.asked.length > 1 && want.mode === "shared" && wantOf(other, resource).mode === "shared";
     const last = this.#lastGranted.get(name);
-    const place = this.#placeOf(claim);
-    const isLate = place <= (last?.revision ?? 0);
+    const position = this.#placeOf(claim);
+    const isLate = position <= (last?.revision ?? 0);
     if (isLate && !(claim.asked.length > 1 && want.mode === "shared" && last?.mode === "shared"))
-      throw new Violation("I6-fifo", `${claim.id} is granted ${name} out of turn`);
-    if (!isLate) this.#lastGranted.set(name, { revision: place, mode: want.mode });
+      throw new Violation("I6-fifo", `${claim.id} was granted ${name} out of order`);
+    if (!isLate) this.#lastGranted.set(name, { revision: position, mode: want.mode });
     for (const waiter of resource.queue) {
-      if (this.#placeOf(waiter) < place && !mayBePassed(waiter))
-        throw new Violation("I6-fifo", `${claim.id} passes ${waiter.id} on ${name}`);
+      if (this.#placeOf(waiter) < position && !mayBePassed(waiter))
+        throw new Violation("I6-fifo", `${claim.id} overtook ${waiter.id} on ${name}`);
     }
-    // Ids of the form <ref>_<n> are safe for ever, all others as long as they are remembered (SEMANTICS §3).
+    // IDs of the form <ref>_<n> are idempotent forever, and others only while they are remembered
+    // (SEMANTICS §3).
     if (this.#finished.has(claim.id) && claim.id.startsWith(`${claim.session.ref}_`))
-      throw new Violation("no-ghost-grants", `${claim.id} was answered for good before it was granted`);
+      throw new Violation("no-ghost-grants", `${claim.id} was granted after its request got a final response`);
     if (claim.session.end !== undefined || claim.session.expiresAt <= state.now)
-      throw new Violation("I5-dead-session", `${claim.id} is granted to a session that is due`);
+      throw new Violation("I5-dead-session", `${claim.id} was granted to a session that has ended or is due to expire`);
     if (claim.enqueuedRevision < state.revision && (claim.waitDeadline ?? Infinity) <= state.now)
-      throw new Violation("I5-dead-session", `${claim.id} is granted although its wait is over`);
+      throw new Violation("I5-dead-session", `${claim.id} was granted after its wait deadline`);
     this.#checkClosed(state, name, want, claim);
     this.#checkSlots(state, resource, claim);
     this.#hold(state, claim, wantOf(claim, claim.resources[0]?.resource).permits);
@@ -615,7 +650,7 @@ export class Recorder {
     this.#held.set(claim.id, { claim, lockDelayMs, permits, slots: slotsOf(claim) });
   }
 
-  /** I13, from what others have, and from what ended and how. */
+  /** Checks I13 against the slots of other holders and of uncleanly ended holds. */
   #checkSlots(state: LockState, resource: Resource, claim: Claim): void {
     const { name, holders } = resource;
     const slots = slotsOf(claim).get(name);
@@ -626,36 +661,36 @@ export class Recorder {
     const taken = [...others, ...closed.flatMap((each) => each.slots)];
     const { permits } = wantOf(claim, resource);
     if (slots.length !== permits || slots.some((slot) => taken.includes(slot) || slot >= this.#o.capacity))
-      throw new Violation("I13-slots", `${claim.id} gets ${slots} of ${name}, and ${taken} are taken`);
+      throw new Violation("I13-slots", `${claim.id} got slots ${slots} of ${name}, but slots ${taken} are taken`);
   }
 
-  /** I8, from what ended and how alone. */
+  /** Checks I8 using only how earlier holds ended. */
   #checkClosed(state: LockState, name: string, { mode }: Holding, claim: Claim): void {
     const closed = this.#stillClosed(state, name).filter((each) => this.#isClosed(state, each, "until"));
-    const isShut = closed.some(
+    const isBlocked = closed.some(
       (each) => each.mode === "exclusive" || (each.mode === "shared" && mode === "exclusive"),
     );
-    if (isShut) throw new Violation("I8-lock-delay", `${claim.id} is granted ${name} in a lock-delay`);
+    if (isBlocked) throw new Violation("I8-lock-delay", `${claim.id} was granted ${name} during a lock-delay`);
     const cooling = permitsOf(closed);
     const resource = state.resources.get(name);
     if (mode !== "permits" || resource === undefined) return;
     const held = permitsOf(Array.from(resource.holders, (holder) => wantOf(holder, resource)));
     if (held + cooling > this.#o.capacity)
-      throw new Violation("I8-lock-delay", `${claim.id} is granted permits of ${name} that cool`);
+      throw new Violation("I8-lock-delay", `${claim.id} was granted permits of ${name} that are still cooling`);
   }
 
-  /** At least, or at the latest. */
-  #isClosed(state: LockState, { until, handBack }: Closed, by: "until" | "latest"): boolean {
+  /** Returns true if the barrier must still be up (`until`) or may still be up (`latest`). */
+  #isClosed(state: LockState, { until, handBack }: ExpectedBarrier, by: "until" | "latest"): boolean {
     if (until > state.now) return true;
     if (handBack === undefined || handBack[by] <= state.now) return false;
-    const { sessionId, revision, isOfName } = handBack;
-    // Closing the session ends it, unless the claim was forgotten by then.
-    if (isOfName) return by === "latest" || (this.#closedAt.get(sessionId) ?? 0) < revision;
+    const { sessionId, revision, isOfName: isNamedHolder } = handBack;
+    // Closing the session ends the hand-back, unless the claim has been forgotten by then.
+    if (isNamedHolder) return by === "latest" || (this.#closedAt.get(sessionId) ?? 0) < revision;
     const session = state.sessions.get(sessionId) ?? state.tombstones.get(sessionId);
     return session === undefined || session.seen < revision;
   }
 
-  #stillClosed(state: LockState, name: string): readonly Closed[] {
+  #stillClosed(state: LockState, name: string): readonly ExpectedBarrier[] {
     const before = this.#closed.get(name);
     if (before === undefined || before.length === 0) return [];
     const closed = before.filter((each) => this.#isClosed(state, each, "latest"));
@@ -663,42 +698,42 @@ export class Recorder {
     return closed;
   }
 
-  /** Grace was taken by this entry; or the session was renewed by it, which fills the grace up again. */
+  /** Returns true if this entry consumed failover grace, or renewed the session, which refills the grace. */
   #mayHaveMoved(session: Session, revision: number): boolean {
     return session.lastRenewal === revision || session.graceLeftMs < (this.#graceLeft.get(session.id) ?? 0);
   }
 
-  /** Who holds and who waits, judged from the records alone and not with the machine's own eyes. */
+  /** Checks a resource's holders and waiters from the records, without using the lock machine's own logic. */
   #checkResource(state: LockState, resource: Resource): void {
     const { name } = resource;
     const { capacity } = this.#o;
     const holding = Array.from(resource.holders, (holder) => wantOf(holder, resource));
-    if (isTooMuch(holding, capacity)) {
+    if (isOverCommitted(holding, capacity)) {
       throw new Violation(
         resource.kind === "lock" ? "I1-exclusion" : "I2-permits",
-        `too much is held of ${name}`,
+        `${name} has conflicting holders or is over capacity`,
       );
     }
-    // The work budget may leave what is due for the next entry.
+    // The work budget may defer due work to the next entry.
     if (state.budgetLeft <= 0) return;
     for (const { id, revocation } of resource.holders)
       if (revocation !== undefined && revocation.until <= state.now)
-        throw new Violation("revoked-in-time", `${id} still has ${name}, and an operator has ended that`);
+        throw new Violation("revoked-in-time", `${id} still holds ${name} after its revocation deadline`);
     for (const next of this.#waitingFor(state, resource)) {
       if (next.resources.every((claimed) => this.#isFreeFor(state, claimed.resource, next)))
-        throw new Violation("I6-handed-on", `${name} is free for ${next.id}, which waits`);
+        throw new Violation("I6-handed-on", `${name} is available, but ${next.id} is still waiting`);
       if (wantOf(next, resource).mode !== "shared") return;
     }
   }
 
-  /** Whoever waits and is not due, in the order of their places. */
+  /** Returns the waiters that are not due to expire, in queue order. */
   #waitingFor({ now }: LockState, { queue }: Resource): readonly Claim[] {
     return [...queue]
       .filter(({ session, waitDeadline = Infinity }) => Math.min(session.expiresAt, waitDeadline) > now)
       .sort((a, b) => this.#placeOf(a) - this.#placeOf(b));
   }
 
-  /** Nobody holds it or keeps it back, and nobody is ahead who must not be passed. */
+  /** Returns true if no holder, barrier or earlier waiter blocks the claim on this resource. */
   #isFreeFor(state: LockState, resource: Resource, claim: Claim): boolean {
     const want = wantOf(claim, resource);
     for (const ahead of this.#waitingFor(state, resource)) {
@@ -706,25 +741,25 @@ export class Recorder {
       if (want.mode !== "shared" || wantOf(ahead, resource).mode !== "shared") return false;
     }
     const holding = Array.from(resource.holders, (holder) => wantOf(holder, resource));
-    return !isTooMuch([...holding, ...this.#stillClosed(state, resource.name), want], this.#o.capacity);
+    return !isOverCommitted([...holding, ...this.#stillClosed(state, resource.name), want], this.#o.capacity);
   }
 
-  // ---- answers and beliefs -------------------------------------------------------------------------------------------
+  // ---- responses and client-side leases ----
 
   get acknowledgedUpTo(): number {
     return this.#acknowledgedUpTo;
   }
 
-  /** A member answers a client. What it decided or showed is on the disks of a majority. */
+  /** Checks that the revision of a response to a client is on disk on a quorum. */
   answered({ status, headers, body }: HttpAnswer): void {
     if (status === 307) return this.count("redirected");
     if (status === 503) return this.count(`unanswered ${String(body["code"])}`);
-    // A refusal for lack of rights shows nothing that was decided; `token-book.ts` judges it.
+    // An authorization failure reveals no replicated state. `token-model.ts` checks it.
     if (body["code"] === "unauthenticated" || body["code"] === "forbidden") return;
     this.answeredAt(Number(headers["holdfast-revision"]));
   }
 
-  /** The same of any answer, by the entry of which it speaks. */
+  /** Checks that a revision acknowledged to a client is on disk on a quorum. */
   answeredAt(revision: number): void {
     this.count("acknowledged");
     this.#acknowledgedUpTo = Math.max(this.#acknowledgedUpTo, revision);
@@ -732,64 +767,66 @@ export class Recorder {
     const holding = this.#o.members().filter((member) => member.disk.holds(revision, chainAt));
     if (!this.isQuorum(holding)) {
       const names = holding.map(({ name }) => name).join(" ");
-      throw new Violation("acknowledged-means-durable", `revision ${revision} is on ${names}`);
+      throw new Violation("acknowledged-means-durable", `revision ${revision} is on disk only on: ${names}`);
     }
   }
 
-  /** The request for this claim was answered for good; anything but a hold means that it will never be granted. */
+  /** Records the final response for a claim. Unless it is a grant, the claim must never be granted. */
   decided(claimId: string, kind: string): void {
     if (kind !== "held" && kind !== "waiting") this.#finished.add(claimId);
   }
 
-  /** A read that began when `floor` had been acknowledged shows this revision. */
+  /** Checks that a read's revision is at least `floor`, the highest revision acknowledged before it began. */
   readShows(revision: number, floor: number): void {
     this.count("read");
     if (revision < floor)
-      throw new Violation("R10-stale-read", `shows ${revision}, ${floor} was acknowledged`);
+      throw new Violation("R10-stale-read", `a read returned revision ${revision} after ${floor} was acknowledged`);
   }
 
-  /** A client was told that its session is gone for good. */
+  /** Checks that a session reported to its client as ended is not live. */
   toldGone(sessionRef: string, isUnknown: boolean): void {
     this.count("told gone");
     if (this.#live.has(sessionRef)) {
-      const said = isUnknown ? "unknown" : "ended";
-      throw new Violation("terminal-answers-are-true", `told ${said} of a live session ${sessionRef}`);
+      const status = isUnknown ? "unknown" : "ended";
+      throw new Violation("terminal-answers-are-true", `the live session ${sessionRef} was reported as ${status}`);
     }
   }
 
-  /** A Redis client was told that it holds this key, and perhaps its fence: a committed entry said so. */
+  /**
+   * Checks that a grant reported to a Redis client, and its fencing token if given, match a committed entry.
+   */
   toldKey(id: string, fence?: number): KeyHold {
     const key = this.keys.get(id);
-    if (key === undefined) throw new Violation("acknowledged-means-durable", `nobody was ever given ${id}`);
+    if (key === undefined) throw new Violation("acknowledged-means-durable", `no committed entry granted ${id}`);
     if (fence !== undefined && fence !== key.fence)
-      throw new Violation("I3-fences", `${id} has the fence ${key.fence}, and ${fence} was told`);
+      throw new Violation("I3-fences", `${id} has fence ${key.fence}, but its client received ${fence}`);
     return key;
   }
 
-  /** A client begins to believe that it holds something of this name. */
-  believes(believer: Believer, name: string): void {
+  /** Checks for conflicts when a client starts to consider its hold on a resource valid. */
+  believes(client: Believer, name: string): void {
     const all = this.#o.believers().map((other) => ({ other, held: other.holdings(name) }));
     const together = all.flatMap(({ held }) => held);
-    if (!isTooMuch(together, this.#o.capacity)) return;
-    const others = all.filter(({ other, held }) => other !== believer && held.length > 0);
+    if (!isOverCommitted(together, this.#o.capacity)) return;
+    const others = all.filter(({ other, held }) => other !== client && held.length > 0);
     const who = others.map(({ other }) => other.name).join(" and ");
-    throw new Violation("I10-belief", `${believer.name} and ${who} believe in ${name}`);
+    throw new Violation("I10-belief", `${client.name} and ${who} consider conflicting holds on ${name} valid`);
   }
 }
 
-function wishOf({ asked }: Claim): string {
+function requestKeyOf({ asked }: Claim): string {
   return asked
     .map((one) => `${one.name} ${one.kind === "lock" ? one.mode : one.permits}`)
     .sort()
     .join();
 }
 
-/** The revision at which the client first wished for it. */
+/** Returns the revision at which the client first made this request. */
 function ageOf({ terms: { latestSince = Infinity }, enqueuedRevision }: Claim): number {
   return Math.min(latestSince, enqueuedRevision);
 }
 
-/** A majority of each half. */
+/** Returns true if the members form a quorum of both halves of the configuration. */
 export function isQuorumOf(
   { voters, outgoing }: { readonly voters: readonly string[]; readonly outgoing: readonly string[] },
   members: readonly { readonly id: string }[],
@@ -800,7 +837,7 @@ export function isQuorumOf(
 }
 
 function stateOf({ driver }: SimMember): LockState {
-  if (driver === undefined) throw new Error("a crashed member has a state");
+  if (driver === undefined) throw new Error("cannot read the state of a crashed member");
   return driver.staleView().state as LockState;
 }
 
@@ -808,17 +845,17 @@ function permitsOf(holdings: readonly Holding[]): number {
   return holdings.reduce((sum, { mode, permits }) => sum + (mode === "permits" ? permits : 0), 0);
 }
 
-/** More than exclusion or the capacity allows. */
-function isTooMuch(held: readonly Holding[], capacity: number): boolean {
+/** Returns true if the holds violate mutual exclusion or exceed the capacity. */
+function isOverCommitted(held: readonly Holding[], capacity: number): boolean {
   const permits = permitsOf(held);
   const isExcluded = held.length > 1 && held.some(({ mode }) => mode === "exclusive");
   return permits > capacity || isExcluded;
 }
 
-/** What the claim has or wants of this resource. */
+/** Returns the mode and permits that the claim holds or requests on this resource. */
 function wantOf(claim: Claim, resource: Resource | undefined): Holding {
   const claimed = claim.resources.find((one) => one.resource === resource);
-  if (claimed === undefined) throw new Error("a claim in a queue names something");
+  if (claimed === undefined) throw new Error("the claim does not include this resource");
   return wanted(claimed);
 }
 

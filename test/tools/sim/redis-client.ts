@@ -1,7 +1,8 @@
 /**
- * A simulated program that locks with Redis, as redlock does: one name with `SET NX PX`, or two with a script. It believes in a lock from the
- * answer until its lease is over, counted on its own clock from when it asked, less an allowance for drift. It extends, releases, dies, walks
- * away and oversleeps. What it is not told of it does not hold: it tries again with a new value.
+ * A simulated application that locks through the Redis protocol, as redlock does: one key with `SET NX PX`,
+ * or two with a script. It considers a lock valid from the reply until the lease ends, measured on its own
+ * clock from the request and reduced by a drift allowance. It extends, releases, crashes, abandons locks and
+ * pauses past its lease. Without a reply it assumes failure and retries with a new value.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { keysSessionId } from "../../../src/core/locks/records.ts";
@@ -23,25 +24,25 @@ export interface RedisClientOptions {
   readonly history: HistoryWriter;
   readonly resource: Resource;
   readonly members: readonly SimMember[];
-  /** Of locks. */
+  /** Lock names. */
   readonly names: readonly string[];
-  /** How fast its clock runs: the allowance for drift covers less than a hundredth. */
+  /** The rate of the client's clock. The drift allowance covers less than 1%. */
   readonly clockRate: number;
   readonly thinkMs: number;
 }
 
-/** Names that it took together, with one value. */
+/** Keys that were acquired together with one value. */
 interface Hold {
   readonly names: readonly string[];
   readonly value: string;
   readonly leaseMs: number;
-  /** True time. */
+  /** When the hold began, in true time. */
   readonly from: number;
-  /** Of its own clock. */
+  /** The lease deadline on the client's clock. */
   untilMs: number;
 }
 
-/** Of redlock 5. */
+/** The acquire script of redlock 5. */
 export const takeAll = `
   for i, key in ipairs(KEYS) do
     if redis.call("exists", key) == 1 then
@@ -53,7 +54,7 @@ export const takeAll = `
   end
   return #KEYS`;
 
-/** The usual one, for each key. */
+/** The usual compare-and-delete script, applied to each key. */
 const releaseOwn = `
   local count = 0
   for i, key in ipairs(KEYS) do
@@ -74,7 +75,7 @@ const extendOwn = `
   end
   return #KEYS`;
 
-/** Members that it tries to reach, one after the other, before it gives up for a while. */
+/** The number of connection attempts before the client backs off. */
 const triesMax = 20;
 
 const exclusive = { mode: "exclusive", permits: 1 } as const;
@@ -99,16 +100,16 @@ export class RedisClient implements Believer {
     return this.#o.name;
   }
 
-  /** True when nothing is under way any more. */
+  /** True if no operation is in flight. */
   get isIdle(): boolean {
     return !this.#isWorking;
   }
 
   get pendingOperations(): readonly string[] {
-    return this.#isWorking ? ["an answer of Redis"] : [];
+    return this.#isWorking ? ["a Redis reply"] : [];
   }
 
-  // ---- belief --------------------------------------------------------------------------------------------------------
+  // ---- lease validity ----
 
   #now(): number {
     return this.#process.sample().monotonicMs;
@@ -134,7 +135,7 @@ export class RedisClient implements Believer {
     for (const name of hold.names) recorder.believes(this, name);
   }
 
-  /** It acts on its hold no more. The belief may have ended before. */
+  /** Stops using the hold and records its lease interval, which may have ended earlier. */
   #stopBelieving(): void {
     const { scheduler, history, recorder } = this.#o;
     const hold = this.#hold;
@@ -158,13 +159,14 @@ export class RedisClient implements Believer {
     }
   }
 
-  /** It was told that the hold is no more: that must not be while its lease runs. */
+  /** Checks that a hold reported as ended is past its client-side lease. */
   #checkOver({ names, value, untilMs }: Hold): void {
     if (this.#now() < untilMs)
-      throw new Violation("I10-expiry-too-early", `${this.name} is told that ${names} ${value} is over`);
+      throw new Violation("I10-expiry-too-early", `${this.name} was notified that ${names} ${value} ended while its lease was still valid`);
   }
 
-  // ---- the process ---------------------------------------------------------------------------------------------------
+  // ---- the process
+  // ---------------------------------------------------------------------------------------------------
 
   start(): void {
     this.#process.after(this.#o.random.next() * 200, () => this.#process.spawn(this.#live()));
@@ -183,12 +185,13 @@ export class RedisClient implements Believer {
     this.#line.handleDeath(member);
   }
 
-  /** No new work. */
+  /** Stops starting new work. */
   stopSoon(): void {
     this.#isStopping = true;
   }
 
-  // ---- work ----------------------------------------------------------------------------------------------------------
+  // ---- work
+  // ----------------------------------------------------------------------------------------------------------
 
   *#live(): Routine {
     const { random, thinkMs } = this.#o;
@@ -204,12 +207,15 @@ export class RedisClient implements Believer {
     }
   }
 
-  /** False when nobody answers. Clients greet first, so that what they ask for is not lost to a member that does not lead. */
+  /**
+   * Connects, or returns false if no member replies. Sends PING first, so that real requests are not lost to
+   * a non-leader.
+   */
   *#connect(): Routine<boolean> {
     for (let tries = 0; !this.#line.isOpen; tries++) {
       if (tries === triesMax) return false;
-      const answers = yield* until(this.#line.ask([["PING"]]));
-      if (answers === undefined) yield* this.#process.sleep(5 + this.#o.random.next() * 50);
+      const replies = yield* until(this.#line.ask([["PING"]]));
+      if (replies === undefined) yield* this.#process.sleep(5 + this.#o.random.next() * 50);
     }
     return true;
   }
@@ -220,7 +226,7 @@ export class RedisClient implements Believer {
     const names = this.#chooseNames();
     const value = `${this.name}-${++this.#values}`;
     const leaseMs = random.pick([150, 700, 3_000]);
-    const callings = names.map((name) =>
+    const calls = names.map((name) =>
       history.call({
         kind: "acquire",
         client: this.name,
@@ -242,24 +248,24 @@ export class RedisClient implements Believer {
         ? ["SET", first, value, "NX", "PX", String(leaseMs)]
         : ["EVAL", takeAll, String(names.length), ...names, value, String(leaseMs)];
     const fences = names.map((name) => ["FENCE", name, value]);
-    // The fences may be asked for before it is known whether there are any.
+    // The client may pipeline the FENCE commands before it knows whether the acquire succeeded.
     const isEager = random.chance(0.5);
-    const answers = yield* until(this.#line.ask([request, ...(isEager ? fences : [])]));
-    const [answer, ...early] = answers ?? [];
-    if (answer === undefined || (answer.startsWith("-") && names.length > 1)) {
-      recorder.count(answer === undefined ? "redis answer lost" : "redis script refused");
-      // Either is usual.
+    const replies = yield* until(this.#line.ask([request, ...(isEager ? fences : [])]));
+    const [reply, ...early] = replies ?? [];
+    if (reply === undefined || (reply.startsWith("-") && names.length > 1)) {
+      recorder.count(reply === undefined ? "redis answer lost" : "redis script refused");
+      // Real clients may or may not try to release here.
       if (random.chance(0.5)) yield* this.#release({ names, value });
       return undefined;
     }
-    if (answer !== "+OK" && answer !== `:${names.length}`) {
-      recorder.count(`redis refused ${answer.split(" ")[0]}`);
-      for (const calling of callings) calling.answered(refusalIn(answer), undefined);
+    if (reply !== "+OK" && reply !== `:${names.length}`) {
+      recorder.count(`redis refused ${reply.split(" ")[0]}`);
+      for (const call of calls) call.answered(parseRejection(reply), undefined);
       return undefined;
     }
-    for (const [i, calling] of callings.entries()) {
+    for (const [i, call] of calls.entries()) {
       const { fence, grantedAt } = recorder.toldKey(keyId(names[i] as string, value));
-      calling.answered({ kind: "held", fence, claimRevision: grantedAt, permits: 1 }, undefined);
+      call.answered({ kind: "held", fence, claimRevision: grantedAt, permits: 1 }, undefined);
     }
     recorder.count(names.length === 1 ? "redis lock taken" : "redis locks taken together");
     const hold = { names, value, leaseMs, from: scheduler.now, untilMs: sentAtMs + trustedMs(leaseMs) };
@@ -268,8 +274,8 @@ export class RedisClient implements Believer {
       return undefined;
     }
     this.#believe(hold);
-    const told = isEager ? early : yield* until(this.#line.ask(fences));
-    if (told !== undefined) this.#checkFences(hold, told);
+    const fenceReplies = isEager ? early : yield* until(this.#line.ask(fences));
+    if (fenceReplies !== undefined) this.#checkFences(hold, fenceReplies);
     return hold;
   }
 
@@ -280,10 +286,10 @@ export class RedisClient implements Believer {
     return others.length > 0 && random.chance(0.25) ? [first, random.pick(others)] : [first];
   }
 
-  #checkFences(hold: Hold, told: readonly string[]): void {
-    for (const [i, answer] of told.entries()) {
-      if (!answer.startsWith(":")) this.#checkOver(hold);
-      else this.#o.recorder.toldKey(keyId(hold.names[i] as string, hold.value), Number(answer.slice(1)));
+  #checkFences(hold: Hold, fenceReplies: readonly string[]): void {
+    for (const [i, reply] of fenceReplies.entries()) {
+      if (!reply.startsWith(":")) this.#checkOver(hold);
+      else this.#o.recorder.toldKey(keyId(hold.names[i] as string, hold.value), Number(reply.slice(1)));
     }
   }
 
@@ -297,18 +303,18 @@ export class RedisClient implements Believer {
     } while (this.#now() < leaveAt && this.#believes(hold));
   }
 
-  /** What the lock is for. It may oversleep its lease between the read and the write. */
+  /** Accesses the protected resource. The client may pause past its lease between the read and the write. */
   *#use(hold: Hold, name: string): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
     if (!this.#believes(hold)) return;
     const { fence } = recorder.toldKey(keyId(name, hold.value));
-    const grip: Grip = { client: this.name, name, mode: "exclusive", fence };
-    const onTheWay = <T>(ask: () => T): Routine<T> =>
-      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(ask())));
-    const value = yield* onTheWay(() => resource.read(grip));
+    const access: Grip = { client: this.name, name, mode: "exclusive", fence };
+    const withLatency = <T>(run: () => T): Routine<T> =>
+      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
+    const value = yield* withLatency(() => resource.read(access));
     if (value === undefined) return recorder.count("stale use refused");
     if (random.chance(0.02)) this.#process.pause(random.next() * 2 * hold.leaseMs);
-    const accepted = yield* onTheWay(() => resource.write(grip, value));
+    const accepted = yield* withLatency(() => resource.write(access, value));
     recorder.count(accepted ? "redis use" : "stale use refused");
   }
 
@@ -317,11 +323,11 @@ export class RedisClient implements Believer {
     const { names, value, leaseMs } = hold;
     const sentAtMs = this.#now();
     const request = ["EVAL", extendOwn, String(names.length), ...names, value, String(leaseMs)];
-    const [answer] = (yield* until(this.#line.ask([request]))) ?? [];
-    if (answer === `:${names.length}`) {
+    const [reply] = (yield* until(this.#line.ask([request]))) ?? [];
+    if (reply === `:${names.length}`) {
       this.#o.recorder.count("redis lease extended");
       hold.untilMs = sentAtMs + trustedMs(leaseMs);
-    } else if (answer === ":0") {
+    } else if (reply === ":0") {
       this.#checkOver(hold);
       this.#stopBelieving();
     }
@@ -340,39 +346,40 @@ export class RedisClient implements Believer {
     else yield* this.#release(hold);
   }
 
-  /** Once: what is not released has its lease. */
+  /** Makes one release attempt. If it fails, the lease expires on its own. */
   *#release(given: Pick<Hold, "names" | "value"> & Partial<Hold>): Routine {
     const { history, recorder } = this.#o;
     const { names, value } = given;
     if (!(yield* this.#connect())) return;
     const ids = names.map((name) => keyId(name, value));
-    const callings = ids.map((claimId) =>
+    const calls = ids.map((claimId) =>
       history.call({ kind: "release", client: this.name, sessionId: keysSessionId, claimId }),
     );
     const request = ["EVAL", releaseOwn, String(names.length), ...names, value];
-    const [answer] = (yield* until(this.#line.ask([request]))) ?? [];
-    if (answer !== `:${names.length}`) {
-      if (answer?.startsWith(":") && given.untilMs !== undefined) this.#checkOver(given as Hold);
+    const [reply] = (yield* until(this.#line.ask([request]))) ?? [];
+    if (reply !== `:${names.length}`) {
+      if (reply?.startsWith(":") && given.untilMs !== undefined) this.#checkOver(given as Hold);
       return;
     }
     recorder.count("redis lock released");
-    for (const [i, calling] of callings.entries()) {
+    for (const [i, call] of calls.entries()) {
       const claimRevision = recorder.keys.get(ids[i] as string)?.endedAt;
-      // Undefined when one entry would have taken and released it: then it never was.
+      // Undefined if one entry would have both acquired and released the key, in which case the hold never
+      // existed.
       if (claimRevision !== undefined)
-        calling.answered({ kind: "ended", reason: "released", claimRevision }, undefined);
+        call.answered({ kind: "ended", reason: "released", claimRevision }, undefined);
     }
   }
 }
 
-/** The allowance of redlock. */
+/** Returns the lease minus redlock's drift allowance. */
 function trustedMs(leaseMs: number): number {
   return leaseMs - Math.round(leaseMs / 100) - 2;
 }
 
-/** Nobody says which of several names was not free, nor whether somebody had it or it was in a lock-delay. */
-function refusalIn(answer: string) {
-  if (answer.startsWith("-") && !answer.startsWith("-LOCKED"))
+/** The reply does not say which key was unavailable, or whether it was held or in lock-delay. */
+function parseRejection(reply: string) {
+  if (reply.startsWith("-") && !reply.startsWith("-LOCKED"))
     return { kind: "denied", code: "overloaded" } as const;
   return { kind: "refused", code: "locked", reason: "unsaid", blockedBy: [] } as const;
 }

@@ -1,6 +1,7 @@
 /**
- * How a simulated Redis client asks: one connection to any member until it breaks, one group of requests at a time. A group that nobody answers
- * in time costs the connection, so that no late answer is taken for another one.
+ * The connection of a simulated Redis client. It stays connected to one random member until the connection
+ * breaks, and sends one pipeline of requests at a time. A timeout closes the connection, so that a late reply
+ * is never matched to another request.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { SimMember } from "./member.ts";
@@ -15,102 +16,104 @@ export interface RedisLineOptions {
   readonly members: readonly SimMember[];
 }
 
-interface Line {
+interface Socket {
   readonly member: SimMember;
-  /** Of the member's process. Undefined until the first bytes have come there. */
+  /** Sends bytes to the member's process. Undefined until the first bytes arrive there. */
   take: ((text: string) => void) | undefined;
-  /** Undefined: the connection is closed. */
+  /** Receives the server's output, or undefined when the connection closes. */
   heard: (text: string | undefined) => void;
 }
 
-/** A request that nobody answered for so long is given up. */
-const patienceMs = 1_500;
+/** The timeout for one pipeline of requests. */
+const timeoutMs = 1_500;
 
 export class RedisLine {
   readonly #o: RedisLineOptions;
-  #line: Line | undefined;
+  #line: Socket | undefined;
 
   constructor(options: RedisLineOptions) {
     this.#o = options;
   }
 
-  /** Somebody has answered on it, and nothing has broken it since, as far as this client knows. */
+  /** True if the connection is established and, as far as the client knows, not broken. */
   get isOpen(): boolean {
     return this.#line !== undefined;
   }
 
-  /** Sends all of them at once. Their answers, a line each; undefined when the connection broke before the last one. */
+  /**
+   * Pipelines the requests. Returns one reply line per request, or undefined if the connection breaks first.
+   */
   ask(requests: readonly (readonly string[])[]): Wait<readonly string[] | undefined> {
     return (resume) => {
       const { process } = this.#o;
-      const line = this.#line ?? this.#open();
+      const socket = this.#line ?? this.#open();
       let text = "";
-      let isOver = false;
-      const finish = (answers: readonly string[] | undefined): void => {
-        if (isOver) return;
-        isOver = true;
-        if (answers === undefined) this.#drop(line);
-        resume(answers);
+      let isFinished = false;
+      const finish = (replies: readonly string[] | undefined): void => {
+        if (isFinished) return;
+        isFinished = true;
+        if (replies === undefined) this.#drop(socket);
+        resume(replies);
       };
-      line.heard = (part) => {
+      socket.heard = (part) => {
         if (part === undefined) return finish(undefined);
         text += part;
-        // None of these requests is answered with a text of several lines.
-        const answers = text.split("\r\n").slice(0, -1);
-        if (answers.length === requests.length) finish(answers);
+        // None of these requests has a multi-line reply.
+        const replies = text.split("\r\n").slice(0, -1);
+        if (replies.length === requests.length) finish(replies);
       };
-      this.#send(line, requests.map(encoded).join(""));
-      process.after(patienceMs, () => finish(undefined));
+      this.#send(socket, requests.map(encoded).join(""));
+      process.after(timeoutMs, () => finish(undefined));
     };
   }
 
-  #open(): Line {
-    const line: Line = {
+  #open(): Socket {
+    const socket: Socket = {
       member: this.#o.random.pick(this.#o.members),
       take: undefined,
       heard: () => undefined,
     };
-    this.#line = line;
-    return line;
+    this.#line = socket;
+    return socket;
   }
 
-  #send(line: Line, text: string): void {
+  #send(socket: Socket, text: string): void {
     const { name, network } = this.#o;
-    network.carry(name, line.member.name, () => {
-      line.take ??= line.member.openRedis((part) => this.#carryBack(line, part));
-      if (line.take === undefined) this.#carryBack(line, undefined);
-      else line.take(text);
+    network.carry(name, socket.member.name, () => {
+      socket.take ??= socket.member.openRedis((part) => this.#carryBack(socket, part));
+      if (socket.take === undefined) this.#carryBack(socket, undefined);
+      else socket.take(text);
     });
   }
 
-  #carryBack(line: Line, part: string | undefined): void {
+  #carryBack(socket: Socket, part: string | undefined): void {
     const { name, network, process } = this.#o;
     const { life } = process;
-    network.carry(line.member.name, name, () =>
+    network.carry(socket.member.name, name, () =>
       process.run(life, () => {
-        if (line !== this.#line) return;
-        line.heard(part);
-        if (part === undefined) this.#drop(line);
+        if (socket !== this.#line) return;
+        socket.heard(part);
+        if (part === undefined) this.#drop(socket);
       }),
     );
   }
 
-  #drop(line: Line): void {
-    if (line === this.#line) this.#line = undefined;
+  #drop(socket: Socket): void {
+    if (socket === this.#line) this.#line = undefined;
   }
 
-  /** A member's process ended: its connections break, for whoever can be reached. */
+  /** Breaks the connection to a member whose process has died, if the network delivers the reset. */
   handleDeath(member: SimMember): void {
     if (this.#line?.member === member) this.#carryBack(this.#line, undefined);
   }
 
-  /** This process ended: so does its connection. */
+  /** Drops the connection when the client's process dies. */
   crash(): void {
     this.#line = undefined;
   }
 }
 
-/** One request. */
-export function encoded(words: readonly string[]): string {
-  return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
+/** Encodes one request in RESP. */
+export function encoded(args: readonly string[]): string {
+  return `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
 }

@@ -1,4 +1,4 @@
-/** Directed runs with clients of Redis. */
+/** Directed simulations with Redis clients. */
 import { expect, it } from "vitest";
 import { keysVersion } from "../../../src/core/locks/versions.ts";
 import { post } from "./client-http.ts";
@@ -6,7 +6,7 @@ import { takeAll } from "./redis-client.ts";
 import { encoded } from "./redis-line.ts";
 import { Scene } from "./scene.ts";
 
-it("a script that takes two names takes none when one is in a lock-delay", () => {
+it("a Redis script that locks two keys acquires neither if one is in lock-delay", () => {
   const scene = new Scene({ redis: 1 });
   scene.until(() => scene.state.version >= keysVersion, 10_000);
   const client = scene.client();
@@ -15,12 +15,12 @@ it("a script that takes two names takes none when one is in a lock-delay", () =>
   client.told(post("/v1/locks/second:acquire", { sessionId, claimId: "c", maxHoldMs: 20 }));
   scene.until(() => scene.state.heldCount === 0, 1_000);
 
-  let told = "";
-  const take = scene.leader.openRedis((text) => {
-    told += text;
+  let reply = "";
+  const write = scene.leader.openRedis((text) => {
+    reply += text;
   });
-  take?.(encoded(["EVAL", takeAll, "2", "first", "second", "token", "3000"]));
-  scene.until(() => told !== "", 1_000);
+  write?.(encoded(["EVAL", takeAll, "2", "first", "second", "token", "3000"]));
+  scene.until(() => reply !== "", 1_000);
 
   expect(scene.state.heldCount).toBe(0);
 });

@@ -1,6 +1,6 @@
 /**
- * Directed scenarios: the worst days that the design names, each with what must hold on it. And seeds: all that needs a simulator which has run
- * for a while is here, since that is several times as fast as one that begins.
+ * Directed simulations of the worst cases in the design, and the seeded runs. All long simulator tests share
+ * this file, because the simulator is several times faster once the JIT has warmed up.
  */
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -22,7 +22,7 @@ const acquire = (sessionId: string, claimId: string, more: object = {}) =>
   post("/v1/locks/x:acquire", { sessionId, claimId, onDisconnect: "keep", ...more });
 
 describe("tokens", () => {
-  it("a leader that was paused and cut off refuses no token that the next one made", () => {
+  it("a paused and partitioned leader does not reject a token that its successor created as unknown", () => {
     const scene = new Scene({ hasTokens: true });
     scene.until(() => scene.state.version >= tokensVersion, 10_000);
     const before = scene.leader;
@@ -34,36 +34,36 @@ describe("tokens", () => {
     );
     scene.until(() => others.some(({ driver }) => driver?.isServing), 10_000);
     const next = others.find(({ driver }) => driver?.isServing) as SimMember;
-    const told = (member: SimMember, method: string, target: string, token: string, body?: object): Asked => {
-      const asked: Asked = { answer: undefined };
+    const send = (member: SimMember, method: string, target: string, token: string, body?: object): Asked => {
+      const pending: Asked = { answer: undefined };
       const headers = { "holdfast-token": token };
-      member.request({ method, target, headers, body }, (answer) => {
-        asked.answer = answer;
+      member.request({ method, target, headers, body }, (response) => {
+        pending.answer = response;
       });
-      return asked;
+      return pending;
     };
     const grants = [{ role: "read", names: "*" }];
-    const made = told(next, "PUT", "/v1/tokens/new", operatorToken, { grants });
-    scene.until(() => made.answer !== undefined, 1_000);
+    const created = send(next, "PUT", "/v1/tokens/new", operatorToken, { grants });
+    scene.until(() => created.answer !== undefined, 1_000);
 
-    const asked = told(before, "GET", "/v1/locks/a", String(made.answer?.body["token"]));
+    const pending = send(before, "GET", "/v1/locks/a", String(created.answer?.body["token"]));
     before.resume();
-    scene.until(() => asked.answer !== undefined, 10_000);
+    scene.until(() => pending.answer !== undefined, 10_000);
 
-    expect([made.answer?.status, asked.answer?.status]).toEqual([201, 503]);
+    expect([created.answer?.status, pending.answer?.status]).toEqual([201, 503]);
   });
 });
 
-describe("sessions over many leaders", () => {
-  it("leaders killed every 0.7 × ttl: an abandoned session ends within two ttl of cluster time", () => {
+describe("sessions across repeated failovers", () => {
+  it("an abandoned session expires within two TTLs of cluster time if the leader is killed every 0.7 TTL", () => {
     const scene = new Scene();
     scene.client().open(a, 6_000);
     const opened = scene.state.now;
     scene.client().told(acquire(a, "c"));
     const began = scene.now;
-    const isOver = (): boolean => scene.world.leader() !== undefined && scene.state.tombstones.has(a);
+    const hasEnded = (): boolean => scene.world.leader() !== undefined && scene.state.tombstones.has(a);
 
-    for (let kills = 0; kills < 40 && !isOver(); kills++) {
+    for (let kills = 0; kills < 40 && !hasEnded(); kills++) {
       scene.world.crash(scene.leader, 50);
       scene.advance(0.7 * 6_000);
       scene.until(() => scene.world.leader() !== undefined, 15_000);
@@ -76,7 +76,7 @@ describe("sessions over many leaders", () => {
     expect(scene.state.heldCount).toBe(0);
   });
 
-  it("a ttl of 24 h and a fail-over every 20 h: who renews every third of it stays, who does not is gone in time", () => {
+  it("with a 24 h TTL and a failover every 20 h, a renewed session survives and an abandoned one expires", () => {
     const hour = 3_600_000;
     const scene = new Scene({ tickMs: 5_000, electionTicks: 5, wholeEvery: 1_000 });
     const client = scene.client();
@@ -95,12 +95,13 @@ describe("sessions over many leaders", () => {
     }
 
     expect(scene.state.claims.get("kept")?.state).toBe("held");
-    // Its tombstone is gone too by then.
+    // The session's tombstone may have expired by then too.
     expect([404, 410]).toContain(client.keepAlive(b).status);
   });
 
-  it("the smallest ttl and a leader that is paused again and again: who renews every third of it stays", () => {
-    // The client draws whom it asks. By this seed it never draws the paused member for as long as its ttl.
+  it("a session with the minimum TTL, renewed every third of it, survives repeated leader pauses", () => {
+    // The client picks members at random. With this seed, it never keeps picking the paused one for a whole
+    // TTL.
     const scene = new Scene({}, 2);
     const client = scene.client();
     client.open(a, 6_000);
@@ -113,7 +114,7 @@ describe("sessions over many leaders", () => {
       for (let third = 0; third < 5; third++) {
         const sent = scene.now;
         expect(client.keepAlive(a).status).toBe(200);
-        // Its own deadline, from the sending: 6 s less the margin of 600 ms.
+        // The client's deadline is 6 s from the send time, minus the 600 ms margin.
         expect(scene.now - sent).toBeLessThan(5_400);
         scene.advance(Math.max(0, 2_000 - (scene.now - sent)));
       }
@@ -124,7 +125,7 @@ describe("sessions over many leaders", () => {
   });
 });
 
-describe("the programs of a name", () => {
+describe("processes that share a named holder", () => {
   const name = namedSessionId("ci");
   const wait = { onDisconnect: "cancel", waitMs: 60_000 };
 
@@ -137,22 +138,22 @@ describe("the programs of a name", () => {
     return { scene, client };
   }
 
-  const asked = (scene: Scene, sent: HttpRequestSent): Asked & { readonly hangUp: () => void } => {
+  const send = (scene: Scene, sent: HttpRequestSent): Asked & { readonly hangUp: () => void } => {
     const one: Asked = { answer: undefined };
-    const close = scene.leader.request(sent, (answer) => {
-      one.answer = answer;
+    const close = scene.leader.request(sent, (response) => {
+      one.answer = response;
     });
     return Object.assign(one, { hangUp: () => close?.() });
   };
 
-  it("keep a grant to one that has hung up when it served another one", () => {
+  it("keep a grant whose requester disconnected if it also served another process", () => {
     const { scene, client } = begin();
     client.told(acquire(b, "before"));
-    const first = asked(scene, acquire(name, "first", wait));
+    const first = send(scene, acquire(name, "first", wait));
     scene.advance(200);
-    const second = asked(scene, acquire(name, "second", wait));
+    const second = send(scene, acquire(name, "second", wait));
     scene.advance(200);
-    asked(scene, release(b, "before"));
+    send(scene, release(b, "before"));
     first.hangUp();
     scene.advance(1_000);
 
@@ -160,25 +161,25 @@ describe("the programs of a name", () => {
     expect(scene.state.claims.get("first")?.state).toBe("held");
   });
 
-  it("keep a hold of which only another one has heard", () => {
-    // With these disks the repetition is applied in an entry of its own.
+  it("keep a hold that was reported only to a process other than its requester", () => {
+    // With this seed's disk latencies, the retry is applied in its own entry.
     const { scene } = begin(3);
-    const first = asked(scene, acquire(name, "first", wait));
+    const first = send(scene, acquire(name, "first", wait));
     scene.advance(2);
-    const second = asked(scene, acquire(name, "second", wait));
+    const second = send(scene, acquire(name, "second", wait));
     scene.advance(12);
-    const repeated = asked(scene, acquire(name, "first", wait));
+    const retry = send(scene, acquire(name, "first", wait));
     first.hangUp();
     while (second.answer === undefined) scene.advance(0.2);
-    repeated.hangUp();
+    retry.hangUp();
     scene.advance(1_000);
 
-    expect([first.answer, repeated.answer]).toEqual([undefined, undefined]);
+    expect([first.answer, retry.answer]).toEqual([undefined, undefined]);
     expect(second.answer.body).toMatchObject({ code: "already-held", claimId: "first" });
     expect(scene.state.claims.get("first")?.state).toBe("held");
   });
 
-  it("all learn that a hold was taken back, also after one of them has acknowledged it", () => {
+  it("are all notified of a revocation, even after one of them has acknowledged it", () => {
     const { scene, client } = begin();
     client.told(acquire(name, "first"));
     client.told(post("/v1/claims/first:revoke", { reason: "hotfix", inMs: 0 }));
@@ -187,21 +188,21 @@ describe("the programs of a name", () => {
     client.keepAlive(name, Number(body["revision"]));
 
     expect(body["ended"]).toMatchObject([{ claimId: "first", reason: "revoked" }]);
-    const taken = { ended: [], revokes: [{ claimId: "first", leftMs: 0 }] };
-    expect(client.keepAlive(name).body).toMatchObject(taken);
+    const revoked = { ended: [], revokes: [{ claimId: "first", leftMs: 0 }] };
+    expect(client.keepAlive(name).body).toMatchObject(revoked);
 
-    // Also when the cluster has forgotten the claim.
+    // This holds even after the cluster has forgotten the claim.
     const settings = { method: "PUT", target: "/v1/cluster/settings", headers: {} } as const;
     client.told({ ...settings, body: { rememberedClaimsPerSession: 0 } });
     client.told(acquire(name, "second", { lock: "another" }));
     client.told(release(name, "second"));
     expect(scene.state.claims.get("first")).toBeUndefined();
-    expect(client.keepAlive(name).body).toMatchObject(taken);
+    expect(client.keepAlive(name).body).toMatchObject(revoked);
   });
 });
 
-describe("a hold that ends by its max-hold", () => {
-  it("while its client is cut off: nobody is granted before that client's lease is over", () => {
+describe("a hold that reaches its max-hold", () => {
+  it("is not granted to a waiter until the partitioned holder's lease has expired", () => {
     const scene = new Scene();
     const holder = scene.client("holder");
     const waiter = scene.client("waiter");
@@ -214,43 +215,43 @@ describe("a hold that ends by its max-hold", () => {
       ["holder"],
       scene.world.members.map(({ name }) => name),
     );
-    const asked = waiter.ask(acquire(b, "w", { waitMs: 30_000 }));
+    const pending = waiter.ask(acquire(b, "w", { waitMs: 30_000 }));
 
     scene.advance(renewed + 5_400 - scene.now);
     expect(scene.state.claims.get("c")?.end?.reason).toBe("max-hold");
-    expect(asked.answer).toBeUndefined();
+    expect(pending.answer).toBeUndefined();
 
-    scene.until(() => asked.answer !== undefined, 5_000);
-    expect(asked.answer?.body["state"]).toBe("held");
+    scene.until(() => pending.answer !== undefined, 5_000);
+    expect(pending.answer?.body["state"]).toBe("held");
   });
 
-  it("and the answer that tells of it is lost: it is told again, and only `seen` hands the lock on", () => {
+  it("is reported again after a lost response, and is granted to a waiter only after `seen` acknowledges it", () => {
     const scene = new Scene();
     const holder = scene.client("holder");
     const waiter = scene.client("waiter");
     holder.open(a, 30_000);
     waiter.open(b, 60_000);
     holder.told(acquire(a, "c", { maxHoldMs: 500, lockDelayMs: 0 }));
-    const asked = waiter.ask(acquire(b, "w", { waitMs: 30_000 }));
+    const pending = waiter.ask(acquire(b, "w", { waitMs: 30_000 }));
     scene.advance(1_000);
-    // Renewed, and the answer goes nowhere.
+    // Renew the session, but discard the response.
     holder.sendCopy(post(`/v1/sessions/${a}:keepalive`, {}), 0);
     scene.advance(2_000);
-    expect(asked.answer).toBeUndefined();
+    expect(pending.answer).toBeUndefined();
 
-    const told = holder.keepAlive(a);
-    expect(told.body["ended"]).toMatchObject([{ claimId: "c", reason: "max-hold" }]);
+    const renewal = holder.keepAlive(a);
+    expect(renewal.body["ended"]).toMatchObject([{ claimId: "c", reason: "max-hold" }]);
     scene.advance(1_000);
-    expect(asked.answer).toBeUndefined();
-    holder.keepAlive(a, Number(told.body["revision"]));
+    expect(pending.answer).toBeUndefined();
+    holder.keepAlive(a, Number(renewal.body["revision"]));
 
-    scene.until(() => asked.answer !== undefined, 1_000);
-    expect(asked.answer?.body["state"]).toBe("held");
+    scene.until(() => pending.answer !== undefined, 1_000);
+    expect(pending.answer?.body["state"]).toBe("held");
   });
 });
 
-describe("requests that come late", () => {
-  it("a delayed copy of an acquire grants nothing: not after the release, and not after a refusal", () => {
+describe("delayed requests", () => {
+  it("a late duplicate of an acquire grants nothing after a release or a rejection", () => {
     const scene = new Scene();
     const client = scene.client();
     client.open(a, 60_000);
@@ -275,7 +276,7 @@ describe("requests that come late", () => {
     expect(client.told(acquire(b, "refused"))).toMatchObject({ status: 423 });
   });
 
-  it("a cancel that overtakes its acquire: the acquire grants nothing", () => {
+  it("an acquire grants nothing if its cancel arrived first", () => {
     const scene = new Scene();
     const client = scene.client();
     client.open(a, 60_000);
@@ -287,8 +288,8 @@ describe("requests that come late", () => {
   });
 });
 
-describe("settings", () => {
-  it("rolled through the nodes under load, with crashes, change nothing that was promised", async () => {
+describe("cluster settings", () => {
+  it("can be changed under load and crashes without violating any guarantee", async () => {
     let changed = 0;
     for (let seed = 6; seed < 6 + scaled(6); seed++) {
       const plan = {
@@ -308,7 +309,7 @@ describe("settings", () => {
 describe("partial partitions", () => {
   const names = (scene: Scene): readonly string[] => scene.world.members.map(({ name }) => name);
 
-  it("three nodes, two of which do not reach each other (Cloudflare 2020): a leader, few elections", () => {
+  it("three nodes with one link cut keep a leader with few elections (Cloudflare 2020)", () => {
     const scene = new Scene();
     const [one = "", two = ""] = [scene.leader.name, scene.followers[0]?.name];
     scene.cut([one], [two]);
@@ -320,7 +321,7 @@ describe("partial partitions", () => {
     expect(scene.count("leader elected") - before).toBeLessThanOrEqual(2);
   });
 
-  it("five nodes, without the links 4–2 and 5–3 (Howard and Abraham): a leader, few elections", () => {
+  it("five nodes with links 4–2 and 5–3 cut keep a leader with few elections (Howard and Abraham)", () => {
     const scene = new Scene({ members: 5 });
     const all = names(scene);
     scene.cut([all[3] ?? ""], [all[1] ?? ""]);
@@ -333,7 +334,7 @@ describe("partial partitions", () => {
     expect(scene.count("leader elected") - before).toBeLessThanOrEqual(3);
   });
 
-  it("five nodes of which all reach only one, and that one does not lead (quorum loss): it is elected", () => {
+  it("five nodes that can reach only one follower elect that follower (quorum loss)", () => {
     const scene = new Scene({ members: 5 });
     const hub = scene.followers[0]?.name ?? "";
     const rest = names(scene).filter((name) => name !== hub);
@@ -344,7 +345,7 @@ describe("partial partitions", () => {
     expect(scene.client().open(a, 6_000).status).toBe(201);
   });
 
-  it("a chain of three whose middle leads or not (chained): no livelock", () => {
+  it("a chain of three nodes with a follower in the middle does not livelock (chained)", () => {
     const scene = new Scene();
     const middle = scene.followers[0]?.name ?? "";
     const ends = names(scene).filter((name) => name !== middle);
@@ -358,8 +359,8 @@ describe("partial partitions", () => {
   });
 });
 
-describe("without fencing", () => {
-  it("a paused client's stale write gets through and is found (the positive control); with fencing it is refused", async () => {
+describe("fencing", () => {
+  it("rejects a paused client's stale write, which the checker detects if fencing is off", async () => {
     const plan = {
       faults: ["client-pause"],
       jobRunners: 0,
@@ -375,29 +376,30 @@ describe("without fencing", () => {
       loss: 0,
     } as const;
     const rules = new Set<string | undefined>();
-    let refused = 0;
+    let rejected = 0;
     for (let seed = 6; seed < 6 + scaled(6); seed++) {
       rules.add((await run(seed, { plan: { ...plan, isFenced: false } })).violation?.rule);
       const fenced = await run(seed, { plan });
       expect(fenced.violation?.message, `seed ${seed}`).toBeUndefined();
-      refused += fenced.counts["stale use refused"] ?? 0;
+      rejected += fenced.counts["stale use refused"] ?? 0;
     }
 
     expect([...rules].some((rule) => rule?.startsWith("I11"))).toBe(true);
-    expect(refused).toBeGreaterThan(0);
+    expect(rejected).toBeGreaterThan(0);
   });
 });
 
-describe("seeds", () => {
+describe("simulator seeds", () => {
   simulateSeeds(7, scaled(50));
 
-  it("that found a fault once stay sound", async () => {
+  it("that once exposed a bug cause no violation", async () => {
     const corpus = JSON.parse(readFileSync(new URL("corpus.json", import.meta.url), "utf8")) as {
       seed: number;
-      /** Parts of a plan that were forced. */
+      /** The plan overrides that were used. */
       plan?: Partial<Plan>;
     }[];
-    // Redis clients, programs and job runners would make another run of it: most were found before there were any.
+    // Redis clients, library clients and job runners would change the runs, most of which were recorded
+    // before they existed.
     for (const { seed, plan = {} } of shareOf(corpus))
       expect(
         (await run(seed, { plan: { redis: 0, programs: 0, jobRunners: 0, ...plan } })).violation,
@@ -405,7 +407,7 @@ describe("seeds", () => {
       ).toBeUndefined();
   });
 
-  it("replay byte for byte", async () => {
+  it("produce byte-identical traces when replayed", async () => {
     for (const seed of shareOf([3, 29, 4])) {
       const first = await run(seed, { keepLines: true });
       const second = await run(seed, { keepLines: true });

@@ -1,6 +1,6 @@
 /**
- * A directed run: the simulated cluster without the clients and faults of a seed; a test says what happens. Time passes only
- * while something is asked or waited for.
+ * A directed simulation: the simulated cluster without generated clients or faults, driven by a test. Time
+ * advances only while the test waits for a response or a condition.
  */
 import { createPrng } from "../../../src/base/prng.ts";
 import { isUndecided } from "../check/answers.ts";
@@ -10,8 +10,8 @@ import type { Plan } from "./plan.ts";
 import { ClientProcess } from "./process.ts";
 import { World } from "./world.ts";
 
-/** Nothing happens by itself. */
-const still: Plan = {
+/** A plan with no clients and no faults. */
+const idlePlan: Plan = {
   joiners: 0,
   isUpgraded: false,
   hasTokens: false,
@@ -64,7 +64,7 @@ export class Scene {
   #clients = 0;
 
   constructor(plan: Partial<Plan> = {}, seed = 1) {
-    this.world = new World(seed, { ...still, ...plan }, false);
+    this.world = new World(seed, { ...idlePlan, ...plan }, false);
     for (const member of this.world.members) member.start();
     this.until(() => this.world.leader() !== undefined, 60_000);
   }
@@ -75,7 +75,7 @@ export class Scene {
 
   get leader(): SimMember {
     const leader = this.world.leader();
-    if (leader === undefined) throw new Error("nobody leads");
+    if (leader === undefined) throw new Error("there is no leader");
     return leader;
   }
 
@@ -83,7 +83,7 @@ export class Scene {
     return this.world.members.filter((member) => member !== this.leader);
   }
 
-  /** What the leader has applied. */
+  /** The leader's applied state. */
   get state() {
     const { driver } = this.leader;
     if (driver === undefined) throw new Error("the leader is down");
@@ -94,21 +94,21 @@ export class Scene {
     this.world.scheduler.runUntil(this.now + ms, () => false);
   }
 
-  /** Throws when it has not come about within `limitMs`. */
-  until(isSo: () => boolean, limitMs: number): void {
+  /** Advances time until the condition holds. Throws if it does not within `limitMs`. */
+  until(condition: () => boolean, limitMs: number): void {
     const limit = this.now + limitMs;
-    while (!isSo()) {
-      if (this.now >= limit) throw new Error(`not within ${limitMs} ms`);
+    while (!condition()) {
+      if (this.now >= limit) throw new Error(`the condition was not met within ${limitMs} ms`);
       this.advance(5);
     }
   }
 
-  /** A client with connections of its own; `name` is what cuts name. */
+  /** Creates a client with its own connections. `name` identifies it in `cut`. */
   client(name = `x${++this.#clients}`): SceneClient {
     return new SceneClient(this, name);
   }
 
-  /** In both directions; returns how to heal it. */
+  /** Partitions the two sides in both directions. Returns a function that heals the partition. */
   cut(side: readonly string[], rest: readonly string[]): () => void {
     const { network } = this.world;
     const undo = side.flatMap((a) => rest.flatMap((b) => [network.cut(a, b), network.cut(b, a)]));
@@ -122,10 +122,10 @@ export class Scene {
   }
 }
 
-/** Well below the smallest ttl: who is silent so long is asked elsewhere. */
+/** The timeout before retrying on another member, well below the minimum TTL. */
 const attemptMs = 1_500;
 
-/** One answer that has come, or not yet. */
+/** Holds a response once it arrives. */
 export interface Asked {
   answer: HttpAnswer | undefined;
 }
@@ -146,34 +146,34 @@ export class SceneClient {
     this.#http = new ClientHttp({ ...common, network, recorder, members, strays: 0 });
   }
 
-  /** Sends it, and again until it is decided. */
+  /** Sends a request and retries until it gets a definitive response. */
   ask(sent: HttpRequestSent): Asked {
-    const asked: Asked = { answer: undefined };
+    const pending: Asked = { answer: undefined };
     const attempt = (): void => {
       this.#http.attempt(
         sent,
         attemptMs,
-      )((answer) => {
-        if (answer !== undefined && !isUndecided(answer)) asked.answer = answer;
+      )((response) => {
+        if (response !== undefined && !isUndecided(response)) pending.answer = response;
         else this.#process.after(20, attempt);
       });
     };
     attempt();
-    return asked;
+    return pending;
   }
 
-  /** Sends it once; whatever is answered is lost. `after` milliseconds from now. */
+  /** Sends the request once to every member after `after` milliseconds, and discards the responses. */
   sendCopy(sent: HttpRequestSent, after: number): void {
     this.#scene.world.scheduler.after(after, () => {
       for (const member of this.#scene.world.members) member.request(sent, () => undefined);
     });
   }
 
-  /** The same, with the time that it takes. */
+  /** Sends a request with retries and advances time until the response arrives. */
   told(sent: HttpRequestSent, limitMs = 60_000): HttpAnswer {
-    const asked = this.ask(sent);
-    this.#scene.until(() => asked.answer !== undefined, limitMs);
-    return asked.answer as HttpAnswer;
+    const pending = this.ask(sent);
+    this.#scene.until(() => pending.answer !== undefined, limitMs);
+    return pending.answer as HttpAnswer;
   }
 
   open(sessionId: string, ttlMs: number): HttpAnswer {

@@ -1,10 +1,10 @@
 /**
- * Virtual time: events in the order (time, order of scheduling). Nothing else moves the simulated world. A world in which
- * so much happens at one instant that time stands still is a fault, and said.
+ * The virtual-time event loop that drives the whole simulation. Events run in time order, with ties broken by
+ * scheduling order. Throws if so many events occur at one instant that time stops advancing.
  */
 
-/** Events of one instant. A crowd of 200 that is woken at once makes some thousands. */
-const eventsAtOnceMax = 200_000;
+/** The maximum number of events at one instant. Waking 200 clients together causes a few thousand. */
+const eventsAtInstantMax = 200_000;
 
 export interface Scheduler {
   /** True time in milliseconds, which no node can see. */
@@ -12,11 +12,14 @@ export interface Scheduler {
   readonly eventCount: number;
   at(time: number, run: () => void): void;
   after(delay: number, run: () => void): void;
-  /** Runs events until `time`; false when `shouldStop` said so first. Nobody may wait for a promise. */
+  /** Runs events until `time`. Returns false if `shouldStop` ends the run first. Promises are not awaited. */
   runUntil(time: number, shouldStop: () => boolean): boolean;
-  /** Runs events until `time`. After an event that called `wake`, programs go on until they can only wait for a later one. */
+  /**
+   * Runs events until `time`. After an event that called `wake`, lets promise continuations run until they
+   * all block.
+   */
   passUntil(time: number): Promise<void>;
-  /** To be called where a promise of a program is settled. */
+  /** Must be called wherever an event settles a promise of the client library. */
   wake(): void;
 }
 
@@ -31,7 +34,7 @@ export function createScheduler(afterEach: () => void): Scheduler {
   let now = 0;
   let order = 0;
   let eventCount = 0;
-  let atOnce = 0;
+  let eventsAtInstant = 0;
   let isAwake = false;
 
   const isBefore = (a: Event, b: Event): boolean =>
@@ -68,9 +71,9 @@ export function createScheduler(afterEach: () => void): Scheduler {
 
   function step(): void {
     const event = pop();
-    atOnce = event.time === now ? atOnce + 1 : 0;
-    if (atOnce > eventsAtOnceMax)
-      throw new Error(`time stands still: ${atOnce} events at ${now.toFixed(3)} ms`);
+    eventsAtInstant = event.time === now ? eventsAtInstant + 1 : 0;
+    if (eventsAtInstant > eventsAtInstantMax)
+      throw new Error(`virtual time is not advancing: ${eventsAtInstant} events at ${now.toFixed(3)} ms`);
     now = event.time;
     eventCount++;
     event.run();
@@ -99,7 +102,7 @@ export function createScheduler(afterEach: () => void): Scheduler {
         step();
         if (!isAwake) continue;
         isAwake = false;
-        // By then no promise is left that could be settled.
+        // `setImmediate` fires after the microtask queue has drained.
         await new Promise((resolve) => setImmediate(resolve));
       }
       now = time;

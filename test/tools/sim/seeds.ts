@@ -1,15 +1,16 @@
 /**
- * A share of the seeds of `npm test`, held to the floors that are fit for it. The many seeds are for `npm run sim`.
+ * Runs a batch of seeds as part of `npm test`, with the coverage minimums that suit its size. Use
+ * `npm run sim` for large batches.
  */
 import { expect, it } from "vitest";
 import { addRun, noTotals, perSecond, shortcomings } from "./totals.ts";
 import { run } from "./world.ts";
 
-/** `SIM_SEED_BASE` moves all seeds: `npm run test:repeat` gives every repetition its own. */
+/** `SIM_SEED_BASE` offsets all seeds. `npm run test:repeat` sets a different value for each repetition. */
 const base = Number(process.env["SIM_SEED_BASE"] ?? 0);
 
 export function simulateSeeds(from: number, count: number): void {
-  it(`${count} seeds from ${base + from}: nothing promised is broken, and the cluster comes to rest`, async () => {
+  it(`cause no violation and let the cluster converge (${count} seeds starting at ${base + from})`, async () => {
     const totals = noTotals();
     for (let seed = base + from; seed < base + from + count; seed++) {
       const result = await run(seed);
@@ -19,11 +20,11 @@ export function simulateSeeds(from: number, count: number): void {
     const { simulatedMs, events, operations, unknown, calm, quorumSafe } = totals;
     process.stdout.write(
       `simulated ${count} seeds from ${base + from}: ${(simulatedMs / 3_600_000).toFixed(2)} h of cluster time, ` +
-        `${events} events, ${operations} operations, ${unknown} of unknown outcome, ` +
-        `${perSecond(calm).toFixed(0)}/s before faults, ${perSecond(quorumSafe).toFixed(0)}/s while a majority could work\n`,
+        `${events} events, ${operations} operations, ${unknown} with unknown outcome, ` +
+        `${perSecond(calm).toFixed(0)}/s before faults, ${perSecond(quorumSafe).toFixed(0)}/s while a quorum was available\n`,
     );
     expect(Math.min(totals.operations, totals.faults)).toBeGreaterThan(0);
-    // Fewer do not come to all that must have happened.
+    // Fewer seeds do not cover all the required events.
     if (count >= 50) expect(shortcomings(totals, { withSeldom: false })).toEqual([]);
   });
 }

@@ -1,7 +1,7 @@
 /**
- * Makes a failing run small: first the time after the failure goes, then faults (by halves, then one by one), clients,
- * threads and what makes the network unruly. Each fault draws from a stream of its own, so leaving one out leaves the rest
- * as it was. A smaller run counts when it breaks the same rule.
+ * Minimizes a failing run. Removes the time after the failure first, then faults (by bisection, then one by
+ * one), clients, threads and network misbehavior. Each fault has its own random stream, so removing one
+ * leaves the rest unchanged. A smaller run is accepted if it violates the same rule.
  */
 import { type Plan, planOf } from "./plan.ts";
 import type { Violation } from "./recorder.ts";
@@ -10,18 +10,18 @@ import { type RunResult, run } from "./world.ts";
 export interface Shrunk {
   readonly plan: Partial<Plan>;
   readonly violation: Violation;
-  /** Faults that are left. */
+  /** The number of faults that remain. */
   readonly faults: number;
 }
 
-/** Runs of one shrinking at most. */
+/** The maximum number of runs per shrink. */
 const runsMax = 400;
 
-/** Undefined when the seed breaks nothing. */
+/** Returns the minimized run, or undefined if the seed causes no violation. */
 export async function shrink(
   seed: number,
   forced: Partial<Plan>,
-  tell: (text: string) => void,
+  log: (text: string) => void,
 ): Promise<Shrunk | undefined> {
   const first = await run(seed, { plan: forced });
   const { violation } = first;
@@ -30,7 +30,7 @@ export async function shrink(
   let best: Partial<Plan> = forced;
   let last: RunResult = first;
 
-  /** Takes these changes over if the run still breaks the same rule. */
+  /** Keeps these changes if the run still violates the same rule. */
   async function attempt(changes: Partial<Plan>, what: string): Promise<boolean> {
     if (runs >= runsMax) return false;
     runs++;
@@ -39,14 +39,14 @@ export async function shrink(
     if (result.violation?.rule !== violation?.rule) return false;
     best = plan;
     last = result;
-    tell(`${runs} runs: ${what}`);
+    log(`${runs} runs: ${what}`);
     return true;
   }
 
-  const whole = { ...planOf(seed), ...forced };
-  // The run stopped where it failed, so this is all that it needs, unless it failed after the healing.
-  const neededMs = Math.ceil(last.simulatedMs - whole.calmMs) + 1;
-  if (neededMs < whole.faultyMs) await attempt({ faultyMs: neededMs }, `${neededMs} ms of faults`);
+  const fullPlan = { ...planOf(seed), ...forced };
+  // The run stopped at the failure, so this much time suffices unless it failed after the faults were healed.
+  const neededMs = Math.ceil(last.simulatedMs - fullPlan.calmMs) + 1;
+  if (neededMs < fullPlan.faultyMs) await attempt({ faultyMs: neededMs }, `${neededMs} ms of faults`);
   const left = (): readonly number[] => {
     const { without = [] } = best;
     return Array.from({ length: last.planned }, (_, i) => i + 1).filter(
@@ -60,17 +60,17 @@ export async function shrink(
       if (!(await attempt({ without }, `without faults ${dropped.join(", ")}`))) at += size;
     }
   }
-  for (let clients = 1; clients < whole.clients; clients++)
+  for (let clients = 1; clients < fullPlan.clients; clients++)
     if (await attempt({ clients }, `${clients} clients`)) break;
-  for (let threads = 1; threads < whole.threads; threads++)
+  for (let threads = 1; threads < fullPlan.threads; threads++)
     if (await attempt({ threads }, `${threads} threads`)) break;
-  for (let locks = 1; locks < whole.locks; locks++) if (await attempt({ locks }, `${locks} locks`)) break;
+  for (let locks = 1; locks < fullPlan.locks; locks++) if (await attempt({ locks }, `${locks} locks`)) break;
   await attempt({ pools: 0 }, "no semaphores");
-  await attempt({ redis: 0 }, "no clients of Redis");
+  await attempt({ redis: 0 }, "no Redis clients");
   await attempt({ pipelines: 0 }, "no pipelines");
   await attempt({ jobRunners: 0 }, "no job runners");
-  await attempt({ loss: 0, duplication: 0, reorder: false }, "a quiet network");
+  await attempt({ loss: 0, duplication: 0, reorder: false }, "a reliable network");
   await attempt({ delayMax: 0.5, diskMaxMs: 0.5 }, "constant latencies");
-  await attempt({ drift: 0, strays: 0 }, "true clocks, no strays");
+  await attempt({ drift: 0, strays: 0 }, "no clock drift or duplicate requests");
   return { plan: best, violation: last.violation ?? violation, faults: left().length };
 }

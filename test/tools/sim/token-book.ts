@@ -1,6 +1,6 @@
 /**
- * What is known for certain of the simulated clients' tokens, and the judge of every answer that rests on them: what must be refused, and what
- * must not be. While a change is under way, nothing is certain.
+ * Tracks the known permissions of the simulated clients' tokens, and checks that each request is accepted or
+ * rejected accordingly. A token's permissions are unknown while an update is in flight.
  */
 import { matchRoute, routeOf } from "../../../src/api/routes.ts";
 import type { HttpAnswer, HttpRequestSent } from "./member.ts";
@@ -8,25 +8,25 @@ import { type Recorder, Violation } from "./recorder.ts";
 
 export interface SimGrant {
   readonly role: string;
-  /** One name, or `*`. */
+  /** One resource name, or `*`. */
   readonly names: string;
 }
 
 export interface SimToken {
   readonly secret: string;
-  /** Sessions belong to the token of this time: a later one of the same name has others. */
+  /** Identifies the token that owns sessions. A recreated token with the same name does not inherit them. */
   readonly createdAt: string;
 }
 
-/** Of one secret. */
-interface Rights {
+/** The permissions of one secret. */
+interface Permissions {
   grants: readonly SimGrant[] | undefined;
   changes: number;
 }
 
 interface Need {
   readonly role: string;
-  /** Undefined when the request does not say which names it is about. */
+  /** Undefined if the request does not name its resources. */
   readonly name: string | undefined;
 }
 
@@ -35,26 +35,26 @@ const roles = ["none", "monitor", "read", "acquire", "operate", "admin"];
 export class TokenBook {
   readonly #recorder: Recorder;
   readonly #current = new Map<string, SimToken>();
-  readonly #rights = new Map<string, Rights>();
+  readonly #rights = new Map<string, Permissions>();
 
   constructor(recorder: Recorder) {
     this.#recorder = recorder;
   }
 
-  /** The token that this client would be given now. */
+  /** Returns the client's current token. */
   of(client: string): SimToken | undefined {
     return this.#current.get(client);
   }
 
-  /** From now on it may have other rights. */
+  /** Marks the client's permissions as unknown because an update has started. */
   changing(client: string): void {
     this.#note(this.#current.get(client)?.secret, undefined);
   }
 
-  /** What the change came to. Undefined: its rights are not certain, because an earlier change may still come. */
+  /** Records the result of an update. `grants` is undefined if an earlier update may still take effect. */
   changed(client: string, token: SimToken | undefined, grants: readonly SimGrant[] | undefined): void {
     const before = this.#current.get(client);
-    // A secret that is gone never comes back.
+    // A replaced secret never becomes valid again.
     if (before?.secret !== token?.secret) this.#note(before?.secret, []);
     if (token === undefined) this.#current.delete(client);
     else this.#current.set(client, token);
@@ -68,42 +68,46 @@ export class TokenBook {
   }
 
   /**
-   * Called when a request leaves its client; the result judges the answer, and gives it back. A refusal becomes one that decides nothing: the
-   * client asks again, and may have its rights back by then.
+   * Call when a request is sent. The returned function checks the response and passes it on. It turns an
+   * authorization failure into a 503, so that the client retries and may have regained its permissions by
+   * then.
    */
-  expect(secret: string | undefined, sent: HttpRequestSent): (answer: HttpAnswer) => HttpAnswer {
+  expect(secret: string | undefined, sent: HttpRequestSent): (response: HttpAnswer) => HttpAnswer {
     const before = this.#rightsOf(secret);
-    return (answer) => {
-      const isRefused = isRefusal(sent, answer);
+    return (response) => {
+      const isRejected = isAuthFailure(sent, response);
       const now = this.#rightsOf(secret);
-      const may =
-        now.grants === undefined || now.changes !== before.changes ? undefined : mayAsk(now.grants, sent);
-      const isDecided = answer.status !== 307 && answer.status !== 503;
-      if (may === true && isRefused)
-        throw new Violation("rights-are-kept", `${sent.target}: ${JSON.stringify(answer.body)}`);
-      if (may === false && !isRefused && isDecided)
-        throw new Violation("no-rights-no-answer", `${sent.target}: ${JSON.stringify(answer.body)}`);
-      if (!isRefused) return answer;
-      this.#recorder.count(may === undefined ? "refused while rights change" : "refused for lack of rights");
-      return { ...answer, status: 503 };
+      const isAllowed =
+        now.grants === undefined || now.changes !== before.changes ? undefined : isPermitted(now.grants, sent);
+      const isDecided = response.status !== 307 && response.status !== 503;
+      if (isAllowed === true && isRejected)
+        throw new Violation("rights-are-kept", `${sent.target}: ${JSON.stringify(response.body)}`);
+      if (isAllowed === false && !isRejected && isDecided)
+        throw new Violation("no-rights-no-answer", `${sent.target}: ${JSON.stringify(response.body)}`);
+      if (!isRejected) return response;
+      this.#recorder.count(isAllowed === undefined ? "refused while rights change" : "refused for lack of rights");
+      return { ...response, status: 503 };
     };
   }
 
-  #rightsOf(secret: string | undefined): Rights {
+  #rightsOf(secret: string | undefined): Permissions {
     const nothing = { grants: [], changes: 0 };
     return secret === undefined ? nothing : (this.#rights.get(secret) ?? nothing);
   }
 }
 
-/** Of the first operation of a batch. */
-function isRefusal({ target }: HttpRequestSent, { body }: HttpAnswer): boolean {
+/** Returns true for an authorization failure. In a batch, only the first operation counts. */
+function isAuthFailure({ target }: HttpRequestSent, { body }: HttpAnswer): boolean {
   const results = target === "/v1/batch" ? body["results"] : undefined;
   const [first] = (results ?? [{ body }]) as readonly { readonly body: HttpAnswer["body"] }[];
   return ["unauthenticated", "forbidden"].includes(String(first?.body["code"]));
 }
 
-/** Undefined when it depends on names that the request does not say. */
-function mayAsk(grants: readonly SimGrant[], sent: HttpRequestSent): boolean | undefined {
+/**
+ * Returns whether the grants permit the request, or undefined if that depends on resources that the request
+ * does not name.
+ */
+function isPermitted(grants: readonly SimGrant[], sent: HttpRequestSent): boolean | undefined {
   const { role, name } = needOf(sent);
   const fitting = grants.filter((grant) => roles.indexOf(grant.role) >= roles.indexOf(role));
   if (fitting.length === 0) return false;

@@ -1,6 +1,6 @@
 /**
- * The operator of the simulated clients' tokens: gives each client one, takes rights from it and gives them back while it works, and deletes it
- * and makes another one.
+ * Acts as the operator for a simulated client's token: creates it, removes and restores its permissions under
+ * load, and deletes and recreates it.
  */
 import { createHash } from "node:crypto";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -14,16 +14,16 @@ import type { SimGrant, TokenBook } from "./token-book.ts";
 
 export const operatorToken = "the first token of the simulated cluster";
 
-/** On the disk of every member. */
+/** The access configuration on every member's disk. */
 export const access: AccessOptions = {
   adminHash: () => createHash("sha256").update(operatorToken).digest("hex"),
   anonymous: () => "none",
 };
 
-const everything: readonly SimGrant[] = [{ role: "admin", names: "*" }];
+const adminGrants: readonly SimGrant[] = [{ role: "admin", names: "*" }];
 const attemptMs = 1_500;
-/** Later than this nothing is done that was given up: no member pauses for longer. */
-const floatsMs = 10_000;
+/** An abandoned request cannot take effect later than this, because no member pauses for longer. */
+const inFlightMaxMs = 10_000;
 
 type World = Pick<ClientHttpOptions, "scheduler" | "network" | "recorder" | "members">;
 
@@ -34,14 +34,14 @@ export class TokenOperator {
   readonly #random: Prng;
   readonly #process: ClientProcess;
   readonly #http: ClientHttp;
-  /** A change that was given up may still come until then. */
+  /** Until this time, an abandoned update may still take effect. */
   #floatsUntil = 0;
   #isStopping = false;
   isSettled = false;
 
-  constructor(client: string, book: TokenBook, options: World & { readonly seed: number }) {
+  constructor(client: string, model: TokenBook, options: World & { readonly seed: number }) {
     this.#client = client;
-    this.#book = book;
+    this.#book = model;
     this.#world = options;
     this.#random = createPrng(options.seed, `token ${client}`);
     this.#process = new ClientProcess(options.scheduler, { clock: 1, wall: 1 });
@@ -53,34 +53,34 @@ export class TokenOperator {
     });
   }
 
-  /** Takes nothing away before `fromMs`. */
+  /** Starts the operator. No permissions are removed before `fromMs`. */
   start(fromMs: number): void {
     this.#process.spawn(this.#live(fromMs));
   }
 
-  /** From now on it gives back all rights, and changes no more. */
+  /** Restores all permissions and stops making changes. */
   settle(): void {
     this.#isStopping = true;
   }
 
   *#live(fromMs: number): Routine {
     const { scheduler } = this.#world;
-    yield* this.#give(everything);
+    yield* this.#give(adminGrants);
     yield* this.#rest(fromMs - scheduler.now);
     while (!this.#isStopping) {
       yield* this.#rest(this.#random.between(100, 6_000));
       yield* this.#takeAway();
       yield* this.#rest(this.#random.between(0, 2_000));
-      yield* this.#give(everything);
+      yield* this.#give(adminGrants);
     }
-    // What was under way at a member that paused is done by then.
+    // Lets requests that were in flight at a paused member complete.
     yield* this.#process.sleep(500);
     this.#floatsUntil = 0;
-    yield* this.#give(everything, true);
+    yield* this.#give(adminGrants, true);
     this.isSettled = true;
   }
 
-  /** For so long, or until it is to settle. */
+  /** Sleeps for `ms`, or until `settle` is called. */
   *#rest(ms: number): Routine {
     const untilMs = this.#world.scheduler.now + ms;
     while (!this.#isStopping && this.#world.scheduler.now < untilMs) yield* this.#process.sleep(100);
@@ -95,7 +95,7 @@ export class TokenOperator {
       [{ role: "acquire", names: "*" }],
       [{ role: "acquire", names: "lock-0" }],
     ]);
-    if (less === "secret") return yield* this.#give(everything, true);
+    if (less === "secret") return yield* this.#give(adminGrants, true);
     if (less !== "delete") return yield* this.#give(less);
     this.#world.recorder.count("token deleted");
     yield* this.#change({ method: "DELETE", body: undefined });
@@ -108,28 +108,28 @@ export class TokenOperator {
       const { token, createdAt } = body as { readonly token?: string; readonly createdAt: string };
       const known = this.#book.of(this.#client);
       const secret = token ?? (known?.createdAt === createdAt ? known.secret : undefined);
-      // Made by an attempt whose answer was lost, and with it the secret.
+      // The token was created by an attempt whose response, and therefore secret, was lost.
       if (secret === undefined) continue;
       this.#book.changed(this.#client, { secret, createdAt }, isCertain ? grants : undefined);
       return;
     }
   }
 
-  /** Asks until the change is answered. */
+  /** Retries the update until it gets a definitive response. */
   *#change(
-    asked: Pick<HttpRequestSent, "method" | "body">,
+    request: Pick<HttpRequestSent, "method" | "body">,
   ): Routine<{ readonly body: HttpAnswer["body"]; readonly isCertain: boolean }> {
     const { scheduler } = this.#world;
-    const sent: HttpRequestSent = { ...asked, target: `/v1/tokens/${this.#client}`, headers: {} };
+    const sent: HttpRequestSent = { ...request, target: `/v1/tokens/${this.#client}`, headers: {} };
     this.#book.changing(this.#client);
     for (;;) {
-      const answer = yield* until(this.#http.attempt(sent, attemptMs));
-      if (answer === undefined) this.#floatsUntil = scheduler.now + floatsMs;
-      const isDone = answer !== undefined && [200, 201, 404].includes(answer.status);
-      if (isDone) return { body: answer.body, isCertain: scheduler.now >= this.#floatsUntil };
-      // 409: some member has not said yet that it knows tokens.
-      if (answer !== undefined && answer.status !== 409 && !isUndecided(answer))
-        throw new Violation("tokens-are-set", JSON.stringify(answer.body));
+      const response = yield* until(this.#http.attempt(sent, attemptMs));
+      if (response === undefined) this.#floatsUntil = scheduler.now + inFlightMaxMs;
+      const isDone = response !== undefined && [200, 201, 404].includes(response.status);
+      if (isDone) return { body: response.body, isCertain: scheduler.now >= this.#floatsUntil };
+      // A 409 means that some member has not yet reported token support.
+      if (response !== undefined && response.status !== 409 && !isUndecided(response))
+        throw new Violation("tokens-are-set", JSON.stringify(response.body));
       yield* this.#process.sleep(this.#random.between(5, 200));
     }
   }

@@ -1,6 +1,6 @@
 /**
- * What many runs come to, and whether they exercised what they must: a run that met no fault proves nothing. The floors
- * stand here; `main.ts` and the tests hold their runs to them.
+ * Aggregates the results of many runs and checks their coverage, because a run without faults proves nothing.
+ * The minimums defined here are enforced by `main.ts` and the tests.
  */
 import { faultKinds } from "./plan.ts";
 import type { RunResult, Traffic } from "./world.ts";
@@ -65,35 +65,38 @@ export function perSecond({ operations, ms }: Traffic): number {
   return ms === 0 ? 0 : operations / (ms / 1_000);
 }
 
-/** Below any of these the runs are red, however few found a fault. */
+/** Runs that miss any of these thresholds fail, even without a violation. */
 export const floors = {
-  /** Operations answered for good, a second, before the first fault, and while faults left a majority able to work. */
+  /** Completed operations per second, before the first fault and while faults left a quorum available. */
   calmPerSecond: 200,
   quorumSafePerSecond: 20,
-  /** Share of operations that nobody was told of. */
+  /** The maximum fraction of operations without a response. */
   unknownShare: 0.2,
 };
 
-/** What is missing in these runs; `seldom` counts too when there were enough of them. */
+/**
+ * Returns the thresholds and required events that these runs missed. `withSeldom` also requires the rare
+ * events.
+ */
 export function shortcomings(totals: Totals, options: { readonly withSeldom: boolean }): readonly string[] {
-  const faults: string[] = [];
+  const problems: string[] = [];
   const calm = perSecond(totals.calm);
   const safe = perSecond(totals.quorumSafe);
-  if (calm < floors.calmPerSecond) faults.push(`${calm.toFixed(0)} operations/s before faults`);
+  if (calm < floors.calmPerSecond) problems.push(`${calm.toFixed(0)} operations/s before faults`);
   if (safe < floors.quorumSafePerSecond)
-    faults.push(`${safe.toFixed(0)} operations/s in quorum-safe fault windows`);
+    problems.push(`${safe.toFixed(0)} operations/s in quorum-safe fault windows`);
   const share = totals.unknown / Math.max(1, totals.operations);
-  if (share > floors.unknownShare) faults.push(`${(100 * share).toFixed(1)} % unknown outcomes`);
+  if (share > floors.unknownShare) problems.push(`${(100 * share).toFixed(1)}% unknown outcomes`);
   const kinds = totals.seeds >= 100 ? faultKinds.map((kind) => `fault ${kind}`) : [];
   const wanted = [...kinds, ...sometimes, ...(options.withSeldom ? seldom : [])];
-  return [...faults, ...neverIn(totals, wanted)];
+  return [...problems, ...neverIn(totals, wanted)];
 }
 
 export function neverIn({ counts }: Totals, wanted: readonly string[]): readonly string[] {
   return wanted.filter((what) => (counts[what] ?? 0) === 0).map((what) => `never: ${what}`);
 }
 
-/** Must have happened where all seeds make snapshots and change members. */
+/** Events that must occur when all seeds take snapshots and change the membership. */
 export const changes: readonly string[] = [
   "fetch resumed",
   "fetch dropped",
@@ -108,7 +111,7 @@ export const changes: readonly string[] = [
   "started from a snapshot",
 ];
 
-/** Must have happened in every fifty seeds or so. In every hundred, also each kind of fault. */
+/** Events that must occur about once in 50 seeds. With 100 seeds or more, every fault kind must occur too. */
 export const sometimes: readonly string[] = [
   "a pipeline ended",
   "a program is told LockLostError",
@@ -194,7 +197,7 @@ export const sometimes: readonly string[] = [
   "walked away",
 ];
 
-/** Must have happened in every thousand. */
+/** Events that must occur at least once in 1,000 seeds. */
 export const seldom: readonly string[] = [
   "a wait was served by another step",
   "crash: unsynced bytes zeroed",

@@ -1,7 +1,7 @@
 /**
- * One simulated run: a cluster, clients and a mix of faults, all drawn from a seed. First nothing is broken, then anything
- * may be and nothing may be wrong (safety), then a majority is healed and must come to rest (liveness). The same seed gives
- * the same run, to the byte.
+ * One simulated run: a cluster, clients and a mix of faults, all derived from a seed. After a fault-free
+ * phase, faults are injected and no invariant may be violated (safety). Then a quorum is healed and must
+ * converge (liveness). The same seed produces a byte-identical run.
  */
 import { type Identity, memberId, memberName } from "../../../src/base/identity.ts";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -34,7 +34,7 @@ import { TokenBook } from "./token-book.ts";
 import { access, TokenOperator } from "./token-operator.ts";
 import { Wishes } from "./wishes.ts";
 
-/** Operations that were answered for good, and true milliseconds, of one kind of time. */
+/** The operations completed in a phase, and its duration in true milliseconds. */
 export interface Traffic {
   readonly operations: number;
   readonly ms: number;
@@ -43,21 +43,21 @@ export interface Traffic {
 export interface RunResult {
   readonly seed: number;
   readonly violation: Violation | undefined;
-  /** The run ended with it: it was not found afterwards, in the history. */
+  /** True if the violation aborted the run, as opposed to being found in the history afterward. */
   readonly isBrokenOff: boolean;
-  /** Equal for equal runs. */
+  /** A hash of the trace, identical for identical runs. */
   readonly traceHash: number;
   readonly events: number;
   /** Simulated milliseconds. */
   readonly simulatedMs: number;
   readonly operations: number;
-  /** Operations that nobody was told of. */
+  /** The number of operations that got no response. */
   readonly unknown: number;
-  /** Before the first fault. */
+  /** Traffic before the first fault. */
   readonly calm: Traffic;
-  /** While faults were under way and a majority could work. */
+  /** Traffic while faults were active and a quorum was available. */
   readonly quorumSafe: Traffic;
-  /** Faults that broke something, and the highest number of a fault that was planned. */
+  /** The number of faults that had an effect, and the highest fault number planned. */
   readonly faults: number;
   readonly planned: number;
   readonly counts: Readonly<Record<string, number>>;
@@ -65,19 +65,22 @@ export interface RunResult {
   readonly history: History;
 }
 
-/** Permits of every simulated semaphore. */
+/** The capacity of every simulated semaphore. */
 const capacity = 2;
 
-/** Longest `disconnectGraceMs` that anybody sets. */
+/** The longest `disconnectGraceMs` that the simulation sets. */
 const graceMaxMs = 4_000;
 
 const clusterId = "simulated";
-/** How long a member is away that gets another build. */
+/** A member's downtime during an upgrade. */
 const upgradeMs = 300;
-/** Ended claims of a session whose ids its client made up: more than it makes within the ten seconds in which a copy may come late. */
+/**
+ * Ended claims remembered per session if clients use free-form IDs. Exceeds what a client can create in the
+ * ten seconds by which a duplicate can be delayed.
+ */
 const ownIdsRemembered = 1_024;
 
-/** So many ids. Their names are part of every random stream: with others, every seed would be another run. */
+/** Returns `count` member IDs. The names seed the random streams, so changing them would change every run. */
 function membersOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => memberId(`n${i}`, `n${i}`));
 }
@@ -89,14 +92,17 @@ function numbered(prefix: string, count: number): readonly string[] {
 export interface RunOptions {
   readonly keepLines?: boolean;
   readonly plan?: Partial<Plan>;
-  /** Simulated milliseconds after which nothing is looked at any more, the history included. */
+  /** Stops the run after this many simulated milliseconds, and skips the history check. */
   readonly untilMs?: number | undefined;
 }
 
 /** Ends a run at its `untilMs`. */
-class Enough extends Error {}
+class TimeLimitReached extends Error {}
 
-/** How long a member may take to fetch a snapshot that the majority needs. In parts of 100 bytes that takes seconds. */
+/**
+ * How long a member may take to fetch a snapshot that the quorum depends on. With 100-byte parts, that takes
+ * seconds.
+ */
 const fetchMsMax = 30_000;
 
 export function run(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -123,10 +129,10 @@ export class World implements FaultWorld {
   readonly #faults: Faults;
   #servingSince: number | undefined;
   #isHealed = false;
-  /** Healed, with a leader that serves: from here on everything has its time. */
+  /** When the healed cluster first had a serving leader. Liveness deadlines count from here. */
   #wellSince: number | undefined;
   #changesBefore = 0;
-  /** The members that must come to rest; others stay as broken as they are. */
+  /** The members that are healed and must converge. The others stay down or partitioned. */
   #core: readonly SimMember[] = [];
   #calm: Traffic = { operations: 0, ms: 0 };
   #quorumSafe: Traffic = { operations: 0, ms: 0 };
@@ -164,7 +170,7 @@ export class World implements FaultWorld {
     this.#faults = new Faults(this, plan);
   }
 
-  // ---- who is there --------------------------------------------------------------------------------------------------
+  // ---- participants ----
 
   get #everyClient(): readonly (SimClient | Program | RedisClient | Pipeline | JobRunner)[] {
     return [...this.#believers, ...this.jobRunners];
@@ -174,7 +180,7 @@ export class World implements FaultWorld {
     return [...this.clients, ...this.redisClients, ...this.#pipelines];
   }
 
-  /** Clock rates differ from true time by up to this share. */
+  /** The maximum relative difference between a clock's rate and true time. */
   get #drift(): number {
     const { drift, redis } = this.plan;
     return redis > 0 ? drift / 10 : drift;
@@ -182,12 +188,12 @@ export class World implements FaultWorld {
 
   #createMembers(): void {
     const { members, joiners } = this.plan;
-    const everybody = membersOf(members + joiners);
-    const founders = membersOf(members);
-    // An upgrade may begin with any release.
+    const allMembers = membersOf(members + joiners);
+    const initialMembers = membersOf(members);
+    // An upgrade may start from any release.
     const olderVersion = createPrng(this.seed, "older version").between(1, newestVersion - 1);
-    const roster = Object.fromEntries(founders.map(memberName).map((name) => [name, name]));
-    for (const id of everybody) {
+    const roster = Object.fromEntries(initialMembers.map(memberName).map((name) => [name, name]));
+    for (const id of allMembers) {
       const name = memberName(id);
       const random = createPrng(this.seed, `member ${name}`);
       const identity: Identity = {
@@ -206,8 +212,8 @@ export class World implements FaultWorld {
           seed: this.seed,
           id,
           name,
-          founders: founders.includes(id) ? founders : [],
-          everybody,
+          founders: initialMembers.includes(id) ? initialMembers : [],
+          everybody: allMembers,
           scheduler: this.scheduler,
           disk: new SimDisk({
             scheduler: this.scheduler,
@@ -228,9 +234,9 @@ export class World implements FaultWorld {
           logBytes: this.plan.logBytes,
           snapshotEveryBytes: this.plan.snapshotEveryBytes,
           snapshotPartBytes: this.plan.snapshotPartBytes,
-          // Who joins later comes with the new build.
+          // Nodes that join later run the new build.
           knownVersion: () =>
-            isUpgraded && founders.includes(id) && !this.#upgraded.has(id) ? olderVersion : newestVersion,
+            isUpgraded && initialMembers.includes(id) && !this.#upgraded.has(id) ? olderVersion : newestVersion,
           access: hasTokens ? access : undefined,
           peers: (from) => this.#peersOf(from),
           send: (from, to, message) => {
@@ -241,16 +247,16 @@ export class World implements FaultWorld {
           },
           probe: (from, member) => this.#showDeath(from, this.#member(member)),
           changed: (revision, changes) => this.#changeWatcher.applied(revision, changes),
-          ended: (member, isForGood) => this.#handleEnd(member, isForGood),
+          ended: (member, isPermanent) => this.#handleEnd(member, isPermanent),
         }),
       );
     }
   }
 
-  /** Ids of the founders that have the new build. */
+  /** The IDs of the initial members that run the new build. */
   readonly #upgraded = new Set<string>();
 
-  /** One after the other, as an operator does it, whatever else is broken. */
+  /** Schedules a rolling upgrade, regardless of other faults. */
   #scheduleUpgrade(): void {
     const { members, calmMs, faultyMs } = this.plan;
     for (const [i, member] of this.members.slice(0, members).entries()) {
@@ -261,7 +267,10 @@ export class World implements FaultWorld {
     }
   }
 
-  /** A connection stands while both run and reach each other; over it each has said what its build knows. */
+  /**
+   * Two members are connected while both are running and reachable. Each then knows the other's supported
+   * version.
+   */
   #peersOf(from: SimMember): readonly PeerStatus[] {
     return this.members.flatMap((member): readonly PeerStatus[] => {
       if (member === from) return [];
@@ -270,12 +279,15 @@ export class World implements FaultWorld {
         !this.network.isCut(from.name, member.name) &&
         !this.network.isCut(member.name, from.name);
       const knownVersion = connected ? member.knownVersion : undefined;
-      const facts = { connected, lastContactMs: undefined, knownVersion, revision: 0 };
-      return [{ name: member.name, member: member.id, ...facts }];
+      const status = { connected, lastContactMs: undefined, knownVersion, revision: 0 };
+      return [{ name: member.name, member: member.id, ...status }];
     });
   }
 
-  /** Only the founding leader's file counts; all others must not matter (SEMANTICS rule 8). */
+  /**
+   * Only the bootstrap leader's settings take effect. Those of the other members must not matter (SEMANTICS
+   * rule 8).
+   */
   #settingsOf(between: (low: number, high: number) => number): Settings {
     const { tickMs, electionTicks } = this.plan;
     return {
@@ -290,10 +302,10 @@ export class World implements FaultWorld {
   }
 
   #createClients(): void {
-    const book = this.plan.hasTokens ? new TokenBook(this.recorder) : undefined;
+    const tokenModel = this.plan.hasTokens ? new TokenBook(this.recorder) : undefined;
     for (let i = 1; i <= this.plan.clients; i++) {
       const name = `c${i}`;
-      if (book !== undefined) this.#operators.push(new TokenOperator(name, book, this));
+      if (tokenModel !== undefined) this.#operators.push(new TokenOperator(name, tokenModel, this));
       const random = createPrng(this.seed, `client ${i}`);
       const { locks, pools, ttlMs, lockDelayMs, cancelOnDisconnect, threads } = this.plan;
       const Client = i <= this.plan.programs ? Program : SimClient;
@@ -319,7 +331,7 @@ export class World implements FaultWorld {
             wall: 1 + (random.next() * 2 - 1) * this.#drift,
           },
           graceMaxMs,
-          // Forced plans may have disks so slow that all is well, and everything still takes its time.
+          // Plan overrides may make disks so slow that even a healthy cluster responds slowly.
           isPrompt: this.plan.diskMaxMs <= 20,
           isWell: (member) =>
             this.#wellSince !== undefined &&
@@ -335,8 +347,8 @@ export class World implements FaultWorld {
           strays: this.plan.strays,
           several: this.plan.several,
           ownIds: this.plan.ownIds,
-          token: () => book?.of(name),
-          book,
+          token: () => tokenModel?.of(name),
+          book: tokenModel,
         }),
       );
     }
@@ -345,7 +357,7 @@ export class World implements FaultWorld {
   #createRedisClients(): void {
     const { redis, locks, thinkMs } = this.plan;
     if (redis === 0) return;
-    // Their locks belong to a session that nobody opens, and that never ends.
+    // Redis locks belong to an implicit session that never expires.
     const endless = 2 ** 40;
     const sessionId = keysSessionId;
     this.history
@@ -419,9 +431,9 @@ export class World implements FaultWorld {
     return this.members.find((member) => member.driver?.status().isServing === true);
   }
 
-  // ---- deaths and connections ----------------------------------------------------------------------------------------
+  // ---- crashes and connections ----
 
-  /** A refused connect: only from a host that can be reached and whose process is gone. */
+  /** Simulates a refused connection, which requires a reachable host whose process has exited. */
   #showDeath(observer: SimMember, dead: SimMember): void {
     this.scheduler.after(0.5, () => {
       const isReachable =
@@ -437,13 +449,13 @@ export class World implements FaultWorld {
     return true;
   }
 
-  #handleEnd(member: SimMember, isForGood: boolean): void {
+  #handleEnd(member: SimMember, isPermanent: boolean): void {
     const random = createPrng(this.seed, `end ${member.name} ${member.boot}`);
-    // Whoever starts processes again waits a while when they end by themselves.
-    this.#noteDeath(member, isForGood ? undefined : random.between(200, 200 + this.plan.downMaxMs));
+    // The supervisor waits before restarting a process that exited on its own.
+    this.#noteDeath(member, isPermanent ? undefined : random.between(200, 200 + this.plan.downMaxMs));
   }
 
-  /** What follows from a death, however it came about: evidence at the others, broken connections, a restart later. */
+  /** Handles any process exit: peers detect it, client connections break, and a restart is scheduled. */
   #noteDeath(dead: SimMember, downMs: number | undefined): void {
     for (const other of this.members) if (other !== dead) this.#showDeath(other, dead);
     for (const client of this.#everyClient) client.handleDeath(dead);
@@ -454,7 +466,7 @@ export class World implements FaultWorld {
   #restart(dead: SimMember): void {
     if (dead.isUp || !mayStart(dead) || this.#isLeftBroken(dead)) return;
     dead.start();
-    // The new process says hello with another boot id: evidence that the old one ended.
+    // The new process's handshake has a new boot ID, which proves that the old one has exited.
     for (const other of this.members) {
       if (other === dead || this.network.isCut(dead.name, other.name)) continue;
       this.scheduler.after(1, () => other.receive((driver) => driver.leaderLost(dead.id)));
@@ -465,7 +477,7 @@ export class World implements FaultWorld {
     return this.#isHealed && !this.#core.includes(member);
   }
 
-  /** Not evidence of anything. */
+  /** Resets the connections between two members, which must not be taken as evidence of a crash. */
   reset(a: SimMember, b: SimMember): void {
     this.recorder.note("net", `reset ${a.name} ${b.name}`);
     for (const [from, to] of [
@@ -478,13 +490,13 @@ export class World implements FaultWorld {
     }
   }
 
-  /** What a member makes of a connection that broke: nothing, until a later connect is refused. */
+  /** A member infers nothing from a broken connection unless reconnecting is refused. */
   onReset(observer: SimMember, other: SimMember): void {
     this.#showDeath(observer, other);
   }
 
   mayLose(member: SimMember): boolean {
-    // Of members that change, nobody could say which of them are a minority.
+    // With membership changes, there is no fixed set of members that is sure to be a minority.
     if (this.plan.joiners > 0) return false;
     const lost = this.members.filter(({ disk }) => disk.isRefused || this.#marked.has(disk));
     if (!lost.includes(member) && (lost.length + 1) * 2 >= this.members.length) return false;
@@ -492,18 +504,19 @@ export class World implements FaultWorld {
     return true;
   }
 
-  /** Disks that were damaged once: only a minority ever is. */
+  /** Disks that have been damaged, always a minority. */
   readonly #marked = new Set<SimDisk>();
 
-  // ---- the run -------------------------------------------------------------------------------------------------------
+  // ---- the run
+  // -------------------------------------------------------------------------------------------------------
 
   async run(untilMs?: number): Promise<RunResult> {
     let violation: Violation | undefined;
-    let isEnough = false;
+    let isTimeUp = false;
     try {
       if (untilMs !== undefined)
         this.scheduler.at(untilMs, () => {
-          throw new Enough();
+          throw new TimeLimitReached();
         });
       for (const member of this.members) member.start();
       for (const operator of this.#operators) operator.start(this.plan.calmMs);
@@ -521,17 +534,17 @@ export class World implements FaultWorld {
       for (const client of this.#everyClient) client.stopSoon();
       await this.#untilQuiet();
       if (!this.#resource.isBalanced)
-        throw new Violation("I11-money", "the counters do not add up to what was written");
+        throw new Violation("I11-money", "the counters do not sum to the number of writes");
       if (isCalm(this.plan) && (this.recorder.counts["leader elected"] ?? 0) > 1) {
         throw new Violation("leader-stays", "a leader that always reached a quorum was replaced");
       }
     } catch (error) {
-      isEnough = error instanceof Enough;
-      if (!isEnough) violation = asViolation(error);
+      isTimeUp = error instanceof TimeLimitReached;
+      if (!isTimeUp) violation = asViolation(error);
     }
     const isBrokenOff = violation !== undefined;
     const history = this.#finishHistory();
-    const [finding] = isBrokenOff || isEnough ? [] : checkHistory(history);
+    const [finding] = isBrokenOff || isTimeUp ? [] : checkHistory(history);
     if (finding !== undefined) violation = new Violation(finding.rule, finding.detail);
     if (violation !== undefined) this.recorder.note("run", `VIOLATION ${violation.message}`);
     const { operations } = this.history;
@@ -567,40 +580,41 @@ export class World implements FaultWorld {
     });
   }
 
-  /** A client that is slow by `drift` against a server that is fast by as much. */
+  /** Bounds the drift between a client that is slow by `drift` and a server that is fast by as much. */
   get #driftBound(): number {
     return 2.5 * this.#drift;
   }
 
-  /** Ten longest election timeouts: by then there is a leader, whatever was before. */
+  /** Ten times the longest election timeout, which is enough to elect a leader from any state. */
   get #electionMs(): number {
     return 10 * 2 * this.plan.tickMs * this.plan.electionTicks;
   }
 
-  /** Counts what gets through, and when a majority could work at all. */
+  /** Periodically samples throughput and whether a quorum is available. */
   #watch(): void {
     const everyMs = 250;
-    let answered = 0;
+    let completed = 0;
     let wasSafe = false;
-    const look = (): void => {
+    const sample = (): void => {
       const now = this.history.answered;
       const isSafe = this.#isQuorumSafe();
-      const part = { operations: now - answered, ms: everyMs };
+      const part = { operations: now - completed, ms: everyMs };
       if (this.#servingSince === undefined && this.leader() !== undefined)
         this.#servingSince = this.scheduler.now;
       else if (this.scheduler.now <= this.plan.calmMs) {
-        // Wishes begin earlier, and clients also ask who is no member: that is not calm.
+        // Runs with joiners are not calm: membership changes start early, and clients also contact
+        // non-members.
         if (this.plan.joiners === 0) this.#calm = plus(this.#calm, part);
       } else if (!this.#isHealed && isSafe && wasSafe) this.#quorumSafe = plus(this.#quorumSafe, part);
       this.#checkQuorum(everyMs);
-      answered = now;
+      completed = now;
       wasSafe = isSafe;
-      this.scheduler.after(everyMs, look);
+      this.scheduler.after(everyMs, sample);
     };
-    look();
+    sample();
   }
 
-  /** Some majority is up, awake, with disks that work, and every two of it reach each other. */
+  /** Returns true if some quorum is running, not paused, has working disks and is fully connected. */
   #isQuorumSafe(): boolean {
     const { members, network } = this;
     const good = members.filter(
@@ -615,10 +629,13 @@ export class World implements FaultWorld {
     return false;
   }
 
-  /** How long each leader has been without a majority that it could hear. */
+  /** How long each leader has been unable to hear from a quorum. */
   readonly #alone = new Map<SimMember, number>();
 
-  /** A leader that cannot hear a majority steps down within two election timeouts (check-quorum), and a bit. */
+  /**
+   * Checks that a leader without a quorum steps down within two election timeouts (check-quorum) plus a
+   * margin.
+   */
   #checkQuorum(passedMs: number): void {
     const limit = 2.5 * this.plan.tickMs * this.plan.electionTicks + 2 * passedMs;
     for (const member of this.members) {
@@ -633,7 +650,7 @@ export class World implements FaultWorld {
     }
   }
 
-  /** Something may have reached it since the last look from a majority of all whom it counts, or of either half of them. */
+  /** Returns true if the member may have heard from a quorum of its configuration since the last check. */
   #hearsQuorum(member: SimMember, passedMs: number): boolean {
     const since = this.scheduler.now - passedMs;
     const heard = this.members.filter(
@@ -647,16 +664,17 @@ export class World implements FaultWorld {
     return counted === undefined || isQuorumOf(counted, heard);
   }
 
-  // ---- liveness ------------------------------------------------------------------------------------------------------
+  // ---- liveness
+  // ------------------------------------------------------------------------------------------------------
 
-  /** A majority is healed; sometimes the rest stays as broken as it is, and cut off. */
+  /** Heals at least a quorum. In some runs, the remaining members stay down or partitioned. */
   #heal(): void {
     const { members } = this;
     const random = createPrng(this.seed, "heal");
-    const able = members.filter((member) => mayStart(member) && !this.#marked.has(member.disk));
+    const eligible = members.filter((member) => mayStart(member) && !this.#marked.has(member.disk));
     const majority = Math.floor(members.length / 2) + 1;
     const isLeft = this.plan.staysBroken && this.plan.joiners === 0;
-    const left = isLeft ? shuffled(able, random.next).slice(majority) : [];
+    const left = isLeft ? shuffled(eligible, random.next).slice(majority) : [];
     this.#core = members.filter((member) => !left.includes(member));
     this.#isHealed = true;
     this.#faults.stop();
@@ -667,12 +685,12 @@ export class World implements FaultWorld {
     for (const member of left) this.#breakForGood(member, random.chance(0.5));
     for (const member of this.#core) {
       member.resume();
-      // One that still burned would end a member of which all is said to be well.
+      // A pending injected crash would kill a member that is supposed to be healthy.
       member.disarm();
       member.disk.heal();
       if (!member.isUp && mayStart(member)) member.start();
     }
-    // Somebody who leaves without a word now: all that is well must get rid of its session in time.
+    // Crash a client now, so that the healthy cluster must expire its session in time.
     if (random.chance(0.5)) random.pick(this.clients).crash();
   }
 
@@ -686,7 +704,10 @@ export class World implements FaultWorld {
     }
   }
 
-  /** Within ten longest election timeouts a leader serves, or as soon as a member has a snapshot that the majority needs. */
+  /**
+   * Waits for a serving leader. The deadline is ten election timeouts, extended while a member fetches a
+   * snapshot that the quorum needs.
+   */
   async #untilWell(): Promise<void> {
     const { scheduler } = this;
     const stalledUntil = Math.max(...this.#core.map(({ disk }) => disk.stalledUntil));
@@ -694,17 +715,17 @@ export class World implements FaultWorld {
     const fetchedBy = by + fetchMsMax;
     for (;;) {
       await this.#pass(250);
-      const isDiskWell = this.#core.every(({ disk }) => disk.isRefused || !disk.isBroken);
-      if (isDiskWell && this.#coreLeader() !== undefined) break;
+      const areDisksHealthy = this.#core.every(({ disk }) => disk.isRefused || !disk.isBroken);
+      if (areDisksHealthy && this.#coreLeader() !== undefined) break;
       const isFetched = this.#core.some(({ driver }) => driver?.status().fetching !== undefined);
       if (isFetched && scheduler.now < fetchedBy) by = Math.max(by, scheduler.now + this.#electionMs);
       if (scheduler.now >= by)
-        throw new Violation("liveness-leader", `no leader serves ${this.#electionMs} ms after the healing`);
+        throw new Violation("liveness-leader", `no leader is serving ${this.#electionMs} ms after the faults were healed`);
     }
     const settledBy = scheduler.now + this.#electionMs + 5_000;
     while (this.#operators.some(({ isSettled }) => !isSettled)) {
       if (scheduler.now >= settledBy)
-        throw new Violation("liveness-tokens", "a token is not set, and a leader serves");
+        throw new Violation("liveness-tokens", "a token update did not complete although a leader is serving");
       await this.#pass(250);
     }
     this.#wellSince = scheduler.now;
@@ -712,7 +733,10 @@ export class World implements FaultWorld {
     this.recorder.note("run", "well");
   }
 
-  /** All is well, and clients look: for as long as anything may outlive its time, and a bit (`L10-never-late`, `L11-never-unattended`). */
+  /**
+   * Runs a read-heavy workload on the healthy cluster for long enough to detect late expiry
+   * (`L10-never-late`, `L11-never-unattended`).
+   */
   async #watchOver(): Promise<void> {
     const { ttlMs } = this.plan;
     for (const client of this.clients) client.lookOn();
@@ -723,7 +747,10 @@ export class World implements FaultWorld {
     );
   }
 
-  /** Within the longest session equal states, and every operation answered. */
+  /**
+   * Waits until all members have converged and all operations have completed, for at most the longest session
+   * lifetime.
+   */
   async #untilQuiet(): Promise<void> {
     const { scheduler } = this;
     const limit = scheduler.now + 4 * this.plan.ttlMs + 30_000;
@@ -731,21 +758,21 @@ export class World implements FaultWorld {
       await this.#pass(250);
       if (this.#unrest() !== undefined) continue;
       const changes = this.#leaderChanges - this.#changesBefore;
-      // Who leads may be on its way out, and so may the one after it.
+      // A membership change may be removing the leader, and then its successor.
       if (changes > (this.plan.joiners > 0 ? 4 : 2))
-        throw new Violation("leader-stays", `${changes} changes of leader while all was well`);
+        throw new Violation("leader-stays", `${changes} leader changes in a healthy cluster`);
       return;
     }
-    throw new Violation("liveness", this.#unrest() ?? "quiet at last");
+    throw new Violation("liveness", this.#unrest() ?? "converged only at the deadline");
   }
 
-  /** Elections that no death explains. */
+  /** The number of elections that no crash explains. */
   get #leaderChanges(): number {
     const { counts } = this.recorder;
     return (counts["leader elected"] ?? 0) - (counts["crash"] ?? 0);
   }
 
-  /** Who ends by itself is started again. */
+  /** Advances time, restarting members that exit on their own. */
   async #pass(ms: number): Promise<void> {
     const until = this.scheduler.now + ms;
     while (this.scheduler.now < until) {
@@ -760,17 +787,17 @@ export class World implements FaultWorld {
 
   #unrest(): string | undefined {
     const leader = this.#coreLeader();
-    if (leader?.driver === undefined) return "no leader serves";
+    if (leader?.driver === undefined) return "no leader is serving";
     const { state, revision } = leader.driver.staleView();
     for (const client of this.#everyClient) {
       if (!client.isIdle) return `${client.name} waits for ${client.pendingOperations.join(", ")}`;
     }
     const abandoned = [...state.sessions.keys()].filter((id) => id !== keysSessionId);
-    if (abandoned.length > 0) return `${abandoned.length} abandoned sessions live on`;
+    if (abandoned.length > 0) return `${abandoned.length} abandoned sessions have not expired`;
     if (state.heldCount + state.waitingCount > 0) return "claims without a session";
     const hash = stateHash(state as LockState);
-    const { voters, outgoing, wished } = leader.driver.members().configuration;
-    if (outgoing.length + wished.length > 0) return "a change of members does not come to its end";
+    const { voters, outgoing, wished: target } = leader.driver.members().configuration;
+    if (outgoing.length + target.length > 0) return "a membership change has not finished";
     for (const member of this.#core) {
       if (member.disk.isRefused || !voters.includes(member.id)) continue;
       const view = member.driver?.staleView();
@@ -783,7 +810,7 @@ export class World implements FaultWorld {
   }
 }
 
-/** A process can be started: its disk is not given up, and it was not removed. */
+/** Returns true if the member can be started: its disk is usable and it has not been removed. */
 function mayStart({ disk, isGone }: SimMember): boolean {
   return !disk.isRefused && !isGone;
 }
