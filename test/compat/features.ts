@@ -1,6 +1,7 @@
 /**
- * A feature is a record kind, a field or an enum value, named by its path: `command(acquire).resources[](lock).mode=shared`. A type declares
- * features and a value uses some of them, so the two lists show whether a recording covers a release.
+ * A feature is a record kind, a field or an enum value, named by its path:
+ * `command(acquire).resources[](lock).mode=shared`. Comparing the features that a release's types declare
+ * with those that its recorded values use shows whether the recording is complete.
  */
 import type { Schema } from "./schema.ts";
 
@@ -25,7 +26,10 @@ export function declaredFeatures(schema: Schema, path: string): readonly string[
   });
 }
 
-/** Adds the features that `value` uses to `used`. Any string may be an enum value, so the result is a superset. */
+/**
+ * Adds the features that `value` uses to `used`. Any string may be an enum value, so the result is a
+ * superset.
+ */
 export function addUsedFeatures(value: unknown, path: string, used: Set<string>): void {
   if (value === undefined) return;
   if (Array.isArray(value)) {

@@ -1,6 +1,7 @@
 /**
- * Every positional record that a node stores or sends to a peer, with its type and its real encoder. No field is listed here: `layout.ts`
- * finds them. JSON records (identity, configuration, founding record, proxied requests) name their fields, so they have no order to keep.
+ * Every positional record that a node stores or sends to a peer, with its type and its production encoder.
+ * Fields are not listed here: `layout.ts` discovers them. JSON records (identity, configuration, bootstrap
+ * record, proxied requests) have named fields, so their order does not matter.
  */
 import { encodeCommand } from "../../src/core/codec/command.ts";
 import { encodeEntry } from "../../src/core/codec/entry.ts";
@@ -30,7 +31,7 @@ import { encodeRefusal } from "../../src/server/transport/refusal.ts";
 export interface Format<T> {
   readonly encoding: "msgpack" | "binary";
   readonly encode: (value: T) => Uint8Array;
-  /** Separates records that have the same `kind` but different codes. */
+  /** Distinguishes records that have the same `kind` but different codes. */
   readonly subkind?: (value: T) => string | undefined;
 }
 
@@ -56,7 +57,7 @@ export const formats: { readonly [Name in keyof Records]: Format<Records[Name]> 
   command: msgpack(encodeCommand),
   "snapshot header": msgpack((header) => payloadOf(new SnapshotEncoder().begin(header, header.version))),
   "snapshot record": msgpack((record) => encodeImageRecord(record, newestVersion)),
-  // No claim has a `latestNumber` below that version.
+  // Claims have no `latestNumber` before version 8.
   "snapshot record below version 8": msgpack((claim) =>
     encodeImageRecord({ ...claim, terms: { ...claim.terms, latestNumber: undefined } }, notesVersion - 1),
   ),
@@ -88,7 +89,7 @@ function binary<T>(encode: (value: T) => Uint8Array): Format<T> {
   return { encoding: "binary", encode };
 }
 
-/** A chunk of a snapshot without its length, kind and checksum. */
+/** Strips the length, kind and checksum from a snapshot chunk. */
 function payloadOf(chunk: Uint8Array): Uint8Array {
   return chunk.subarray(5, -4);
 }

@@ -1,4 +1,7 @@
-/** The layouts of all records as a Markdown page, and the rule for changing that page: rows may be added, and none may change or go. */
+/**
+ * Renders the layouts of all records as a Markdown page, and checks changes to that page: rows may be added,
+ * but never changed or removed.
+ */
 import { fileURLToPath } from "node:url";
 import { present } from "../../src/base/assert.ts";
 import { compareText } from "../../src/base/order.ts";
@@ -44,8 +47,9 @@ function codeOf({ content }: Row): string {
 }
 
 /**
- * The rows of the page `before` that `after` lacks. Every row names its position, so inserting, removing or reordering a field or an enum
- * value changes at least one existing row. Only appending does not.
+ * Returns the rows of page `before` that are missing from `after`. Every row includes its position, so
+ * inserting, removing or reordering a field or an enum value changes at least one existing row, while
+ * appending changes none.
  */
 export function lostRows(before: string, after: string): readonly string[] {
   const kept = new Set(rowsIn(after));

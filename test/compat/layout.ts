@@ -1,6 +1,7 @@
 /**
- * Finds the layout of a record by probing its encoder: change one field of a sample, and the first position at which the output changes is
- * the position of that field. This sees the bytes as they are written, however the encoder is composed.
+ * Discovers the layout of a record by probing its encoder: after one field of a sample is changed, the first
+ * position at which the output differs is that field's position. This relies only on the encoded bytes, not
+ * on how the encoder is structured.
  */
 import { isDeepStrictEqual } from "node:util";
 import { unpack } from "msgpackr/unpack";
@@ -20,7 +21,7 @@ export interface Row {
 /** The scalars of a msgpack record, or the bytes of a binary one, by position. */
 type Cells = ReadonlyMap<string, unknown>;
 
-/** Rows may repeat. */
+/** The result may contain duplicate rows. */
 export function layoutOf<T>(name: string, schema: Schema, format: Format<T>): readonly Row[] {
   return samplesOf(schema).flatMap((sample) => {
     const kinds = [(sample as { readonly kind?: string }).kind, format.subkind?.(sample as T)];
@@ -43,7 +44,7 @@ function probe<T>(schema: Schema, sample: T, format: Format<T>): readonly Omit<R
     const [position] = positions;
     // The encoder does not write this field.
     if (position === undefined) continue;
-    // Any other variation may also move the fields that follow.
+    // Other kinds of variation may also shift the following fields, so only their first position counts.
     for (const each of variation.kind === "value" ? positions : [position]) constants.delete(each);
     const cell = cells.get(position);
     const found = isBinary ? locateBinary(changed, Number(position)) : { position, type: msgpackType(cell) };
@@ -86,7 +87,10 @@ function msgpackType(cell: unknown): string {
   return cell instanceof Uint8Array ? "bytes" : typeof cell;
 }
 
-/** Recognizes `otherNumber` by the first byte that it changed. Anything else is text or raw bytes. */
+/**
+ * Detects how `otherNumber` is encoded, starting from the first byte that changed. Anything else is a string
+ * or raw bytes.
+ */
 function locateBinary(cells: Cells, first: number): { readonly position: string; readonly type: string } {
   const at = (offset: number): Buffer =>
     Buffer.from(Array.from({ length: 8 }, (_, i) => Number(cells.get(String(offset + i)) ?? 0)));

@@ -1,4 +1,7 @@
-/** The layouts of stored records and peer messages change only by appending. `layouts.md` holds them. */
+/**
+ * The layouts of stored records and peer messages may change only by appending. They are committed in
+ * `layouts.md`.
+ */
 import { readFileSync, writeFileSync } from "node:fs";
 import { pack } from "msgpackr/pack";
 import { describe, expect, it } from "vitest";
@@ -12,13 +15,13 @@ it("keeps every field of every record at its committed position", () => {
 
   const lost = lostRows(readFileSync(file, "utf8"), current);
 
-  // This comes before the update, so that regenerating the page cannot accept an incompatible change.
+  // Checked before the update, so that regenerating the page cannot accept an incompatible change.
   expect(lost, "Released builds read these rows. Add fields only at the very end of a record").toEqual([]);
   if (process.env["UPDATE"] === "1") writeFileSync(file, current);
   expect(readFileSync(file, "utf8"), "Run this test with UPDATE=1 to add the new rows").toBe(current);
 });
 
-describe("the rule for changing a layout", () => {
+describe("the record layout compatibility check", () => {
   const number: Schema = [{ kind: "number" }];
   const mode: Schema = ["on", "off"].map((value) => ({ kind: "literal", value }));
   const item: Schema = [{ kind: "object", tag: undefined, fields: [["x", number]] }];
@@ -41,21 +44,21 @@ describe("the rule for changing a layout", () => {
   const before = tableOf((s) => [[s.a, s.b], code(s), xs(s)]);
 
   it.each<[string, Encoder]>([
-    ["a field at the end", (s) => [[s.a, s.b], code(s), xs(s), s.added]],
-    ["a field at the end of a nested record", (s) => [[s.a, s.b, s.added], code(s), xs(s)]],
+    ["a field appended to a record", (s) => [[s.a, s.b], code(s), xs(s), s.added]],
+    ["a field appended to a nested record", (s) => [[s.a, s.b, s.added], code(s), xs(s)]],
   ])("accepts %s", (_, encode) => {
     expect(tableOf(encode)).toContain("`added`");
     expect(lostRows(before, tableOf(encode))).toEqual([]);
   });
 
   it.each<[string, Encoder]>([
-    ["a field in the middle", (s) => [[s.a, s.b], s.added, code(s), xs(s)]],
-    ["a field in the middle of a nested record", (s) => [[s.a, s.added, s.b], code(s), xs(s)]],
-    ["a field in each item of a flat list", (s) => [[s.a, s.b], code(s), xs(s).flatMap((x) => [x, 0])]],
+    ["a field inserted in the middle of a record", (s) => [[s.a, s.b], s.added, code(s), xs(s)]],
+    ["a field inserted in the middle of a nested record", (s) => [[s.a, s.added, s.b], code(s), xs(s)]],
+    ["a field added to each item of a flat list", (s) => [[s.a, s.b], code(s), xs(s).flatMap((x) => [x, 0])]],
     ["swapped fields", (s) => [[s.b, s.a], code(s), xs(s)]],
     ["a removed last field", (s) => [[s.a, s.b], code(s)]],
-    ["another type", (s) => [[s.a, String(s.b)], code(s), xs(s)]],
-    ["an enum value in the middle", (s) => [[s.a, s.b], code(s, ["on", "new", "off"]), xs(s)]],
+    ["a changed field type", (s) => [[s.a, String(s.b)], code(s), xs(s)]],
+    ["an enum value inserted in the middle", (s) => [[s.a, s.b], code(s, ["on", "new", "off"]), xs(s)]],
   ])("rejects %s", (_, encode) => {
     expect(lostRows(before, tableOf(encode))).not.toEqual([]);
   });

@@ -1,6 +1,7 @@
 /**
- * Random commands of a release, generated from its own `Command` type. The histories of a release leave out some commands and fields; these
- * fill the gaps. Values come from small pools, chosen by field name, so that commands meet the same sessions, claims and locks.
+ * Generates random commands from a release's own `Command` type, to cover the commands and fields that its
+ * histories omit. Values come from small pools, chosen by field name, so that commands often refer to the
+ * same sessions, claims and locks.
  */
 import type { Prng } from "../../src/base/prng.ts";
 import type { Command } from "../../src/core/locks/commands.ts";
@@ -8,11 +9,14 @@ import { type LockState, realmOf } from "../../src/core/locks/records.ts";
 import type { Schema, Variant } from "./schema.ts";
 
 const sessionIds = ["s0", "s1", "s2", "s3", `as.${"0".repeat(40)}`];
-/** The founding and the version are up to the recorder. */
+/** The recorder issues the bootstrap and version commands itself. */
 const excluded = ["found", "raise-version"];
 const frequent = ["acquire", "acquire", "acquire", "acquire", "acquire", "open-session", "keep-alive"];
 
-/** The result may be invalid, for example by naming a lock twice. The decoder of the release rejects it then. */
+/**
+ * The command may be invalid, for example by naming a lock twice, in which case the release's decoder rejects
+ * it.
+ */
 export function randomCommand(commands: Schema, state: LockState, random: Prng): Command {
   const tags = commands.flatMap((variant) => (variant.kind === "object" ? (variant.tag ?? []) : []));
   const tag = random.pick([...tags.filter((each) => !excluded.includes(each)), ...frequent, ...frequent]);
@@ -52,7 +56,7 @@ function poolsFor(
   state: LockState,
   { pick, chance }: Prng,
 ): Readonly<Record<string, readonly unknown[]>> {
-  // Claims are named after the index of their entry.
+  // Claim IDs are derived from the index of the log entry that created the claim.
   const claimIds = Array.from({ length: 25 }, (_, age) => `r${state.revision - age}`);
   const claims = claimIds.flatMap((id) => state.claims.get(id) ?? []);
   const claim = claims.length > 0 ? pick(claims) : undefined;

@@ -1,6 +1,7 @@
 /**
- * Records one seeded history with the code of a release: one of its own random histories, then random commands at its newest version. The
- * release encodes each entry, applies what it decodes, and writes the snapshots.
+ * Records one seeded history with the code of a release: first one of the release's own random histories,
+ * then random commands at its newest lock machine version. The release encodes each entry, decodes and
+ * applies it, and writes the snapshots.
  */
 import fc from "fast-check";
 import { createPrng } from "../../src/base/prng.ts";
@@ -15,14 +16,17 @@ import type { Release } from "./release.ts";
 const randomSteps = 80;
 const members = ["n1", "n2", "n3"].map((name) => `${name}@${"0".repeat(32)}`);
 
-/** Removes the features that the history uses from `missing`. Takes a snapshot of each state that has one of them. */
+/**
+ * Records a history and removes the features that it uses from `missing`. Snapshots every state that uses a
+ * missing feature.
+ */
 export function recordHistory(release: Release, seed: number, missing: Set<string>): History {
   const recorder = new Recorder(release, missing);
   const { state } = recorder;
   const [steps = []] = fc.sample(release.history, { seed, numRuns: 1 });
   for (const { time, command } of release.play(steps, {}).bench.log)
     recorder.append(command === undefined ? "noop" : "command", time, command);
-  // In some histories this is still version 1, as in a cluster that is being upgraded.
+  // In some histories the state is still at version 1 here, as during a rolling upgrade.
   recorder.snapshot();
 
   const raise = { kind: "raise-version", version: release.newestVersion, wallMs: state.wallMs } as const;
@@ -48,7 +52,10 @@ function isDecodable(release: Release, command: Command): boolean {
   }
 }
 
-/** Stands in for the hash chain, which no decoder checks. It differs from every other number in the entry. */
+/**
+ * Returns a placeholder for the hash chain, which no decoder checks. It differs from every other number in
+ * the entry.
+ */
 function chainAt(index: number): number {
   return 2 ** 40 + index;
 }
@@ -89,8 +96,8 @@ class Recorder {
     release.apply(this.state, { index, time, command, isConfiguration });
     this.#cover([kind], "entry");
     this.#cover([command], "command");
-    const isFounded = this.state.settings !== undefined;
-    if (isFounded && this.#cover(release.imageOf(this.state), "record")) this.snapshot();
+    const isBootstrapped = this.state.settings !== undefined;
+    if (isBootstrapped && this.#cover(release.imageOf(this.state), "record")) this.snapshot();
   }
 
   snapshot(): void {

@@ -1,4 +1,7 @@
-/** Records a release: plays seeded histories with its code until they cover all its features, and keeps the ones that add coverage. */
+/**
+ * Records a release: runs seeded histories with its code until all its features are covered, and keeps the
+ * histories that add coverage.
+ */
 import { rmSync } from "node:fs";
 import { Readable } from "node:stream";
 import { present } from "../../src/base/assert.ts";
@@ -30,9 +33,9 @@ function featuresOf(release: Release): readonly string[] {
   return [...new Set(declared)].filter((feature) => isWritten(feature, release)).sort();
 }
 
-/** False for what the types of a release allow but the release never stores. */
+/** Returns false for features that the release's types allow but that it never stores. */
 function isWritten(feature: string, { newestVersion }: Release): boolean {
-  // Only Redis keys end this way, and their claims are dropped when they end.
+  // Only Redis keys end with this reason, and their claims are dropped as soon as they end.
   if (feature === "record(claim).end.reason=lease-over") return false;
   return newestVersion > 1 || !feature.startsWith("command(raise-version)");
 }

@@ -1,4 +1,7 @@
-/** The files of a recording in `test/compat/fixtures/histories/<commit>`: what a release wrote, next to what it meant by it. */
+/**
+ * Reads and writes the recordings in `test/compat/fixtures/histories/<commit>`: the bytes that a release
+ * wrote, alongside their decoded values.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliCompressSync, brotliDecompressSync } from "node:zlib";
@@ -6,7 +9,10 @@ import type { SnapshotHeader } from "../../src/core/codec/snapshot.ts";
 import { root } from "../support/root.ts";
 
 export interface Recording {
-  /** Every feature that the types of the release declare and that its lock machine can produce (`features.ts`). */
+  /**
+   * Every feature that the types of the release declare and that its lock machine can produce
+   * (`features.ts`).
+   */
   readonly features: readonly string[];
   readonly histories: readonly History[];
 }
@@ -20,15 +26,15 @@ export interface History {
 }
 
 export interface RecordedEntry {
-  /** Base64. */
+  /** Base64-encoded. */
   readonly bytes: string;
   readonly kind: string;
-  /** As the release decoded it. */
+  /** The command as decoded by the release. */
   readonly command: object | undefined;
 }
 
 export interface RecordedSnapshot {
-  /** Base64. */
+  /** Base64-encoded. */
   readonly bytes: string;
   readonly header: SnapshotHeader;
   /** The state that the release had in memory when it wrote the snapshot. */
@@ -40,7 +46,7 @@ export const recordingsFolder = join(root, "test/compat/fixtures/histories");
 /** The released commits, oldest first. The rolling-upgrade test starts from the last two. */
 export const releases: readonly string[] = ["9d60ed4", "99c1c05", "6f405d41", "0aef9792"];
 
-/** The backup has the bytes of the snapshot with the most features. */
+/** Returns the path of the release's backup, which is a copy of the snapshot that uses the most features. */
 export function backupPath(release: string): string {
   return join(recordingsFolder, release, "all.backup");
 }

@@ -1,4 +1,7 @@
-/** The current build reads the log, the snapshots and the backup of each release as that release meant them, and writes what it can read. */
+/**
+ * Checks that the current build decodes each release's log, snapshots and backup to the same values as that
+ * release, and writes bytes that the release can read.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { present } from "../../src/base/assert.ts";
@@ -15,7 +18,7 @@ import { readBackup } from "../../src/server/snapshots/backup-file.ts";
 import { addUsedFeatures } from "./features.ts";
 import { backupPath, type RecordedSnapshot, readRecording, recordingsFolder, releases } from "./recording.ts";
 
-it("lists every recorded release", () => {
+it("the release list matches the recordings on disk", () => {
   expect(readdirSync(recordingsFolder).sort()).toEqual(releases.toSorted());
 });
 
@@ -82,7 +85,7 @@ describe.each(releases)("the recording of release %s", (release) => {
 
     const { loaded } = await readBackup(backupPath(release));
 
-    expectLoaded(loaded, present(source, "the snapshot that the backup was made of"));
+    expectLoaded(loaded, present(source, "the snapshot that the backup was copied from"));
   });
 });
 
@@ -94,20 +97,22 @@ function load({ bytes }: RecordedSnapshot): LoadedSnapshot {
 
 function expectLoaded(
   { state, clusterId, last, configuration }: LoadedSnapshot,
-  then: RecordedSnapshot,
+  recorded: RecordedSnapshot,
 ): void {
-  expect({ clusterId, last, configuration }).toEqual(then.header);
-  expectState(state, then, `snapshot ${last.index}`);
+  expect({ clusterId, last, configuration }).toEqual(recorded.header);
+  expectState(state, recorded, `snapshot ${last.index}`);
 }
 
-/** `toEqual` ignores undefined properties, so a field that a later build added passes as long as it is unset. */
-function expectState(state: LockState, { state: then }: RecordedSnapshot, where: string): void {
+/**
+ * `toEqual` ignores undefined properties, so a field that a later build added passes as long as it is unset.
+ */
+function expectState(state: LockState, { state: recorded }: RecordedSnapshot, where: string): void {
   const records = Array.from(imageOf(state), withInlineTerms);
-  const now = { version: state.version, hash: stateHash(state), records };
-  expect(now, where).toEqual({ ...then, records: then.records.map(withInlineTerms) });
+  const current = { version: state.version, hash: stateHash(state), records };
+  expect(current, where).toEqual({ ...recorded, records: recorded.records.map(withInlineTerms) });
 }
 
-/** The first release kept the terms of a claim among its other fields. */
+/** Flattens `terms`, because the first release stored a claim's terms among its other fields. */
 function withInlineTerms(record: object): object {
   const { terms, ...rest } = record as { readonly terms?: object };
   return { ...rest, ...terms };

@@ -21,7 +21,10 @@ export interface Release extends Modules {
   readonly schemas: Readonly<Record<"entry" | "command" | "record", Schema>>;
 }
 
-/** Where releases keep what the recorder needs. When one of these files moves, add its new path and keep the old one. */
+/**
+ * The modules that the recorder needs, at their paths in any release. When one of them moves, add the new
+ * path and keep the old one.
+ */
 const paths = [
   "src/backup/file.ts",
   "src/codec/command.ts",

@@ -1,14 +1,17 @@
-/** Sample values of a type with every optional field set, and copies of a sample that differ from it in exactly one place. */
+/**
+ * Generates sample values of a type with every optional field set, and variations that differ from a sample
+ * in exactly one field.
+ */
 import type { Schema, Variant } from "./schema.ts";
 
 /** `value` is the whole sample after the change. */
 export type Variation = { readonly path: string; readonly value: unknown } & (
   | { readonly kind: "value" }
-  /** A string or a byte array is longer. */
+  /** A string or a byte array was lengthened. */
   | { readonly kind: "length" }
-  /** A list has a second item. */
+  /** A second item was added to a list. */
   | { readonly kind: "item" }
-  /** An enum value or a record kind was replaced. `word` is the one in the sample. */
+  /** An enum value or a record kind was replaced. `word` is the original value. */
   | { readonly kind: "word"; readonly word: unknown }
 );
 
@@ -45,7 +48,7 @@ export function samplesOf(schema: Schema): readonly unknown[] {
   });
 }
 
-/** The first sample of each part, then each further sample of one part at a time. */
+/** Returns the combination of every part's first sample, then varies one part at a time. */
 function combine(parts: readonly Schema[]): readonly (readonly unknown[])[] {
   const all = parts.map(samplesOf);
   const first = all.map(([sample]) => sample);

@@ -1,6 +1,6 @@
 /**
- * Describes TypeScript types as data, using the compiler. The compatibility tests take their lists of record kinds and fields from here, so
- * a new field cannot be forgotten in a hand-written list.
+ * Describes TypeScript types as data, using the compiler. The compatibility tests take their lists of record
+ * kinds and fields from here, so a new field cannot be forgotten in a hand-written list.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { API, type Checker, type Type, TypeFlags } from "typescript/unstable/sync";
 import { present } from "../../src/base/assert.ts";
 
-/** The members of a union. Any other type has one. */
+/** The members of a union. A non-union type has a single variant. */
 export type Schema = readonly Variant[];
 
 export type Variant =
@@ -65,7 +65,7 @@ function describe(checker: Checker, type: Type): Schema {
     : splitByTag(fieldsOf(checker, type));
 }
 
-/** One variant for each value of the discriminant. */
+/** Returns one variant for each value of the discriminant. */
 function splitByTag(all: Fields): Schema {
   const tags = all.find(([name]) => name === "kind")?.[1];
   if (tags === undefined) return [{ kind: "object", tag: undefined, fields: all }];

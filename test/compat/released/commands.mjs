@@ -1,5 +1,6 @@
-// Runs command lines of the built program in one process, which is much quicker than one for each. Takes a backup and a JSON list of their words.
-// Writes the hash of the state in the backup, then what each command says and its exit code.
+// Runs several CLI commands in one process, which is much faster than a process per command. Takes a backup
+// and a JSON list of argument lists. Prints the hash of the backup's state, then each command's output and
+// exit code.
 
 import { main } from "../../../dist/cli/main.js";
 import { stateHash } from "../../../dist/core/locks/snapshot/hash.js";
@@ -10,5 +11,5 @@ process.setMaxListeners(0);
 process.stdout.setMaxListeners(0);
 process.stderr.setMaxListeners(0);
 process.stdout.write(`${stateHash((await readBackup(backup)).loaded.state)}\n`);
-for (const words of JSON.parse(lines)) process.stdout.write(`\nexit ${await main(words)}\n`);
+for (const args of JSON.parse(lines)) process.stdout.write(`\nexit ${await main(args)}\n`);
 process.exit();

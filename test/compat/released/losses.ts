@@ -1,6 +1,7 @@
 /**
- * Lists what a release offered and a later build does not, a sentence for each. A request may take more than it did, and an answer may say
- * more, so their schemas are compared in opposite directions. Pure.
+ * Lists the breaking changes between a release's public interface and a later build's, one sentence each. A
+ * request schema may accept more than before and a response schema may return more fields, so the two are
+ * compared in opposite directions. Pure.
  */
 import fc from "fast-check";
 import type { Field, Offer, OfferedCommand, OfferedOption, OfferedRoute, Schema } from "./offer.ts";
@@ -12,60 +13,61 @@ export function lossesOf(old: Offer, now: Offer): Losses {
   const given: Comparison = { way: "given", old: old.schemas, now: now.schemas };
   return [
     ...each(old.commands, now.commands, commandLosses),
-    ...each(old.exitCodes, now.exitCodes, (was, is, name) => changed(name, was, is), "exit code "),
-    ...each(old.routes, now.routes, (was, is, name) => routeLosses(was, is, { name, given })),
-    // A schema that is gone was compared where it was used.
-    ...Object.entries(old.schemas).flatMap(([name, was]) => {
-      const is = now.schemas[name];
-      return is === undefined ? [] : schemaLosses(was, is, name, given);
+    ...each(old.exitCodes, now.exitCodes, (before, after, name) => changed(name, before, after), "exit code "),
+    ...each(old.routes, now.routes, (before, after, name) => routeLosses(before, after, { name, given })),
+    // A named schema that no longer exists has already been compared wherever it was referenced.
+    ...Object.entries(old.schemas).flatMap(([name, before]) => {
+      const after = now.schemas[name];
+      return after === undefined ? [] : schemaLosses(before, after, name, given);
     }),
     ...each(
       old.errors,
       now.errors,
-      (was, is, name) => [
-        ...changed(`the status of ${name}`, was.status, is.status),
-        ...changed(`whether to retry ${name}`, was.retryable, is.retryable),
+      (before, after, name) => [
+        ...changed(`the status of ${name}`, before.status, after.status),
+        ...changed(`the retryable flag of ${name}`, before.retryable, after.retryable),
       ],
       "error ",
     ),
-    ...each(old.metrics, now.metrics, (was, is, name) => [
-      ...changed(`the kind of ${name}`, was.kind, is.kind),
-      ...gone(was.labels, is.labels, `${name}: the label`),
+    ...each(old.metrics, now.metrics, (before, after, name) => [
+      ...changed(`the kind of ${name}`, before.kind, after.kind),
+      ...removed(before.labels, after.labels, `${name}: the label`),
     ]),
     ...schemaLosses(old.clusterFile, now.clusterFile, "cluster file", taken),
-    ...each(old.variables, now.variables, (was, is, name) => changed(name, was, is)),
+    ...each(old.variables, now.variables, (before, after, name) => changed(name, before, after)),
   ];
 }
 
 function each<T>(
   old: Readonly<Record<string, T>>,
   now: Readonly<Record<string, T>>,
-  compare: (was: T, is: T, name: string) => Losses,
+  compare: (before: T, after: T, name: string) => Losses,
   at = "",
 ): Losses {
-  return Object.entries(old).flatMap(([name, was]) => {
-    const is = now[name];
-    return is === undefined ? [`${at}${name} is gone`] : compare(was, is, at + name);
+  return Object.entries(old).flatMap(([name, before]) => {
+    const after = now[name];
+    return after === undefined ? [`${at}${name} was removed`] : compare(before, after, at + name);
   });
 }
 
-function gone(old: readonly string[], now: readonly string[], what: string): Losses {
-  return old.filter((one) => !now.includes(one)).map((one) => `${what} ${one} is gone`);
+function removed(old: readonly string[], now: readonly string[], what: string): Losses {
+  return old.filter((one) => !now.includes(one)).map((one) => `${what} ${one} was removed`);
 }
 
-function changed(what: string, was: unknown, is: unknown): Losses {
-  return was === is ? [] : [`${what} was ${String(was)} and is ${String(is)}`];
+function changed(what: string, before: unknown, after: unknown): Losses {
+  return before === after ? [] : [`${what} changed from ${String(before)} to ${String(after)}`];
 }
 
-// ---- commands ------------------------------------------------------------------------------------------------------
+// ---- commands
+// ------------------------------------------------------------------------------------------------------
 
-function commandLosses(old: OfferedCommand, now: OfferedCommand, words: string): Losses {
+function commandLosses(old: OfferedCommand, now: OfferedCommand, commandName: string): Losses {
   const shown = Object.entries(old.options).filter(([, { hidden }]) => hidden !== true);
   return [
-    ...operandLosses(old.operands, now.operands, words),
-    ...each(Object.fromEntries(shown), now.options, optionLosses, `${words} `),
+    ...operandLosses(old.operands, now.operands, commandName),
+    ...each(Object.fromEntries(shown), now.options, optionLosses, `${commandName} `),
     ...Object.entries(now.options).flatMap(([name, { mandatory }]) =>
-      mandatory && !old.options[name]?.mandatory ? [`${words} ${name} is needed now`] : [],
+      mandatory && !old.options[name]?.mandatory ? [`${commandName} ${name} is now required`] : [],
     ),
   ];
 }
@@ -73,32 +75,33 @@ function commandLosses(old: OfferedCommand, now: OfferedCommand, words: string):
 function operandLosses(
   old: OfferedCommand["operands"],
   now: OfferedCommand["operands"],
-  words: string,
+  commandName: string,
 ): Losses {
-  const takesAll = now.at(-1)?.variadic === true;
+  const isVariadic = now.at(-1)?.variadic === true;
   return [
-    ...old.flatMap(({ name, variadic }, place) => {
-      if (now[place] === undefined && !takesAll) return [`${words} <${name}> is gone`];
-      return variadic && !takesAll ? [`${words} <${name}> can be given only once`] : [];
+    ...old.flatMap(({ name, variadic }, index) => {
+      if (now[index] === undefined && !isVariadic) return [`${commandName} <${name}> was removed`];
+      return variadic && !isVariadic ? [`${commandName} <${name}> can no longer be repeated`] : [];
     }),
-    ...now.flatMap(({ name, required }, place) =>
-      required && old[place]?.required !== true ? [`${words} <${name}> is needed now`] : [],
+    ...now.flatMap(({ name, required }, index) =>
+      required && old[index]?.required !== true ? [`${commandName} <${name}> is now required`] : [],
     ),
   ];
 }
 
 function optionLosses(old: OfferedOption, now: OfferedOption, name: string): Losses {
-  const isValueTaken = old.value === now.value || (old.value === "required" && now.value === "optional");
+  const isValueAccepted = old.value === now.value || (old.value === "required" && now.value === "optional");
   const { short, variable } = old;
   return [
-    ...(isValueTaken ? [] : changed(`the value of ${name}`, old.value, now.value)),
-    ...(short === undefined ? [] : changed(`the letter of ${name}`, short, now.short)),
-    ...(variable === undefined ? [] : changed(`the variable of ${name}`, variable, now.variable)),
+    ...(isValueAccepted ? [] : changed(`the value of ${name}`, old.value, now.value)),
+    ...(short === undefined ? [] : changed(`the short flag of ${name}`, short, now.short)),
+    ...(variable === undefined ? [] : changed(`the environment variable of ${name}`, variable, now.variable)),
     ...enumLosses(old.choices, now.choices, name, "taken"),
   ];
 }
 
-// ---- the API -------------------------------------------------------------------------------------------------------
+// ---- the API
+// -------------------------------------------------------------------------------------------------------
 
 function routeLosses(
   old: OfferedRoute,
@@ -109,22 +112,22 @@ function routeLosses(
     ...changed(`the operationId of ${route}`, old.operationId, now.operationId),
     ...each(old.parameters, now.parameters, fieldLosses, `${route}, `),
     ...Object.entries(now.parameters).flatMap(([name, { required }]) =>
-      required && old.parameters[name] === undefined ? [`${route}, ${name} is needed now`] : [],
+      required && old.parameters[name] === undefined ? [`${route}, ${name} is now required`] : [],
     ),
     ...(old.body === undefined
       ? now.body?.required === true
-        ? [`${route}, a body is needed now`]
+        ? [`${route}, a body is now required`]
         : []
       : now.body === undefined
-        ? [`${route}, the body is gone`]
+        ? [`${route}, the body was removed`]
         : fieldLosses(old.body, now.body, `${route}, body`)),
     ...each(
       old.answers,
       now.answers,
-      (was, is, at) => [
-        ...gone(was.headers, is.headers, `${at}: the header`),
-        ...gone(was.codes ?? [], is.codes ?? [], `${at}: the code`),
-        ...(was.schema === undefined ? [] : schemaLosses(was.schema, is.schema ?? {}, at, given)),
+      (before, after, at) => [
+        ...removed(before.headers, after.headers, `${at}: the header`),
+        ...removed(before.codes ?? [], after.codes ?? [], `${at}: the code`),
+        ...(before.schema === undefined ? [] : schemaLosses(before.schema, after.schema ?? {}, at, given)),
       ],
       `${route}, `,
     ),
@@ -132,28 +135,29 @@ function routeLosses(
 }
 
 function fieldLosses(old: Field, now: Field, at: string): Losses {
-  const needed = now.required && !old.required ? [`${at} is needed now`] : [];
-  return [...needed, ...schemaLosses(old.schema, now.schema, at, { way: "taken", old: {}, now: {} })];
+  const required = now.required && !old.required ? [`${at} is now required`] : [];
+  return [...required, ...schemaLosses(old.schema, now.schema, at, { way: "taken", old: {}, now: {} })];
 }
 
-// ---- schemas -------------------------------------------------------------------------------------------------------
+// ---- schemas
+// -------------------------------------------------------------------------------------------------------
 
 interface Comparison {
-  /** `taken`: from a client. `given`: to a client. */
+  /** `taken` for requests, `given` for responses. */
   readonly way: "taken" | "given";
-  /** What `$ref` names. */
+  /** The named schemas that a `$ref` resolves to. */
   readonly old: Offer["schemas"];
   readonly now: Offer["schemas"];
 }
 
 function schemaLosses(old: Schema, now: Schema, at: string, by: Comparison): Losses {
-  // Schemas that have a name are compared once, by that.
+  // Named schemas are compared once, in `lossesOf`.
   if (old.$ref !== undefined && old.$ref === now.$ref) return [];
-  const [was, is] = [resolved(old, by.old), resolved(now, by.now)];
-  if (was.oneOf === undefined && is.oneOf === undefined) return plainLosses(was, is, at, by);
-  return (was.oneOf ?? [was]).flatMap((one, place) => {
-    const tries = (is.oneOf ?? [is]).map((other) => schemaLosses(one, other, `${at}, kind ${place + 1}`, by));
-    return tries.some((losses) => losses.length === 0) ? [] : (tries[place] ?? tries[0] ?? []);
+  const [before, after] = [resolved(old, by.old), resolved(now, by.now)];
+  if (before.oneOf === undefined && after.oneOf === undefined) return plainLosses(before, after, at, by);
+  return (before.oneOf ?? [before]).flatMap((one, index) => {
+    const tries = (after.oneOf ?? [after]).map((other) => schemaLosses(one, other, `${at}, kind ${index + 1}`, by));
+    return tries.some((losses) => losses.length === 0) ? [] : (tries[index] ?? tries[0] ?? []);
   });
 }
 
@@ -162,9 +166,9 @@ function resolved(schema: Schema, named: Offer["schemas"]): Schema {
 }
 
 function plainLosses(old: Schema, now: Schema, at: string, by: Comparison): Losses {
-  // All that is possible in the narrow one must be possible in the wide one.
+  // Every value that the narrow schema allows must be allowed by the wide one.
   const [wide, narrow] = by.way === "taken" ? [now, old] : [old, now];
-  const needed = (wide.required ?? []).filter((name) => !narrow.required?.includes(name));
+  const required = (wide.required ?? []).filter((name) => !narrow.required?.includes(name));
   const isClosed = wide.additionalProperties === false && narrow.additionalProperties !== false;
   return [
     ...(isTypeWithin(narrow, wide) ? [] : changed(`the type of ${at}`, old.type, now.type)),
@@ -176,11 +180,11 @@ function plainLosses(old: Schema, now: Schema, at: string, by: Comparison): Loss
     ...each(
       { ...old.properties },
       { ...now.properties },
-      (was, is, name) => schemaLosses(was, is, name, by),
+      (before, after, name) => schemaLosses(before, after, name, by),
       `${at}.`,
     ),
-    ...needed.map((name) => `${at}.${name} ${by.way === "taken" ? "is needed now" : "may be missing now"}`),
-    ...(isClosed ? [`${at} takes no other fields now`] : []),
+    ...required.map((name) => `${at}.${name} ${by.way === "taken" ? "is now required" : "is now optional"}`),
+    ...(isClosed ? [`${at} no longer accepts additional fields`] : []),
     ...(old.additionalProperties && now.additionalProperties
       ? schemaLosses(old.additionalProperties, now.additionalProperties, `${at}.*`, by)
       : []),
@@ -196,7 +200,7 @@ function isTypeWithin(narrow: Schema, wide: Schema): boolean {
     .every((type) => types.includes(type) || (type === "integer" && types.includes("number")));
 }
 
-/** An answer may get new members, as it may get new fields. */
+/** Enums may gain values, even in responses, just as responses may gain fields. */
 function enumLosses(
   old: readonly string[] | undefined,
   now: readonly string[] | undefined,
@@ -204,18 +208,21 @@ function enumLosses(
   way: Comparison["way"],
 ): Losses {
   if (now === undefined) return [];
-  if (old === undefined) return way === "taken" ? [`${at} takes only ${now.join(", ")} now`] : [];
-  return gone(old, now, `${at}:`);
+  if (old === undefined) return way === "taken" ? [`${at} now accepts only ${now.join(", ")}`] : [];
+  return removed(old, now, `${at}:`);
 }
 
-/** Tried out: that one pattern takes all that another does cannot be read from them. */
+/**
+ * Tests by sampling, because inspecting two patterns does not show whether one matches everything that the
+ * other does.
+ */
 function isPatternWithin({ pattern: narrow }: Schema, { pattern: wide }: Schema): boolean {
   if (wide === undefined || wide === narrow) return true;
   if (narrow === undefined) return false;
-  // Texts cannot be made by a lookahead, but those that it excludes can be left out.
-  const texts = fc.stringMatching(new RegExp(narrow.replace(/\(\?![^()]*\)/g, "")));
-  const taken = fc.sample(texts, { numRuns: 200, seed: 1 }).filter((text) => new RegExp(narrow).test(text));
-  return taken.every((text) => new RegExp(wide).test(text));
+  // The generator does not support lookaheads, so strip them and filter the samples afterwards.
+  const strings = fc.stringMatching(new RegExp(narrow.replace(/\(\?![^()]*\)/g, "")));
+  const samples = fc.sample(strings, { numRuns: 200, seed: 1 }).filter((sample) => new RegExp(narrow).test(sample));
+  return samples.every((sample) => new RegExp(wide).test(sample));
 }
 
 const lower = ["minimum", "minLength", "minItems", "minProperties"] as const;

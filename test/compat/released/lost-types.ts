@@ -1,33 +1,37 @@
 /**
- * Compares the types that a release exported with those of the sources. The result is a union of paths to what is lost, or `never`.
- * Assignability does not notice that an optional key is gone, so keys are compared too, at every depth. An addition is no loss unless it would
- * stop a program from compiling: an option that is needed, or another member in a union that the program is given.
+ * Compares the types that a release exported with the current ones. The result is a union of paths to
+ * breaking changes, or `never`. Assignability does not detect a removed optional key, so keys are also
+ * compared, at every depth. An addition is breaking only if it would stop an application from compiling: a
+ * new required option, or a new member of a union that the application receives.
  */
 import type { Holdfast } from "../../../src/index.ts";
 
-/** An error of the compiler here names what is lost. */
+/** Asserts that `Paths` is `never`. Otherwise the compiler error names the breaking changes. */
 export type Nothing<Paths extends never> = Paths;
 
-/** Of a module: all that is exported and is no type. */
+/** Compares the value exports of a module. */
 export type LostValues<Old, New, Name extends string> =
   IsWithin<Lost<Old, New, "given", "">, never> extends true
-    ? // What is left are type parameters, which only the compiler itself can compare.
+    ? // That leaves type parameters, which can be compared only by assignability.
       { [K in keyof Old]: New[K & keyof New] extends Old[K] ? never : `${Name}.${K & string}` }[keyof Old]
     : Named<Lost<Old, New, "given", "">, Name>;
 
-/** Of an exported type, which a program may use for what it gives and for what it is given. */
+/** Compares an exported type, which an application may use for both inputs and outputs. */
 export type LostType<Old, New, Name extends string> = Named<Lost<Old, New, "either", "">, Name>;
 
 type Named<Paths, Name extends string> = Paths extends string ? `${Name}${Paths}` : never;
 
-/** Whether it is `given` to a program or `taken` from it. Parameters go the other way. */
-type Way = "given" | "taken" | "either";
-type Turned = { readonly given: "taken"; readonly taken: "given"; readonly either: "either" };
+/**
+ * The variance of a position: the library returns a value (`given`) or accepts it (`taken`). Parameters
+ * reverse the direction.
+ */
+type Direction = "given" | "taken" | "either";
+type Reversed = { readonly given: "taken"; readonly taken: "given"; readonly either: "either" };
 
-type Lost<Old, New, W extends Way, At extends string> =
+type Lost<Old, New, W extends Direction, At extends string> =
   IsSame<Old, New> extends true
     ? never
-    : // A client that a program gives is one that it was given.
+    : // An application can only pass in a client that the library created.
       [W, New] extends ["taken", Holdfast]
       ? never
       :
@@ -36,14 +40,14 @@ type Lost<Old, New, W extends Way, At extends string> =
 
 type IsSame<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 type IsWithin<A, B> = [A] extends [B] ? true : false;
-type Fits<Old, New, W extends Way> = true extends
+type Fits<Old, New, W extends Direction> = true extends
   | (W extends "taken" ? never : IsWithin<New, Old>)
   | (W extends "given" ? never : IsWithin<Old, New>)
   ? true
   : false;
 
-type LostObject<Old, New, W extends Way, At extends string> =
-  // There was none: a program that is given one does not know it.
+type LostObject<Old, New, W extends Direction, At extends string> =
+  // The old type had no object member, so an application that receives one would not handle it.
   IsWithin<Old, never> extends true
     ? [W, IsWithin<New, never>] extends ["given", false]
       ? At
@@ -56,34 +60,34 @@ type LostObject<Old, New, W extends Way, At extends string> =
           ? Lost<A, B, W, `${At}[]`>
           : LostCalls<Calls<Old>, Calls<New>, W, At> | LostKeys<Old, New, W, At>;
 
-type LostKeys<Old, New, W extends Way, At extends string> =
+type LostKeys<Old, New, W extends Direction, At extends string> =
   | {
       [K in Keys<Old>]: K extends Keys<New>
         ? Lost<Value<Old, K>, Value<New, K>, W, `${At}.${Name<K>}`>
         : `${At}.${Name<K>}`;
     }[Keys<Old>]
-  | (W extends "taken" ? `${At}.${Name<Exclude<NeededKeys<New>, Keys<Old>>>} is needed` : never);
+  | (W extends "taken" ? `${At}.${Name<Exclude<RequiredKeys<New>, Keys<Old>>>} is now required` : never);
 
-/** Of every member of a union. */
+/** The keys of all members of a union. */
 type Keys<T> = T extends unknown ? Exclude<keyof T, "prototype"> : never;
 type Value<T, K> = T extends unknown ? (K extends keyof T ? T[K] : undefined) : never;
-type NeededKeys<T> = T extends unknown
+type RequiredKeys<T> = T extends unknown
   ? { [K in keyof T]-?: object extends Pick<T, K> ? never : K }[keyof T]
   : never;
 type Name<K> = K extends string | number ? K : "[symbol]";
 
-/** Parameters and result, of a constructor or of up to two overloads. */
+/** The parameters and return type of a constructor, or of a function with up to two overloads. */
 type Calls<F> = F extends { (...a: infer A): infer R; (...b: infer B): infer S }
-  ? [Places<A>, R] | [Places<B>, S]
+  ? [ByPosition<A>, R] | [ByPosition<B>, S]
   : F extends abstract new (
         ...a: infer A
       ) => infer R
-    ? [Places<A>, R]
+    ? [ByPosition<A>, R]
     : never;
-type Places<A> = { [K in keyof A as K extends `${number}` ? `(${K})` : never]: A[K] };
+type ByPosition<A> = { [K in keyof A as K extends `${number}` ? `(${K})` : never]: A[K] };
 
-/** An overload is lost when no other takes its place. */
-type LostCalls<Old, New, W extends Way, At extends string> = Old extends unknown
+/** An overload is lost if no new overload is compatible with it. */
+type LostCalls<Old, New, W extends Direction, At extends string> = Old extends unknown
   ? IsWithin<New, never> extends true
     ? At
     : true extends (New extends unknown ? IsWithin<LostCall<Old, New, W, At>, never> : never)
@@ -92,9 +96,9 @@ type LostCalls<Old, New, W extends Way, At extends string> = Old extends unknown
         ? LostCall<Old, New, W, At>
         : never
   : never;
-type LostCall<Old, New, W extends Way, At extends string> = [Old, New] extends [
+type LostCall<Old, New, W extends Direction, At extends string> = [Old, New] extends [
   [infer A, infer R],
   [infer B, infer S],
 ]
-  ? LostKeys<A, B, Turned[W], At> | Lost<R, S, W, `${At}()`>
+  ? LostKeys<A, B, Reversed[W], At> | Lost<R, S, W, `${At}()`>
   : never;

@@ -1,78 +1,81 @@
-/** Each release's commands, exit codes, routes, metrics and keys of the cluster file are still there, and take and give what they did. */
+/**
+ * Checks that each release's commands, exit codes, routes, metrics and cluster file keys still exist, and
+ * still accept and return what they did.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { lossesOf } from "./losses.ts";
 import { type Offer, offer } from "./offer.ts";
 
-const present = offer();
+const current = offer();
 const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
 const releases = folders.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 
-test.each(releases)("nothing that %s offered is lost", (release) => {
+test.each(releases)("the current build has no breaking changes from the public interface of release %s", (release) => {
   const text = readFileSync(new URL(`${release}/offer.json`, import.meta.url), "utf8");
 
-  expect(lossesOf(JSON.parse(text) as Offer, present)).toEqual([]);
+  expect(lossesOf(JSON.parse(text) as Offer, current)).toEqual([]);
 });
 
 const acquire = "POST /v1/locks/{name}:acquire";
-const { "holdfast run": run, "holdfast release": release } = present.commands;
-const { [acquire]: route } = present.routes;
-const { HeldClaim: held } = present.schemas;
-/** A small part, which is compared quickly. */
-const some = {
-  ...present,
+const { "holdfast run": run, "holdfast release": release } = current.commands;
+const { [acquire]: route } = current.routes;
+const { HeldClaim: held } = current.schemas;
+/** A small subset, which is quick to compare. */
+const subset = {
+  ...current,
   commands: { run, release },
   routes: { [acquire]: route },
   schemas: { held },
 } as Offer;
 
-/** The same with another value at `path`; undefined: with nothing there. */
+/** Returns a copy of the subset with `value` at `path`. Deletes the key if `value` is undefined. */
 function changedAt(path: readonly string[], value: unknown): Offer {
-  const copy = structuredClone(some) as unknown as Record<string, unknown>;
-  const place = path.slice(0, -1).reduce((at, key) => at[key] as Record<string, unknown>, copy);
+  const copy = structuredClone(subset) as unknown as Record<string, unknown>;
+  const parent = path.slice(0, -1).reduce((at, key) => at[key] as Record<string, unknown>, copy);
   const last = path.at(-1) ?? "";
-  expect(place).toHaveProperty([last]);
-  if (value === undefined) delete place[last];
-  else place[last] = value;
+  expect(parent).toHaveProperty([last]);
+  if (value === undefined) delete parent[last];
+  else parent[last] = value;
   return copy as unknown as Offer;
 }
 
 const options = ["commands", "run", "options"];
-const answers = ["routes", acquire, "answers"];
+const responses = ["routes", acquire, "answers"];
 const body = ["routes", acquire, "body", "schema"];
 const fields = [...body, "properties"];
 const timing = ["clusterFile", "properties", "timing", "properties"];
 
 test.each<[path: readonly string[], value: unknown, loss: string]>([
-  [["commands", "run"], undefined, "run is gone"],
-  [[...options, "--label"], undefined, "run --label is gone"],
-  [[...options, "--nonblock", "short"], "-N", "the letter of run --nonblock was -n and is -N"],
-  [[...options, "--if-held", "choices"], ["fail"], "run --if-held: skip is gone"],
-  [["commands", "release", "operands", "0", "required"], true, "release <claim> is needed now"],
-  [["exitCodes", "lost"], 91, "exit code lost was 90 and is 91"],
-  [[...answers, "202"], undefined, `${acquire}, 202 is gone`],
-  [[...answers, "423", "codes"], ["locked"], `${acquire}, 423: the code wait-timeout is gone`],
-  [[...fields, "owner"], undefined, `${acquire}, body.owner is gone`],
-  [[...fields, "mode", "enum"], ["exclusive"], `${acquire}, body.mode: shared is gone`],
-  [[...fields, "waitMs", "type"], "string", `the type of ${acquire}, body.waitMs was integer and is string`],
-  [[...fields, "owner", "maxLength"], 64, `maxLength of ${acquire}, body.owner was 128 and is 64`],
-  [[...body, "required"], ["owner"], `${acquire}, body.owner is needed now`],
-  [["schemas", "held", "properties", "fence"], undefined, "held.fence is gone"],
-  [["schemas", "held", "required"], [], "held.fence may be missing now"],
-  [["errors", "locked", "status"], 409, "the status of error locked was 423 and is 409"],
-  [["metrics", "holdfast_claims", "labels"], [], "holdfast_claims: the label state is gone"],
-  [[...timing, "tickMs"], undefined, "cluster file.timing.tickMs is gone"],
-])("%j as %j is a loss", (path, value, loss) => {
+  [["commands", "run"], undefined, "run was removed"],
+  [[...options, "--label"], undefined, "run --label was removed"],
+  [[...options, "--nonblock", "short"], "-N", "the short flag of run --nonblock changed from -n to -N"],
+  [[...options, "--if-held", "choices"], ["fail"], "run --if-held: skip was removed"],
+  [["commands", "release", "operands", "0", "required"], true, "release <claim> is now required"],
+  [["exitCodes", "lost"], 91, "exit code lost changed from 90 to 91"],
+  [[...responses, "202"], undefined, `${acquire}, 202 was removed`],
+  [[...responses, "423", "codes"], ["locked"], `${acquire}, 423: the code wait-timeout was removed`],
+  [[...fields, "owner"], undefined, `${acquire}, body.owner was removed`],
+  [[...fields, "mode", "enum"], ["exclusive"], `${acquire}, body.mode: shared was removed`],
+  [[...fields, "waitMs", "type"], "string", `the type of ${acquire}, body.waitMs changed from integer to string`],
+  [[...fields, "owner", "maxLength"], 64, `maxLength of ${acquire}, body.owner changed from 128 to 64`],
+  [[...body, "required"], ["owner"], `${acquire}, body.owner is now required`],
+  [["schemas", "held", "properties", "fence"], undefined, "held.fence was removed"],
+  [["schemas", "held", "required"], [], "held.fence is now optional"],
+  [["errors", "locked", "status"], 409, "the status of error locked changed from 423 to 409"],
+  [["metrics", "holdfast_claims", "labels"], [], "holdfast_claims: the label state was removed"],
+  [[...timing, "tickMs"], undefined, "cluster file.timing.tickMs was removed"],
+])("setting %j to %j is reported as a breaking change", (path, value, loss) => {
   const changed = changedAt(path, value);
 
-  expect(lossesOf(some, changed)).toContain(loss);
-  // The other way round it is something that was added.
-  if (value === undefined) expect(lossesOf(changed, some)).toEqual([]);
+  expect(lossesOf(subset, changed)).toContain(loss);
+  // In the other direction the removal is an addition, which is compatible.
+  if (value === undefined) expect(lossesOf(changed, subset)).toEqual([]);
 });
 
-test("a pattern may take more than it did, and not less", () => {
+test("widening a request pattern is compatible, but narrowing it is a breaking change", () => {
   const lossesWith = (pattern: string) =>
-    lossesOf(some, changedAt([...fields, "claimId", "pattern"], pattern));
+    lossesOf(subset, changedAt([...fields, "claimId", "pattern"], pattern));
 
   expect(lossesWith("^[A-Za-z0-9._~-]{1,99}$")).toEqual([]);
   expect(lossesWith("^[a-z0-9]{1,64}$")).toHaveLength(1);

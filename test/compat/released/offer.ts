@@ -1,6 +1,7 @@
 /**
- * What a build offers to scripts, clients and dashboards, as data: taken from the tables that the program itself works by.
- * `record.ts` writes it down for a release; `offer.test.ts` compares later builds with that. Nothing that is only for people is in it.
+ * The public interface of a build (what scripts, clients and dashboards rely on) as data, extracted from the
+ * tables that Holdfast itself uses. `record.ts` records it for a release, and `offer.test.ts` compares later
+ * builds with the recording. Human-readable text is excluded.
  */
 import type { Command, Option } from "commander";
 import { errorCatalogue } from "../../../src/api/errors.ts";
@@ -11,7 +12,7 @@ import { clusterFileSchema } from "../../../src/server/config/json-schema.ts";
 import { environmentName, fields } from "../../../src/server/config/schema.ts";
 import { catalogue, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalogue.ts";
 
-/** As much of JSON Schema as requests, answers and the cluster file use. */
+/** The subset of JSON Schema that requests, responses and the cluster file use. */
 export interface Schema {
   readonly $ref?: string;
   readonly type?: string | readonly string[];
@@ -37,7 +38,7 @@ export interface OfferedOption {
   readonly choices?: readonly string[];
   readonly variable?: string;
   readonly mandatory?: true;
-  /** Not in the help, so no script may rely on it. */
+  /** Omitted from the help, so scripts must not rely on the option. */
   readonly hidden?: true;
 }
 
@@ -47,7 +48,7 @@ export interface OfferedCommand {
     readonly required: boolean;
     readonly variadic: boolean;
   }[];
-  /** By their long names. */
+  /** Keyed by long flag. */
   readonly options: Readonly<Record<string, OfferedOption>>;
 }
 
@@ -58,36 +59,36 @@ export interface Field {
 
 export interface OfferedAnswer {
   readonly headers: readonly string[];
-  /** Absent: a problem, with one of `codes`. */
+  /** Absent for a problem response, which has `codes` instead. */
   readonly schema?: Schema;
   readonly codes?: readonly string[];
 }
 
 export interface OfferedRoute {
-  /** Generated clients name their functions after it. */
+  /** Generated clients use the operation ID as the function name. */
   readonly operationId: string;
-  /** As `query limit`. */
+  /** Keyed by location and name, such as `query limit`. */
   readonly parameters: Readonly<Record<string, Field>>;
   readonly body?: Field;
-  /** By status. */
+  /** Responses, keyed by HTTP status. */
   readonly answers: Readonly<Record<string, OfferedAnswer>>;
 }
 
 export interface Offer {
-  /** By the words of the command line; an alias is a command too. */
+  /** Keyed by the full command name, such as `holdfast cluster status`. Aliases have their own entries. */
   readonly commands: Readonly<Record<string, OfferedCommand>>;
   readonly exitCodes: Readonly<Record<string, number>>;
   readonly routes: Readonly<Record<string, OfferedRoute>>;
-  /** Of answers, by the names that `$ref` gives them. */
+  /** Response schemas, keyed by the name used in `$ref`. */
   readonly schemas: Readonly<Record<string, Schema>>;
   readonly errors: Readonly<Record<string, { readonly status: number; readonly retryable: boolean }>>;
   readonly metrics: Readonly<Record<string, { readonly kind: string; readonly labels: readonly string[] }>>;
   readonly clusterFile: Schema;
-  /** Environment variables that stand for keys of the cluster file. */
+  /** Maps each environment variable to the cluster file key that it overrides. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** Of the present sources. */
+/** Returns the public interface of the current sources. */
 export function offer(): Offer {
   const { paths, components } = openApiDocument();
   const program = createProgram({ argv: [], ended: () => undefined }, "0.0.0");
@@ -107,20 +108,21 @@ export function offer(): Offer {
     exitCodes,
     routes: Object.fromEntries(operations),
     schemas: Object.fromEntries(
-      Object.entries(components.schemas).map(([name, schema]) => [name, bare(schema)]),
+      Object.entries(components.schemas).map(([name, schema]) => [name, stripAnnotations(schema)]),
     ),
     errors: Object.fromEntries(errors),
     metrics: Object.fromEntries(metrics),
-    clusterFile: bare(clusterFileSchema()),
+    clusterFile: stripAnnotations(clusterFileSchema()),
     variables: Object.fromEntries(fields.map(({ path }) => [environmentName(path), path])),
   };
 }
 
-// ---- commands ------------------------------------------------------------------------------------------------------
+// ---- commands
+// ------------------------------------------------------------------------------------------------------
 
-function commandsOf(command: Command, words: string): readonly (readonly [string, OfferedCommand])[] {
+function commandsOf(command: Command, fullName: string): readonly (readonly [string, OfferedCommand])[] {
   const help = command.createHelp();
-  const below = new Set([...command.commands, ...help.visibleCommands(command)]);
+  const subcommands = new Set([...command.commands, ...help.visibleCommands(command)]);
   const options = new Set([...command.options, ...help.visibleOptions(command)]);
   const own: OfferedCommand = {
     operands: command.registeredArguments.map((one) => ({
@@ -131,9 +133,9 @@ function commandsOf(command: Command, words: string): readonly (readonly [string
     options: Object.fromEntries([...options].map((one) => [one.long ?? one.flags, optionOf(one)])),
   };
   return [
-    [words, own],
-    ...[...below].flatMap((child) =>
-      [child.name(), ...child.aliases()].flatMap((word) => commandsOf(child, `${words} ${word}`)),
+    [fullName, own],
+    ...[...subcommands].flatMap((child) =>
+      [child.name(), ...child.aliases()].flatMap((childName) => commandsOf(child, `${fullName} ${childName}`)),
     ),
   ];
 }
@@ -150,45 +152,46 @@ function optionOf(option: Option): OfferedOption {
   };
 }
 
-// ---- the API -------------------------------------------------------------------------------------------------------
+// ---- the API
+// -------------------------------------------------------------------------------------------------------
 
 function routeOf({ operationId, parameters, requestBody, responses }: Operation): OfferedRoute {
   const body = requestBody?.content["application/json"]?.schema;
   return {
     operationId,
     parameters: Object.fromEntries(
-      parameters.map(({ name, in: place, required, schema }) => [
-        `${place} ${name}`,
-        { required, schema: bare(schema) },
+      parameters.map(({ name, in: location, required, schema }) => [
+        `${location} ${name}`,
+        { required, schema: stripAnnotations(schema) },
       ]),
     ),
     ...(requestBody === undefined || body === undefined
       ? {}
-      : { body: { required: requestBody.required, schema: bare(body) } }),
+      : { body: { required: requestBody.required, schema: stripAnnotations(body) } }),
     answers: Object.fromEntries(
-      Object.entries(responses).map(([status, response]) => [status, answerOf(response)]),
+      Object.entries(responses).map(([status, response]) => [status, responseOf(response)]),
     ),
   };
 }
 
-function answerOf({ headers, content }: Response): OfferedAnswer {
+function responseOf({ headers, content }: Response): OfferedAnswer {
   const names = Object.keys(headers);
   const [[type, { schema }] = ["", { schema: {} }]] = Object.entries(content);
-  if (type !== "application/problem+json") return { headers: names, schema: bare(schema) };
+  if (type !== "application/problem+json") return { headers: names, schema: stripAnnotations(schema) };
   const codes = schema.allOf?.flatMap(({ properties }) => properties?.["code"]?.enum ?? []) ?? [];
   return { headers: names, codes };
 }
 
-const prose = new Set(["description", "title", "default", "$id", "$schema"]);
+const annotations = new Set(["description", "title", "default", "$id", "$schema"]);
 
-/** Without what says nothing about which values there may be. */
-function bare(schema: object): Schema {
-  const kept = Object.entries(schema).filter(([keyword]) => !prose.has(keyword));
+/** Strips the keywords that do not constrain values. */
+function stripAnnotations(schema: object): Schema {
+  const kept = Object.entries(schema).filter(([keyword]) => !annotations.has(keyword));
   return Object.fromEntries(
     kept.map(([keyword, value]) => {
-      if (keyword === "properties") return [keyword, mapValues(value as Record<string, object>, bare)];
-      if (Array.isArray(value)) return [keyword, value.map((one) => (isObject(one) ? bare(one) : one))];
-      return [keyword, isObject(value) ? bare(value) : value];
+      if (keyword === "properties") return [keyword, mapValues(value as Record<string, object>, stripAnnotations)];
+      if (Array.isArray(value)) return [keyword, value.map((one) => (isObject(one) ? stripAnnotations(one) : one))];
+      return [keyword, isObject(value) ? stripAnnotations(value) : value];
     }),
   );
 }

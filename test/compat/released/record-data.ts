@@ -1,6 +1,6 @@
 /**
- * Runs a cluster of the built program and keeps what it writes. Its members change, and one is left at the end, so that a test needs only one
- * process to go on with its data.
+ * Runs a cluster of the current build and saves the files that it writes. The membership changes along the
+ * way and ends at one member, so that a test needs only one process to serve the data.
  */
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,17 +12,20 @@ const clientPort = 21_000;
 const peerPort = 21_010;
 const dayMs = 86_400_000;
 
-/** Puts into `folder` what people keep of a cluster: a data directory, a backup, a claim file, a sequencer. */
+/**
+ * Writes to `folder` the files that users keep across upgrades: a data directory, a backup, a claim file and
+ * a sequencer.
+ */
 export async function recordData(folder: string): Promise<void> {
-  const place = mkdtempSync(join(tmpdir(), "holdfast-record-"));
-  const [n1, n2, n3] = [1, 2, 3].map((number) => createNode(place, number)) as [
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-record-"));
+  const [n1, n2, n3] = [1, 2, 3].map((number) => createNode(directory, number)) as [
     ClusterNode,
     ClusterNode,
     ClusterNode,
   ];
-  const command = async (...words: readonly string[]): Promise<void> => {
-    const { code, stderr } = await holdfast(words, [n1.url]);
-    if (code !== 0) throw new Error(`${words.join(" ")} ended with ${code}: ${stderr}`);
+  const command = async (...args: readonly string[]): Promise<void> => {
+    const { code, stderr } = await holdfast(args, [n1.url]);
+    if (code !== 0) throw new Error(`${args.join(" ")} exited with ${code}: ${stderr}`);
   };
   try {
     for (const node of [n1, n2]) {
@@ -31,7 +34,7 @@ export async function recordData(folder: string): Promise<void> {
     }
     await ready(n1);
     await command("cluster", "settings", "set", "lockDelayMs", "700ms");
-    // A waiting claim that nobody polls would end ten seconds after a start.
+    // Otherwise a waiting claim that no client polls would end 10 s after startup.
     await command("cluster", "settings", "set", "disconnectGraceMs", "24h");
     await fill(n1);
     const alone = (await (await fetch(`${n1.url}/v1/claims/alone`)).json()) as HeldClaimView;
@@ -40,7 +43,7 @@ export async function recordData(folder: string): Promise<void> {
     n3.start();
     await ready(n3, 503);
     await command("cluster", "add", "n3");
-    // Every start of the store makes a table of what its log held.
+    // Each restart makes the store flush its write-ahead log to a table file.
     await restart(n1);
     await command("cluster", "remove", "n2");
     await command("cluster", "snapshot");
@@ -48,7 +51,7 @@ export async function recordData(folder: string): Promise<void> {
     await restart(n1);
     await command("cluster", "snapshot");
     await command("cluster", "backup", join(folder, "all.backup"));
-    // These entries stand behind the newest snapshot.
+    // These entries come after the latest snapshot, so they exist only in the log.
     await command("cluster", "remove", "n3");
     await command("acquire", "taken/last", "--session", deploys);
     const kept = ["--ttl", "24h", "--label", "files@test", "--claim-file", join(folder, "claim.json")];
@@ -57,22 +60,22 @@ export async function recordData(folder: string): Promise<void> {
     cpSync(n1.dataPath, join(folder, "n1"), { recursive: true });
   } finally {
     for (const node of [n1, n2, n3]) await node.kill();
-    rmSync(place, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-function createNode(place: string, number: number): ClusterNode {
-  const config = join(place, `n${number}.yaml`);
+function createNode(directory: string, number: number): ClusterNode {
+  const config = join(directory, `n${number}.yaml`);
   const members = (number === 3 ? [1, 2, 3] : [1, 2]).map(
     (one) => `  - { id: n${one}, peer: 127.0.0.1:${peerPort + one}, http: 127.0.0.1:${clientPort + one} }\n`,
   );
   writeFileSync(config, `clusterName: recorded\nmembers:\n${members.join("")}`);
-  return new ClusterNode({ id: `n${number}`, url: `http://127.0.0.1:${clientPort + number}`, place, config });
+  return new ClusterNode({ id: `n${number}`, url: `http://127.0.0.1:${clientPort + number}`, place: directory, config });
 }
 
 async function ready(node: ClusterNode, status = 200): Promise<void> {
-  const look = async (): Promise<boolean> => (await statusOf(`${node.url}/readyz`)) === status;
-  await eventually(look, () => `${node.id} is not there: ${node.stderr}`);
+  const isReady = async (): Promise<boolean> => (await statusOf(`${node.url}/readyz`)) === status;
+  await eventually(isReady, () => `${node.id} is not ready: ${node.stderr}`);
 }
 
 async function restart(node: ClusterNode): Promise<void> {
@@ -81,29 +84,29 @@ async function restart(node: ClusterNode): Promise<void> {
   await ready(node);
 }
 
-/** Follows redirects to the leader. A refusal is an answer too. */
-async function ask(node: ClusterNode, request: string, body: object): Promise<void> {
+/** Follows redirects to the leader. Throws on any error status except 423 (locked). */
+async function send(node: ClusterNode, request: string, body: object): Promise<void> {
   const [method = "", path = ""] = request.split(" ");
   const headers = { "content-type": "application/json" };
-  const answer = await fetch(node.url + path, { method, headers, body: JSON.stringify(body) });
-  const text = await answer.text();
-  if (answer.status >= 400 && answer.status !== 423) throw new Error(`${request}: ${text}`);
+  const response = await fetch(node.url + path, { method, headers, body: JSON.stringify(body) });
+  const text = await response.text();
+  if (response.status >= 400 && response.status !== 423) throw new Error(`${request}: ${text}`);
 }
 
 const deploys = "session-of-deploys";
 const reports = "session-of-reports";
 const closed = "session-that-is-closed";
 
-/** Exclusive and shared holds, permits, claims that wait, and some that have ended. */
+/** Creates exclusive and shared holds, semaphore permits, waiting claims and ended claims. */
 async function fill(node: ClusterNode): Promise<void> {
   for (const sessionId of [deploys, reports, closed])
-    await ask(node, "POST /v1/sessions", {
+    await send(node, "POST /v1/sessions", {
       sessionId,
       ttlMs: dayMs,
       label: `${sessionId}@test`,
       metadata: { team: "web" },
     });
-  await ask(node, "PUT /v1/semaphores/gpu", { capacity: 4 });
+  await send(node, "PUT /v1/semaphores/gpu", { capacity: 4 });
   const claims: readonly (readonly [sessionId: string, claimId: string, body: object])[] = [
     [deploys, "alone", { lock: "deploy/web", owner: "thread-1", metadata: { version: "17" } }],
     [reports, "behind", { lock: "deploy/web", owner: "thread-2", waitMs: dayMs }],
@@ -121,8 +124,8 @@ async function fill(node: ClusterNode): Promise<void> {
     ...Array.from({ length: 5 }, (_, i) => [deploys, `many-${i}`, { lock: `many/${i}` }] as const),
   ];
   for (const [sessionId, claimId, body] of claims)
-    await ask(node, "POST /v1/claims", { sessionId, claimId, onDisconnect: "keep", pollMs: 0, ...body });
-  await ask(node, "DELETE /v1/claims/released", { sessionId: deploys });
-  await ask(node, "DELETE /v1/claims/cancelled", { sessionId: reports });
-  await ask(node, `DELETE /v1/sessions/${closed}`, {});
+    await send(node, "POST /v1/claims", { sessionId, claimId, onDisconnect: "keep", pollMs: 0, ...body });
+  await send(node, "DELETE /v1/claims/released", { sessionId: deploys });
+  await send(node, "DELETE /v1/claims/cancelled", { sessionId: reports });
+  await send(node, `DELETE /v1/sessions/${closed}`, {});
 }

@@ -1,6 +1,8 @@
 /**
- * Writes the folder of a release. `offer.json`: commands, routes, metrics. `types`, `programs`: its declarations and the examples of its docs, which
- * compile with the sources for as long as nothing is lost. `data`, `used.json`: what a cluster of it wrote, and what it made of that.
+ * Writes the recording of a release. `offer.json` has its commands, routes and metrics. `types` and
+ * `programs` have its type declarations and documentation examples, which compile against the current sources
+ * unless there is a breaking change. `data` has the files that its cluster wrote, and `used.json` the
+ * responses and CLI output that it produced from them.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -12,17 +14,17 @@ import { use } from "./use.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-/** Throws when the sources are not those of `commit`, or when it was recorded before. */
+/** Throws if the sources differ from `commit`, or if the commit is already recorded. */
 async function record(commit: string): Promise<void> {
-  const run = (file: string, ...words: readonly string[]) =>
-    execFileSync(file, words, { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] }).trim();
+  const run = (file: string, ...args: readonly string[]) =>
+    execFileSync(file, args, { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] }).trim();
   const name = run("git", "rev-parse", "--short", commit);
   run("git", "diff", "--exit-code", "--stat", name, "--", "src", "bin", "package.json", "package-lock.json");
   run("npm", "run", "--silent", "build");
   const folder = join(root, "test/compat/released", name);
   mkdirSync(folder);
 
-  writeFileSync(join(folder, "offer.json"), json(offer()));
+  writeFileSync(join(folder, "offer.json"), formatJson(offer()));
   writeFileSync(join(folder, "exports.ts"), recordTypes(join(folder, "types")));
   cpSync(join(root, "docs/examples"), join(folder, "programs"), { recursive: true });
   const data = join(folder, "data");
@@ -30,12 +32,12 @@ async function record(commit: string): Promise<void> {
   await recordData(data);
   writeFileSync(
     join(folder, "used.json"),
-    json(await use(data, { paths, commands, ports: [21_020, 21_021] })),
+    formatJson(await use(data, { paths, commands, ports: [21_020, 21_021] })),
   );
 }
 
-/** One line for each command, route and so on, so that a person can find it. */
-function json(value: object): string {
+/** Formats JSON with one line per command, route and so on, to keep the file searchable. */
+function formatJson(value: object): string {
   const parts = Object.entries(value).map(([part, all]: [string, object]) => {
     const isList = Array.isArray(all);
     const lines = Object.entries(all).map(
@@ -46,11 +48,15 @@ function json(value: object): string {
   return `{\n${parts.join(",\n")}\n}\n`;
 }
 
-// ---- types ---------------------------------------------------------------------------------------------------------
+// ---- types
+// ---------------------------------------------------------------------------------------------------------
 
 const entries = { holdfast: "index", "holdfast/fencing": "fencing", "holdfast/testing": "testing" };
 
-/** Copies the declarations that the entries reach, and returns the program that compares them with later sources. */
+/**
+ * Copies the declarations reachable from the entry points, and returns TypeScript source that compares them
+ * with later builds.
+ */
 function recordTypes(folder: string): string {
   const reached = new Map<string, string>();
   const reach = (path: string): void => {
@@ -79,14 +85,15 @@ function recordTypes(folder: string): string {
     ];
   });
   return [
-    "// An error here names what this release exported and the sources no longer have. `f.(1).x` is a key of the second argument.",
+    "// A compiler error here names an export of this release that has changed incompatibly. `f.(1).x` is a key of the second argument.",
     'import type { LostType, LostValues, Nothing } from "../../lost-types.ts";',
     ...lines,
     "",
   ].join("\n");
 }
 
-// ---- what the data is asked for ------------------------------------------------------------------------------------
+// ---- requests and commands to run on the data
+// ----------------------------------------------------------------------
 
 const paths = [
   "/v1/locks",
@@ -103,42 +110,42 @@ const paths = [
   "/v1/cluster/settings",
 ];
 
-const asked = ["--endpoint", "{url}", "-o", "json"];
-const founding = ["--config", "{place}/cluster.yaml", "--id", "n1", "--data"];
-const mine = ["--label", "me@test"];
+const clientFlags = ["--endpoint", "{url}", "-o", "json"];
+const bootstrapFlags = ["--config", "{place}/cluster.yaml", "--id", "n1", "--data"];
+const labelFlags = ["--label", "me@test"];
 
 const commands: readonly (readonly string[])[] = [
   ["doctor", "{place}/stopped", "-o", "json"],
-  // Whoever runs the tests may have a clock that is behind that of the recording.
+  // The clock of the machine that runs the tests may be behind the recording's.
   [
     "cluster",
     "restore",
     "{place}/all.backup",
     "--despite-clock",
-    ...founding,
+    ...bootstrapFlags,
     "{place}/restored",
     "-o",
     "json",
   ],
-  ["init", ...founding, "{place}/new", "-o", "json"],
+  ["init", ...bootstrapFlags, "{place}/new", "-o", "json"],
   ["config", "check", "{place}/cluster.yaml", "-o", "json"],
   ["config", "show", "{place}/cluster.yaml", "--origin", "-o", "json"],
-  ["cluster", "status", ...asked],
-  ["cluster", "backup", "{place}/new.backup", ...asked],
-  ["top", ...asked],
-  ["ls", ...asked],
-  ["show", "wiki", ...asked],
-  ["try", "wiki", ...asked],
-  ["check", "{sequencer}", ...asked],
-  ["semaphore", "show", "gpu", ...asked],
-  ["session", "show", "session-of-reports", ...asked],
-  ["session", "create", ...mine, ...asked],
-  ["release", "--claim-file", "{place}/claim.json", ...asked],
-  ["acquire", "new", "-n", ...mine, "--claim-file", "{place}/new.json", ...asked],
-  ["acquire", "wiki", "-n", ...mine, ...asked],
-  ["run", "new/run", ...mine, "--json", "--endpoint", "{url}", "--", "env"],
-  ["run", "wiki", "--if-held", "skip", ...mine, "--json", "--endpoint", "{url}", "--", "env"],
-  ["run", "wiki", "-w", "2s", ...mine, "--json", "--endpoint", "{url}", "--", "env"],
+  ["cluster", "status", ...clientFlags],
+  ["cluster", "backup", "{place}/new.backup", ...clientFlags],
+  ["top", ...clientFlags],
+  ["ls", ...clientFlags],
+  ["show", "wiki", ...clientFlags],
+  ["try", "wiki", ...clientFlags],
+  ["check", "{sequencer}", ...clientFlags],
+  ["semaphore", "show", "gpu", ...clientFlags],
+  ["session", "show", "session-of-reports", ...clientFlags],
+  ["session", "create", ...labelFlags, ...clientFlags],
+  ["release", "--claim-file", "{place}/claim.json", ...clientFlags],
+  ["acquire", "new", "-n", ...labelFlags, "--claim-file", "{place}/new.json", ...clientFlags],
+  ["acquire", "wiki", "-n", ...labelFlags, ...clientFlags],
+  ["run", "new/run", ...labelFlags, "--json", "--endpoint", "{url}", "--", "env"],
+  ["run", "wiki", "--if-held", "skip", ...labelFlags, "--json", "--endpoint", "{url}", "--", "env"],
+  ["run", "wiki", "-w", "2s", ...labelFlags, "--json", "--endpoint", "{url}", "--", "env"],
 ];
 
 await record(process.argv[2] ?? "HEAD");
