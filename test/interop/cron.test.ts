@@ -1,4 +1,6 @@
-/** node-cron in several instances of a service, with the coordinator and the jobs of docs/RECIPES.md. */
+/**
+ * Runs node-cron in several instances of a service, with the coordinator and the jobs from docs/RECIPES.md.
+ */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
@@ -8,7 +10,7 @@ import { recipeFiles } from "../e2e/recipe-files.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
 import { root } from "../support/root.ts";
 
-/** Each job says for which fire it works. */
+/** Each job prints the scheduled time that it is running for. */
 const jobs = `
 export const cleanUp = ({ date }) => console.log("cleaned", date.toISOString());
 export async function report(date) {
@@ -19,8 +21,8 @@ export async function report(date) {
 }
 `;
 
-/** Sets the clock of its process one second back. */
-const late = `
+/** Sets the process's clock back by one second. */
+const slowClock = `
 const Clock = Date;
 globalThis.Date = class extends Clock {
   constructor(...given) {
@@ -33,44 +35,44 @@ globalThis.Date = class extends Clock {
 `;
 
 let cluster: Cluster;
-let place: ReturnType<typeof temporaryDirectory>;
+let directory: ReturnType<typeof temporaryDirectory>;
 
 beforeAll(async () => {
   cluster = await startShortCluster();
-  place = temporaryDirectory();
-  // As after `npm install`.
-  mkdirSync(join(place.path, "node_modules"));
-  symlinkSync(root, join(place.path, "node_modules/holdfast"));
-  symlinkSync(join(root, "node_modules/node-cron"), join(place.path, "node_modules/node-cron"));
+  directory = temporaryDirectory();
+  // Mimics the result of `npm install`.
+  mkdirSync(join(directory.path, "node_modules"));
+  symlinkSync(root, join(directory.path, "node_modules/holdfast"));
+  symlinkSync(join(root, "node_modules/node-cron"), join(directory.path, "node_modules/node-cron"));
   const recipe = recipeFiles().get("cron.mjs") ?? "";
-  writeFileSync(join(place.path, "cleaning.mjs"), recipe.replace('"* * * * *"', '"* * * * * *"'));
-  writeFileSync(join(place.path, "reporting.mjs"), recipe.replace('"0 3 * * *"', '"* * * * * *"'));
-  writeFileSync(join(place.path, "jobs.mjs"), jobs);
-  writeFileSync(join(place.path, "late.mjs"), late);
+  writeFileSync(join(directory.path, "cleaning.mjs"), recipe.replace('"* * * * *"', '"* * * * * *"'));
+  writeFileSync(join(directory.path, "reporting.mjs"), recipe.replace('"0 3 * * *"', '"* * * * * *"'));
+  writeFileSync(join(directory.path, "jobs.mjs"), jobs);
+  writeFileSync(join(directory.path, "late.mjs"), slowClock);
 });
 
 afterEach(() => endAll());
 
 afterAll(async () => {
   await cluster.destroy();
-  place.remove();
+  directory.remove();
 });
 
-function start(words: readonly string[], environment: Readonly<Record<string, string>> = {}): Running {
+function start(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Running {
   const HOLDFAST_ENDPOINTS = cluster.urls.join();
-  return startFile(process.execPath, words, {
-    cwd: place.path,
+  return startFile(process.execPath, args, {
+    cwd: directory.path,
     environment: { HOLDFAST_ENDPOINTS, ...environment },
   });
 }
 
-/** The fires for which one of them has said `word`. */
+/** Returns the scheduled times for which any of the instances printed `word`. */
 const firesOf = (word: string, instances: readonly Running[]): readonly string[] =>
   instances.flatMap(({ stdout }) =>
     [...stdout().matchAll(new RegExp(`${word} (\\S+)`, "g"))].map(([, fire = ""]) => fire),
   );
 
-it("each fire runs once, also when instances are killed, and when a clock is late", async () => {
+it("node-cron runs each scheduled job once, even if instances are killed or a clock is behind", async () => {
   const instances = [
     start(["cleaning.mjs"]),
     start(["cleaning.mjs"]),
@@ -91,7 +93,7 @@ it("each fire runs once, also when instances are killed, and when a clock is lat
   expect(new Set(fires).size, fires.join("\n")).toBe(fires.length);
 });
 
-it("a report is written once, by the next instance if one dies or fails", async () => {
+it("a node-cron report is written once, by another instance if the first crashes or fails", async () => {
   const dying = start(["reporting.mjs"], { REPORT: "hangs" });
   await dying.said("stdout", /begins/);
   const others = [

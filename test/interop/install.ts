@@ -1,4 +1,7 @@
-/** Installs what is missing, where this may be done: as root, in CI. Elsewhere the tests of missing programs are skipped. */
+/**
+ * Installs missing programs, but only when running as root in CI. Elsewhere, the tests that need them are
+ * skipped.
+ */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,30 +17,30 @@ export function setup(): (() => void) | undefined {
   return fromCondaForge.length > 0 ? installFromCondaForge(fromCondaForge) : undefined;
 }
 
-/** The packages of what is missing. */
+/** Returns the packages that provide the missing programs. */
 function missingOf(packages: Partial<Record<Program, string>>): readonly string[] {
   const missing = Object.entries(packages).filter(([program]) => find(program as Program) === undefined);
   return missing.flatMap(([, names]) => names.split(" "));
 }
 
 function installFromDebian(packages: readonly string[]): void {
-  if (!isAllowed) return console.warn(`Not tested without \`apt-get install ${packages.join(" ")}\``);
-  // Debian starts no service of a package at this run level.
+  if (!isAllowed) return console.warn(`Some tests will be skipped. To run them: \`apt-get install ${packages.join(" ")}\``);
+  // At this run level, Debian does not start a package's services.
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive", RUNLEVEL: "1" };
-  for (const words of [["update"], ["install", "-y", "--no-install-recommends", ...packages]]) {
-    const { status, stderr } = spawnSync("apt-get", words, { env, encoding: "utf8" });
-    if (status !== 0) console.warn(`apt-get ${words.join(" ")} failed: ${stderr ?? "there is no apt-get"}`);
+  for (const args of [["update"], ["install", "-y", "--no-install-recommends", ...packages]]) {
+    const { status, stderr } = spawnSync("apt-get", args, { env, encoding: "utf8" });
+    if (status !== 0) console.warn(`apt-get ${args.join(" ")} failed: ${stderr ?? "apt-get was not found"}`);
   }
 }
 
-/** The tests find the programs on the path, until the function that this returns removes them. */
+/** Installs the programs and adds them to `PATH`. Returns a function that removes them. */
 function installFromCondaForge(packages: readonly string[]): (() => void) | undefined {
   const names = packages.join(" ");
-  if (!isAllowed) return void console.warn(`Not tested without these packages of conda-forge: ${names}`);
-  const place = mkdtempSync(join(tmpdir(), "holdfast-clients-"));
-  const words = ["create", "-y", "-p", place, "-c", "conda-forge", "--override-channels", ...packages];
-  const { status, stderr } = spawnSync("micromamba", words, { encoding: "utf8", timeout: 120_000 });
-  if (status !== 0) console.warn(`Not installed: ${names}. ${stderr ?? "There is no micromamba"}`);
-  process.env["PATH"] += delimiter + join(place, "bin");
-  return () => rmSync(place, { recursive: true });
+  if (!isAllowed) return void console.warn(`Skipping the tests that need these conda-forge packages: ${names}`);
+  const prefix = mkdtempSync(join(tmpdir(), "holdfast-clients-"));
+  const args = ["create", "-y", "-p", prefix, "-c", "conda-forge", "--override-channels", ...packages];
+  const { status, stderr } = spawnSync("micromamba", args, { encoding: "utf8", timeout: 120_000 });
+  if (status !== 0) console.warn(`Failed to install ${names}. ${stderr ?? "micromamba was not found"}`);
+  process.env["PATH"] += delimiter + join(prefix, "bin");
+  return () => rmSync(prefix, { recursive: true });
 }

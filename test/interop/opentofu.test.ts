@@ -1,4 +1,7 @@
-/** OpenTofu and Terraform with docs/bridges/opentofu.mjs, and the backend that docs/RECIPES.md shows. */
+/**
+ * Runs OpenTofu and Terraform against docs/bridges/opentofu.mjs, with the backend configuration from
+ * docs/RECIPES.md.
+ */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
@@ -10,7 +13,7 @@ import { freePorts } from "../support/ports.ts";
 import { root } from "../support/root.ts";
 import { find } from "./programs.ts";
 
-/** What an `apply` makes takes until the file `go` is there. */
+/** `apply` blocks until the file `go` exists. */
 const infrastructure = (folder: string): string => `
 resource "terraform_data" "slow" {
   triggers_replace = timestamp()
@@ -41,8 +44,8 @@ afterEach(() => endAll());
 const access = (): Readonly<Record<string, string>> => ({ HOLDFAST_ENDPOINTS: cluster.urls.join() });
 
 async function startBridge(): Promise<void> {
-  const words = [join(root, "docs/bridges/opentofu.mjs"), "states", String(port)];
-  bridge = startFile(process.execPath, words, { cwd: folder, environment: access() });
+  const args = [join(root, "docs/bridges/opentofu.mjs"), "states", String(port)];
+  bridge = startFile(process.execPath, args, { cwd: folder, environment: access() });
   await until(async () => (await statusOf(`http://127.0.0.1:${port}/none`)) === 404);
 }
 
@@ -50,48 +53,48 @@ for (const name of ["tofu", "terraform"] as const) {
   const program = find(name);
 
   describe.skipIf(program === undefined)(name, () => {
-    /** Runs it in a folder of its own for each person. */
-    const start = (person: string, ...words: readonly string[]): Running =>
-      startFile(program as string, [...words, "-no-color"], {
-        cwd: join(folder, person),
+    /** Runs the tool in the given user's own working directory. */
+    const start = (user: string, ...args: readonly string[]): Running =>
+      startFile(program as string, [...args, "-no-color"], {
+        cwd: join(folder, user),
         environment: { CHECKPOINT_DISABLE: "1", TF_CLI_CONFIG_FILE: "/dev/null" },
       });
-    const apply = (person: string, ...words: readonly string[]): Running =>
-      start(person, "apply", "-auto-approve", ...words);
+    const apply = (user: string, ...args: readonly string[]): Running =>
+      start(user, "apply", "-auto-approve", ...args);
     const began = (): Promise<void> => until(() => existsSync(join(folder, "began")));
     const go = (): void => writeFileSync(join(folder, "go"), "");
-    /** The id of the run that has the lock, as a refused run says it. */
+    /** Extracts the lock holder's run ID from the output of a rejected run. */
     const idOf = ({ stderr }: Ran): string => /already locked:\s+ID=(\S+)/.exec(stderr)?.[1] ?? "";
     const release = (id: string): Promise<Ran> =>
       run(["release", "--as", `tofu ${id}`], { environment: access() });
 
     beforeEach(async () => {
       const backend = (recipeFiles().get("backend.tf") ?? "").replaceAll("6811", String(port));
-      for (const person of ["ann", "bob"]) {
-        mkdirSync(join(folder, person));
-        writeFileSync(join(folder, person, "main.tf"), backend + infrastructure(folder));
-        expect(await start(person, "init").ended).toMatchObject({ code: 0 });
+      for (const user of ["ann", "bob"]) {
+        mkdirSync(join(folder, user));
+        writeFileSync(join(folder, user, "main.tf"), backend + infrastructure(folder));
+        expect(await start(user, "init").ended).toMatchObject({ code: 0 });
       }
     });
 
-    it("refuses a second apply and says who has the lock, or lets it wait", async () => {
+    it("rejects a concurrent apply and names the lock holder, or waits with -lock-timeout", async () => {
       const first = apply("ann");
       await began();
 
-      const refused = await apply("bob").ended;
+      const rejected = await apply("bob").ended;
       const waiting = apply("bob", "-lock-timeout=10m");
       await bridge.said("stderr", /(LOCK [^]*){2}/);
       go();
 
-      // Older versions of Terraform show the facts of the run that was refused.
-      const who = `Who: +${userInfo().username}@${hostname()}\n[^]*Info: .*${idOf(refused)} is in the way`;
-      expect(refused.stderr).toMatch(name === "tofu" ? new RegExp(who) : /already locked/);
+      // Older versions of Terraform show the details of the rejected run, not those of the holder.
+      const who = `Who: +${userInfo().username}@${hostname()}\n[^]*Info: .*${idOf(rejected)} is in the way`;
+      expect(rejected.stderr).toMatch(name === "tofu" ? new RegExp(who) : /already locked/);
       expect(await first.ended).toMatchObject({ code: 0 });
       expect(await waiting.ended).toMatchObject({ code: 0 });
       expect(bridge.stderr()).not.toMatch(/^(POST|UNLOCK)/m);
     });
 
-    it("leaves a lock when it is killed, which a person can end", async () => {
+    it("leaves the lock held when killed, until an operator force-unlocks it", async () => {
       const killed = apply("ann");
       await began();
       killed.child.kill("SIGKILL");
@@ -100,7 +103,7 @@ for (const name of ["tofu", "terraform"] as const) {
       const id = idOf(await apply("bob").ended);
       const unlock = (id: string): Promise<Ran> => start("bob", "force-unlock", "-force", id).ended;
       const wrong = await unlock("11111111-2222-3333-4444-555555555555");
-      // Terraform does not send the id.
+      // Terraform does not send the lock ID with `force-unlock`.
       const released = await (name === "tofu" ? unlock(id) : release(id));
 
       expect(wrong.code).toBe(1);
@@ -108,7 +111,7 @@ for (const name of ["tofu", "terraform"] as const) {
       expect(await apply("bob").ended).toMatchObject({ code: 0 });
     });
 
-    it("cannot save a state when it has lost the lock, and keeps it in a file", async () => {
+    it("cannot save its state after losing the lock, and writes errored.tfstate instead", async () => {
       const late = apply("ann");
       await began();
       expect(await release(idOf(await apply("bob").ended))).toMatchObject({ code: 0 });
@@ -120,7 +123,7 @@ for (const name of ["tofu", "terraform"] as const) {
       expect(readFileSync(join(folder, "states/shop%2Fprod.tfstate"), "utf8")).toContain("terraform_data");
     });
 
-    it("goes on when the leader is killed and the bridge starts anew", async () => {
+    it("completes an apply across a leader crash and a bridge restart", async () => {
       const running = apply("ann");
       await began();
       const leader = await cluster.leader();
@@ -128,10 +131,10 @@ for (const name of ["tofu", "terraform"] as const) {
       bridge.child.kill("SIGKILL");
       await bridge.ended;
       await startBridge();
-      const refused = await apply("bob").ended;
+      const rejected = await apply("bob").ended;
       go();
 
-      expect(refused.stderr).toContain("already locked");
+      expect(rejected.stderr).toContain("already locked");
       expect(await running.ended).toMatchObject({ code: 0 });
       leader.start();
       await cluster.ready(leader);

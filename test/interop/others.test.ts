@@ -1,4 +1,7 @@
-/** The official client of the Model Context Protocol, a pool of Python workers, and web servers that fork their workers. */
+/**
+ * Tests with the official Model Context Protocol client, a Python worker pool, pre-forking web servers and
+ * logrotate.
+ */
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +27,7 @@ afterEach(() => endAll());
 
 afterAll(() => cluster.destroy());
 
-it("the official MCP client finds the tools and takes a lock", async () => {
+it("the official MCP client lists the tools and acquires a lock", async () => {
   const transport = new StdioClientTransport({
     command: process.execPath,
     args: [program, "mcp"],
@@ -46,7 +49,10 @@ it("the official MCP client finds the tools and takes a lock", async () => {
   await client.close();
 });
 
-/** One Holdfast object at the top of a module, a lock taken before the workers start, and one lock for all of them. */
+/**
+ * Uses a module-level Holdfast object, acquires a lock before the workers start, and has all workers contend
+ * for one lock.
+ */
 const pool = `
 import multiprocessing, sys
 sys.path.insert(0, sys.argv[1])
@@ -64,14 +70,17 @@ if __name__ == "__main__":
         print("free")
 `;
 
-it.skipIf(python === undefined)("a pool of Python workers shares a lock, and leaves it free", async () => {
+it.skipIf(python === undefined)("Python multiprocessing workers take turns holding a lock and leave it free", async () => {
   const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.urls.join() };
   const { stdout } = await runFile(python as string, ["-c", pool, join(root, "src/clients/python")], { env });
 
   expect(stdout).toBe("free\n");
 });
 
-/** The workers are forked from a process that has taken a lock already. Its session lives on when a worker crashes. */
+/**
+ * The workers are forked from a process that has already acquired a lock. The parent's session outlives a
+ * worker crash.
+ */
 const app = `
 import os
 from holdfast import Holdfast
@@ -87,7 +96,9 @@ def app(environ, start_response):
         return [str(lock.fence).encode()]
 `;
 
-/** uWSGI forks as C programs do, without telling Python. Without `--die-on-term`, SIGTERM only restarts its workers. */
+/**
+ * uWSGI forks from C, without notifying Python. Without `--die-on-term`, SIGTERM only restarts its workers.
+ */
 const servers = [
   {
     name: "gunicorn",
@@ -102,11 +113,11 @@ const servers = [
   },
 ] as const;
 
-for (const { name, words, listens } of servers) {
+for (const { name, words: args, listens } of servers) {
   const found = find(name);
 
   it.skipIf(found === undefined)(
-    `the workers of ${name} share a lock, and leave it free, also when one crashes`,
+    `${name} workers take turns holding a lock and leave it free, even if one crashes`,
     async () => {
       const folder = mkdtempSync(join(cluster.place, "web-"));
       writeFileSync(join(folder, "web.py"), app);
@@ -114,32 +125,32 @@ for (const { name, words, listens } of servers) {
         HOLDFAST_ENDPOINTS: cluster.urls.join(),
         PYTHONPATH: `${folder}:${join(root, "src/clients/python")}`,
       };
-      const server = startFile(found as string, words.split(" "), { environment, cwd: folder });
+      const server = startFile(found as string, args.split(" "), { environment, cwd: folder });
       const [, address] = listens.exec(await server.said("stderr", listens)) ?? [];
 
       await expect(fetch(`http://${address}/crash`)).rejects.toThrow();
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         Array.from({ length: 20 }, async () => {
-          const answer = await fetch(`http://${address}`);
-          return `${answer.status} ${await answer.text()}`;
+          const response = await fetch(`http://${address}`);
+          return `${response.status} ${await response.text()}`;
         }),
       );
       const lock = await fetch(`${cluster.urls[0]}/v1/locks/clients%2Fweb`);
 
-      expect(answers.filter((answer) => !answer.startsWith("200 "))).toEqual([]);
-      expect(new Set(answers).size).toBe(20);
+      expect(responses.filter((response) => !response.startsWith("200 "))).toEqual([]);
+      expect(new Set(responses).size).toBe(20);
       expect(await lock.json()).toMatchObject({ state: "free" });
     },
   );
 }
 
-/** A service manager, in short. */
+/** A minimal service manager. */
 const manager = `trap 'kill $!; exit' TERM; while :; do sh audit.sh & echo $! > pid; wait; done`;
 
 const logrotate = find("logrotate");
 
 it.skipIf(logrotate === undefined)(
-  "a file of all that happened, rotated by logrotate: no change is missing or comes twice",
+  "the audit log recipe neither drops nor duplicates changes when logrotate rotates the file",
   async () => {
     const folder = mkdtempSync(join(cluster.place, "audit-"));
     const page = readFileSync(join(root, "docs/RECIPES.md"), "utf8");
@@ -173,10 +184,12 @@ it.skipIf(logrotate === undefined)(
         return `${resources[0].lock} ${state}`;
       });
     };
-    /** Rotates while locks are taken, or when nothing has happened since the last time. */
+    /**
+     * Rotates the log while acquiring `locks` locks. With 0, the log has been idle since the last rotation.
+     */
     const rotate = async (locks: number): Promise<void> => {
-      const words = ["--force", "--state", join(folder, "state"), join(folder, "logrotate.conf")];
-      const rotated = runFile(logrotate as string, words);
+      const args = ["--force", "--state", join(folder, "state"), join(folder, "logrotate.conf")];
+      const rotated = runFile(logrotate as string, args);
       for (let i = 0; i < locks; i++) await take();
       await rotated;
       const last = `audited/${taken} ended`;
@@ -187,7 +200,7 @@ it.skipIf(logrotate === undefined)(
     };
     await eventually(
       () => Promise.resolve(existsSync(join(folder, "audit.ndjson"))),
-      () => "nothing runs",
+      () => "audit.sh has not created its log file",
     );
 
     for (const locks of [10, 10, 0, 0, 10]) await rotate(locks);

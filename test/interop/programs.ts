@@ -1,9 +1,9 @@
-/** What these tests run, and the packages that have it. */
+/** The external programs that these tests run, and the packages that provide them. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-/** By file, the packages of Debian. */
+/** Debian packages, keyed by the file that they provide. */
 export const debian = {
   "curator-recipes.jar": "libcurator-recipes-java",
   gunicorn: "gunicorn",
@@ -17,22 +17,22 @@ export const debian = {
   "zkServer.sh": "zookeeper",
 } as const;
 
-/** By file, the packages of conda-forge, for what Debian does not have. */
+/** conda-forge packages for programs that Debian lacks, keyed by the file that they provide. */
 export const condaForge = { terraform: "terraform", tofu: "opentofu", traefik: "traefik" } as const;
 
 export type Program = keyof typeof debian | keyof typeof condaForge;
 
-/** System programs are not on the path of every user, and jars on nobody's. */
-const more = ["/usr/sbin", "/sbin", "/usr/share/zookeeper/bin", "/usr/share/java"];
+/** System directories are not on every user's `PATH`, and jars never are. */
+const extraFolders = ["/usr/sbin", "/sbin", "/usr/share/zookeeper/bin", "/usr/share/java"];
 
-/** The path of a program or jar. Undefined when it is not installed. */
+/** Returns the path of a program or jar, or undefined if it is not installed. */
 export function find(program: Program): string | undefined {
   if (program === "python3") return findPython();
-  const folders = [...(process.env["PATH"] ?? "").split(delimiter), ...more];
+  const folders = [...(process.env["PATH"] ?? "").split(delimiter), ...extraFolders];
   return folders.map((folder) => join(folder, program)).find((path) => existsSync(path));
 }
 
-/** Python of the system, which has the modules of Debian. Without one of them it counts as missing. */
+/** Returns the system Python, which sees Debian's modules, or undefined if a required module is missing. */
 function findPython(): string | undefined {
   const python = "/usr/bin/python3";
   return spawnSync(python, ["-c", "import kazoo, redis"]).status === 0 ? python : undefined;

@@ -1,4 +1,6 @@
-/** Proxies in front of the nodes, configured as people do it, and Prometheus' own checks. */
+/**
+ * Tests commonly configured reverse proxies in front of the nodes, and validates the metrics with promtool.
+ */
 import { execFile, execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,30 +29,30 @@ afterAll(() => cluster.destroy());
 
 const hostOf = (url: string): string => new URL(url).host;
 
-/** nginx on a port of its own, with this inside of its `server`. */
-async function startNginx(inside: (upstream: string) => string): Promise<string> {
+/** Starts nginx on a free port. `serverBlock` returns the contents of its `server` block. */
+async function startNginx(serverBlock: (upstream: string) => string): Promise<string> {
   const [port = 0] = await freePorts(1);
-  const place = join(cluster.place, `nginx-${port}`);
-  mkdirSync(place);
-  const config = join(place, "nginx.conf");
+  const directory = join(cluster.place, `nginx-${port}`);
+  mkdirSync(directory);
+  const config = join(directory, "nginx.conf");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-    .map((name) => `${name}_temp_path ${place};`)
+    .map((name) => `${name}_temp_path ${directory};`)
     .join(" ");
   writeFileSync(
     config,
-    `daemon off; pid ${place}/pid; error_log ${place}/error.log; events {}
-     http { access_log off; ${paths} server { listen 127.0.0.1:${port}; ${inside(cluster.urls[0] as string)} } }`,
+    `daemon off; pid ${directory}/pid; error_log ${directory}/error.log; events {}
+     http { access_log off; ${paths} server { listen 127.0.0.1:${port}; ${serverBlock(cluster.urls[0] as string)} } }`,
   );
-  startFile(nginx as string, ["-c", config, "-p", place]);
+  startFile(nginx as string, ["-c", config, "-p", directory]);
   const url = `http://127.0.0.1:${port}`;
   await eventually(
     async () => (await statusOf(url)) !== undefined,
-    () => "nginx does not answer",
+    () => "nginx is not responding",
   );
   return url;
 }
 
-it.skipIf(nginx === undefined)("nginx with a bare proxy_pass: the library, and the page", async () => {
+it.skipIf(nginx === undefined)("the client library and the status page work behind nginx with a bare proxy_pass", async () => {
   const url = await startNginx((upstream) => `location / { proxy_pass ${upstream}; }`);
   const holdfast = createHoldfast({ endpoints: url });
 
@@ -60,7 +62,7 @@ it.skipIf(nginx === undefined)("nginx with a bare proxy_pass: the library, and t
 });
 
 it.skipIf(nginx === undefined)(
-  "nginx under a path, with a login: the page and all that it loads",
+  "the status page and its assets load behind nginx with a path prefix and basic auth",
   async () => {
     const auth = `Basic ${Buffer.from("me:secret").toString("base64")}`;
     const url = await startNginx(
@@ -76,7 +78,7 @@ it.skipIf(nginx === undefined)(
   },
 );
 
-/** Takes a lock, and once more after a word on stdin. */
+/** Acquires a lock, then acquires it again after reading a line from stdin. */
 const twice = `
 from holdfast import Holdfast
 with Holdfast(ttl=60, timeout=60) as holdfast:
@@ -87,9 +89,9 @@ with Holdfast(ttl=60, timeout=60) as holdfast:
 `;
 
 it.skipIf(traefik === undefined || python === undefined)(
-  "Traefik with its defaults: the library and a Python program, also while the node restarts",
+  "the TypeScript and Python clients work behind a default Traefik, even across a node restart",
   async () => {
-    // Of a single node nothing goes past the proxy.
+    // With a single node, no request can bypass the proxy.
     const single = await Cluster.start({ size: 1 });
     const [node] = single.nodes as readonly [ClusterNode];
     const [port] = await freePorts(1);
@@ -111,7 +113,7 @@ it.skipIf(traefik === undefined || python === undefined)(
     ]);
     await eventually(
       async () => (await statusOf(`${url}/readyz`)) === 200,
-      () => `Traefik does not answer: ${proxy.stdout()}`,
+      () => `Traefik is not responding: ${proxy.stdout()}`,
     );
     const holdfast = createHoldfast({ endpoints: url, timeoutMs: 60_000 });
     const environment = { HOLDFAST_ENDPOINTS: url, PYTHONPATH: join(root, "src/clients/python") };
@@ -122,7 +124,7 @@ it.skipIf(traefik === undefined || python === undefined)(
     await node.stop();
     const again = holdfast.withLock("clients/library", (lock) => lock.fence);
     program.child.stdin?.end("\n\n");
-    // The library names no user agent.
+    // The TypeScript client sends no User-Agent header.
     await proxy.said("stdout", /" 502 \d+ "-" "Python/);
     await proxy.said("stdout", /" 502 \d+ "-" "-"/);
     node.start();
@@ -138,7 +140,7 @@ it.skipIf(traefik === undefined || python === undefined)(
   },
 );
 
-it.skipIf(haproxy === undefined)("HAProxy with its checks for Redis", async () => {
+it.skipIf(haproxy === undefined)("nodes pass HAProxy's Redis health checks and serve Redis clients through it", async () => {
   const ports = await freePorts(3);
   const config = join(cluster.place, "haproxy.cfg");
   const servers = cluster.urls
@@ -174,7 +176,7 @@ listen stats
   startFile(haproxy as string, ["-db", "-f", config]);
   const stateOf = async (): Promise<readonly string[]> => {
     const text = await fetch(`http://127.0.0.1:${ports[2]}/;csv`).then(
-      (answer) => answer.text(),
+      (response) => response.text(),
       () => "",
     );
     return text
@@ -188,7 +190,7 @@ listen stats
       const states = await stateOf();
       return states.length === 6 && states.every((state) => state === "UP");
     },
-    () => "HAProxy takes nodes for down",
+    () => "HAProxy reports nodes as down",
   );
   const client = new Redis(ports[1] as number, "127.0.0.1");
 
@@ -196,7 +198,7 @@ listen stats
   client.disconnect();
 });
 
-it.skipIf(promtool === undefined)("promtool reads the metrics and the alerts", async () => {
+it.skipIf(promtool === undefined)("promtool accepts the metrics and the alerting rules", async () => {
   const alerts = join(root, "docs/grafana/alerts.yaml");
   const { stdout } = await runFile(promtool as string, ["check", "rules", alerts]);
   const metrics = await (await fetch(`${cluster.urls[0]}/metrics`)).text();
@@ -213,7 +215,7 @@ it.skipIf(promtool === undefined)("promtool reads the metrics and the alerts", a
   };
 
   expect(stdout).toContain("SUCCESS");
-  // It wants no label `quantile` on a gauge. Dashboards of released versions use it.
+  // promtool objects to a `quantile` label on a gauge, but released dashboards depend on it.
   const complaints = check()
     .split("\n")
     .filter((line) => line !== "" && !/quantile|event_loop/.test(line));
@@ -221,7 +223,7 @@ it.skipIf(promtool === undefined)("promtool reads the metrics and the alerts", a
 });
 
 it.skipIf(promtool === undefined)(
-  "promtool reads the configuration of docs/METRICS.md, with the lines for certificates",
+  "promtool accepts the Prometheus configuration in docs/METRICS.md, including the TLS settings",
   async () => {
     const page = readFileSync(join(root, "docs/METRICS.md"), "utf8");
     const config = join(cluster.place, "prometheus.yml");

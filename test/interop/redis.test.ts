@@ -1,4 +1,7 @@
-/** Clients of Redis take, renew and give back a lock, each as its own documentation shows it, at any node and by sentinels. */
+/**
+ * Redis client libraries acquire, renew and release a lock as their own documentation describes, both
+ * directly on any node and through Sentinel discovery.
+ */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
@@ -23,7 +26,7 @@ afterAll(() => cluster.destroy());
 const release =
   "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
 
-it("ioredis, by sentinels", async () => {
+it("ioredis acquires and releases a lock through Sentinel discovery", async () => {
   const sentinels = ports.map((port) => ({ host: "127.0.0.1", port }));
   const client = new Redis({ sentinels, name: "holdfast" });
 
@@ -33,7 +36,7 @@ it("ioredis, by sentinels", async () => {
   client.disconnect();
 });
 
-it("node-redis, in version 3 of the protocol", async () => {
+it("node-redis acquires and releases a lock and uses a sorted set over RESP3", async () => {
   const client = createClient({ url: `redis://127.0.0.1:${ports[1]}`, RESP: 3 });
   await client.connect();
 
@@ -44,7 +47,7 @@ it("node-redis, in version 3 of the protocol", async () => {
   await client.close();
 });
 
-it("redlock", async () => {
+it("redlock acquires, extends and releases a lock", async () => {
   const client = new Redis(ports[2] as number, "127.0.0.1");
   const redlock = new Redlock([client], { retryCount: 0, retryDelay: 100 });
   const lock = await redlock.acquire(["clients/redlock"], 5_000);
@@ -72,7 +75,7 @@ with sentinel.master_for("holdfast").lock("clients/py", timeout=10):
     print("held")
 `;
 
-it.skipIf(python === undefined)("redis-py, at each node and by sentinels", async () => {
+it.skipIf(python === undefined)("redis-py acquires a lock on every node and through Sentinel discovery", async () => {
   const { stdout } = await runFile(python as string, ["-c", program, ...ports.map(String)]);
 
   expect(stdout).toBe("held\n");

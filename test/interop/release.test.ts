@@ -1,7 +1,7 @@
 /**
- * What `npm run release` makes, as people get it: the package with the package managers and versions of Node that they use, and in Bun and
- * Deno; and the archive where there is no Node. The newest Node is that of the npm registry, the older ones are those of conda-forge. The
- * other programs are those of their makers.
+ * Tests the artifacts of `npm run release` as users install them: the package with common package managers
+ * and Node.js versions, and in Bun and Deno, and the standalone archive without Node.js. The latest Node.js
+ * comes from the npm registry and older versions from conda-forge. All other tools are official builds.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -19,10 +19,10 @@ import { root } from "../support/root.ts";
 const canRelease =
   process.platform === "linux" && Reflect.get(process.config.variables, "node_shared") !== true;
 const hasMicromamba = spawnSync("micromamba", ["--version"]).status === 0;
-if (!canRelease) console.warn("A release is made with the Node.js for Linux of nodejs.org.");
-if (!hasMicromamba) console.warn("Without micromamba there are no other versions of Node.js.");
+if (!canRelease) console.warn("Skipping the release tests: they need the official Linux build of Node.js from nodejs.org.");
+if (!hasMicromamba) console.warn("Skipping the tests with other Node.js versions: micromamba was not found.");
 
-/** Says when it had the lock. */
+/** Prints the intervals during which the process held the lock. */
 const turns = `
 import { createHoldfast } from "holdfast";
 const holdfast = createHoldfast();
@@ -56,7 +56,7 @@ describe.skipIf(!canRelease)("a release", () => {
     temporary.remove();
   });
 
-  it("names the checksum of each file", () => {
+  it("lists the checksum of every file in SHA256SUMS", () => {
     const sums = readFileSync(join(release, "SHA256SUMS"), "utf8").trim().split("\n");
     const others = files.filter((name) => name !== "SHA256SUMS");
 
@@ -69,7 +69,7 @@ describe.skipIf(!canRelease)("a release", () => {
     );
   });
 
-  it("is byte-identical when made again in another folder", () => {
+  it("is byte-identical when rebuilt in another directory", () => {
     const clone = join(temporary.path, "second clone");
     copyClone(clone);
 
@@ -83,8 +83,8 @@ describe.skipIf(!canRelease)("a release", () => {
     const folder = join(temporary.path, "user of git");
     copyClone(repository);
     const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
-    for (const words of [["init"], ["add", "."], [...author, "commit", "-m", "test"]])
-      execFileSync("git", words, { cwd: repository, stdio: "pipe" });
+    for (const args of [["init"], ["add", "."], [...author, "commit", "-m", "test"]])
+      execFileSync("git", args, { cwd: repository, stdio: "pipe" });
     mkdirSync(folder);
     writeFileSync(join(folder, "package.json"), "{}");
 
@@ -98,17 +98,17 @@ describe.skipIf(!canRelease)("a release", () => {
     { manager: "npm@12", program: "npm/bin/npm-cli.js", words: ["install"], version: "24" },
     { manager: "pnpm@12", program: "pnpm/bin/pnpm.mjs", words: ["add"], version: "24" },
     { manager: "yarn@1", program: "yarn/bin/yarn.js", words: ["add"], version: "22" },
-  ])("is installed by $manager without a warning, and runs with Node $version", async (one) => {
-    const { tools, folder, file } = userOf(one.manager);
+  ])("installs with $manager without warnings, and runs on Node $version", async (one) => {
+    const { tools, folder, file } = setUpProject(one.manager);
     const node = nodeOf(one.version);
     const program = join(tools, "node_modules", one.program);
 
     const added = await startFile(node, [program, ...one.words, file], { cwd: folder }).ended;
 
-    // npm 12 also warns of settings of this machine that older versions need.
-    const ofMachine = /^npm warn Unknown (user|env) config .*\n/gm;
+    // npm 12 also warns about local settings that older versions need.
+    const localConfigWarning = /^npm warn Unknown (user|env) config .*\n/gm;
     expect(added.code).toBe(0);
-    expect(added.stderr.replace(ofMachine, "")).toBe("");
+    expect(added.stderr.replace(localConfigWarning, "")).toBe("");
     expect(added.stdout).not.toMatch(/warn/i);
     await runsIn(folder, node, cluster);
   });
@@ -122,19 +122,22 @@ describe.skipIf(!canRelease)("a release", () => {
       run: ["run", "--allow-net", "--allow-env", "--allow-read", "--allow-sys", "--allow-run"],
     },
   ])("works with $runtime $version", async ({ runtime, version, run }) => {
-    const { tools, folder, file } = userOf(`${runtime}@${version}`);
+    const { tools, folder, file } = setUpProject(`${runtime}@${version}`);
     execFileSync("npm", ["install", "--silent", file], { cwd: folder });
 
     const program = join(tools, "node_modules/.bin", runtime);
     await runsIn(folder, program, cluster, run);
-    await takesTurns(folder, program, run);
+    await expectMutualExclusion(folder, program, run);
   });
 
-  /** The README's first program as it stands, because all of them read TypeScript, and two processes that exclude each other. */
-  async function takesTurns(folder: string, runtime: string, words: readonly string[]): Promise<void> {
+  /**
+   * Runs the README's first example unmodified (all runtimes support TypeScript), then checks mutual
+   * exclusion between two processes.
+   */
+  async function expectMutualExclusion(folder: string, runtime: string, args: readonly string[]): Promise<void> {
     const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
     const start = (file: string): Promise<Ran> =>
-      startFile(runtime, [...words, file], { cwd: folder, environment }).ended;
+      startFile(runtime, [...args, file], { cwd: folder, environment }).ended;
     copyFileSync(join(root, "docs/examples/first-lock.ts"), join(folder, "close.mts"));
     writeFileSync(join(folder, "turns.mts"), turns);
 
@@ -142,15 +145,15 @@ describe.skipIf(!canRelease)("a release", () => {
       code: 0,
       stdout: expect.stringMatching(/^closing the month, fence \d+\nclosed: 42\n$/),
     });
-    const rans = await Promise.all([start("turns.mts"), start("turns.mts")]);
-    const all: [number, number][] = rans.flatMap(({ stdout }) => JSON.parse(stdout));
+    const results = await Promise.all([start("turns.mts"), start("turns.mts")]);
+    const all: [number, number][] = results.flatMap(({ stdout }) => JSON.parse(stdout));
     const times = all.toSorted(([a], [b]) => a - b).flat();
     expect(times).toHaveLength(40);
     expect(times).toEqual(times.toSorted((a, b) => a - b));
   }
 
-  /** A folder with that program of the npm registry, and another one for a project. */
-  function userOf(program: string): {
+  /** Installs `program` from npm into one directory, and creates an empty project in another. */
+  function setUpProject(program: string): {
     readonly tools: string;
     readonly folder: string;
     readonly file: string;
@@ -170,34 +173,34 @@ describe.skipIf(!canRelease)("a release", () => {
   function nodeOf(version: string): string {
     const known = environments.get(version);
     if (known !== undefined) return known;
-    const place = join(temporary.path, `node ${version}`);
-    execFileSync("micromamba", ["create", "-y", "-q", "-p", place, "-c", "conda-forge", `nodejs=${version}`]);
-    const node = join(place, "bin/node");
+    const directory = join(temporary.path, `node ${version}`);
+    execFileSync("micromamba", ["create", "-y", "-q", "-p", directory, "-c", "conda-forge", `nodejs=${version}`]);
+    const node = join(directory, "bin/node");
     environments.set(version, node);
     return node;
   }
 
-  it("runs from its archive where there is no Node, also by a link", async () => {
-    const place = join(temporary.path, "a place");
+  it("runs from the standalone archive without Node installed, even through a symlink", async () => {
+    const directory = join(temporary.path, "a place");
     const bin = join(temporary.path, "bin");
-    mkdirSync(place);
+    mkdirSync(directory);
     mkdirSync(bin);
     const archive = files.find((name) => name.endsWith(".tar.gz")) ?? "";
-    execFileSync("tar", ["-xzf", join(release, archive), "-C", place]);
-    symlinkSync(join(place, archive.replace(".tar.gz", ""), "bin/holdfast"), join(bin, "holdfast"));
+    execFileSync("tar", ["-xzf", join(release, archive), "-C", directory]);
+    symlinkSync(join(directory, archive.replace(".tar.gz", ""), "bin/holdfast"), join(bin, "holdfast"));
     for (const name of ["sh", "readlink", "echo"]) symlinkSync(`/bin/${name}`, join(bin, name));
     const base = await freeBase();
     const environment = { PATH: bin, HOLDFAST_ENDPOINTS: `http://127.0.0.1:${base}` };
-    const holdfast = (...words: string[]): Promise<Ran> =>
-      startFile(join(bin, "holdfast"), words, { environment }).ended;
+    const holdfast = (...args: string[]): Promise<Ran> =>
+      startFile(join(bin, "holdfast"), args, { environment }).ended;
 
-    startFile(join(bin, "holdfast"), ["dev", "--port", `${base}`, "--data", join(place, "data")], {
+    startFile(join(bin, "holdfast"), ["dev", "--port", `${base}`, "--data", join(directory, "data")], {
       environment,
     });
     await until(async () => (await holdfast("cluster", "status")).code === 0);
 
     expect(await holdfast("run", "x", "--", "echo", "mine")).toMatchObject({ code: 0, stdout: "mine\n" });
-    // The options are for the Node.js of a project, which has that file.
+    // NODE_OPTIONS is meant for the child command. The bundled Node.js would fail on the missing file.
     const options = { ...environment, NODE_OPTIONS: "--require=./of-the-project.js" };
     const line = ["run", "x", "-c", "echo $NODE_OPTIONS"];
     expect(await startFile(join(bin, "holdfast"), line, { environment: options }).ended).toMatchObject({
@@ -207,7 +210,7 @@ describe.skipIf(!canRelease)("a release", () => {
   });
 });
 
-it("a Mac gets the package, and no archive for Linux", () => {
+it("a release build on macOS produces the npm package but no Linux archive", () => {
   const temporary = temporaryDirectory();
   const clone = join(temporary.path, "clone");
   copyClone(clone);

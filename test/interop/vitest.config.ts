@@ -1,10 +1,13 @@
-/** `npm run clients`: programs that others wrote, against a cluster. They are not a part of `npm test`, because they must be installed. */
+/**
+ * `npm run clients` runs third-party clients and tools against a cluster. These tests are not part of
+ * `npm test`, because the tools must be installed first.
+ */
 import { defineConfig } from "vitest/config";
 import base from "../../vitest.config.ts";
 
 const [, system] = base.test?.projects ?? [];
 if (typeof system !== "object" || !("test" in system))
-  throw new Error("vitest.config.ts has no project for files, sockets and processes");
+  throw new Error("vitest.config.ts has no project for system tests");
 
 export default defineConfig({
   ...system,

@@ -1,5 +1,6 @@
 /**
- * docs/bridges/zookeeper.mjs, with the recipes of kazoo and Curator. Each program runs against ZooKeeper itself, too, and must say the same.
+ * Tests docs/bridges/zookeeper.mjs with the recipes of kazoo and Curator. Each test program also runs against
+ * a real ZooKeeper, and must print the same output.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -19,7 +20,7 @@ const hasCurator = hasZooKeeper && find("curator-recipes.jar") !== undefined;
 const jars = ["curator-client", "curator-framework", "curator-recipes", "guava", "slf4j-api", "zookeeper"];
 const classPath = [...jars, "zookeeper-jute"].map((name) => `/usr/share/java/${name}.jar`).join(":");
 
-const place = temporaryDirectory();
+const directory = temporaryDirectory();
 let cluster: Cluster;
 let bridges: Bridge[];
 let holdfast: Holdfast;
@@ -34,7 +35,7 @@ afterAll(async () => {
   await holdfast.close();
   await endAll();
   await cluster.destroy();
-  place.remove();
+  directory.remove();
 });
 
 interface Bridge extends Running {
@@ -52,40 +53,40 @@ async function startBridge(wanted?: string): Promise<Bridge> {
 
 let zooKeeper: Promise<string> | undefined;
 
-/** The address of a server of ZooKeeper, which all tests share. */
+/** Starts a ZooKeeper server that all tests share, and returns its address. */
 function startZooKeeper(): Promise<string> {
   zooKeeper ??= (async () => {
     const [port = 0] = await freePorts(1);
-    const data = join(place.path, "zookeeper");
+    const data = join(directory.path, "zookeeper");
     mkdirSync(data);
     const lines = ["tickTime=2000", `dataDir=${data}`, `clientPort=${port}`, "admin.enableServer=false"];
-    const config = join(place.path, "zoo.cfg");
+    const config = join(directory.path, "zoo.cfg");
     writeFileSync(config, [...lines, "clientPortAddress=127.0.0.1", ""].join("\n"));
     const server = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
     startFile("java", ["-cp", classPath, server, config]);
-    await until(() => answers(port));
+    await until(() => isListening(port));
     return `127.0.0.1:${port}`;
   })();
   return zooKeeper;
 }
 
-function answers(port: number): Promise<boolean> {
+function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1", () => resolve(true)).on("error", () => resolve(false));
     socket.on("connect", () => socket.destroy());
   });
 }
 
-/** What a program prints that gets the addresses of servers. */
-async function said(file: string, words: readonly string[], hosts: string): Promise<string> {
+/** Runs a test program against the given servers and returns its output. */
+async function outputOf(file: string, args: readonly string[], hosts: string): Promise<string> {
   const program = join(root, "test/interop", file);
-  const { code, stdout, stderr } = await startFile(words[0] as string, [...words.slice(1), program, hosts])
+  const { code, stdout, stderr } = await startFile(args[0] as string, [...args.slice(1), program, hosts])
     .ended;
   if (code !== 0) throw new Error(stderr);
   return stdout;
 }
 
-/** Takes a lock, and gives it back when it is told to. Prints all that happens to it. */
+/** Acquires a lock, and releases it after reading a line from stdin. Prints every connection state change. */
 const holder = `
 import sys
 from kazoo.client import KazooClient
@@ -100,9 +101,9 @@ print("at the end:", zk.retry(lock.contenders), lock.release(), flush=True)
 zk.stop()
 `;
 
-async function look(name: string): Promise<LockView> {
-  const answer = await fetch(`${cluster.urls[0]}/v1/locks/${name}`);
-  return (await answer.json()) as LockView;
+async function getLock(name: string): Promise<LockView> {
+  const response = await fetch(`${cluster.urls[0]}/v1/locks/${name}`);
+  return (await response.json()) as LockView;
 }
 
 function hold(path: string): Running {
@@ -110,27 +111,27 @@ function hold(path: string): Running {
   return startFile(python as string, ["-c", holder, hosts, path]);
 }
 
-it.skipIf(!python || !hasZooKeeper)("kazoo's recipes give the same as with ZooKeeper", async () => {
-  const words = [python as string];
+it.skipIf(!python || !hasZooKeeper)("kazoo's recipes behave the same with the bridge as with ZooKeeper", async () => {
+  const args = [python as string];
   const hosts = bridges.map(({ address }) => address).join();
 
-  const here = await said("kazoo-recipes.py", words, hosts);
+  const bridged = await outputOf("kazoo-recipes.py", args, hosts);
 
-  expect(here).toContain("Lock: 20 rounds, at most 1 inside");
-  expect(here).toBe(await said("kazoo-recipes.py", words, await startZooKeeper()));
+  expect(bridged).toContain("Lock: 20 rounds, at most 1 inside");
+  expect(bridged).toBe(await outputOf("kazoo-recipes.py", args, await startZooKeeper()));
 });
 
-it.skipIf(!hasCurator)("Curator's recipes give the same as with ZooKeeper", async () => {
-  const words = ["java", "-cp", classPath];
+it.skipIf(!hasCurator)("Curator's recipes behave the same with the bridge as with ZooKeeper", async () => {
+  const args = ["java", "-cp", classPath];
   const hosts = bridges.map(({ address }) => address).join();
 
-  const here = await said("CuratorRecipes.java", words, hosts);
+  const bridged = await outputOf("CuratorRecipes.java", args, hosts);
 
-  expect(here).toContain("InterProcessMutex: 20 rounds, at most 1 inside");
-  expect(here).toBe(await said("CuratorRecipes.java", words, await startZooKeeper()));
+  expect(bridged).toContain("InterProcessMutex: 20 rounds, at most 1 inside");
+  expect(bridged).toBe(await outputOf("CuratorRecipes.java", args, await startZooKeeper()));
 });
 
-it.skipIf(!python)("a lock survives the loss of each bridge, and a leader that hangs or dies", async () => {
+it.skipIf(!python)("a kazoo lock survives a restart of each ZooKeeper bridge, and a leader that hangs and then crashes", async () => {
   const first = hold("/kept");
   await first.said("stdout", /held/);
   const second = hold("/kept");
@@ -150,30 +151,30 @@ it.skipIf(!python)("a lock survives the loss of each bridge, and a leader that h
   await cluster.ready(leader);
   second.child.stdin?.end("\n");
 
-  // A session that is closed counts as lost for kazoo. Before that, none was.
+  // kazoo reports a closed session as LOST. No session may have been lost before that.
   expect((await first.ended).stdout).toMatch(/at the end: \['a holder', 'a holder'\] True\nLOST\n$/);
   const { stdout } = await second.ended;
   expect(stdout).toMatch(/at the end: \['a holder'\] True\nLOST\n$/);
   expect(stdout.match(/LOST/g)).toHaveLength(1);
 });
 
-it.skipIf(!python)("clients of Holdfast and of ZooKeeper exclude each other", async () => {
+it.skipIf(!python)("Holdfast clients and ZooKeeper clients exclude each other on the same lock", async () => {
   const ours = await holdfast.lock("shared/name");
   const theirs = hold("/shared/name");
-  await until(async () => (await look("shared/name")).queueLength === 1);
+  await until(async () => (await getLock("shared/name")).queueLength === 1);
   await ours.release();
   await theirs.said("stdout", /held/);
 
   expect(await holdfast.tryLock("shared/name")).toBeUndefined();
-  const [there] = (await look("shared/name")).holders;
-  expect(there).toMatchObject({ label: /^ZooKeeper client 127/, metadata: { data: "a holder" } });
+  const [kazooHolder] = (await getLock("shared/name")).holders;
+  expect(kazooHolder).toMatchObject({ label: /^ZooKeeper client 127/, metadata: { data: "a holder" } });
   theirs.child.stdin?.end("\n");
   await theirs.ended;
   await (await holdfast.lock("shared/name", { waitMs: 0 })).release();
 });
 
 it.skipIf(!python)(
-  "a writer that lists the contenders first does not overtake an earlier reader",
+  "a ZooKeeper writer that lists the contenders first does not overtake an earlier reader",
   async () => {
     const program = `
 import sys
@@ -192,6 +193,6 @@ for zk in clients: zk.stop()
   },
 );
 
-it("warns at startup that it is experimental", async () => {
+it("the ZooKeeper bridge warns at startup that it is experimental", async () => {
   await expect.poll(() => bridges[0]?.stderr()).toMatch(/experimental: a lock can have two holders/);
 });

@@ -1,8 +1,11 @@
-/** Requests to a cluster whose nodes restart. As the protocol requires, a request with an unknown result is resent with the same ids. */
+/**
+ * Sends requests to a cluster whose nodes are restarting. As the protocol requires, a request with an unknown
+ * outcome is retried with the same IDs.
+ */
 import { connect } from "node:net";
 import { type Cluster, eventually } from "../../e2e/cluster.ts";
 
-/** The fields that the upgrade test reads, of whichever response has them. */
+/** The union of the response fields that the upgrade test reads. */
 export interface Body {
   readonly code?: string;
   readonly state?: string;
@@ -29,7 +32,10 @@ export class Api {
     this.#cluster = cluster;
   }
 
-  /** `request` is a method and a path. Throws unless the response has one of the `expected` statuses or error codes. */
+  /**
+   * `request` is a method and a path. Throws unless the response has one of the `expected` statuses or error
+   * codes.
+   */
   async send(request: string, body?: object, expected: readonly (number | string)[] = [200]): Promise<Body> {
     const [method = "", path = ""] = request.split(" ");
     const content = body && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
@@ -43,10 +49,10 @@ export class Api {
   }
 
   /** Sends an idempotent Redis command, and returns the last line of its reply. */
-  redis(...words: readonly string[]): Promise<string> {
-    return this.#untilDecided(words.join(" "), async (url) => {
+  redis(...args: readonly string[]): Promise<string> {
+    return this.#untilDecided(args.join(" "), async (url) => {
       const socket = connect(Number(new URL(url).port), "127.0.0.1").setEncoding("utf8");
-      socket.write(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`);
+      socket.write(`*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`);
       let reply = "";
       for await (const text of socket) {
         reply += text;
@@ -65,6 +71,6 @@ export class Api {
         failure = error;
         return undefined;
       });
-    return eventually(next, () => `${request} has no result: ${failure}`);
+    return eventually(next, () => `${request} got no definite response: ${failure}`);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * What the clients of the upgrade test believe they hold. A hold counts from the response that grants it until just before its release is
- * sent, and nothing in the test expires, so two conflicting holds in here mean that the cluster granted both.
+ * Tracks what the clients of the upgrade test hold. A hold is recorded from the response that grants it until
+ * just before its release is sent. Nothing in the test expires, so two conflicting holds in the ledger mean
+ * that the cluster granted both.
  */
 import { expect } from "vitest";
 import { present } from "../../../src/base/assert.ts";
@@ -14,10 +15,10 @@ export class Ledger {
   /** The last acknowledged note of each lock. */
   readonly notes = new Map<string, string>();
   readonly #holds = new Map<string, readonly Granted[]>();
-  /** By lock: the highest fencing token of any hold, and of an exclusive one. */
+  /** For each lock, the highest fencing token of any hold and of any exclusive hold. */
   readonly #fences = new Map<string, { readonly any: number; readonly exclusive: number }>();
 
-  /** `floor` was `highestFence` when the claim was first sent. */
+  /** `floor` is the value that `highestFence` had when the acquire was first sent. */
   grant(claimId: string, claim: Body, floor: number): void {
     const fence = present(claim.fence, "the fencing token");
     const resources = present(claim.resources, "the resources");
@@ -30,12 +31,15 @@ export class Ledger {
     this.highestFence = Math.max(this.highestFence, fence);
   }
 
-  /** Call this before the request is sent. Which slots remain is unknown until the response. */
+  /**
+   * Must be called before the shrink request is sent. The remaining slots are unknown until the response
+   * arrives.
+   */
   shrink(claimId: string, semaphore: string, permits: number): void {
     this.#holds.set(claimId, [{ semaphore, permits }]);
   }
 
-  /** Call this before the request is sent. */
+  /** Must be called before the release request is sent. */
   release(claimId: string): void {
     this.#holds.delete(claimId);
   }

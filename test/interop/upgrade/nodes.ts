@@ -1,4 +1,7 @@
-/** What the upgrade test does to the nodes of a cluster: take snapshots, force an install, and move the leadership. */
+/**
+ * Node operations for the upgrade test: taking snapshots, forcing a snapshot install and transferring
+ * leadership.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
@@ -11,13 +14,14 @@ import type { Api } from "./api.ts";
 export async function takeSnapshot(node: ClusterNode): Promise<string> {
   const response = await fetch(`${node.url}/v1/cluster:snapshot`, { method: "POST" });
   const text = await response.text();
-  if (!response.ok) throw new Error(`${node.id} took no snapshot: ${text}`);
+  if (!response.ok) throw new Error(`${node.id} failed to take a snapshot: ${text}`);
   return snapshotPath(node, (JSON.parse(text) as { readonly index: number }).index);
 }
 
 /**
- * Restarts `follower` with `program` after both other nodes have dropped the entries that it needs, so whichever of them leads must send a
- * snapshot. Returns the path of the snapshot that it installed. The cluster must be under load.
+ * Restarts `follower` with `program` after both other nodes have dropped the entries that it needs, so
+ * whichever of them leads must send a snapshot. Returns the path of the snapshot that it installed. The
+ * cluster must be under load.
  */
 export async function restartBehindLog(
   cluster: Cluster,
@@ -26,23 +30,24 @@ export async function restartBehindLog(
 ): Promise<string> {
   await follower.stop();
   const others = cluster.nodes.filter((node) => node !== follower);
-  // The follower may have had entries that are not applied yet. Far fewer than this are in flight.
+  // The follower may have stored entries that the leader has not applied yet. Far fewer than 30 are ever in
+  // flight.
   const beyondFollower = (await revisionOf(await cluster.leader())) + 30;
   const compact = async (node: ClusterNode): Promise<void> => {
-    // A node keeps its log back to the snapshot before the newest, so this takes two snapshots.
+    // A node keeps its log back to the second-newest snapshot, so compaction takes two snapshots.
     const isCompacted = async (): Promise<boolean> => {
       if ((await revisionOf(node)) <= beyondFollower) return false;
       await takeSnapshot(node);
       return lastLogged(node, /compact boundary=(\d+)/g) > beyondFollower;
     };
-    await eventually(isCompacted, () => `${node.id} does not compact its log\n${node.stderr}`);
+    await eventually(isCompacted, () => `${node.id} did not compact its log\n${node.stderr}`);
   };
   await Promise.all(others.map(compact));
   follower.start({ program: [program] });
   await cluster.ready(follower);
   const installed = await eventually(
     async () => lastLogged(follower, /install snapshot=(\d+)/g) || undefined,
-    () => `${follower.id} installed no snapshot\n${follower.stderr}`,
+    () => `${follower.id} did not install a snapshot\n${follower.stderr}`,
   );
   return snapshotPath(follower, installed);
 }
@@ -52,10 +57,10 @@ export async function moveLeadership(cluster: Cluster, api: Api, node: ClusterNo
     await api.send("POST /v1/cluster:transfer-leadership", { to: node.id }, [200, 202, 409]);
     return (await cluster.leader()) === node;
   };
-  await eventually(leads, () => `${node.id} does not become the leader\n${node.stderr}`);
+  await eventually(leads, () => `${node.id} did not become the leader\n${node.stderr}`);
 }
 
-/** The version of the lock machine, read from a new snapshot of the node. */
+/** Returns the node's lock machine version, read from a fresh snapshot. */
 export async function versionOf(node: ClusterNode): Promise<number> {
   return readSnapshot(await takeSnapshot(node)).version;
 }
@@ -73,12 +78,12 @@ function snapshotPath({ dataPath }: ClusterNode, index: number): string {
 async function revisionOf(node: ClusterNode): Promise<number> {
   const status = await eventually(
     () => bodyOf(`${node.url}/v1/cluster`),
-    () => `${node.id} does not respond`,
+    () => `${node.id} is not responding`,
   );
   return Number(present(status["revision"], "the revision"));
 }
 
-/** The number in the last matching log line since the node was started, or 0. */
+/** Returns the number captured from the last matching log line since the node started, or 0. */
 function lastLogged(node: ClusterNode, pattern: RegExp): number {
   return Number([...node.stderr.matchAll(pattern)].at(-1)?.[1] ?? 0);
 }

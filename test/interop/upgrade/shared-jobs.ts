@@ -1,4 +1,7 @@
-/** The CLIs of an old release and of this build take turns on one `--once` or `--newer` job. Neither reruns what the other has recorded. */
+/**
+ * The CLIs of an old release and of this build alternate on the same `--once` or `--newer` job. Neither may
+ * rerun a job that the other has recorded.
+ */
 import { expect } from "vitest";
 import { startFile } from "../../cli/process.ts";
 import type { Cluster } from "../../e2e/cluster.ts";
@@ -24,7 +27,10 @@ const numberTurns: readonly Turn[] = [
   ["old", "41", superseded],
 ];
 
-/** `remembersKeys`: the cluster has the version that keeps earlier keys, so it must also keep one that the old CLI recorded. */
+/**
+ * Set `remembersKeys` if the cluster version keeps earlier `--once` keys. It must then also keep a key that
+ * the old CLI recorded.
+ */
 export async function expectSharedJobs(
   cluster: Cluster,
   oldProgram: string,
@@ -35,9 +41,9 @@ export async function expectSharedJobs(
   const prefix = remembersKeys ? "job-after" : "job-before";
   const play = async (lock: string, flags: readonly string[], turns: readonly Turn[]): Promise<void> => {
     for (const [build, key, expected] of turns) {
-      const words = ["run", `${prefix}/${lock}`, ...flags, key, "--", "echo", "ran"];
-      const result = await startFile(process.execPath, [programs[build], ...words], { environment }).ended;
-      expect(result, `${build}: ${words.join(" ")}\n${result.stderr}`).toMatchObject(expected);
+      const args = ["run", `${prefix}/${lock}`, ...flags, key, "--", "echo", "ran"];
+      const result = await startFile(process.execPath, [programs[build], ...args], { environment }).ended;
+      expect(result, `${build}: ${args.join(" ")}\n${result.stderr}`).toMatchObject(expected);
     }
   };
   await Promise.all([

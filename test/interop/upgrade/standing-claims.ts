@@ -1,6 +1,7 @@
 /**
- * Claims that stay for the whole upgrade, so that every snapshot has the fields at the end of a claim record: numbered permits, a pending
- * revoke, a waiter that took the place of an older one and, where the cluster has them, a note and a `latestNumber`.
+ * Claims that last for the whole upgrade, so that every snapshot contains the trailing fields of a claim
+ * record: numbered permits, a pending revocation, a waiter that superseded an older one and, if the cluster
+ * supports them, a note and a `latestNumber`.
  */
 import { expect } from "vitest";
 import { present } from "../../../src/base/assert.ts";
@@ -8,13 +9,13 @@ import type { Api } from "./api.ts";
 import { hourMs } from "./workload.ts";
 
 export interface StandingClaims {
-  /** Checks that the cluster reports them as it acknowledged them. */
+  /** Checks that the cluster still reports the claims as it acknowledged them. */
   verify(): Promise<void>;
-  /** Checks that they still decide who is granted what. This changes them. */
+  /** Checks that the claims still determine who is granted what. Modifies the claims. */
   resolve(): Promise<void>;
 }
 
-/** `name` is the lock, and the prefix of everything else. */
+/** `name` is the lock's name, and the prefix of all other names and IDs. */
 export async function createStandingClaims(
   api: Api,
   name: string,

@@ -1,6 +1,7 @@
 /**
- * A rolling upgrade from each of the last two releases, built from git, under random load. Each build installs a snapshot of the other and
- * then leads with that state. `FC_SEED` selects another workload.
+ * Runs a rolling upgrade under random load from each of the last two releases, built from git. Each build
+ * installs a snapshot written by the other and then leads with that state. `FC_SEED` selects a different
+ * workload.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
@@ -25,11 +26,11 @@ import { Workload } from "./workload.ts";
 const seed = Number(process.env["FC_SEED"] ?? 1);
 
 for (const release of releases.slice(-2))
-  it(`a cluster of release ${release} loses nothing in a rolling upgrade (seed ${seed})`, async ({
+  it(`a cluster on release ${release} loses no state in a rolling upgrade (seed ${seed})`, async ({
     skip,
   }) => {
     if (!hasCommit(release)) {
-      console.warn(`Not tested: the upgrade from ${release}, because the git history lacks that commit.`);
+      console.warn(`Skipping the upgrade from ${release}: that commit is not in the git history.`);
       skip();
     }
     const oldProgram = build(release);
@@ -44,28 +45,28 @@ for (const release of releases.slice(-2))
     let hasNotes = hasJobs;
     const workload = new Workload(api, seed, () => hasNotes);
     onTestFinished(() => workload.stop());
-    const standing: StandingClaims[] = [];
-    /** Has `leader` serve all that was acknowledged so far, and add to it. */
+    const longLived: StandingClaims[] = [];
+    /** Makes `leader` the leader, checks that it serves all acknowledged state, and adds more. */
     const serveFrom = async (leader: ClusterNode): Promise<void> => {
       await moveLeadership(cluster, api, leader);
-      standing.push(await createStandingClaims(api, `standing-${standing.length}`, hasNotes));
-      for (const claims of standing) await claims.verify();
+      longLived.push(await createStandingClaims(api, `standing-${longLived.length}`, hasNotes));
+      for (const claims of longLived) await claims.verify();
       await workload.progress();
     };
 
-    // All nodes run the release, and each will restart from a snapshot that the release wrote.
+    // All nodes run the old release, and each will restart from a snapshot that it wrote.
     await serveFrom(n1);
     for (const path of await Promise.all(cluster.nodes.map(takeSnapshot)))
-      expectStandingClaims(path, hasNotes);
+      expectLongLivedClaims(path, hasNotes);
 
     // An old leader sends its snapshot to a new follower.
-    expectStandingClaims(await restartBehindLog(cluster, n1, currentProgram), hasNotes);
+    expectLongLivedClaims(await restartBehindLog(cluster, n1, currentProgram), hasNotes);
     await serveFrom(n1);
     await restart(cluster, n2);
     await serveFrom(n2);
 
     // A new leader sends its snapshot to an old follower.
-    expectStandingClaims(await restartBehindLog(cluster, n3, oldProgram), hasNotes);
+    expectLongLivedClaims(await restartBehindLog(cluster, n3, oldProgram), hasNotes);
     await serveFrom(n3);
     expect(await versionOf(n1)).toBe(oldVersion);
 
@@ -74,18 +75,18 @@ for (const release of releases.slice(-2))
     hasNotes = true;
     await serveFrom(n3);
 
-    // The state also survives in the newest layout.
-    expectStandingClaims(await takeSnapshot(n1), hasNotes);
+    // The state also survives a snapshot in the newest layout.
+    expectLongLivedClaims(await takeSnapshot(n1), hasNotes);
     await restart(cluster, n1);
     await serveFrom(n1);
     await workload.finish();
-    for (const claims of standing) await claims.resolve();
+    for (const claims of longLived) await claims.resolve();
     if (hasJobs) await expectSharedJobs(cluster, oldProgram, true);
     for (const node of cluster.nodes)
       expect(readFileSync(node.logPath, "utf8")).not.toContain("disagreement");
   });
 
-/** Returns the path of the release's command. */
+/** Builds the release and returns the path of its executable. */
 function build(release: string): string {
   const folder = checkOut(release);
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -100,7 +101,7 @@ function newestVersionOf(release: string): number {
 
 async function startCluster(program: string): Promise<Cluster> {
   const cluster = await Cluster.create({
-    // The example file may have keys that the release does not know.
+    // The example cluster file may have keys that the old release does not support.
     edit(yaml) {
       const { clusterName, members } = parse(yaml) as Readonly<Record<string, unknown>>;
       return stringify({ clusterName, members });
@@ -128,13 +129,16 @@ async function reachVersion(cluster: Cluster, version: number): Promise<void> {
   const reach = (node: ClusterNode): Promise<boolean> =>
     eventually(
       async () => (await versionOf(node)) === version,
-      () => `${node.id} does not reach version ${version}\n${node.stderr}`,
+      () => `${node.id} did not reach version ${version}\n${node.stderr}`,
     );
   await Promise.all(cluster.nodes.map(reach));
 }
 
-/** Without these fields a snapshot would prove nothing about the end of the claim record. */
-function expectStandingClaims(snapshotPath: string, hasNotes: boolean): void {
+/**
+ * Checks that the snapshot uses the trailing fields of the claim record. Otherwise it would not test their
+ * compatibility.
+ */
+function expectLongLivedClaims(snapshotPath: string, hasNotes: boolean): void {
   const used = new Set<string>();
   for (const record of imageOf(readSnapshot(snapshotPath))) addUsedFeatures(record, "", used);
   const wanted = ["(claim).slots[][]:number", "(claim).turn:number", "(claim).revocation"];

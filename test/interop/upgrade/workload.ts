@@ -1,18 +1,21 @@
-/** Seeded random clients that compete for a few locks and a semaphore, with every kind of claim and every way to end one. */
+/**
+ * Seeded random clients that contend for a few locks and a semaphore, using every kind of claim and every way
+ * of ending one.
+ */
 import { expect } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { eventually, pause } from "../../e2e/cluster.ts";
 import type { Api, Body } from "./api.ts";
 import { capacity, Ledger } from "./ledger.ts";
 
-/** Longer than the test may run, so that nothing expires. */
+/** Longer than the test can run, so that nothing expires. */
 export const hourMs = 3_600_000;
 const clientCount = 5;
 
 interface Shared {
   readonly api: Api;
   readonly ledger: Ledger;
-  /** Acknowledged Redis keys. The value of each is its name. */
+  /** Redis keys whose writes were acknowledged. Each key's value equals its name. */
   readonly keys: string[];
   readonly hasNotes: () => boolean;
 }
@@ -24,7 +27,7 @@ export class Workload {
   #isStopping = false;
   #failure: unknown;
 
-  /** Starts the clients. `hasNotes` tells whether the cluster accepts notes and `latestNumber` by now. */
+  /** Starts the clients. `hasNotes` returns whether the cluster accepts notes and `latestNumber` yet. */
   constructor(api: Api, seed: number, hasNotes: () => boolean) {
     this.#shared = { api, ledger: new Ledger(), keys: [], hasNotes };
     this.#clients = Array.from(
@@ -41,10 +44,10 @@ export class Workload {
       if (this.#failure !== undefined) throw this.#failure;
       return this.#clients.every(({ holds }, i) => holds >= (goals[i] ?? 0));
     };
-    await eventually(isReached, () => "the clients make no progress");
+    await eventually(isReached, () => "the clients are making no progress");
   }
 
-  /** Lets the clients finish their current step. */
+  /** Stops each client after its current step. */
   stop(): void {
     this.#isStopping = true;
   }
@@ -71,7 +74,7 @@ export class Workload {
 class Client {
   holds = 0;
   readonly #name: string;
-  /** The first client is a named holder. It keeps its session. */
+  /** The first client is a named holder, and never closes its session. */
   readonly #isNamed: boolean;
   readonly #random: Prng;
   readonly #shared: Shared;
@@ -180,7 +183,7 @@ class Client {
     }
     this.#session = undefined;
     if (this.#random.chance(0.5)) await api.send(`DELETE /v1/sessions/${sessionId}`, {});
-    // A resent kill finds that the session has ended.
+    // A retried kill gets 410, because the session has already ended.
     else await api.send(`POST /v1/sessions/${ref}:kill`, { reason: "gone", holderIsGone: true }, [200, 410]);
   }
 }
