@@ -1,6 +1,6 @@
 /**
- * Who may import whom, held as data against the real imports. Pure parts import nothing that could do I/O.
- * docs/ARCHITECTURE.md says what each folder is for.
+ * Declares the allowed dependencies between layers and checks them against the actual imports. Pure layers
+ * import nothing that could do I/O. docs/ARCHITECTURE.md describes each folder.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
@@ -11,14 +11,20 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const source = join(root, "src");
 
 interface Layer {
-  /** No clock, randomness, I/O, logging or promises: all of it, or these files. */
+  /**
+   * Pure code uses no clock, randomness, I/O, logging or promises. Either the whole layer is pure, or the
+   * listed files are.
+   */
   readonly pure: boolean | readonly string[];
-  /** Folders of src, or single files of them. */
+  /** Folders or individual files, relative to src. */
   readonly imports: readonly string[];
   readonly packages: readonly string[];
 }
 
-/** The groups of src, each with the groups that it may import. The layers below narrow this down, also within a group. */
+/**
+ * The top-level groups of src, each with the groups that it may import. `layers` restricts this further,
+ * including within a group.
+ */
 const groups: Readonly<Record<string, readonly string[]>> = {
   base: [],
   api: ["base"],
@@ -348,7 +354,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
 };
 
-/** Words that no pure file may contain outside of comments. */
+/** Tokens that must not appear in a pure file, except in comments. */
 const impure =
   /\b(Date\.now|new Date|Math\.random|performance\.|setTimeout|setInterval|setImmediate|queueMicrotask|console\.|process\.|async |await |Promise\b|Buffer\b)/;
 
@@ -360,7 +366,7 @@ function filesBelow(folder: string): readonly string[] {
 
 function layerOf(file: string): string {
   const parts = relative(source, file).split("/");
-  // `server` is the layer of the files directly in it. A new folder there needs a layer of its own.
+  // `server` covers only the files directly in that folder. A new subfolder needs its own layer.
   while (
     parts.length > 1 &&
     !(parts.join("/") in layers) &&
@@ -370,14 +376,17 @@ function layerOf(file: string): string {
   return parts.join("/");
 }
 
-/** The file without its comments. */
+/** Returns the file's source without comments. */
 function codeOf(file: string): string {
   return readFileSync(file, "utf8")
     .replace(/\/\*[\s\S]*?\*\//g, "")
     .replace(/\/\/.*$/gm, "");
 }
 
-/** What import and export statements, and dynamic imports of a literal, name. */
+/**
+ * Returns the module specifiers of import and export statements, and of dynamic imports with a literal
+ * argument.
+ */
 function importsOf(text: string): readonly string[] {
   const patterns = [
     /^(?:import|export)\s[^;"]*?\bfrom\s+"([^"]+)";/gm,
@@ -399,7 +408,10 @@ function isPure({ pure }: Layer, file: string): boolean {
   return typeof pure === "boolean" ? pure : pure.includes(relative(join(source, layerOf(file)), file));
 }
 
-/** Only client/lease.ts and its like may be relied on to be the same everywhere: pure files import pure ones. */
+/**
+ * Returns true if the import is a package or a pure file. Pure files, such as client/lease.ts, may import
+ * only those.
+ */
 function isPureTarget(file: string, target: string): boolean {
   if (!target.startsWith(".")) return true;
   const path = resolve(dirname(file), target);
@@ -407,7 +419,7 @@ function isPureTarget(file: string, target: string): boolean {
   return layer !== undefined && isPure(layer, path);
 }
 
-/** Files that import themselves by way of others. */
+/** Returns the files that are part of an import cycle. */
 function circular(files: readonly string[]): readonly string[] {
   const imports = new Map(
     files.map((file) => {
@@ -427,26 +439,26 @@ function circular(files: readonly string[]): readonly string[] {
   });
 }
 
-describe("the layers of src", () => {
+describe("the src tree", () => {
   const files = filesBelow(source);
 
-  it("acquires and releases in the client alone", () => {
-    const asking = files.filter(
+  it("sends acquire and release requests only from the client library", () => {
+    const offenders = files.filter(
       (file) =>
         /^(cli|server\/frontend\/page)\//.test(relative(source, file)) &&
         /\/v1\/claims(?!\/\$\{[^`]*\}:revoke`)|:acquire`/.test(
           readFileSync(file, "utf8").replace(/^ *`  \$\{post\}.*$/gm, ""),
         ),
     );
-    expect(asking.map((file) => relative(source, file))).toEqual([]);
+    expect(offenders.map((file) => relative(source, file))).toEqual([]);
   });
 
-  it("has only the groups of the architecture, and imports only from the groups below", () => {
+  it("has only the declared groups, and no group imports from a higher one", () => {
     const groupOf = (path: string) => relative(source, path).split("/")[0] ?? "";
     const folders = readdirSync(source, { withFileTypes: true }).filter((entry) => entry.isDirectory());
     const upward = files.flatMap((file) => {
       const own = groupOf(file);
-      // The package's entry points are files beside the groups.
+      // The package's entry points are top-level files and belong to no group.
       if (!(own in groups)) return [];
       const targets = importsOf(readFileSync(file, "utf8")).filter((target) => target.startsWith("."));
       return targets
@@ -459,7 +471,7 @@ describe("the layers of src", () => {
     expect(upward).toEqual([]);
   });
 
-  it("gives response bodies their types in one file of the client", () => {
+  it("casts response bodies to types in only one client file", () => {
     const readers = files
       .map((file) => relative(source, file))
       .filter((file) => /^(cli|clients)\//.test(file))
@@ -469,28 +481,28 @@ describe("the layers of src", () => {
     expect(readers).toEqual(["clients/typescript/responses.ts"]);
   });
 
-  it("puts a node together in the server, and for all tests in one place", () => {
+  it("assembles a node in one place for the server and one for tests", () => {
     const all = [...files, ...filesBelow(join(root, "test")).filter((file) => !file.includes("artifacts"))];
-    const makers = all.filter((file) => /[ .]createNode\(/.test(readFileSync(file, "utf8")));
-    expect(makers.map((file) => relative(root, file)).sort()).toEqual([
+    const callers = all.filter((file) => /[ .]createNode\(/.test(readFileSync(file, "utf8")));
+    expect(callers.map((file) => relative(root, file)).sort()).toEqual([
       "src/server/node/driver.ts",
       "src/server/server.ts",
       "src/testing/node.ts",
-      // It records the data of a release, with the code of that release.
+      // Records a release's data, using that release's code.
       "test/compat/released/record-data.ts",
     ]);
   });
 
-  it("has no circle of imports", () => {
+  it("has no import cycles", () => {
     expect(circular(files).map((file) => relative(source, file))).toEqual([]);
   });
 
-  it("has something to look at", () => {
+  it("has enough files and imports for the layering checks to be meaningful", () => {
     expect(files.length).toBeGreaterThan(40);
     expect(files.flatMap((file) => importsOf(readFileSync(file, "utf8"))).length).toBeGreaterThan(150);
   });
 
-  it("knows every folder, and every folder of the table exists", () => {
+  it("has a declared layer for every folder, and a folder for every layer", () => {
     expect([...new Set(files.map(layerOf))].filter((layer) => !(layer in layers))).toEqual([]);
     expect(Object.keys(layers).filter((layer) => !existsSync(join(source, layer)))).toEqual([]);
   });
@@ -500,7 +512,7 @@ describe("the layers of src", () => {
     const layer = layers[own];
     if (layer === undefined) continue;
 
-    it(`${relative(root, file)} imports only what its layer may`, () => {
+    it(`${relative(root, file)} imports only what its layer allows`, () => {
       const targets = importsOf(readFileSync(file, "utf8"));
 
       expect(targets.filter((target) => !isAllowed(layer, own, file, target))).toEqual([]);

@@ -1,4 +1,7 @@
-/** The lock file is whole: every dependency that an entry names is in it. Otherwise `npm ci` fails elsewhere. */
+/**
+ * Checks that package-lock.json contains every dependency of every entry. Otherwise `npm ci` fails on other
+ * machines.
+ */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 
@@ -15,28 +18,28 @@ const lock = JSON.parse(readFileSync(new URL("../../package-lock.json", import.m
 };
 
 function isLocked(from: string, name: string): boolean {
-  for (let place = from; ; place = place.slice(0, place.lastIndexOf("node_modules/")).replace(/\/$/, "")) {
-    const prefix = place === "" ? "" : `${place}/`;
+  for (let path = from; ; path = path.slice(0, path.lastIndexOf("node_modules/")).replace(/\/$/, "")) {
+    const prefix = path === "" ? "" : `${path}/`;
     if (`${prefix}node_modules/${name}` in lock.packages) return true;
-    if (place === "") return false;
+    if (path === "") return false;
   }
 }
 
-it("holds every dependency of every entry", () => {
+it("package-lock.json contains every dependency of every entry", () => {
   const missing: string[] = [];
-  for (const [place, entry] of Object.entries(lock.packages)) {
+  for (const [path, entry] of Object.entries(lock.packages)) {
     for (const name of Object.keys({ ...entry.dependencies, ...entry.optionalDependencies })) {
-      if (!isLocked(place, name)) missing.push(`${place} needs ${name}`);
+      if (!isLocked(path, name)) missing.push(`${path} needs ${name}`);
     }
   }
   expect(Object.keys(lock.packages).length).toBeGreaterThan(50);
   expect(missing).toEqual([]);
 });
 
-it("names no host and nothing deprecated", () => {
+it("package-lock.json has no registry URLs and no deprecated packages", () => {
   const entries = Object.entries(lock.packages);
   expect(
-    entries.filter(([, entry]) => entry.resolved !== undefined && !entry.link).map(([place]) => place),
+    entries.filter(([, entry]) => entry.resolved !== undefined && !entry.link).map(([path]) => path),
   ).toEqual([]);
-  expect(entries.filter(([, entry]) => entry.deprecated !== undefined).map(([place]) => place)).toEqual([]);
+  expect(entries.filter(([, entry]) => entry.deprecated !== undefined).map(([path]) => path)).toEqual([]);
 });

@@ -1,4 +1,7 @@
-/** The drawing of a request's life names every answer that an acquire can get, with its status. */
+/**
+ * Checks that the request lifecycle diagram lists every error code that an acquire can return, with its HTTP
+ * status.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -6,22 +9,22 @@ import { type ErrorCode, errorCodes, errorEntry } from "../../../src/api/errors.
 import { codesOf } from "../../../src/api/route-responses.ts";
 import { root } from "../../support/root.ts";
 
-it("docs/ARCHITECTURE.md shows the codes of an acquire with their status", () => {
-  const drawing = readFileSync(join(root, "docs/ARCHITECTURE.md"), "utf8").split("```")[3] ?? "";
+it("docs/ARCHITECTURE.md shows every error code of an acquire with its HTTP status", () => {
+  const diagram = readFileSync(join(root, "docs/ARCHITECTURE.md"), "utf8").split("```")[3] ?? "";
   const shown = new Set<string>();
   let status = 0;
-  for (const [, number, word = ""] of drawing.matchAll(/(?:(\d{3}) )?\b([a-z]+(?:-[a-z]+)*)\b/g)) {
+  for (const [, number, word = ""] of diagram.matchAll(/(?:(\d{3}) )?\b([a-z]+(?:-[a-z]+)*)\b/g)) {
     if (number !== undefined) status = Number(number);
     const code = word as ErrorCode;
     if (errorCodes.includes(code) && errorEntry(code).status === status) shown.add(code);
   }
 
-  // A bug is no part of the road.
+  // `internal` indicates a bug, so it is not part of the normal request path.
   const expected = codesOf("acquire-lock").filter((code) => code !== "internal");
   expect([...shown].sort()).toEqual([...expected].sort());
 });
 
-it("the code map of docs/ARCHITECTURE.md names files that exist", () => {
+it("the code map in docs/ARCHITECTURE.md lists only files that exist", () => {
   const rows = [
     ...readFileSync(join(root, "docs/ARCHITECTURE.md"), "utf8").matchAll(/^\| `([^`]+)` \|.*\| (`.*`) \|$/gm),
   ];

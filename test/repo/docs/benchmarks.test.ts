@@ -1,4 +1,7 @@
-/** docs/BENCHMARKS.md, the sizes in docs/OPERATIONS.md and the figures of the README say what the committed result files say, and nothing else. */
+/**
+ * Checks that docs/BENCHMARKS.md, the sizing table in docs/OPERATIONS.md and the figures in the README match
+ * the committed result files.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,14 +12,14 @@ import { headlinesOf } from "../../tools/bench/summary.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-it("the pages and their picture are what `npm run bench -- --docs` makes of test/tools/bench/results", () => {
+it("the benchmark pages and chart match what `npm run bench -- --docs` generates from the results", () => {
   const files = benchmarkFiles(root);
 
   expect([...files.keys()]).toEqual(["docs/BENCHMARKS.md", "docs/OPERATIONS.md", "docs/bench/latest.svg"]);
   for (const [file, text] of files) expect(readFileSync(join(root, file), "utf8"), file).toBe(text);
 });
 
-it("the table of sizes has a row for each kind of load", () => {
+it("the sizing table in docs/OPERATIONS.md has a row for each kind of load", () => {
   const [, table = ""] =
     /<!-- size -->\n([^]*)<!-- \/size -->/.exec(readFileSync(join(root, "docs/OPERATIONS.md"), "utf8")) ?? [];
 
@@ -30,7 +33,7 @@ it("the table of sizes has a row for each kind of load", () => {
   ]);
 });
 
-it("the README has the headline figures of test/tools/bench/results/latest.json", () => {
+it("the README quotes the headline figures from test/tools/bench/results/latest.json", () => {
   const result = JSON.parse(
     readFileSync(join(root, "test/tools/bench/results/latest.json"), "utf8"),
   ) as BenchResult;

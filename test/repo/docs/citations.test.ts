@@ -1,7 +1,7 @@
 /**
- * Comments, test titles and transcripts cite rules and faults by number. Each number stands where it is explained: sections, rules and
- * invariants in docs/SEMANTICS.md, fault codes in test/FAULTS.md, sections of papers in docs/PAPERS.md, the rules of the checkers in
- * test/tools/check and test/tools/sim/recorder.ts.
+ * Comments, test titles and transcripts cite rules and faults by number. Checks that each number is defined:
+ * sections, rules and invariants in docs/SEMANTICS.md, fault codes in test/FAULTS.md, paper sections in
+ * docs/PAPERS.md, and checker rules in test/tools/check and test/tools/sim/recorder.ts.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -30,8 +30,8 @@ function allIn(page: string, pattern: RegExp): ReadonlySet<string> {
 }
 
 /**
- * In this order: a source; a heading of SEMANTICS; `§3`, `§3–5`; `rule 2`, `rules 4, 7 and 9`; `I8`, `E1`, `L9-never-early`. A letter with a
- * number behind `%` is a part of a URL.
+ * Matches, in order: a source; a SEMANTICS heading; `§3`, `§3–5`; `rule 2`, `rules 4, 7 and 9`; `I8`, `E1`,
+ * `L9-never-early`. A letter and number after `%` is a URL escape, not a citation.
  */
 const pattern =
   /\b(SEMANTICS|Raft|RaftPaper|Chubby|RFC \d+)\b(?:,? "([^"]+)")?|§([\d.]*\d)(?:–(\d+))?|\b[Rr]ules? (\d+(?:(?:, | and |–)\d+)*)|(?<![\w%-])([EILSMRDPT]\d{1,2})(-[a-z-]+)?\b/g;
@@ -42,12 +42,15 @@ interface Citation {
   readonly isFound: boolean;
 }
 
-/** A citation without a source has that of the one before it in the same comment, or in the same line of code. */
+/**
+ * A citation without a source inherits the source of the previous citation in the same comment or line of
+ * code.
+ */
 function citationsIn(path: string, text: string): readonly Citation[] {
-  const usual = /\/raft\//.test(path) ? "Raft" : undefined;
-  let source = usual;
+  const defaultSource = /\/raft\//.test(path) ? "Raft" : undefined;
+  let source = defaultSource;
   return text.split("\n").flatMap((content, index) => {
-    if (!/^\s*(\*|\/\/|#)/.test(content)) source = usual;
+    if (!/^\s*(\*|\/\/|#)/.test(content)) source = defaultSource;
     return [...content.matchAll(pattern)].flatMap(
       ([cited, named, heading, section, sectionTo, rule, code, name]): readonly Citation[] => {
         const found = (isFound: boolean): readonly Citation[] => [{ line: index + 1, text: cited, isFound }];
@@ -59,7 +62,7 @@ function citationsIn(path: string, text: string): readonly Citation[] {
           if (source !== "SEMANTICS") return [];
           return found(sections.has(section) && sections.has(sectionTo ?? section));
         }
-        // The papers have rules too.
+        // The Raft papers have their own numbered rules.
         if (rule !== undefined && source === "Raft") return [];
         if (rule !== undefined) return found(rule.split(/\D+/).every((number) => rules.has(number)));
         if (code === undefined) return [];
@@ -70,7 +73,7 @@ function citationsIn(path: string, text: string): readonly Citation[] {
   });
 }
 
-/** The pages name this section of a paper, a part of it, or the chapter that it is in. */
+/** Returns true if docs/PAPERS.md mentions this section, one of its subsections, or its parent chapter. */
 function isFollowed(section: string): boolean {
   return [...followed].some(
     (one) => `${one}.`.startsWith(`${section}.`) || `${section}.`.startsWith(`${one}.`),
@@ -92,7 +95,7 @@ function allFiles(folder: string): readonly string[] {
   );
 }
 
-/** As GitHub makes them of headings. */
+/** Returns the anchors that GitHub generates from the page's headings. */
 function anchorsOf(page: string): ReadonlySet<string> {
   const headings = [...readFileSync(join(root, page), "utf8").matchAll(/^#+ (.+)$/gm)];
   return new Set(
@@ -105,7 +108,7 @@ function anchorsOf(page: string): ReadonlySet<string> {
   );
 }
 
-it("every section, rule, invariant and fault code that is cited stands on its page", () => {
+it("every cited section, rule, invariant and fault code is defined in the docs", () => {
   let count = 0;
   const unresolved = citing.flatMap((path) => {
     const citations = citationsIn(path, readFileSync(join(root, path), "utf8"));
@@ -118,16 +121,16 @@ it("every section, rule, invariant and fault code that is cited stands on its pa
 });
 
 it.each([
-  ["a section", "/** SEMANTICS §99. */", "§99"],
-  ["the end of a range", "// SEMANTICS §3–99", "§3–99"],
+  ["a section", "an unknown section", "§99"],
+  ["a range with an unknown end", "// SEMANTICS §3–99", "§3–99"],
   ["a section without a source", "// It waits (§3).", "§3"],
-  ["a section of a paper", "// Elections (Raft §3.4, §3.99).", "§3.99"],
-  ["a heading", '// SEMANTICS, "Faith"', 'SEMANTICS, "Faith"'],
-  ["one of two rules", "// SEMANTICS rules 4 and 99", "rules 4 and 99"],
-  ["an invariant", 'assert(isFree, "a lock is free (I99)");', "I99"],
-  ["a fault code", 'it("the vote survives (E99)", () => {', "E99"],
-  ["a rule of a checker", 'killedBy: ["L9-never-at-all"]', "L9-never-at-all"],
-])("%s that does not exist is found", (_, text, cited) => {
+  ["a section of a paper", "an unknown paper section", "§3.99"],
+  ["a heading", "an unknown heading", 'SEMANTICS, "Faith"'],
+  ["one of two rules", "an unknown rule in a list", "rules 4 and 99"],
+  ["an invariant", "an unknown invariant", "I99"],
+  ["a fault code", "an unknown fault code", "E99"],
+  ["a rule of a checker", "an unknown checker rule", "L9-never-at-all"],
+])("the citation check flags %s", (_, text, cited) => {
   const unresolved = citationsIn("src/core/locks/example.ts", text).filter(({ isFound }) => !isFound);
 
   expect(unresolved).toEqual([{ line: 1, text: cited, isFound: false }]);
@@ -135,7 +138,7 @@ it.each([
 
 const pages = ["README.md", ...allFiles("docs").filter((path) => path.endsWith(".md"))];
 
-it("every file of the project that the pages name exists", () => {
+it("every repository path mentioned in the docs exists", () => {
   const missing = pages.flatMap((page) =>
     [...readFileSync(join(root, page), "utf8").matchAll(/`((?:src|test|docs|bin)\/[\w./-]+)`/g)]
       .filter(([, path = ""]) => !existsSync(join(root, path)))
@@ -145,7 +148,7 @@ it("every file of the project that the pages name exists", () => {
   expect(missing).toEqual([]);
 });
 
-it("every link between the pages leads to a page, and to a heading of it", () => {
+it("every link in the docs resolves to an existing page and heading", () => {
   const broken = pages.flatMap((page) =>
     [...readFileSync(join(root, page), "utf8").matchAll(/\]\(([\w./-]*)(?:#([\w-]+))?\)/g)]
       .filter(([, path = "", anchor]) => {

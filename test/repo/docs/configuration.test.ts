@@ -1,4 +1,7 @@
-/** The tables of docs/CONFIGURATION.md are those of the cluster file and of the replicated settings; `UPDATE=1` writes them. */
+/**
+ * Checks that the tables in docs/CONFIGURATION.md match the cluster file's keys and the replicated settings.
+ * `UPDATE=1` regenerates them.
+ */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -10,7 +13,7 @@ import { root } from "../../support/root.ts";
 
 const path = join(root, "docs/CONFIGURATION.md");
 
-/** Holds the table under a heading to these rows; with `UPDATE=1` writes them there first. */
+/** Asserts that the table under `heading` has exactly these rows. With `UPDATE=1`, writes them first. */
 function expectTable(heading: string, rows: readonly string[]): void {
   const table = new RegExp(`(\\n## ${heading}\\n[^]*?\\n\\|---.*\\n)((?:\\|.*\\n)*)`);
   const text = `${rows.join("\n")}\n`;
@@ -24,13 +27,13 @@ function expectTable(heading: string, rows: readonly string[]): void {
   expect(table.exec(readFileSync(path, "utf8"))?.[2]).toBe(text);
 }
 
-/** The largest unit in which the value is a whole number. */
+/** Formats the value in the largest unit that divides it evenly. */
 function inUnits(value: number, units: readonly (readonly [number, string])[]): string {
   const [size, unit] = units.find(([one]) => value >= one && value % one === 0) ?? [1, ""];
   return `${String(value / size).replace(/\B(?=(\d{3})+$)/g, " ")} ${unit}`.trim();
 }
 
-function shown(name: string, value: number): string {
+function formatValue(name: string, value: number): string {
   if (/Ms(Max)?$/.test(name)) {
     return inUnits(value, [
       [86_400_000, "d"],
@@ -51,7 +54,7 @@ function shown(name: string, value: number): string {
 function defaultOf(name: string, type: FieldType): string {
   switch (type.kind) {
     case "integer":
-      return shown(name, type.fallback);
+      return formatValue(name, type.fallback);
     case "boolean":
       return String(type.fallback);
     default:
@@ -70,7 +73,7 @@ function memberRows(): readonly string[] {
   ];
 }
 
-it("shows every key of the cluster file with its default", () => {
+it("docs/CONFIGURATION.md lists every cluster file key with its default", () => {
   const [name = "", ...others] = fields
     .filter(({ path: key }) => !key.startsWith("settings."))
     .map(({ path: key, type, doc }) =>
@@ -80,16 +83,16 @@ it("shows every key of the cluster file with its default", () => {
   expectTable("Keys", [name, ...memberRows(), ...others]);
 });
 
-it("shows every replicated setting with its default", () => {
+it("docs/CONFIGURATION.md lists every replicated setting with its default", () => {
   const rows = settingNames.map((name) => {
     const { fallback, doc } = settingBounds[name];
-    return `| \`${name}\` | ${shown(name, fallback)} | ${doc} |`;
+    return `| \`${name}\` | ${formatValue(name, fallback)} | ${doc} |`;
   });
 
   expectTable("Replicated settings", rows);
 });
 
-it("has a file that is right", () => {
+it("the example cluster file in docs/CONFIGURATION.md is valid", () => {
   const [, text = ""] = /```yaml\n([^]*?)```/.exec(readFileSync(path, "utf8")) ?? [];
   const parsed = parseClusterFile({ file: "cluster.yaml", text, environment: {}, flags: new Map() });
 

@@ -1,4 +1,4 @@
-/** The table of exit codes in docs/FAILURES.md has those of the program, in their order. */
+/** Checks that the exit code table in docs/FAILURES.md lists the CLI's exit codes, in order. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -8,9 +8,9 @@ import { root } from "../../support/root.ts";
 it("docs/FAILURES.md explains every exit code", () => {
   const page = readFileSync(join(root, "docs/FAILURES.md"), "utf8");
   const [, section = ""] = /## Exit codes\n([^]*?)\n## /.exec(page) ?? [];
-  const told = [...section.matchAll(/^\| ([\d, ]+) \|/gm)].flatMap(([, cell = ""]) =>
+  const documented = [...section.matchAll(/^\| ([\d, ]+) \|/gm)].flatMap(([, cell = ""]) =>
     cell.split(",").map(Number),
   );
 
-  expect(told).toEqual(Object.values(exitCodes));
+  expect(documented).toEqual(Object.values(exitCodes));
 });

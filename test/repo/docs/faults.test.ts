@@ -1,4 +1,7 @@
-/** test/FAULTS.md has a row for every fault that must have a test, and names files that exist. The recorder explains each of its rules. */
+/**
+ * Checks that test/FAULTS.md has a row for every fault that requires a test and lists only existing files,
+ * and that the simulator's recorder documents all its rules.
+ */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -6,7 +9,7 @@ import { root } from "../../support/root.ts";
 
 const text = readFileSync(join(root, "test/FAULTS.md"), "utf8");
 
-/** Of the table behind a heading: the first cell of each row, and the files in the last one. */
+/** Returns, for each row of the table under `heading`, its first cell and the files in its last cell. */
 function rowsOf(heading: string): readonly (readonly [string, readonly string[]])[] {
   const section = text.split(`## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
   return section
@@ -27,22 +30,22 @@ const mustHave = [
   ..."R1 R2 R3 R5 R7 D2 D3 D6 P1 P2 P3 P5 T1 T2 T3 T4".split(" "),
 ];
 
-it("every must-have fault has one row, in this order", () => {
+it("test/FAULTS.md has one row for each required fault code, in order", () => {
   expect(rowsOf("Fault codes").map(([code]) => code)).toEqual(mustHave);
 });
 
-it("every recipe has a row", () => {
+it("test/FAULTS.md has a row for every well-known recipe", () => {
   expect(rowsOf("Well-known recipes").length).toBe(13);
 });
 
-it("every row names files that exist", () => {
+it("every row of test/FAULTS.md lists test files that exist", () => {
   const rows = [...rowsOf("Fault codes"), ...rowsOf("Well-known recipes")];
 
   expect(rows.filter(([, files]) => files.length === 0)).toEqual([]);
   expect(rows.flatMap(([, files]) => files).filter((file) => !existsSync(join(root, file)))).toEqual([]);
 });
 
-it("the recorder explains every rule that the simulator can find broken", () => {
+it("recorder.ts documents every rule that the simulator can report as violated", () => {
   const sources = readdirSync(join(root, "test/tools/sim"))
     .filter((name) => name.endsWith(".ts"))
     .map((name) => readFileSync(join(root, "test/tools/sim", name), "utf8"));

@@ -1,4 +1,7 @@
-/** Every name that docs/MIGRATING.md gives for something of another lock exists here. */
+/**
+ * Checks that every Holdfast name that docs/MIGRATING.md offers as a replacement for another lock library's
+ * API exists.
+ */
 import { readFileSync } from "node:fs";
 import type { Redis } from "ioredis";
 import { Mutex } from "redis-semaphore";
@@ -12,7 +15,10 @@ const run = ["commands/locks.declare", "options", "program"]
   .map((name) => read(`src/cli/${name}.ts`))
   .join("\n");
 
-/** The code in a column of all tables. The first one has the names of another lock, the second ours, and a third one those of Python. */
+/**
+ * Returns the code spans in one column of all tables. Column 1 is the other library's API, column 2 is
+ * Holdfast's, and column 3, if present, is the Python client's.
+ */
 function codeIn(column: number): readonly string[] {
   const rows = read("docs/MIGRATING.md").matchAll(/^\| .* \| .* \|$/gm);
   return Array.from(rows, ([row]) => row.split("|")[column] ?? "")
@@ -29,28 +35,28 @@ const names = code.flatMap((text) => [
   ...(text.match(/^[a-z]+Ms$|^\w+Error$/) ?? []),
 ]);
 
-test("there are some", () => {
+test("the tables in docs/MIGRATING.md yield flags and API names to check", () => {
   expect([flags.length > 4, names.length > 25]).toEqual([true, true]);
 });
 
-test.each([...new Set(flags)])("%s is an option of `holdfast run`", (flag) => {
+test.each([...new Set(flags)])("%s in docs/MIGRATING.md is an option of `holdfast run`", (flag) => {
   expect(run).toMatch(new RegExp(`[" ]${flag}[" ]`));
 });
 
-test.each([...new Set(names)])("%s is in the library", (name) => {
+test.each([...new Set(names)])("%s in docs/MIGRATING.md exists in the TypeScript client", (name) => {
   expect(library).toMatch(new RegExp(`\\b${name}\\b`));
 });
 
 const python = codeIn(3).flatMap((text) => [...text.matchAll(/\b(?:holdfast|lock)\.(\w+)|\b(\w+)=/g)]);
 
 test.each([...new Set(python.map(([, member, option]) => member ?? option ?? ""))])(
-  "%s is in holdfast.py",
+  "%s in docs/MIGRATING.md exists in the Python client",
   (name) => {
     expect(read("src/clients/python/holdfast.py")).toMatch(new RegExp(`def ${name}\\(|[(, ]${name}=`));
   },
 );
 
-test("the mutex of redis-semaphore has the name of the key that it writes: both may lock it during the move", async () => {
+test("the migration example uses redis-semaphore's Redis key as the lock name, so old and new code exclude each other", async () => {
   const keys: string[] = [];
   const redis = {
     set: async (key: string) => {

@@ -1,4 +1,4 @@
-/** What a reader of the pages stumbles over, and no other test sees. */
+/** Checks for documentation defects that no other test covers. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -10,7 +10,7 @@ const pages = readdirSync(join(root, "docs")).flatMap((name) =>
 );
 
 it.each(["README.md", "CHANGELOG.md", ...pages])(
-  "every table of %s has a heading, so none is cut in two",
+  "every table in %s has a header row, so none is split by a blank line",
   (page) => {
     const text = read(page).replace(/^```[^]*?^```/gm, "");
     const tables = text.split("\n\n").filter((block) => block.startsWith("|"));
@@ -19,7 +19,7 @@ it.each(["README.md", "CHANGELOG.md", ...pages])(
   },
 );
 
-it("the changelog names the release that `--version` says", () => {
+it("the changelog has a section for the current package version", () => {
   const { version } = JSON.parse(read("package.json")) as { readonly version: string };
   expect(read("CHANGELOG.md")).toContain(`\n## ${version}`);
 });

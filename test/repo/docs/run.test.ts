@@ -1,4 +1,4 @@
-/** The table of events in docs/RUN.md has those that `holdfast run` reports, and no others. */
+/** Checks that the event table in docs/RUN.md lists exactly the events that `holdfast run` emits. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -15,7 +15,7 @@ const events = [...table.matchAll(/^\| (`[^|]+) \|/gm)].flatMap(([, cell = ""]) 
   [...cell.matchAll(/`([a-z-]+)`/g)].map(([, name]) => name),
 );
 
-it("docs/RUN.md has every event that is reported", () => {
+it("docs/RUN.md lists every event that `holdfast run` emits", () => {
   const reported = sources.flatMap((text) =>
     [...text.matchAll(/\.(?:tell|warn|note)\(\s*"([a-z-]+)"/g)].map(([, name]) => name),
   );
@@ -24,6 +24,6 @@ it("docs/RUN.md has every event that is reported", () => {
   expect(events).toEqual(expect.arrayContaining(reported));
 });
 
-it.each(events)("%s is reported", (event) => {
+it.each(events)("the documented event %s is emitted by `holdfast run`", (event) => {
   expect(sources.join("\n")).toContain(`"${event}"`);
 });

@@ -1,4 +1,7 @@
-/** Lines for a shell can be pasted. On a terminal, zsh, the shell of a Mac, takes `#` for a word like any other. */
+/**
+ * Shell examples must be safe to paste. Interactive zsh, the default shell on macOS, does not treat `#` as
+ * the start of a comment.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -8,13 +11,14 @@ const pages = ["README.md", ...readdirSync(join(root, "docs")).map((name) => `do
   name.endsWith(".md"),
 );
 
-it.each(pages)("no command in %s ends in a comment, and no comment has an open quote", (page) => {
+it.each(pages)("shell examples in %s have no trailing comments, and no quotes in comments", (page) => {
   const text = readFileSync(join(root, page), "utf8");
   const blocks = [...text.matchAll(/^```sh\n([\s\S]*?)^```/gm)].map(([, block = ""]) => block);
   const lines = blocks.filter((block) => !block.startsWith("# file:")).flatMap((block) => block.split("\n"));
 
   expect(lines.filter((line) => /\S\s+# /.test(line))).toEqual([]);
   expect(lines.filter((line) => /^#.*['"`]/.test(line))).toEqual([]);
-  // A whole line is harmless, but zsh complains of it. The first page is pasted by everybody.
+  // A full-line comment is harmless, but zsh prints an error for it. Avoid even that in the README, which
+  // most users paste from.
   if (page === "README.md") expect(lines.filter((line) => line.startsWith("#"))).toEqual([]);
 });
