@@ -1,4 +1,7 @@
-/** Certificates for tests: made when they are needed, with any dates, so that none ever ends. */
+/**
+ * Test certificates, generated at run time with arbitrary validity periods, so that there are no fixtures to
+ * expire.
+ */
 import type { NodeCertificates } from "../../src/server/certs/folder.ts";
 import {
   createAuthority,
@@ -13,7 +16,7 @@ export const dayMs = 86_400_000;
 export const tenDays = validFor(10, now);
 
 export const authority = createAuthority("test", tenDays);
-/** Another one, of the same cluster's name. */
+/** An unrelated CA with the same cluster name. */
 export const stranger = createAuthority("test", tenDays);
 
 export function issued(id: string, by: Issued = authority, validity: Validity = tenDays): Issued {
@@ -32,7 +35,7 @@ export function filesOf({ certificate, key }: Issued, ca = authority.certificate
   };
 }
 
-/** The certificates of a node, which a test may replace. */
+/** A node's certificates, which a test can replace to simulate rotation. */
 export class Files {
   current: NodeCertificates;
   readonly #users: ((certificates: NodeCertificates) => void)[] = [];

@@ -1,4 +1,4 @@
-/** Collections of garbage when a test wants one, for whatever must not stay in memory. */
+/** Forces garbage collection, for tests that check for memory leaks. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
@@ -6,7 +6,7 @@ setFlagsFromString("--expose-gc");
 
 export const collect = runInNewContext("gc") as (how?: { readonly type: "minor" }) => void;
 
-/** Bytes on the heap of all that is still needed. */
+/** Returns the heap usage in bytes after a full garbage collection. */
 export function heapUsed(): number {
   collect();
   return process.memoryUsage().heapUsed;

@@ -1,18 +1,18 @@
-/** Names that only a test knows: they are this machine's, and looking them up takes as long as the test wants. */
+/** Stubs DNS so that a made-up host name resolves to 127.0.0.1 after a delay that the test controls. */
 import dns from "node:dns";
 
 const { lookup } = dns;
 
 export function answerLate(name: string, whenReady: () => Promise<void>): void {
-  const late = (host: string, ...rest: unknown[]): void => {
-    const look = (known: string): unknown => Reflect.apply(lookup, dns, [known, ...rest]);
-    if (host === name) void whenReady().then(() => look("127.0.0.1"));
-    else look(host);
+  const delayedLookup = (host: string, ...rest: unknown[]): void => {
+    const realLookup = (known: string): unknown => Reflect.apply(lookup, dns, [known, ...rest]);
+    if (host === name) void whenReady().then(() => realLookup("127.0.0.1"));
+    else realLookup(host);
   };
-  dns.lookup = late as typeof lookup;
+  dns.lookup = delayedLookup as typeof lookup;
 }
 
-/** For afterEach. */
+/** Restores the real `dns.lookup`. Call this in `afterEach`. */
 export function forgetLateNames(): void {
   dns.lookup = lookup;
 }

@@ -1,14 +1,17 @@
-/** Free ports of this machine for tests. Each worker of vitest has a share of its own, so two tests never get the same ones. */
+/**
+ * Allocates free local ports. Each vitest worker has its own range, so concurrent tests never get the same
+ * port.
+ */
 import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
 
-/** Below those that systems give to connections. */
+/** The ranges lie below the ephemeral port range. */
 const portsFrom = 12_000;
 const portsOfWorker = 4_000;
 const worker = (Number(process.env["VITEST_POOL_ID"] ?? 0) % 5) * portsOfWorker;
 let next = randomInt(portsOfWorker);
 
-/** Ports that nothing uses, and that no other test that runs now, nor one before in this worker, was given. */
+/** Returns unused ports that were not given to a concurrent test or to an earlier test in this worker. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const ports: number[] = [];
   for (let tries = 0; ports.length < count && tries < portsOfWorker; tries++) {
@@ -19,7 +22,7 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   return ports;
 }
 
-/** The first of twenty such ports in a row, as `holdfast dev` needs them. */
+/** Returns the first of 20 consecutive free ports, as `holdfast dev` requires. */
 export async function freeBase(): Promise<number> {
   for (;;) {
     const ports = await freePorts(20);

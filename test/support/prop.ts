@@ -1,10 +1,13 @@
-/** Properties of fast-check, checked more often in the deep run. */
+/** Helpers for fast-check properties, which run more iterations in the deep run. */
 import fc from "fast-check";
 import { scaled } from "./scale.ts";
 
 const surrogates = { from: 0xd800, count: 0x800 };
 
-/** Any character, for `unit`. fast-check's own "binary" makes a table of all 1.1 million, in each worker, and keeps it. */
+/**
+ * Generates any Unicode character, for the `unit` option. fast-check's own "binary" unit builds and retains a
+ * table of all 1.1 million in each worker.
+ */
 export const anyCharacter: fc.Arbitrary<string> = fc
   .integer({ min: 0, max: 0x10ffff - surrogates.count })
   .map(
@@ -12,12 +15,12 @@ export const anyCharacter: fc.Arbitrary<string> = fc
     (character) => {
       const [only = "", ...more] = String(character);
       const code = only.codePointAt(0);
-      if (code === undefined || more.length > 0) throw new Error("is not one character");
+      if (code === undefined || more.length > 0) throw new Error("expected exactly one character");
       return code < surrogates.from ? code : code - surrogates.count;
     },
   );
 
-/** `runs` are those of the deep run, `least` those of any. */
+/** `runs` is the number of iterations in the deep run, and `least` the minimum in any run. */
 export function check<T>(property: fc.IRawProperty<T>, runs = 100, least = 10): void {
   fc.assert(property, { numRuns: scaled(runs, least) });
 }

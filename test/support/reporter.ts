@@ -1,4 +1,4 @@
-/** Prints the one line that says how a run ended: `N passed, N failed, N skipped`. */
+/** Prints a one-line summary at the end of a run: `N passed, N failed, N skipped`. */
 import type { Reporter, TestModule } from "vitest/node";
 
 export default class ClosingLine implements Reporter {

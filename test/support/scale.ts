@@ -1,23 +1,23 @@
 /**
- * The one dial of the tests: how often they do what they do again and again (random operations, hostile inputs, generated
- * histories, simulated seeds). A test names its count of the deep run, `npm run test:deep`, which has `TEST_SCALE=20`.
- * `npm test` has a scale of 1, and does a twentieth.
+ * Scales the iteration counts of randomized tests (random operations, hostile inputs, generated histories,
+ * simulation seeds). Each test specifies its count for the deep run, `npm run test:deep`, which sets
+ * `TEST_SCALE=20`. `npm test` uses a scale of 1, and so runs a twentieth of that.
  */
 const deepScale = 20;
 const given = process.env["TEST_SCALE"] ?? "1";
 
-/** Compared with `npm test`. */
+/** Relative to `npm test`. */
 const scale = Number(given);
 
 if (!(scale > 0 && scale <= 10_000))
-  throw new Error(`TEST_SCALE=${given} is no scale: give a number above 0, as 1 or 20`);
+  throw new Error(`TEST_SCALE=${given} is invalid: use a number above 0 and at most 10000, such as 1 or 20`);
 
-/** `count` in the deep run, in proportion at other scales, and never below `least`. */
+/** Returns `count` in the deep run and a proportional count at other scales, but never less than `least`. */
 export function scaled(count: number, least = 1): number {
   return Math.max(least, Math.round((count * scale) / deepScale));
 }
 
-/** All of them in the deep run, else as large a share, evenly from the whole list. */
+/** Returns all items in the deep run, and an evenly spaced proportional subset at smaller scales. */
 export function shareOf<T>(items: readonly T[], least = 1): readonly T[] {
   const count = Math.min(items.length, scaled(items.length, least));
   return items.filter(

@@ -1,6 +1,6 @@
 /**
- * Every property of fast-check begins with the same seed, so that a run that fails can be had again and a change is judged by its own merits.
- * `FC_SEED` gives another one.
+ * Gives every fast-check property the same seed, so that failures are reproducible and a change does not fail
+ * by chance. `FC_SEED` overrides the seed.
  */
 import fc from "fast-check";
 
