@@ -1,7 +1,8 @@
 /**
- * Another system in the same run: a command that is started once, keeps its servers warm, and measures a window each
- * time it is told to. JSON lines both ways; `npm run bench -- --help` describes them. When its standard input ends it stops
- * its servers; a process group of its own makes sure that nothing of it stays.
+ * Measures another system in the same run. Its `--beside` command is started once, keeps its servers warm,
+ * and measures one window per request. Both sides exchange JSON lines, as described in
+ * `npm run bench -- --help`. The command stops its servers when its stdin closes. It runs in its own process
+ * group, so that leftover processes can be killed.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -13,7 +14,7 @@ import { pause } from "./spec.ts";
 export interface WindowOrder {
   readonly workload: "W1a" | ContendedWorkload;
   readonly clients: number;
-  /** Of the semaphore of W3. */
+  /** The capacity of the W3 semaphore. */
   readonly permits?: number;
   readonly warmupMs: number;
   readonly windowMs: number;
@@ -30,16 +31,19 @@ export interface BesideSystem {
   readonly name: string;
   readonly description: string;
   readonly version: string;
-  /** That it can measure. */
+  /** The workloads that the system supports. */
   readonly workloads: readonly unknown[];
-  /** Rejects when it says `error`, says what is no answer, ends, or takes more than a minute beyond the window. */
-  measure(order: WindowOrder, round: number): Promise<BesideRow>;
-  /** Rejects as `measure` does. */
-  loseLeader(order: LossOrder): Promise<Loss>;
+  /**
+   * Rejects if the command reports `error`, sends an invalid response, exits, or overruns the window by more
+   * than a minute.
+   */
+  measure(request: WindowOrder, round: number): Promise<BesideRow>;
+  /** Runs W8. Rejects if the command reports `error`, exits or times out. */
+  loseLeader(request: LossOrder): Promise<Loss>;
   stop(): Promise<void>;
 }
 
-/** The windows of each so far. */
+/** The windows measured so far for each other system. */
 export type Theirs = ReadonlyMap<BesideSystem, BesideRow[]>;
 
 export function besideResults(theirs: Theirs): readonly BesideResult[] {
@@ -51,27 +55,27 @@ export function besideResults(theirs: Theirs): readonly BesideResult[] {
   }));
 }
 
-/** Resolves when its servers are up and warm. */
+/** Resolves once the system's servers are running and warmed up. */
 export async function startBeside({ name, command }: Beside, cleanUps: CleanUps): Promise<BesideSystem> {
   const child = spawn("/bin/sh", ["-c", command], { detached: true, stdio: ["pipe", "pipe", "inherit"] });
-  const talk = new Talk(name, child);
-  const stop = cleanUps.add(() => talk.end());
-  const ready = await talk.next(300_000);
+  const channel = new JsonLineChannel(name, child);
+  const stop = cleanUps.add(() => channel.end());
+  const ready = await channel.next(300_000);
   return {
     name,
-    description: text(ready, "description"),
-    version: text(ready, "version"),
+    description: stringField(ready, "description"),
+    version: stringField(ready, "version"),
     workloads: Array.isArray(ready["workloads"]) ? ready["workloads"] : ["W1a"],
-    measure: async (order, round) => {
-      talk.say(order);
-      const answer = await talk.next(order.warmupMs + order.windowMs + 60_000);
-      const { workload, clients } = order;
-      return { ...(workload === "W1a" ? {} : { workload }), ...readBesideRow(answer, clients, round) };
+    measure: async (request, round) => {
+      channel.say(request);
+      const response = await channel.next(request.warmupMs + request.windowMs + 60_000);
+      const { workload, clients } = request;
+      return { ...(workload === "W1a" ? {} : { workload }), ...readBesideRow(response, clients, round) };
     },
-    async loseLeader(order) {
-      talk.say(order);
-      const answer = await talk.next(300_000);
-      const [openedMs, cutOff, halfBackMs, lastBackMs, lost] = lossFields.map((key) => Number(answer[key]));
+    async loseLeader(request) {
+      channel.say(request);
+      const response = await channel.next(300_000);
+      const [openedMs, cutOff, halfBackMs, lastBackMs, lost] = lossFields.map((key) => Number(response[key]));
       return { openedMs, cutOff, halfBackMs, lastBackMs, lost } as Loss;
     },
     stop,
@@ -81,32 +85,32 @@ export async function startBeside({ name, command }: Beside, cleanUps: CleanUps)
 export type Loss = Pick<CrowdResult, (typeof lossFields)[number]>;
 const lossFields = ["openedMs", "cutOff", "halfBackMs", "lastBackMs", "lost"] as const;
 
-/** Takes the known fields of an answer; throws when the one that must be there is not. */
+/** Extracts the known fields from a response. Throws if `pairsPerSecond` is missing or not positive. */
 export function readBesideRow(
-  answer: Readonly<Record<string, unknown>>,
+  response: Readonly<Record<string, unknown>>,
   clients: number,
   round: number,
 ): BesideRow {
-  const { pairsPerSecond } = answer;
+  const { pairsPerSecond } = response;
   if (typeof pairsPerSecond !== "number" || !(pairsPerSecond > 0))
-    throw new Error(`an answer without pairsPerSecond: ${JSON.stringify(answer).slice(0, 300)}`);
+    throw new Error(`the response has no valid pairsPerSecond: ${JSON.stringify(response).slice(0, 300)}`);
   const numbers = ["serverCpuMicrosPerPair", "clientCpuMicrosPerPair", "peakRssBytes", "otherCores"] as const;
-  const optional = numbers.flatMap((key) => (typeof answer[key] === "number" ? [[key, answer[key]]] : []));
+  const optional = numbers.flatMap((key) => (typeof response[key] === "number" ? [[key, response[key]]] : []));
   const latencies = (["acquireMs", "pairMs", "handOffMs"] as const).flatMap((key) => {
-    const { p50, p99, max } = (answer[key] ?? {}) as Record<string, unknown>;
-    const isWhole = [p50, p99, max].every((value) => typeof value === "number");
-    return isWhole ? [[key, { p50, p99, max }]] : [];
+    const { p50, p99, max } = (response[key] ?? {}) as Record<string, unknown>;
+    const isComplete = [p50, p99, max].every((value) => typeof value === "number");
+    return isComplete ? [[key, { p50, p99, max }]] : [];
   });
   return { clients, round, pairsPerSecond, ...Object.fromEntries([...latencies, ...optional]) };
 }
 
-function text(answer: Readonly<Record<string, unknown>>, key: string): string {
-  const value = answer[key];
+function stringField(response: Readonly<Record<string, unknown>>, key: string): string {
+  const value = response[key];
   return typeof value === "string" ? value : "";
 }
 
-/** Lines out, lines in. */
-class Talk {
+/** Exchanges JSON lines with a child process over its stdin and stdout. */
+class JsonLineChannel {
   readonly #name: string;
   readonly #child: ChildProcess;
   readonly #lines: Record<string, unknown>[] = [];
@@ -119,7 +123,7 @@ class Talk {
     child.stdin?.on("error", () => {});
     if (child.stdout !== null)
       createInterface({ input: child.stdout }).on("line", (line) => {
-        // What is no JSON object is talk of the command's, not an answer.
+        // Lines that are not JSON objects are ordinary output, not responses.
         if (!line.startsWith("{")) return;
         this.#lines.push(JSON.parse(line) as Record<string, unknown>);
         this.#wake();
@@ -130,21 +134,21 @@ class Talk {
     });
   }
 
-  say(order: WindowOrder | LossOrder): void {
-    this.#child.stdin?.write(`${JSON.stringify(order)}\n`);
+  say(request: WindowOrder | LossOrder): void {
+    this.#child.stdin?.write(`${JSON.stringify(request)}\n`);
   }
 
   async next(limitMs: number): Promise<Record<string, unknown>> {
     const until = performance.now() + limitMs;
     for (;;) {
-      const answer = this.#lines.shift();
-      if (answer !== undefined) {
-        if (typeof answer["error"] === "string") throw new Error(`${this.#name}: ${answer["error"]}`);
-        return answer;
+      const response = this.#lines.shift();
+      if (response !== undefined) {
+        if (typeof response["error"] === "string") throw new Error(`${this.#name}: ${response["error"]}`);
+        return response;
       }
-      if (this.#ended !== undefined) throw new Error(`${this.#name} ended with ${this.#ended}`);
+      if (this.#ended !== undefined) throw new Error(`${this.#name} exited with ${this.#ended}`);
       const leftMs = until - performance.now();
-      if (leftMs <= 0) throw new Error(`${this.#name} said nothing for ${limitMs / 1_000} s`);
+      if (leftMs <= 0) throw new Error(`${this.#name} did not respond within ${limitMs / 1_000} s`);
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, leftMs);
         this.#wake = () => {
@@ -160,10 +164,10 @@ class Talk {
     for (let waited = 0; waited < 15_000 && this.#ended === undefined; waited += 50) await pause(50);
     if (this.#ended !== undefined || this.#child.pid === undefined) return;
     try {
-      // The group that was made for this command, and nothing else.
+      // Kill only the process group that was created for this command.
       process.kill(-this.#child.pid, "SIGKILL");
     } catch {
-      // It has ended meanwhile.
+      // The process has already exited.
     }
   }
 }

@@ -1,4 +1,7 @@
-/** The picture at the top of docs/BENCHMARKS.md: how much other systems did in the windows beside ours. Pure. */
+/**
+ * Renders the chart at the top of docs/BENCHMARKS.md: the throughput of other systems relative to Holdfast's.
+ * Pure.
+ */
 import type { BenchResult } from "./result.ts";
 import { comparisonsOf, isAlone } from "./summary.ts";
 import { figure } from "./tables.ts";
@@ -9,7 +12,10 @@ const right = 80;
 const barHeight = 14;
 const gap = 14;
 
-/** As an SVG. A `redis-server` would make all other bars short, so it stands in the table alone. Undefined when nothing else is compared. */
+/**
+ * Returns an SVG, or undefined if there is nothing to compare. Redis is omitted, because its bars would dwarf
+ * the others.
+ */
 export function chartOf(result: BenchResult): string | undefined {
   const groups = comparisonsOf(result)
     .map(({ title, others }) => ({ title, others: others.filter(({ name }) => !isAlone(name)) }))
@@ -23,7 +29,7 @@ export function chartOf(result: BenchResult): string | undefined {
   for (const { title, others } of groups) {
     const bars = [{ name: "Holdfast", share: 1 }, ...others];
     const middle = y + (bars.length * barHeight) / 2 + 4;
-    parts.push(`<text x="${left - 10}" y="${middle}" text-anchor="end">${escaped(title)}</text>`);
+    parts.push(`<text x="${left - 10}" y="${middle}" text-anchor="end">${escapeXml(title)}</text>`);
     for (const { name, share } of bars) {
       const length = Math.max(1, Math.round(unit * share));
       const kind = name === "Holdfast" ? "ours" : `other${names.indexOf(name)}`;
@@ -37,10 +43,10 @@ export function chartOf(result: BenchResult): string | undefined {
   const legend = ["Holdfast", ...names].map((name, i) => {
     const kind = i === 0 ? "ours" : `other${i - 1}`;
     const x = left + i * 110;
-    return `<rect class="${kind}" x="${x}" y="8" width="12" height="12"/><text x="${x + 17}" y="18">${escaped(name)}</text>`;
+    return `<rect class="${kind}" x="${x}" y="8" width="12" height="12"/><text x="${x + 17}" y="18">${escapeXml(name)}</text>`;
   });
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${y}" width="${width}" height="${y}" role="img">
-<title>Operations a second in the same run, as a share of Holdfast's</title>
+<title>Throughput relative to Holdfast, measured in the same run</title>
 <style>
 text { font: 12px system-ui, sans-serif; fill: #24292f } .small { font-size: 10px }
 .ours { fill: #0a7d55 } .other0 { fill: #8a94a3 } .other1 { fill: #c3cad4 } .other2 { fill: #dfe3e8 }
@@ -51,6 +57,6 @@ ${[...legend, ...parts].join("\n")}
 `;
 }
 
-function escaped(text: string): string {
+function escapeXml(text: string): string {
   return text.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
 }

@@ -1,4 +1,5 @@
-// `npm run bench -- …`: compiles the bench, then runs it in this process, so that one Ctrl-C ends it in order.
+// `npm run bench -- …` compiles the benchmark and runs it in this process, so that a single Ctrl-C shuts it
+// down cleanly.
 import { compile, root } from "../compile.mjs";
 
 compile("test/tools/bench/tsconfig.json");

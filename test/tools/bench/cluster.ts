@@ -1,6 +1,6 @@
 /**
- * The cluster that is measured: real processes with every write synced, on the disk that was named. A node that ends by itself fails whoever
- * waits.
+ * The cluster under test: real processes that sync every write to the configured disk. If a node exits
+ * unexpectedly, pending waits reject.
  */
 import { appendFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,27 +9,27 @@ import { root } from "../../support/root.ts";
 import type { CleanUps } from "./processes.ts";
 
 export interface ClusterOptions {
-  /** Where the data directories go. */
+  /** The parent folder of the data directories. */
   readonly data: string;
   readonly cleanUps: CleanUps;
-  /** Each node writes a CPU profile of its whole life when it ends. */
+  /** If set, each node writes a CPU profile of its whole run when it exits. */
   readonly isProfiled?: boolean;
-  /** Default 3, as the example has them. */
+  /** Defaults to 3, as in the example cluster file. */
   readonly nodes?: 1 | 3;
-  /** Client connections that a node takes. Default: that of the example. */
+  /** The limit on client connections per node. Defaults to the value in the example cluster file. */
   readonly connections?: number;
-  /** Its ports also speak TLS, as those of a closed cluster. */
+  /** If set, the ports also accept TLS, as in a secured cluster. */
   readonly speaksTls?: boolean;
 }
 
 export class BenchCluster {
-  /** Rejects when a node ends that nobody ended; never resolves. */
+  /** Rejects when a node exits unexpectedly. Never resolves. */
   readonly failure: Promise<never>;
-  /** Ends all nodes and removes their files; may be called again. */
+  /** Stops all nodes and removes their files. Idempotent. */
   readonly destroy: () => Promise<void>;
   readonly #cluster: Cluster;
   readonly #isProfiled: boolean;
-  /** Nodes whose end is no fault. */
+  /** Nodes that are expected to exit. */
   readonly #mayEnd = new Set<ClusterNode>();
   #fail: (error: Error) => void = () => {};
 
@@ -46,7 +46,7 @@ export class BenchCluster {
     });
   }
 
-  /** Resolves when it serves. */
+  /** Resolves once the cluster is serving requests. */
   static async start(options: ClusterOptions): Promise<BenchCluster> {
     const { data, nodes = 3, connections, speaksTls = false } = options;
     const edit = (yaml: string): string =>
@@ -67,7 +67,7 @@ export class BenchCluster {
     return this.#cluster.nodes;
   }
 
-  /** Signs its certificates, if it has any. */
+  /** The CA certificate. Available only if TLS is enabled. */
   get authority(): string {
     return readFileSync(join(this.#cluster.place, "tls/ca.crt"), "utf8");
   }
@@ -83,8 +83,8 @@ export class BenchCluster {
     node.start(this.#isProfiled ? { program } : {});
     void node.exit.then(({ code, signal }) => {
       if (this.#mayEnd.has(node)) return;
-      const how = signal ?? `exit code ${code}`;
-      this.#fail(new Error(`node ${node.id} ended by itself (${how}); its log ends:\n${node.stderr}`));
+      const cause = signal ?? `exit code ${code}`;
+      this.#fail(new Error(`node ${node.id} exited unexpectedly (${cause}); last log lines:\n${node.stderr}`));
     });
   }
 
@@ -98,7 +98,7 @@ export class BenchCluster {
     await node.stop();
   }
 
-  /** Waits until a node says that it leads and serves. */
+  /** Waits until a node reports that it is the leader and ready to serve. */
   leader(): Promise<ClusterNode> {
     return Promise.race([this.#cluster.leader(), this.failure]);
   }
@@ -107,7 +107,7 @@ export class BenchCluster {
     return Promise.race([this.#cluster.ready(node), this.failure]);
   }
 
-  /** The others are let go, as an operator does it. */
+  /** Removes all other members with `holdfast cluster remove`, as an operator would. */
   async leaveAlone(node: ClusterNode): Promise<void> {
     for (const other of this.nodes) {
       if (other === node) continue;
@@ -115,12 +115,14 @@ export class BenchCluster {
       await command(["cluster", "remove", other.id, "--endpoint", node.url]);
       await eventually(
         async () => !other.isRunning,
-        () => `${other.id} was removed and does not end`,
+        () => `${other.id} was removed but has not exited`,
       );
     }
   }
 
-  /** The profile that a node wrote when it ended. Call it between its stop and `destroy`. */
+  /**
+   * Returns the CPU profile that the node wrote on exit. Must be called after `stop` and before `destroy`.
+   */
   profileOf(node: ClusterNode): string {
     const folder = this.#profilesOf(node);
     const [name] = readdirSync(folder);
@@ -133,7 +135,7 @@ export class BenchCluster {
   }
 }
 
-async function command(words: readonly string[]): Promise<void> {
-  const { code, stderr } = await holdfast(words, []);
-  if (code !== 0) throw new Error(`${words.join(" ")} ended with ${code}: ${stderr}`);
+async function command(args: readonly string[]): Promise<void> {
+  const { code, stderr } = await holdfast(args, []);
+  if (code !== 0) throw new Error(`${args.join(" ")} exited with ${code}: ${stderr}`);
 }

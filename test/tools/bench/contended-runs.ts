@@ -1,6 +1,7 @@
 /**
- * W2 and W3: clients of the library want the same lock, or permits of the same semaphore. A fresh cluster for each of the two, and in each
- * round a window with a connection for every client, then one in which all callers share a client.
+ * W2 and W3: library clients contend for one lock, or for the permits of one semaphore. Each workload gets a
+ * fresh cluster. Each round has one window with a connection per client, then one in which all callers share
+ * a client.
  */
 import type { Theirs } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
@@ -16,14 +17,14 @@ export interface ContendedPlan {
   readonly windowMs: number;
 }
 
-const wanted = {
+const parameters = {
   W2: { clients: 16 },
   W3: { clients: 32, permits: 5 },
 } as const satisfies Readonly<Record<ContendedWorkload, Pick<ContendedSpec, "clients" | "permits">>>;
 
 const titles: Readonly<Record<Connections, string>> = {
-  each: "a connection each",
-  one: "callers of one client",
+  each: "one connection each",
+  one: "one shared connection",
 };
 
 export function contendedSteps(
@@ -31,10 +32,10 @@ export function contendedSteps(
   { rounds, warmupMs, windowMs }: ContendedPlan,
   besideCount: number,
 ): readonly Step[] {
-  const { clients } = wanted[workload];
+  const { clients } = parameters[workload];
   const seconds = (warmupMs + windowMs) / 1_000 + 1;
   return [
-    { title: `${workload}, starting and warming a cluster`, seconds: 3 + seconds },
+    { title: `${workload}, starting and warming up the cluster`, seconds: 3 + seconds },
     ...Array.from({ length: rounds }, (_, round) =>
       (["each", "one"] as const).map((connections) => ({
         title: `${workload}, ${clients} clients, ${titles[connections]}, window ${round + 1} of ${rounds}`,
@@ -44,7 +45,7 @@ export function contendedSteps(
   ];
 }
 
-/** The other systems' windows go into `theirs`; a system that does not know this workload is left out. */
+/** Appends the other systems' windows to `theirs`. Skips systems that do not support the workload. */
 export async function runContendedWindows(
   workload: ContendedWorkload,
   plan: ContendedPlan,
@@ -64,15 +65,15 @@ export async function runContendedWindows(
     return row;
   };
   await measure("one", 0);
-  const able = [...theirs].filter(([{ workloads }]) => workloads.includes(workload));
+  const supported = [...theirs].filter(([{ workloads }]) => workloads.includes(workload));
   for (const [system] of theirs)
-    if (!system.workloads.includes(workload)) progress.note(`${system.name} does not measure ${workload}`);
+    if (!system.workloads.includes(workload)) progress.note(`${system.name} does not support ${workload}`);
   for (let round = 1; round <= plan.rounds; round++) {
     progress.begin();
     const row = await measure("each", round);
     rows.push(row);
-    for (const [system, own] of able) {
-      const other = await system.measure({ workload, ...wanted[workload], warmupMs, windowMs }, round);
+    for (const [system, own] of supported) {
+      const other = await system.measure({ workload, ...parameters[workload], warmupMs, windowMs }, round);
       own.push(other);
       const ratio = (row.pairsPerSecond / other.pairsPerSecond).toFixed(2);
       progress.note(`${system.name}: ${oneLine(other)}; ratio ${ratio}`);
@@ -104,19 +105,19 @@ async function measureWindow(
       connections,
       library: libraryUrl,
       endpoint: leader.endpoint,
-      ...wanted[workload],
+      ...parameters[workload],
       warmupMs,
       windowMs,
       prefix: `contended-${++serial}`,
     },
     { cluster, leader, cleanUps },
   );
-  if (contended === undefined) throw new Error("the load process gave no result");
+  if (contended === undefined) throw new Error("the load process returned no result");
   const { handOffMs, longestWaitMs, grantsMin, grantsMax, holdersMax } = contended;
   return {
     workload,
     connections,
-    ...wanted[workload],
+    ...parameters[workload],
     round,
     windowMs,
     ...figuresOf(contended, usage),

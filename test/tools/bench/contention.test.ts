@@ -1,4 +1,7 @@
-/** What the load process makes of a lock that many want, and what it does not let pass. */
+/**
+ * Tests the statistics that the load process collects for a contended lock, and the safety violations that it
+ * detects.
+ */
 import { describe, expect, it } from "vitest";
 import { runContended } from "./load/contended.ts";
 import { Contention } from "./load/contention.ts";
@@ -7,14 +10,14 @@ import type { Library, LibraryLock } from "./load/library.ts";
 
 const at = (nowMs: number, isCounted = true) => ({ nowMs, isCounted });
 
-describe("a hot lock", () => {
-  it("has hand-offs from the call of release to the next grant", () => {
+describe("the benchmark's tracker for a contended lock", () => {
+  it("measures a hand-off from the release call to the next grant", () => {
     const contention = new Contention(3);
     for (const client of [0, 1, 2]) contention.asks(client, 0);
     contention.isGranted(0, 1, at(10, false));
     contention.releases(20);
     contention.isGranted(1, 2, at(25));
-    // The answer to a release may come after the next grant.
+    // The response to a release may arrive after the next grant.
     contention.hasReleased(0, at(26));
     contention.releases(30);
     contention.hasReleased(1, at(33));
@@ -26,7 +29,7 @@ describe("a hot lock", () => {
       acquireMs: { count: 2, p50: 25, p99: 37, max: 37 },
       pairMs: { count: 2, p50: 26, p99: 33, max: 33 },
       handOffMs: { count: 2, p50: 5, p99: 7, max: 7 },
-      // Client 1, from 34 to the end.
+      // Client 1 waits from 34 until the window ends at 100.
       longestWaitMs: 66,
       grantsMin: 0,
       grantsMax: 1,
@@ -34,14 +37,14 @@ describe("a hot lock", () => {
     });
   });
 
-  it("that two have at once is an error", () => {
+  it("throws if two clients hold the lock at the same time", () => {
     const contention = new Contention(2);
     contention.isGranted(0, 1, at(1));
 
-    expect(() => contention.isGranted(1, 2, at(2))).toThrow("2 have it");
+    expect(() => contention.isGranted(1, 2, at(2))).toThrow("2 holders");
   });
 
-  it("whose fence does not rise from client to client is an error", () => {
+  it("throws if the fencing token does not increase from one holder to the next", () => {
     const contention = new Contention(2);
     contention.isGranted(0, 7, at(1));
     contention.releases(2);
@@ -49,22 +52,22 @@ describe("a hot lock", () => {
     expect(() => contention.isGranted(1, 7, at(3))).toThrow("fence 7 after 7");
   });
 
-  it("that nobody was granted has no figures", () => {
-    expect(() => new Contention(2).result(1)).toThrow("nothing went from hand to hand");
+  it("throws if no hand-off occurred in the window", () => {
+    expect(() => new Contention(2).result(1)).toThrow("no hand-off completed");
   });
 });
 
-describe("a semaphore", () => {
-  it("may have as many holders as permits, and no more", () => {
+describe("the benchmark's tracker for a contended semaphore", () => {
+  it("throws if there are more holders than permits", () => {
     const contention = new Contention(3, 2);
     contention.isGranted(0, 2, at(1));
-    // Made before the other, and arrived after it.
+    // Granted before the previous one, but received after it.
     contention.isGranted(1, 1, at(2));
 
-    expect(() => contention.isGranted(2, 3, at(3))).toThrow("what 2 may have, and now 3 have it");
+    expect(() => contention.isGranted(2, 3, at(3))).toThrow("3 holders, but the limit is 2");
   });
 
-  it("grants each client rising fences", () => {
+  it("throws if one client's fencing tokens do not increase", () => {
     const contention = new Contention(1, 2);
     contention.isGranted(0, 2, at(1));
     contention.releases(2);
@@ -73,7 +76,7 @@ describe("a semaphore", () => {
   });
 });
 
-/** Grants everything to everybody at once. */
+/** Returns a fake client library that grants every request immediately. */
 function libraryOf(state = "healthy"): Library {
   let fence = 0;
   const grant = async (): Promise<LibraryLock> => ({ fence: ++fence, state, release: async () => {} });
@@ -83,20 +86,20 @@ function libraryOf(state = "healthy"): Library {
 
 const spec = { library: "", endpoint: "127.0.0.1:1", warmupMs: 0, windowMs: 0, prefix: "test" };
 
-describe("a load process ends with an error", () => {
+describe("the benchmark's load process fails", () => {
   it.each(["each", "one"] as const)(
-    "when two clients have the lock, connections: %s",
+    "when two clients hold the lock at the same time (connections: %s)",
     async (connections) => {
       const contended = { ...spec, work: "contended", clients: 2, connections } as const;
 
-      await expect(runContended(contended, libraryOf(), () => {})).rejects.toThrow("2 have it");
+      await expect(runContended(contended, libraryOf(), () => {})).rejects.toThrow("2 holders");
     },
   );
 
-  it("when more have a semaphore than it has permits", async () => {
+  it("when a semaphore has more holders than permits", async () => {
     const contended = { ...spec, work: "contended", clients: 6, connections: "one", permits: 5 } as const;
 
-    await expect(runContended(contended, libraryOf(), () => {})).rejects.toThrow("6 have it");
+    await expect(runContended(contended, libraryOf(), () => {})).rejects.toThrow("6 holders");
   });
 
   it("when an idle session is not renewed in time", async () => {

@@ -1,6 +1,6 @@
 /**
- * W8: many clients have a lock each, and the leader is killed. How soon are those back that lost their connection, and does anybody lose a
- * lock?
+ * W8: many clients hold one lock each, and the leader is killed. Measures how quickly the disconnected
+ * clients recover, and whether any lock is lost.
  */
 import { spawn } from "node:child_process";
 import type { BesideSystem } from "./beside.ts";
@@ -20,14 +20,14 @@ export interface CrowdPlan {
 
 type Case = Pick<CrowdResult, "at" | "busy">;
 
-/** The default of a cluster. */
+/** The cluster's default TTL. */
 const ttlMs = 15_000;
-/** A client that is not back after this time has lost its lock. */
+/** A client that has not reconnected by this time has lost its lock. */
 const afterMs = ttlMs + 5_000;
-/** Each process has an open file for each client. */
-const clientsInProcess = 10_000;
-/** So many clients begin in a second. */
-const beginPerSecond = 1_200;
+/** Clients per load process, limited because each one needs a file descriptor. */
+const clientsPerProcess = 10_000;
+/** The rate at which clients start. */
+const startsPerSecond = 1_200;
 
 function windowMs({ isQuick }: CrowdPlan): number {
   return isQuick ? 3_000 : 10_000;
@@ -35,8 +35,8 @@ function windowMs({ isQuick }: CrowdPlan): number {
 
 function casesOf({ isQuick }: CrowdPlan): readonly Case[] {
   const busy = isQuick ? [0] : [0, 2];
-  const places = ["all nodes", "another node", "the leader"] as const;
-  return places.flatMap((at) => busy.map((count) => ({ at, busy: count })));
+  const targets = ["all nodes", "another node", "the leader"] as const;
+  return targets.flatMap((at) => busy.map((count) => ({ at, busy: count })));
 }
 
 function isSpread({ at }: Case): boolean {
@@ -44,13 +44,13 @@ function isSpread({ at }: Case): boolean {
 }
 
 function titleOf({ at, busy }: Case, { sessions }: CrowdPlan): string {
-  return `W8, the leader is killed: ${sessions} clients at ${at}${busy === 0 ? "" : `, ${busy} other processes are busy`}`;
+  return `W8, leader killed: ${sessions} clients connected to ${at}${busy === 0 ? "" : `, ${busy} CPU-bound processes`}`;
 }
 
-/** `isBeside`: of another system. */
+/** Set `isBeside` for the steps of another system. */
 export function crowdSteps(plan: CrowdPlan, isBeside = false): readonly Step[] {
   const cases = isBeside ? casesOf(plan).filter(isSpread) : casesOf(plan);
-  const seconds = plan.sessions / beginPerSecond + (windowMs(plan) + afterMs) / 1_000 + 5;
+  const seconds = plan.sessions / startsPerSecond + (windowMs(plan) + afterMs) / 1_000 + 5;
   return cases.map((each) => ({ title: titleOf(each, plan), seconds }));
 }
 
@@ -77,7 +77,7 @@ export function runCrowds(
   return runEach(casesOf(plan), progress, (each) => runCrowd(each, plan, options));
 }
 
-/** Of another system, whose clients are connected to all nodes. */
+/** Runs W8 on another system, with its clients spread across all nodes. */
 export function runCrowdsBeside(
   plan: CrowdPlan,
   system: BesideSystem,
@@ -85,13 +85,13 @@ export function runCrowdsBeside(
 ): Promise<readonly CrowdResult[]> {
   const { sessions: clients } = plan;
   return runEach(casesOf(plan).filter(isSpread), progress, async (each) => {
-    const answer = await system.loseLeader({ workload: "W8", clients, ttlMs, busy: each.busy });
-    return { system: system.name, ttlMs, clients, ...each, ...answer };
+    const response = await system.loseLeader({ workload: "W8", clients, ttlMs, busy: each.busy });
+    return { system: system.name, ttlMs, clients, ...each, ...response };
   });
 }
 
 function noteOf({ cutOff, lastBackMs = Number.NaN, lost }: CrowdResult): string {
-  return `${cutOff} lost their connection, the last was back after ${Math.round(lastBackMs)} ms, and ${lost} lost their lock`;
+  return `${cutOff} disconnected, all recovered after ${Math.round(lastBackMs)} ms, ${lost} locks lost`;
 }
 
 async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOptions): Promise<CrowdResult> {
@@ -101,7 +101,7 @@ async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOpt
   const others = cluster.nodes.filter((node) => node !== leader);
   const nodes = at === "another node" ? [...others, leader] : [leader, ...others];
   const endpoints = nodes.map(({ endpoint }) => endpoint);
-  const processes = Math.ceil(clients / clientsInProcess);
+  const processes = Math.ceil(clients / clientsPerProcess);
   let opening = processes;
   let waiting = processes;
   let killedAtMs = Number.NaN;
@@ -127,7 +127,7 @@ async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOpt
           clients: Math.floor((clients + i) / processes),
           isSpread: at === "all nodes",
           ttlMs,
-          warmupMs: (1_000 * clients) / beginPerSecond,
+          warmupMs: (1_000 * clients) / startsPerSecond,
           windowMs: windowMs(plan),
           afterMs,
           prefix: `crowd-${i}`,
@@ -162,7 +162,7 @@ async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOpt
   });
 }
 
-/** What a node takes between two moments. */
+/** Measures a node's CPU and memory usage between `start` and `end`. */
 class NodeMeter {
   readonly #pid: number;
   readonly #bytesBefore: number | undefined;
@@ -188,7 +188,7 @@ class NodeMeter {
   }
 }
 
-/** Starts processes that only calculate. Returns the function that ends them. */
+/** Starts CPU-bound processes. Returns a function that kills them. */
 function startBusy(count: number, { cleanUps }: ClusterOptions): () => Promise<void> {
   const children = Array.from({ length: count }, () => spawn(process.execPath, ["-e", "for (;;);"]));
   return cleanUps.add(async () => {

@@ -1,6 +1,6 @@
 /**
- * W4: a fault is made in the leader while clients work; how long does nobody acquire? One cluster for all repetitions
- * of a kind; between two of them the node comes back and has caught up.
+ * W4: injects a fault into the leader under load, and measures how long no client can acquire. All
+ * repetitions of a fault share one cluster. Between repetitions, the node rejoins and catches up.
  */
 import type { ClusterNode } from "../../e2e/cluster.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
@@ -20,7 +20,9 @@ const attemptMs = 250;
 const pauseMs = 10;
 const faults = ["kill", "stop"] as const;
 
-/** The fault comes that long after the window opened; the window stays open for `afterMs` more. */
+/**
+ * The fault is injected `beforeMs` after the window opens, and the window stays open for another `afterMs`.
+ */
 function timing({ isQuick }: FailoverPlan) {
   return isQuick
     ? { warmupMs: 500, beforeMs: 500, afterMs: 3_500 }
@@ -49,10 +51,10 @@ export async function runFailovers(
     const cluster = await BenchCluster.start(options);
     for (let i = 0; i < plan.repetitions; i++) {
       progress.begin();
-      const repetition = await once(fault, plan, cluster, options);
+      const repetition = await runRepetition(fault, plan, cluster, options);
       repetitions.push(repetition);
       progress.note(
-        `nobody for ${repetition.nobodyMs.toFixed(0)} ms, worst client ${repetition.worstClientMs.toFixed(0)} ms`,
+        `unavailable for ${repetition.nobodyMs.toFixed(0)} ms, worst client ${repetition.worstClientMs.toFixed(0)} ms`,
       );
     }
     await cluster.destroy();
@@ -63,7 +65,7 @@ export async function runFailovers(
 
 let serial = 0;
 
-async function once(
+async function runRepetition(
   fault: FailoverRow["fault"],
   plan: FailoverPlan,
   cluster: BenchCluster,
@@ -93,8 +95,8 @@ async function once(
   const { failover } = await runLoad(spec, { cluster, leader, cleanUps, onStart }).finally(() =>
     clearTimeout(timer),
   );
-  if (failover === undefined || faultMs === 0) throw new Error("the load process gave no result");
-  await bringBack(fault, leader, cluster);
+  if (failover === undefined || faultMs === 0) throw new Error("the load process returned no result");
+  await recoverNode(fault, leader, cluster);
   const span = { after: faultMs, until: failover.endedMs };
   const times = failover.acquired;
   return {
@@ -105,7 +107,7 @@ async function once(
   };
 }
 
-async function bringBack(
+async function recoverNode(
   fault: FailoverRow["fault"],
   node: ClusterNode,
   cluster: BenchCluster,
@@ -114,6 +116,7 @@ async function bringBack(
   else node.signal("SIGCONT");
   await cluster.ready(node);
   await cluster.leader();
-  // Everybody knows the leader and has its log; a moment of calm, so that no fault meets the end of another.
+  // Every node now knows the leader and has its log. Let the cluster settle, so that the next fault does not
+  // overlap this recovery.
   await pause(500);
 }

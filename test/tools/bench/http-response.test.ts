@@ -1,8 +1,8 @@
-/** The load generator's response parser: whatever the bytes are cut into, and whatever they are. */
+/** Tests the load generator's HTTP response parser with arbitrary chunk boundaries and malformed input. */
 import { describe, expect, it } from "vitest";
 import { bodyBytesMax, headBytesMax, headerOf, ResponseError, ResponseParser } from "./http-response.ts";
 
-// The body of the first holds a letter of two bytes: it has 23 bytes in 22 characters.
+// The first body contains a two-byte character, so it has 22 characters and 23 bytes.
 const stream = Buffer.from(
   'HTTP/1.1 200 OK\r\nContent-Type: application/json\r\ncontent-length: 23\r\nConnection: keep-alive\r\n\r\n{"state":"held","ö":1}' +
     "HTTP/1.1 307 Temporary Redirect\r\nLocation: http://127.0.0.1:7400/v1/x\r\nContent-Length: 0\r\n\r\n" +
@@ -22,18 +22,18 @@ const expected = [
   [204, ""],
 ];
 
-describe("a stream of responses", () => {
-  it("is the same in one piece and byte by byte", () => {
+describe("the benchmark's HTTP response parser", () => {
+  it("parses the same responses from one chunk as byte by byte", () => {
     expect(statusesOf([stream])).toEqual(expected);
     expect(statusesOf(Array.from(stream, (byte) => Buffer.from([byte])))).toEqual(expected);
   });
 
-  it("is the same wherever it is cut in two", () => {
+  it("parses the same responses wherever the stream is split in two", () => {
     for (let cut = 1; cut < stream.length; cut++)
       expect(statusesOf([stream.subarray(0, cut), stream.subarray(cut)])).toEqual(expected);
   });
 
-  it("gives headers by name, in any case, and nothing for what is not there", () => {
+  it("looks up headers case-insensitively, and returns undefined for a missing one", () => {
     const [, redirect] = new ResponseParser().push(stream);
     if (redirect === undefined) throw new Error("no second response");
 
@@ -41,7 +41,7 @@ describe("a stream of responses", () => {
     expect(headerOf(redirect, "retry-after")).toBeUndefined();
   });
 
-  it("that stops in the middle is not over", () => {
+  it("buffers an incomplete response until the rest arrives", () => {
     const parser = new ResponseParser();
 
     expect(parser.push(Buffer.from("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n1234"))).toEqual([]);
@@ -50,20 +50,20 @@ describe("a stream of responses", () => {
   });
 });
 
-describe("garbage", () => {
+describe("the benchmark's HTTP response parser, given malformed input,", () => {
   const garbage = [
     ["another protocol", "SSH-2.0-OpenSSH_9.2\r\n"],
     ["HTTP/1.0", "HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n"],
-    ["a status that is none", "HTTP/1.1 abc OK\r\nContent-Length: 0\r\n\r\n"],
-    ["an interim answer", "HTTP/1.1 100 Continue\r\n\r\n"],
+    ["a non-numeric status", "HTTP/1.1 abc OK\r\nContent-Length: 0\r\n\r\n"],
+    ["an interim response", "HTTP/1.1 100 Continue\r\n\r\n"],
     ["a chunked body", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"],
-    ["a body without a length", "HTTP/1.1 200 OK\r\n\r\n"],
-    ["a body that is too long", `HTTP/1.1 200 OK\r\nContent-Length: ${bodyBytesMax + 1}\r\n\r\n`],
-    ["a head without end", `HTTP/1.1 200 OK\r\nX: ${"x".repeat(headBytesMax)}`],
+    ["a body without Content-Length", "HTTP/1.1 200 OK\r\n\r\n"],
+    ["an oversized body", `HTTP/1.1 200 OK\r\nContent-Length: ${bodyBytesMax + 1}\r\n\r\n`],
+    ["oversized headers", `HTTP/1.1 200 OK\r\nX: ${"x".repeat(headBytesMax)}`],
   ] as const;
 
   for (const [what, text] of garbage)
-    it(`${what} is refused, in one piece and byte by byte`, () => {
+    it(`rejects ${what}, both in one chunk and byte by byte`, () => {
       expect(() => new ResponseParser().push(Buffer.from(text))).toThrow(ResponseError);
       const parser = new ResponseParser();
       expect(() => {
@@ -71,11 +71,11 @@ describe("garbage", () => {
       }).toThrow(ResponseError);
     });
 
-  it("is noticed by its first bytes", () => {
+  it("throws as soon as the first bytes do not match a status line", () => {
     expect(() => new ResponseParser().push(Buffer.from("HTP"))).toThrow(ResponseError);
   });
 
-  it("behind a good response is refused", () => {
+  it("rejects garbage after a valid response", () => {
     const parser = new ResponseParser();
 
     expect(() => parser.push(Buffer.from("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}junk"))).toThrow(

@@ -1,22 +1,22 @@
 /**
- * HTTP/1.1 responses out of a byte stream, as few steps for each as can be: the load generator shares its processor
- * with what it measures. Pure. Understands what this project's servers send, bodies with Content-Length, and throws
- * ResponseError at everything else; it never guesses where a response ends.
+ * A minimal HTTP/1.1 response parser, kept cheap because the load generator shares the CPU with the servers
+ * that it measures. Pure. Supports only what Holdfast sends (bodies with Content-Length), and throws
+ * ResponseError for anything else instead of guessing where a response ends.
  */
 
-/** The bytes are no response that this parser understands. The connection is of no use any more. */
+/** The stream is not a response that this parser supports. The connection is unusable afterwards. */
 export class ResponseError extends Error {
   override readonly name = "ResponseError";
 }
 
 export interface HttpResponse {
   readonly status: number;
-  /** Status line and header lines, without the empty line; `headerOf` looks into it. */
+  /** The status line and headers, without the final empty line. Use `headerOf` to read a header. */
   readonly head: string;
   readonly body: string;
 }
 
-/** Bytes of a head and of a body beyond which the stream is taken for garbage. */
+/** Size limits in bytes. A longer head or body is treated as garbage. */
 export const headBytesMax = 16_384;
 export const bodyBytesMax = 1_048_576;
 
@@ -26,14 +26,14 @@ const empty = Buffer.alloc(0);
 export class ResponseParser {
   #held: Buffer = empty;
 
-  /** Takes the next bytes, whatever they are cut into; returns the responses that are complete now, in order. */
+  /** Consumes a chunk of any size and returns the responses that it completes, in order. */
   push(chunk: Buffer): readonly HttpResponse[] {
     let bytes = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]);
     const responses: HttpResponse[] = [];
     for (;;) {
       const end = bytes.indexOf(headEnd);
       if (end > headBytesMax || (end < 0 && bytes.length > headBytesMax))
-        throw new ResponseError(`a head of more than ${headBytesMax} bytes`);
+        throw new ResponseError(`the response head exceeds ${headBytesMax} bytes`);
       if (end < 0) {
         checkBeginning(bytes);
         break;
@@ -50,13 +50,16 @@ export class ResponseParser {
     return responses;
   }
 
-  /** Whether a response has begun and not ended. */
+  /** True if a response has been partially received. */
   get isWithin(): boolean {
     return this.#held.length > 0;
   }
 }
 
-/** The value of a header, or undefined. `name` is in lower case and holds no character special to patterns. */
+/**
+ * Returns the value of a header, or undefined. `name` must be lowercase and contain no regular expression
+ * metacharacters.
+ */
 export function headerOf({ head }: HttpResponse, name: string): string | undefined {
   return new RegExp(`\\r\\n${name}:[ \\t]*([^\\r]*)`, "i").exec(head)?.[1]?.trimEnd();
 }
@@ -67,20 +70,20 @@ const chunkedPattern = /\r\ntransfer-encoding:/i;
 function readHead(head: string): { readonly status: number; readonly length: number } {
   const status = Number(head.slice(9, 12));
   const isStatusLine = head.startsWith("HTTP/1.1 ") && status >= 200 && status <= 599;
-  // A status below 200 is interim and this generator asks for none.
-  if (!isStatusLine) throw new ResponseError(`no status line: ${JSON.stringify(head.slice(0, 40))}`);
+  // Interim responses (1xx) are rejected, because the load generator never requests one.
+  if (!isStatusLine) throw new ResponseError(`invalid status line: ${JSON.stringify(head.slice(0, 40))}`);
   const length = lengthPattern.exec(head)?.[1];
   if (length !== undefined) {
-    if (Number(length) > bodyBytesMax) throw new ResponseError(`a body of ${length} bytes`);
+    if (Number(length) > bodyBytesMax) throw new ResponseError(`the response body is too large: ${length} bytes`);
     return { status, length: Number(length) };
   }
   if (status === 204 || status === 304) return { status, length: 0 };
-  throw new ResponseError(chunkedPattern.test(head) ? "a chunked body" : "a body without Content-Length");
+  throw new ResponseError(chunkedPattern.test(head) ? "chunked responses are not supported" : "the response has no Content-Length");
 }
 
-/** Garbage is noticed by its first bytes and not only when it has become too long. */
+/** Detects garbage from its first bytes, without waiting for it to exceed the size limit. */
 function checkBeginning(bytes: Buffer): void {
   const beginning = bytes.toString("latin1", 0, 9);
   if (!"HTTP/1.1 ".startsWith(beginning))
-    throw new ResponseError(`no status line: ${JSON.stringify(bytes.toString("latin1", 0, 40))}`);
+    throw new ResponseError(`invalid status line: ${JSON.stringify(bytes.toString("latin1", 0, 40))}`);
 }

@@ -1,4 +1,7 @@
-/** W7: what sessions cost that are kept alive and do nothing else, beside the same cluster without them. */
+/**
+ * W7: measures the cost of idle sessions that only send keep-alives, compared with the same cluster without
+ * sessions.
+ */
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";
 import { libraryUrl, withoutAbsent } from "./pairs-runs.ts";
@@ -11,7 +14,7 @@ export interface IdlePlan {
 }
 
 const ttlMs = 30_000;
-/** Within this time each session is renewed once, or twice when it begins with a renewal. */
+/** Each session is renewed once per interval, or twice if the interval starts with a renewal. */
 const renewalMs = ttlMs / 3;
 
 function windowMs({ isQuick }: IdlePlan): number {
@@ -21,7 +24,7 @@ function windowMs({ isQuick }: IdlePlan): number {
 export function idleSteps(plan: IdlePlan): readonly Step[] {
   const seconds = (renewalMs + windowMs(plan)) / 1_000 + 1;
   return [
-    { title: "W7, the cluster without sessions", seconds: seconds + 3 },
+    { title: "W7, baseline without sessions", seconds: seconds + 3 },
     { title: `W7, ${plan.sessions} idle sessions`, seconds: seconds + plan.sessions / 1_000 },
   ];
 }
@@ -37,8 +40,8 @@ export async function runIdleWindows(
   progress.begin();
   windows.push(await measureWindow(cluster, options, plan));
   await cluster.destroy();
-  const [without, beside] = windows.map(({ serverCores = Number.NaN }) => (100 * serverCores).toFixed(1));
-  progress.note(`${beside} % of a core, and ${without} % without them`);
+  const [baseline, loaded] = windows.map(({ serverCores = Number.NaN }) => (100 * serverCores).toFixed(1));
+  progress.note(`${loaded}% of a core, compared with ${baseline}% without sessions`);
   return { ttlMs, windows };
 }
 

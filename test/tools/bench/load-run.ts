@@ -1,6 +1,7 @@
 /**
- * Runs one load process against a cluster and measures what the servers spend while its window is open. The window's
- * edges are the load process's own; what the bench does at them takes well under a millisecond.
+ * Runs one load process against a cluster and measures the servers' resource usage during its window. The
+ * load process signals when the window opens and closes, and sampling at those points takes well under a
+ * millisecond.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -18,17 +19,17 @@ import {
   type PairsResult,
 } from "./spec.ts";
 
-/** Undefined where the system does not tell. */
+/** A field is undefined if the operating system does not report it. */
 export interface Usage {
-  /** Between the two looks at the processor time. */
+  /** The time between the two CPU samples. */
   readonly elapsedMs: number;
-  /** User and system time of the three nodes together. */
+  /** User and system time, summed over the three nodes. */
   readonly serverCpuMicros: number | undefined;
   readonly leaderCpuMicros: number | undefined;
   readonly leaderMainThreadMicros: number | undefined;
-  /** The highest sum of the resident memory of the three nodes, looked at four times a second. */
+  /** The peak total resident memory of the three nodes, sampled four times per second. */
   readonly peakRssBytes: number | undefined;
-  /** Cores that processes which are not part of the measurement kept busy, on average: noise. */
+  /** Background noise: the average number of cores used by unrelated processes. */
   readonly otherCores: number | undefined;
 }
 
@@ -44,20 +45,20 @@ export interface LoadOptions {
   readonly cluster: BenchCluster;
   readonly leader: ClusterNode;
   readonly cleanUps: CleanUps;
-  /** Called as the window opens. */
+  /** Called when the window opens. */
   readonly onStart?: () => void;
-  /** Called as it closes. */
+  /** Called when the window closes. */
   readonly onEnd?: () => void;
 }
 
 const program = fileURLToPath(new URL("./load/main.js", import.meta.url));
 
-/** Rejects when an answer was wrong, a node ended, or nothing was heard for a minute beyond the window. */
+/** Rejects if a response is invalid, a node exits, or the load process overruns the window by a minute. */
 export async function runLoad(spec: LoadSpec, options: LoadOptions): Promise<LoadRun> {
   const child = spawn(process.execPath, [program, JSON.stringify(spec)], {
     stdio: ["ignore", "pipe", "pipe"],
   });
-  const undo = options.cleanUps.add(() => end(child));
+  const undo = options.cleanUps.add(() => killChild(child));
   const timer = setTimeout(() => child.kill("SIGKILL"), spec.warmupMs + spec.windowMs + 60_000);
   try {
     return await Promise.race([listen(child, options), options.cluster.failure]);
@@ -67,7 +68,7 @@ export async function runLoad(spec: LoadSpec, options: LoadOptions): Promise<Loa
   }
 }
 
-async function end(child: ChildProcess): Promise<void> {
+async function killChild(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const ended = new Promise((resolve) => child.once("exit", resolve));
   child.kill("SIGKILL");
@@ -80,11 +81,11 @@ function listen(child: ChildProcess, options: LoadOptions): Promise<LoadRun> {
   let failover: FailoverResult | undefined;
   let contended: ContendedResult | undefined;
   let crowd: CrowdOutcome | undefined;
-  let complaint = "";
+  let errorOutput = "";
   child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-    complaint = (complaint + text).slice(-4_000);
+    errorOutput = (errorOutput + text).slice(-4_000);
   });
-  if (child.stdout === null) throw new Error("a load process has a pipe");
+  if (child.stdout === null) throw new Error("the load process has no stdout pipe");
   createInterface({ input: child.stdout }).on("line", (line) => {
     const event = JSON.parse(line) as LoadEvent;
     switch (event.kind) {
@@ -109,7 +110,7 @@ function listen(child: ChildProcess, options: LoadOptions): Promise<LoadRun> {
         crowd = event.result;
         break;
       case "failed":
-        complaint = event.text;
+        errorOutput = event.text;
         break;
     }
   });
@@ -119,7 +120,7 @@ function listen(child: ChildProcess, options: LoadOptions): Promise<LoadRun> {
       meter.end();
       if (code === 0) return resolve({ pairs, failover, contended, crowd, usage: meter.usage() });
       const logs = options.cluster.nodes.map((node) => `${node.id}: ${node.stderr}`).join("\n");
-      reject(new Error(`the load process failed (${signal ?? code}): ${complaint}\n${logs}`));
+      reject(new Error(`the load process failed (${signal ?? code}): ${errorOutput}\n${logs}`));
     });
   });
 }
@@ -134,7 +135,7 @@ interface Sample {
   readonly machine: number | undefined;
 }
 
-/** Looks when the window opens, when it closes, and at the memory in between. */
+/** Samples CPU time when the window opens and closes, and memory periodically in between. */
 class Meter {
   readonly #options: LoadOptions;
   readonly #loadPid: number;
@@ -186,12 +187,12 @@ class Meter {
   #sample(): Sample {
     const { cluster, leader } = this.#options;
     const servers = cluster.pids.map((pid) => cpuTimeOf(pid)?.allMicros);
-    const ofLeader = leader.pid === undefined ? undefined : cpuTimeOf(leader.pid);
+    const leaderTime = leader.pid === undefined ? undefined : cpuTimeOf(leader.pid);
     return {
       atMs: hostClockMs(),
       server: sumOf(servers),
-      leader: ofLeader?.allMicros,
-      leaderMain: ofLeader?.mainThreadMicros,
+      leader: leaderTime?.allMicros,
+      leaderMain: leaderTime?.mainThreadMicros,
       load: cpuTimeOf(this.#loadPid)?.allMicros,
       self: cpuTimeOf(process.pid)?.allMicros,
       machine: machineBusyMicros(),
@@ -204,7 +205,7 @@ class Meter {
   }
 }
 
-/** Undefined when one of them is. */
+/** Returns undefined if any value is undefined. */
 function sumOf(values: readonly (number | undefined)[]): number | undefined {
   let sum = 0;
   for (const value of values) {

@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: reads the arguments, runs what they ask for, writes the result file and shows it. Progress goes to
- * standard error, the result to standard output. Measures nothing itself.
+ * The entry point of `npm run bench`: parses the arguments, runs the selected workloads, and writes and
+ * prints the result. Progress goes to stderr and the result to stdout. Does no measuring itself.
  */
 
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -23,7 +23,10 @@ import { sectionsOf } from "./tables.ts";
 import { runWatchWindows, watchSteps } from "./watch-runs.ts";
 import { runYears, yearsSteps } from "./years-runs.ts";
 
-/** Resolves to the exit code: 0 done, 1 failed, 64 wrong arguments. A signal ends the process with 130. */
+/**
+ * Resolves to the exit code: 0 on success, 1 on failure, 64 for invalid arguments. A signal exits the process
+ * with 130.
+ */
 export async function main(args: readonly string[], root: string): Promise<number> {
   let options: BenchOptions;
   try {
@@ -40,16 +43,16 @@ export async function main(args: readonly string[], root: string): Promise<numbe
   const isStopped = stopOnSignals(cleanUps);
   try {
     const written = JSON.stringify(await measure(options, { args, root, cleanUps }), rounded, 2);
-    // What is shown is what the file says, to the last digit.
+    // Print the rounded values, so that the output matches the file exactly.
     const result = JSON.parse(written) as BenchResult;
     const out = resolve(root, options.out);
     mkdirSync(dirname(out), { recursive: true });
     writeFileSync(out, `${written}\n`);
-    process.stderr.write(`bench: the result is in ${options.out}\n`);
-    process.stdout.write(options.isJson ? `${JSON.stringify(result)}\n` : shown(result));
+    process.stderr.write(`bench: result written to ${options.out}\n`);
+    process.stdout.write(options.isJson ? `${JSON.stringify(result)}\n` : formatResult(result));
     return 0;
   } catch (error) {
-    // What was ended on purpose has nothing to complain of.
+    // Errors caused by a deliberate shutdown are not reported.
     if (isStopped()) return 130;
     process.stderr.write(`bench: ${error instanceof Error ? error.message : String(error)}\n`);
     return 1;
@@ -58,14 +61,14 @@ export async function main(args: readonly string[], root: string): Promise<numbe
   }
 }
 
-/** The answer says whether a signal came. */
+/** Returns a function that reports whether a signal was received. */
 function stopOnSignals(cleanUps: CleanUps): () => boolean {
   let isStopping = false;
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     process.on(signal, () => {
       if (isStopping) return;
       isStopping = true;
-      process.stderr.write(`bench: ${signal}: ending what was started\n`);
+      process.stderr.write(`bench: ${signal}: cleaning up\n`);
       void cleanUps.runAll().finally(() => process.exit(130));
     });
   }
@@ -95,7 +98,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   const beside = hasPairs || hasCrowd || contendedWorkloads.length > 0 ? options.beside : [];
   const progress = new Progress(
     [
-      { title: "the disk: fdatasync", seconds: diskMs / 1_000 },
+      { title: "measuring fdatasync latency", seconds: diskMs / 1_000 },
       ...(hasIdle ? idleSteps(options) : []),
       ...(hasWatchers ? watchSteps(options) : []),
       ...(hasCrowd ? crowdSteps(options) : []),
@@ -122,7 +125,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
 
   progress.begin();
   const disk = await measureDisk(data, diskMs);
-  // Before all that takes long: it needs thousands of open files, and fails where it may not have them.
+  // W7 runs before the long workloads so that it fails early if the open file limit is too low.
   const idle = hasIdle ? await runIdleWindows(options, clusterOptions, progress) : undefined;
   const watched = hasWatchers ? await runWatchWindows(options, clusterOptions, progress) : undefined;
   const crowds = hasCrowd ? [...(await runCrowds(options, clusterOptions, progress))] : undefined;
@@ -147,7 +150,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   return {
     format: resultFormat,
     date: new Date().toISOString(),
-    command: commandText(args),
+    command: formatCommand(args),
     isQuick: options.isQuick,
     ...checkout(root),
     machine: machine(),
@@ -165,17 +168,17 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   };
 }
 
-/** Without the commands of other systems: those are paths of one machine. */
-function commandText(args: readonly string[]): string {
-  return args.map((word) => word.replace(/^((?:--beside=)?[\w.-]+)=.*[/ ].*$/, "$1=…")).join(" ");
+/** Formats the arguments without the `--beside` commands, which contain machine-specific paths. */
+function formatCommand(args: readonly string[]): string {
+  return args.map((arg) => arg.replace(/^((?:--beside=)?[\w.-]+)=.*[/ ].*$/, "$1=…")).join(" ");
 }
 
-/** Five digits are more than any of this is good for, and keep the file small. */
+/** Rounds to five significant digits, which exceeds the measurement precision and keeps the file small. */
 function rounded(_key: string, value: unknown): unknown {
   return typeof value === "number" && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value;
 }
 
-function shown(result: BenchResult): string {
+function formatResult(result: BenchResult): string {
   const sections = sectionsOf(result).map(({ title, text, table }) =>
     [title, ...(text === undefined ? [] : [text]), "", table].join("\n"),
   );
@@ -185,7 +188,7 @@ function shown(result: BenchResult): string {
 function writePages(root: string): number {
   for (const [file, text] of benchmarkFiles(root)) {
     writeFileSync(join(root, file), text);
-    process.stderr.write(`bench: ${file} is written\n`);
+    process.stderr.write(`bench: wrote ${file}\n`);
   }
   return 0;
 }

@@ -1,7 +1,8 @@
 /**
- * W5: a million locks are held. How long does a follower take from its start to its first ready answer, with a hundred thousand entries
- * behind its snapshot? Clients work beside them: how long is the worst turn of the leader's event loop, without a snapshot and while it
- * makes one? That is asked twice: with all nodes on this machine, and when the leader shares it with nobody but those clients.
+ * W5: the cluster holds a million locks. Measures how long a follower takes from startup until it is ready,
+ * with 100,000 log entries after its snapshot. Also measures the leader's longest event loop pause under
+ * load, with and without a snapshot in progress: first with all nodes on this machine, then with only the
+ * leader and the clients.
  */
 
 import type { ClusterNode } from "../../e2e/cluster.ts";
@@ -25,12 +26,18 @@ const pairsPerSecond = 1_000;
 const warmupMs = 2_000;
 const entriesBehind = 100_000;
 const starts = 7;
-/** Of rounds with the leader alone: nothing but its own snapshot is in its way there. An odd number, so that the median is one of them. */
+/**
+ * Returns the number of single-node rounds, in which only the leader's own snapshot interferes. The number is
+ * odd, so that the median is a measured value.
+ */
 function roundsAlone(rounds: number): number {
   return 2 * rounds - 1;
 }
 
-/** Twice what a snapshot of so many locks takes beside such a load, and more than half a minute for a million. */
+/**
+ * Returns twice the time that a snapshot of `locks` locks takes under this load: more than 30 s for a
+ * million.
+ */
 function windowMs(locks: number): number {
   return 10_000 + Math.ceil(locks / 10_000) * 250;
 }
@@ -39,10 +46,10 @@ export function millionSteps({ locks, rounds }: MillionPlan): readonly Step[] {
   const window = forgetSeconds + (warmupMs + windowMs(locks)) / 1_000;
   const round = locks / 60_000 + 2 * window;
   return [
-    { title: `W5, ${locks} locks are acquired`, seconds: locks / 7_000 + locks / 40_000 },
-    { title: "W5, a follower starts again", seconds: entriesBehind / 7_000 + starts * (2 + locks / 200_000) },
+    { title: `W5, acquiring ${locks} locks`, seconds: locks / 7_000 + locks / 40_000 },
+    { title: "W5, restarting a follower", seconds: entriesBehind / 7_000 + starts * (2 + locks / 200_000) },
     { title: "W5, with and without a snapshot, three nodes", seconds: rounds * round },
-    { title: "W5, with and without a snapshot, the leader alone", seconds: roundsAlone(rounds) * round },
+    { title: "W5, with and without a snapshot, single node", seconds: roundsAlone(rounds) * round },
   ];
 }
 
@@ -56,13 +63,13 @@ export async function runMillion(
   const poster = new Poster(cluster);
   const sessionIds = await openSessions(poster, sessions);
   await fill(poster, sessionIds, plan.locks);
-  await Promise.all(cluster.nodes.map(makeSnapshot));
+  await Promise.all(cluster.nodes.map(takeSnapshot));
 
   progress.begin();
   const leader = await cluster.leader();
   const follower = cluster.nodes.find((node) => node !== leader);
-  if (follower === undefined) throw new Error("nobody follows");
-  await makeEntries(poster, sessionIds, follower);
+  if (follower === undefined) throw new Error("the cluster has no follower");
+  await appendEntries(poster, sessionIds, follower);
   const start = await restart(cluster, follower);
   progress.note(`ready after ${start.readyMs.map((ms) => ms.toFixed(0)).join(", ")} ms`);
 
@@ -89,21 +96,21 @@ async function runRounds(
   };
   const done: MillionRound[] = [];
   while (done.length < rounds) {
-    // So that none is due within a window, on any node.
-    await Promise.all(cluster.nodes.filter(({ pid }) => pid !== undefined).map(makeSnapshot));
+    // Snapshot every node now, so that no automatic snapshot starts during a window.
+    await Promise.all(cluster.nodes.filter(({ pid }) => pid !== undefined).map(takeSnapshot));
     const without = await window(() => {});
-    let made: Promise<MillionRound["snapshot"]> | undefined;
+    let snapshotting: Promise<MillionRound["snapshot"]> | undefined;
     const during = await window(() => {
-      made = makeSnapshot(leader);
+      snapshotting = takeSnapshot(leader);
     });
-    if (made === undefined) throw new Error("the load process never began");
-    const snapshot = await made;
+    if (snapshotting === undefined) throw new Error("the load process never opened its window");
+    const snapshot = await snapshotting;
     if (snapshot.ms > windowMs(plan.locks))
       throw new Error(`the snapshot took ${snapshot.ms.toFixed(0)} ms, longer than its window`);
-    if ((await cluster.leader()) !== leader) throw new Error("another node came to lead in a round");
+    if ((await cluster.leader()) !== leader) throw new Error("the leader changed during a round");
     done.push({ without, during, snapshot });
-    const [before, beside] = [without, during].map(({ worstTurnMs }) => worstTurnMs.toFixed(0));
-    progress.note(`the worst turn took ${before} ms, and ${beside} ms while a snapshot was made`);
+    const [before, duringSnapshot] = [without, during].map(({ worstTurnMs }) => worstTurnMs.toFixed(0));
+    progress.note(`longest event loop pause: ${before} ms, or ${duringSnapshot} ms during a snapshot`);
   }
   return done;
 }
@@ -127,12 +134,12 @@ function specFor(leader: ClusterNode, { library, locks }: MillionPlan): PairsSpe
 }
 
 function figuresOf(pairs: LoadRun["pairs"]): Omit<MillionWindow, "worstTurnMs"> {
-  if (pairs === undefined) throw new Error("the load process gave no result");
+  if (pairs === undefined) throw new Error("the load process returned no result");
   const { elapsedMs, pairMs } = pairs;
   return { operationsPerSecond: (2 * pairs.pairs * 1_000) / elapsedMs, pairMs };
 }
 
-/** Each session holds as many as any other. */
+/** Acquires `locks` locks, spread evenly over the sessions. */
 async function fill(poster: Poster, sessionIds: readonly string[], locks: number): Promise<void> {
   const held = (i: number) => ({
     op: "acquire",
@@ -143,8 +150,11 @@ async function fill(poster: Poster, sessionIds: readonly string[], locks: number
   await inBatches(locks, (from, to) => batchOf(poster, range(from, to).map(held)));
 }
 
-/** Locks are acquired and released, until that many entries are behind the snapshot of `node`, and no more. */
-async function makeEntries(poster: Poster, sessionIds: readonly string[], node: ClusterNode): Promise<void> {
+/**
+ * Acquires and releases locks until the log of `node` has `entriesBehind` entries after its snapshot, but no
+ * more.
+ */
+async function appendEntries(poster: Poster, sessionIds: readonly string[], node: ClusterNode): Promise<void> {
   const pairs = Math.floor((entriesBehind - (await entriesBehindSnapshot(node))) / 2);
   const claim = (i: number) => ({ sessionId: sessionIds[i % sessions], claimId: `brief-${i}` });
   await inBatches(Math.max(0, pairs), async (from, to) => {
@@ -164,7 +174,7 @@ function range(from: number, to: number): readonly number[] {
   return Array.from({ length: to - from }, (_, i) => from + i);
 }
 
-/** Eight at a time, each of 250 at the most. */
+/** Runs `work` on ranges of at most 250 items, eight ranges concurrently. */
 async function inBatches(count: number, work: (from: number, to: number) => Promise<void>): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
@@ -177,18 +187,18 @@ async function inBatches(count: number, work: (from: number, to: number) => Prom
   await Promise.all(Array.from({ length: 8 }, worker));
 }
 
-async function makeSnapshot(node: ClusterNode): Promise<MillionRound["snapshot"]> {
+async function takeSnapshot(node: ClusterNode): Promise<MillionRound["snapshot"]> {
   const began = performance.now();
-  const answer = await fetch(`http://${node.endpoint}/v1/cluster:snapshot`, { method: "POST" });
-  const text = await answer.text();
-  if (!answer.ok) throw new Error(`a snapshot is answered ${answer.status}: ${text.slice(0, 600)}`);
+  const response = await fetch(`http://${node.endpoint}/v1/cluster:snapshot`, { method: "POST" });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`the snapshot request returned ${response.status}: ${text.slice(0, 600)}`);
   return { ms: performance.now() - began, bytes: (JSON.parse(text) as { bytes: number }).bytes };
 }
 
 async function worstTurnMs(node: ClusterNode): Promise<number> {
   const text = await (await fetch(`http://${node.endpoint}/metrics`)).text();
   const worst = worstTurnIn(text);
-  if (worst === undefined) throw new Error(`${node.id} does not tell of its event loop`);
+  if (worst === undefined) throw new Error(`${node.id} does not report its event loop delay`);
   return worst;
 }
 

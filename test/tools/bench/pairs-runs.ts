@@ -1,6 +1,6 @@
 /**
- * W1a, and the breakdown of where its time goes: clusters are started, warmed, measured, and ended. A fresh cluster
- * for each number of clients, so that no window pays for the memory of another number's log.
+ * Runs W1a and its CPU profile breakdown: starts, warms up, measures and destroys the clusters. Each client
+ * count gets a fresh cluster, so that the log left by earlier counts does not affect its memory usage.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -20,20 +20,22 @@ export interface PairsPlan {
   readonly windowMs: number;
 }
 
-/** Where other ways are reported beside the bench's own generator, and where the breakdown is taken. */
+/**
+ * The client count at which the other transports are also measured, and at which the CPU profile is taken.
+ */
 export const fetchClients = 64;
-const otherWays = (clients: number): readonly Via[] =>
+const otherTransports = (clients: number): readonly Via[] =>
   clients === fetchClients ? ["redis", "redis-shared", "fetch", "library"] : [];
 
 const warmingClients = 16;
 
-/** Of the built client. */
+/** The URL of the built client library. */
 export const libraryUrl = pathToFileURL(join(root, "lib/index.js")).href;
 
 export function pairsSteps(plan: PairsPlan, beside: readonly string[]): readonly Step[] {
   const windowSeconds = (plan.warmupMs + plan.windowMs) / 1_000 + 1;
   return plan.clients.flatMap((clients) => [
-    { title: `W1a, ${clients} clients: starting and warming a cluster`, seconds: 3 + plan.warmupMs / 1_000 },
+    { title: `W1a, ${clients} clients: starting and warming up the cluster`, seconds: 3 + plan.warmupMs / 1_000 },
     ...Array.from({ length: plan.rounds }, (_, round) => [
       { title: `W1a, ${clients} clients, window ${round + 1} of ${plan.rounds}`, seconds: windowSeconds },
       ...beside.map((name) => ({
@@ -42,7 +44,7 @@ export function pairsSteps(plan: PairsPlan, beside: readonly string[]): readonly
       })),
     ]).flat(),
     ...Array.from({ length: plan.rounds }, (_, round) =>
-      otherWays(clients).map((via) => ({
+      otherTransports(clients).map((via) => ({
         title: `W1a, ${clients} clients through ${via}, window ${round + 1} of ${plan.rounds}`,
         seconds: windowSeconds,
       })),
@@ -73,9 +75,9 @@ export async function runPairsWindows(
         progress.note(`${oneLine(other)}; ratio ${(row.pairsPerSecond / other.pairsPerSecond).toFixed(2)}`);
       }
     }
-    // These come last: they write so much that snapshots are made while the windows after them are open.
+    // The other transports run last, because they write enough to trigger snapshots during later windows.
     for (let round = 1; round <= plan.rounds; round++)
-      for (const via of otherWays(clients)) {
+      for (const via of otherTransports(clients)) {
         progress.begin();
         const row = await measureWindow(cluster, options, { ...plan, clients, via, round });
         windows.push(row);
@@ -93,8 +95,8 @@ export function oneLine(row: {
 }): string {
   const { pairsPerSecond, serverCpuMicrosPerPair, pairMs } = row;
   const latency =
-    pairMs === undefined ? "" : `, pair p50 ${pairMs.p50.toFixed(2)} p99 ${pairMs.p99.toFixed(2)} ms`;
-  return `${Math.round(pairsPerSecond)} pairs/s${latency}, ${serverCpuMicrosPerPair?.toFixed(0) ?? "?"} µs of server CPU a pair`;
+    pairMs === undefined ? "" : `, cycle p50 ${pairMs.p50.toFixed(2)} p99 ${pairMs.p99.toFixed(2)} ms`;
+  return `${Math.round(pairsPerSecond)} cycles/s${latency}, ${serverCpuMicrosPerPair?.toFixed(0) ?? "?"} µs of server CPU per cycle`;
 }
 
 interface WindowPlan {
@@ -131,12 +133,12 @@ async function measureWindow(
   return { via, clients, round, windowMs, ...figuresOf(pairs, usage) };
 }
 
-/** Throws when the load process ended well and without a result, which would be a bug of the bench. */
+/** Throws if the load process exited successfully without a result, which would be a bug in the benchmark. */
 export function figuresOf(
   result: PairsResult | undefined,
   usage: Usage,
 ): Omit<WindowRow, "via" | "clients" | "round" | "windowMs"> {
-  if (result === undefined) throw new Error("the load process gave no result");
+  if (result === undefined) throw new Error("the load process returned no result");
   const { pairs, elapsedMs, acquireMs, pairMs, cpuMicros } = result;
   const each = (micros: number | undefined) => (micros === undefined ? undefined : micros / pairs);
   return withoutAbsent({
@@ -156,16 +158,19 @@ type WithoutAbsent<T> = { [K in keyof T as undefined extends T[K] ? never : K]: 
   [K in keyof T as undefined extends T[K] ? K : never]?: Exclude<T[K], undefined>;
 };
 
-/** What is absent is left out. */
+/** Returns a copy without the undefined fields. */
 export function withoutAbsent<T extends object>(fields: T): WithoutAbsent<T> {
   return Object.fromEntries(
     Object.entries(fields).filter(([, value]) => value !== undefined),
   ) as WithoutAbsent<T>;
 }
 
-export const breakdownStep: Step = { title: "W1a: where the time goes, with a CPU profile", seconds: 14 };
+export const breakdownStep: Step = { title: "W1a, CPU profile", seconds: 14 };
 
-/** A run of its own, because profiling costs. Only the window counts, and only the main thread is in a profile. */
+/**
+ * Uses a separate cluster, because profiling adds overhead. The profile covers only the main thread, and only
+ * samples within the window are counted.
+ */
 export async function runBreakdown(plan: PairsPlan, options: ClusterOptions): Promise<Breakdown> {
   const cluster = await BenchCluster.start({ ...options, isProfiled: true });
   const window = { ...plan, clients: fetchClients, via: "net" as const, round: 1 };
@@ -184,12 +189,12 @@ export async function runBreakdown(plan: PairsPlan, options: ClusterOptions): Pr
   const follower = cluster.nodes.find((node) => node !== leader) ?? leader;
   await Promise.all(cluster.nodes.map((node) => cluster.stop(node)));
   const pairs = (row.pairsPerSecond * (toMicros - fromMicros)) / 1e6;
-  const [ofLeader, ofFollower] = [leader, follower].map((node) =>
+  const [leaderTimes, followerTimes] = [leader, follower].map((node) =>
     bucketTimes(JSON.parse(cluster.profileOf(node)) as CpuProfile, { fromMicros, toMicros }),
   );
   await cluster.destroy();
   const { clients, windowMs, pairsPerSecond } = row;
-  return { clients, windowMs, pairsPerSecond, buckets: bucketRows(ofLeader, ofFollower, pairs) };
+  return { clients, windowMs, pairsPerSecond, buckets: bucketRows(leaderTimes, followerTimes, pairs) };
 }
 
 function bucketRows(

@@ -1,17 +1,20 @@
 /**
- * What the operating system says of processes: processor time and memory, from /proc. Where there is no /proc (any
- * system but Linux) every answer is undefined, and the result says so. Also the list of what must be undone when the
- * bench ends, however it ends. Ends nothing itself that was not handed to it.
+ * Reads the CPU time and memory of processes from /proc. On systems without /proc (anything but Linux) every
+ * reading is undefined, and the result file records that. Also holds the cleanup actions that must run
+ * however the benchmark exits. Only stops what was registered for cleanup.
  */
 import { readdirSync, readFileSync } from "node:fs";
 
-/** Kernel clock ticks a second as /proc counts them: 100 on every Linux that Node runs on. */
+/** /proc counts 100 clock ticks per second on every Linux that Node supports. */
 const microsPerTick = 10_000;
 
 export interface CpuTime {
-  /** User and system time of all threads, ended ones included. */
+  /** User and system time of all threads, including those that have exited. */
   readonly allMicros: number;
-  /** Of the thread that runs JavaScript; the rest is the thread pool (the disk) and V8's helpers (garbage, compiling). */
+  /**
+   * CPU time of the JavaScript thread. The remainder is the thread pool (disk I/O) and V8's helper threads
+   * (GC, compilation).
+   */
   readonly mainThreadMicros: number;
 }
 
@@ -23,22 +26,22 @@ export function cpuTimeOf(pid: number): CpuTime | undefined {
 }
 
 function ticksIn(path: string): number | undefined {
-  const text = textOf(path);
+  const text = tryRead(path);
   if (text === undefined) return undefined;
-  // The name of the process stands in parentheses and may hold anything; fields 14 and 15 are utime and stime.
+  // The process name is in parentheses and may contain any character. Fields 14 and 15 are utime and stime.
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   return Number(fields[11]) + Number(fields[12]);
 }
 
-/** Memory of a process that is in RAM now. */
+/** Returns the resident set size of a process. */
 export function residentBytesOf(pid: number): number | undefined {
-  const kib = /^VmRSS:\s+(\d+)/m.exec(textOf(`/proc/${pid}/status`) ?? "")?.[1];
+  const kib = /^VmRSS:\s+(\d+)/m.exec(tryRead(`/proc/${pid}/status`) ?? "")?.[1];
   return kib === undefined ? undefined : Number(kib) * 1024;
 }
 
-/** Time that all processors of the machine spent on anything: user, nice, system, interrupts. */
+/** Returns the busy time of all CPUs on the machine: user, nice, system and interrupts. */
 export function machineBusyMicros(): number | undefined {
-  const line = textOf("/proc/stat")?.split("\n")[0]?.trim().split(/\s+/).slice(1).map(Number);
+  const line = tryRead("/proc/stat")?.split("\n")[0]?.trim().split(/\s+/).slice(1).map(Number);
   if (line === undefined) return undefined;
   const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = line;
   return (user + nice + system + irq + softirq) * microsPerTick;
@@ -52,7 +55,7 @@ export function hasProc(): boolean {
   }
 }
 
-function textOf(path: string): string | undefined {
+function tryRead(path: string): string | undefined {
   try {
     return readFileSync(path, "latin1");
   } catch {
@@ -60,11 +63,11 @@ function textOf(path: string): string | undefined {
   }
 }
 
-/** Undoes what was begun, the last first, each once. */
+/** Cleanup actions. Each runs at most once, and `runAll` runs them in reverse order of registration. */
 export class CleanUps {
   readonly #open = new Set<() => Promise<void>>();
 
-  /** Returns the function that undoes it now. */
+  /** Registers an action, and returns a function that runs it early. */
   add(undo: () => Promise<void>): () => Promise<void> {
     const once = async () => {
       if (this.#open.delete(once)) await undo();

@@ -1,4 +1,4 @@
-/** A CPU profile, summed up. */
+/** Tests the aggregation of a CPU profile into buckets. */
 import { expect, it } from "vitest";
 import { bucketTimes } from "./profile.ts";
 
@@ -25,7 +25,7 @@ const profile = {
   timeDeltas: [100, 10, 20, 30, 40, 50, 60, 70],
 };
 
-it("counts self time by file, natives by name or for their caller", () => {
+it("a CPU profile attributes self time by file, and native functions by name or to their caller", () => {
   const times = bucketTimes(profile, { fromMicros: 0, toMicros: 10_000 });
 
   expect(Object.fromEntries(times)).toEqual({
@@ -38,7 +38,7 @@ it("counts self time by file, natives by name or for their caller", () => {
   });
 });
 
-it("counts only the samples of the window", () => {
+it("a CPU profile summary counts only the samples within the measurement window", () => {
   const times = bucketTimes(profile, { fromMicros: 1_105, toMicros: 1_165 });
 
   expect(Object.fromEntries(times)).toEqual({ "garbage collection": 10, driver: 20, raft: 30 });

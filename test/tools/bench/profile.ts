@@ -1,10 +1,10 @@
 /**
- * A V8 CPU profile, summed up: which part of the program the main thread was in. Each sample counts for the function
- * that ran (self time), put into a bucket by where that function comes from. Native functions have no file: they
- * count by their name, or else for whoever called them. Pure.
+ * Aggregates a V8 CPU profile by component. Each sample counts as self time of the running function, and is
+ * assigned to a bucket by that function's file. Native functions have no file, so they are assigned by name,
+ * or else to their caller's bucket. Pure.
  */
 
-/** The parts of `.cpuprofile` that are read. Times are microseconds of the monotonic clock. */
+/** The fields of a `.cpuprofile` that are used. Times are in microseconds on the monotonic clock. */
 export interface CpuProfile {
   readonly nodes: readonly ProfileNode[];
   readonly startTime: number;
@@ -20,7 +20,7 @@ interface ProfileNode {
 
 export const idleBucket = "idle";
 
-/** The first that matches. `url` is what V8 gives: a file URL, `node:…`, or nothing. */
+/** The first match wins. V8 reports `url` as a file URL, `node:…`, or an empty string. */
 const files: readonly (readonly [RegExp, string])[] = [
   [/\/dist\/(?:.*\/)?raft\//, "raft"],
   [/\/dist\/(?:.*\/)?locks\//, "locks"],
@@ -52,10 +52,13 @@ const natives: readonly (readonly [RegExp, string])[] = [
   [/^(parse|stringify|JSON\.parse|JSON\.stringify)$/, "JSON"],
 ];
 
-/** Of an anonymous function without a file: what schema compilers make at start. */
+/** The bucket for functions without a file that the schema compilers generate at startup. */
 const compiledBucket = "fastify and its schemas";
 
-/** Microseconds for each bucket, of the samples within the window; idle time included, under `idleBucket`. */
+/**
+ * Returns the microseconds per bucket for the samples within the window. Idle time is included under
+ * `idleBucket`.
+ */
 export function bucketTimes(
   profile: CpuProfile,
   { fromMicros, toMicros }: { readonly fromMicros: number; readonly toMicros: number },
@@ -68,7 +71,7 @@ export function bucketTimes(
   return times;
 }
 
-/** A sample is taken at the end of its delta and counts for the time since the one before. */
+/** Each sample is taken at the end of its delta, and accounts for the time since the previous sample. */
 function selfTimes(
   { samples, timeDeltas, startTime }: CpuProfile,
   { fromMicros, toMicros }: { readonly fromMicros: number; readonly toMicros: number },
@@ -84,11 +87,11 @@ function selfTimes(
   return times;
 }
 
-const known = new WeakMap<CpuProfile, ReadonlyMap<number, string>>();
+const cache = new WeakMap<CpuProfile, ReadonlyMap<number, string>>();
 
 function bucketOf(profile: CpuProfile): ReadonlyMap<number, string> {
-  const made = known.get(profile);
-  if (made !== undefined) return made;
+  const cached = cache.get(profile);
+  if (cached !== undefined) return cached;
   const buckets = new Map<number, string>();
   const nodes = new Map(profile.nodes.map((node) => [node.id, node]));
   const visit = (node: ProfileNode, callers: string) => {
@@ -101,7 +104,7 @@ function bucketOf(profile: CpuProfile): ReadonlyMap<number, string> {
   };
   const [root] = profile.nodes;
   if (root !== undefined) visit(root, "events, timers, callbacks");
-  known.set(profile, buckets);
+  cache.set(profile, buckets);
   return buckets;
 }
 

@@ -1,11 +1,11 @@
 /**
- * What a person sees while the bench runs, on standard error: which step of how many, and about how long it will take.
- * Knows the plan beforehand, so that the time left is more than a guess.
+ * Prints the benchmark's progress to stderr: the current step, the number of steps and the time left. The
+ * estimate is based on the full plan, which is known in advance.
  */
 
 export interface Step {
   readonly title: string;
-  /** Expected. */
+  /** The expected duration. */
   readonly seconds: number;
 }
 
@@ -20,7 +20,7 @@ export class Progress {
     this.#write = write;
   }
 
-  /** The next step of the plan begins. */
+  /** Advances to the next step of the plan and prints it. */
   begin(): void {
     const [step, ...rest] = this.#left;
     if (step === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * A command for `--beside`: `redis-server` with every write synced, under the load that is given to our own door for Redis clients. Its argument
- * is the way of that load: `redis`, a connection for each client, or `redis-shared`, one for all.
+ * A `--beside` command that runs `redis-server` with every write synced, under the same load as Holdfast's
+ * Redis listener. The argument selects the connection mode: `redis` for one connection per client, or
+ * `redis-shared` for a single shared one.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -17,13 +18,13 @@ const load = fileURLToPath(new URL("./load/main.js", import.meta.url));
 const via = process.argv[2] === "redis-shared" ? "redis-shared" : "redis";
 let serial = 0;
 
-function say(line: object): void {
+function send(line: object): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
 async function measure(port: number, { clients, warmupMs, windowMs }: WindowOrder): Promise<object> {
-  const place = { endpoint: `127.0.0.1:${port}`, library: "", prefix: `window-${++serial}` };
-  const spec: PairsSpec = { work: "pairs", via, clients, warmupMs, windowMs, ...place };
+  const target = { endpoint: `127.0.0.1:${port}`, library: "", prefix: `window-${++serial}` };
+  const spec: PairsSpec = { work: "pairs", via, clients, warmupMs, windowMs, ...target };
   const child = spawn(process.execPath, [load, JSON.stringify(spec)], {
     stdio: ["ignore", "pipe", "inherit"],
   });
@@ -35,33 +36,33 @@ async function measure(port: number, { clients, warmupMs, windowMs }: WindowOrde
     const pairsPerSecond = (pairs / elapsedMs) * 1_000;
     return { pairsPerSecond, acquireMs, pairMs, clientCpuMicrosPerPair: cpuMicros / pairs };
   }
-  return { error: "the load process gave no result" };
+  return { error: "the load process returned no result" };
 }
 
-async function start(place: string): Promise<{ readonly server: ChildProcess; readonly port: number }> {
+async function start(directory: string): Promise<{ readonly server: ChildProcess; readonly port: number }> {
   const [port = 0] = await freePorts(1);
-  const log = ["--appendonly", "yes", "--appendfsync", "always", "--save", "", "--dir", place];
+  const log = ["--appendonly", "yes", "--appendfsync", "always", "--save", "", "--dir", directory];
   const server = spawn("redis-server", ["--port", `${port}`, "--bind", "127.0.0.1", ...log], {
     stdio: "ignore",
   });
   for (let tries = 0; tries < 200; tries++) {
     const socket = connect(port, "127.0.0.1");
-    const isThere = await new Promise((resolve) => {
+    const isListening = await new Promise((resolve) => {
       socket.on("connect", () => resolve(true)).on("error", () => resolve(false));
     });
     socket.destroy();
-    if (isThere) return { server, port };
+    if (isListening) return { server, port };
     await pause(50);
   }
-  throw new Error("redis-server does not answer");
+  throw new Error("redis-server is not responding");
 }
 
-const place = mkdtempSync(join(tmpdir(), "holdfast-redis-"));
-const { server, port } = await start(place);
+const directory = mkdtempSync(join(tmpdir(), "holdfast-redis-"));
+const { server, port } = await start(directory);
 const version = /v=(\S+)/.exec(spawnSync("redis-server", ["--version"], { encoding: "utf8" }).stdout)?.[1];
 const connections = via === "redis" ? "a connection for each client" : "one connection for all clients";
-say({ description: `one node, not replicated, append-only file synced always, ${connections}`, version });
+send({ description: `one node, not replicated, append-only file synced always, ${connections}`, version });
 for await (const line of createInterface({ input: process.stdin }))
-  say(await measure(port, JSON.parse(line) as WindowOrder));
+  send(await measure(port, JSON.parse(line) as WindowOrder));
 server.kill();
-rmSync(place, { recursive: true, force: true });
+rmSync(directory, { recursive: true, force: true });

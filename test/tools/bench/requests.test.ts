@@ -1,4 +1,4 @@
-/** A wrong answer fails the bench: what is taken for right, and what is not. */
+/** Tests which responses the benchmark accepts as valid. An invalid response fails the benchmark. */
 import { describe, expect, it } from "vitest";
 import { requestText } from "./load/connection.ts";
 import { Script } from "./load/requests.ts";
@@ -8,8 +8,8 @@ const held = (claimId: string, fence: number) => ({
   body: JSON.stringify({ claimId, state: "held", fence }),
 });
 
-describe("the script of a client", () => {
-  it("opens, acquires, releases, and takes the right answers", () => {
+describe("a benchmark client's request script", () => {
+  it("opens a session, acquires and releases, and accepts valid responses", () => {
     const script = new Script("bench-1", 3);
 
     const opened = { status: 201, body: JSON.stringify({ sessionId: script.session, renewAfterMs: 9_000 }) };
@@ -29,13 +29,13 @@ describe("the script of a client", () => {
     expect(script.acquireAgain()).toEqual(script.acquireAgain());
   });
 
-  it("refuses an acquire that is not held, not its own, or not newer", () => {
+  it("rejects an acquire response that is not a grant, is for another claim, or has a stale fencing token", () => {
     const script = new Script("bench-1", 0);
     script.acquire();
     script.checkAcquired(held("bench-1-0-1", 7));
     script.acquire();
 
-    for (const answer of [
+    for (const response of [
       { ...held("bench-1-0-2", 8), status: 202 },
       { status: 200, body: JSON.stringify({ claimId: "bench-1-0-2", state: "waiting" }) },
       held("bench-1-0-1", 8),
@@ -43,21 +43,21 @@ describe("the script of a client", () => {
       { status: 200, body: "held" },
       { status: 307, body: "{}" },
     ])
-      expect(() => script.checkAcquired(answer)).toThrow(/a wrong answer/);
+      expect(() => script.checkAcquired(response)).toThrow(/unexpected response/);
   });
 
-  it("refuses a release that released nothing", () => {
+  it("rejects a release response if the claim was cancelled or expired instead", () => {
     const script = new Script("bench-1", 0);
     script.acquire();
 
     for (const reason of ["cancelled", "expired"]) {
       const body = JSON.stringify({ claimId: "bench-1-0-1", state: "ended", reason });
-      expect(() => script.checkReleased({ status: 200, body })).toThrow(/a wrong answer/);
+      expect(() => script.checkReleased({ status: 200, body })).toThrow(/unexpected response/);
     }
   });
 });
 
-it("a request is what HTTP/1.1 wants", () => {
+it("the load generator serializes requests as valid HTTP/1.1", () => {
   const body = '{"a":1}';
 
   expect(requestText({ method: "POST", path: "/x", body }, "127.0.0.1:1")).toBe(

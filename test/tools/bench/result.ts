@@ -1,6 +1,6 @@
 /**
- * The result file: everything one run of the bench found, as JSON. docs/BENCHMARKS.md is made of nothing else.
- * Absent means not measured, or not to be had on that system.
+ * The JSON result file of one benchmark run, which is the only input to docs/BENCHMARKS.md. An absent field
+ * was not measured or is unavailable on that system. A "pair" is one acquire-release cycle.
  */
 import type { Connections, ContendedResult, PairsResult, Via } from "./spec.ts";
 import type { Distribution } from "./stats.ts";
@@ -16,7 +16,7 @@ export interface BenchResult {
   readonly version: string;
   /** Undefined outside of a git checkout. */
   readonly commit?: string;
-  /** Tracked files differed from the commit. */
+  /** True if tracked files differed from the commit. */
   readonly isDirty?: boolean;
   readonly machine: Machine;
   readonly disk: DiskResult;
@@ -26,7 +26,7 @@ export interface BenchResult {
   readonly breakdown?: Breakdown;
   readonly contended?: readonly ContendedRow[];
   readonly idle?: IdleResult;
-  /** W9, one window after the other in the same cluster. */
+  /** W9: consecutive windows on the same cluster. */
   readonly watched?: readonly WatchWindow[];
   readonly crowds?: readonly CrowdResult[];
   readonly million?: MillionResult;
@@ -39,11 +39,14 @@ export interface Machine {
   readonly cores: number;
   readonly cpu: string;
   readonly memoryGiB: number;
-  /** Processor time and memory of the servers could be read. */
+  /** True if the servers' CPU time and memory could be read from /proc. */
   readonly hasProc: boolean;
 }
 
-/** 256 bytes appended, then fdatasync, one after another, where the data directories were. */
+/**
+ * Latency of sequential 256-byte appends, each followed by fdatasync, on the disk that held the data
+ * directories.
+ */
 export interface DiskResult extends Distribution {
   readonly perSecond: number;
   readonly fileSystem: string;
@@ -53,14 +56,14 @@ export interface DiskResult extends Distribution {
 export interface WindowRow {
   readonly via: Via;
   readonly clients: number;
-  /** From 1; the other system's window of the same round came right after. */
+  /** Starts at 1. The other system's window of the same round ran immediately afterwards. */
   readonly round: number;
   readonly windowMs: number;
   readonly pairsPerSecond: number;
   readonly acquireMs: Distribution;
   readonly pairMs: Distribution;
   readonly clientCpuMicrosPerPair: number;
-  /** Of the three nodes together. */
+  /** Summed over the three nodes. */
   readonly serverCpuMicrosPerPair?: number;
   readonly leaderCpuMicrosPerPair?: number;
   readonly leaderMainThreadMicrosPerPair?: number;
@@ -72,13 +75,13 @@ export interface WindowRow {
 export interface ContendedRow extends Omit<WindowRow, "via">, Omit<ContendedResult, keyof PairsResult> {
   readonly workload: ContendedWorkload;
   readonly connections: Connections;
-  /** Of the semaphore of W3. */
+  /** The capacity of the W3 semaphore. */
   readonly permits?: number;
 }
 
 export type ContendedWorkload = "W2" | "W3";
 
-/** Another system, measured by a command of its own in the same run. */
+/** The results of another system, measured by its `--beside` command in the same run. */
 export interface BesideResult {
   readonly name: string;
   readonly description: string;
@@ -87,7 +90,7 @@ export interface BesideResult {
 }
 
 export interface BesideRow {
-  /** Absent: W1a. */
+  /** Absent for W1a. */
   readonly workload?: ContendedWorkload;
   readonly clients: number;
   readonly round: number;
@@ -101,7 +104,7 @@ export interface BesideRow {
   readonly otherCores?: number;
 }
 
-/** W4, one kind of fault. */
+/** The W4 results for one kind of fault. */
 export interface FailoverRow {
   readonly fault: "kill" | "stop";
   readonly clients: number;
@@ -110,15 +113,15 @@ export interface FailoverRow {
 }
 
 export interface FailoverRepetition {
-  /** The longest time in which no client acquired. */
+  /** The longest interval in which no client acquired a lock. */
   readonly nobodyMs: number;
-  /** The longest time in which one client did not. */
+  /** The longest interval in which any single client did not acquire a lock. */
   readonly worstClientMs: number;
   readonly failedAttempts: number;
   readonly acquires: number;
 }
 
-/** Where the processor time of W1a goes, from a CPU profile of a run of its own. */
+/** The CPU time of W1a by component, from a separate profiled run. */
 export interface Breakdown {
   readonly clients: number;
   readonly windowMs: number;
@@ -126,14 +129,14 @@ export interface Breakdown {
   readonly buckets: readonly BucketRow[];
 }
 
-/** Self time of the main thread, µs for each pair. */
+/** Self time of the main thread, in µs per acquire-release cycle. */
 export interface BucketRow {
   readonly bucket: string;
   readonly leader: number;
   readonly follower: number;
 }
 
-/** W7, one window after the other in the same cluster. */
+/** W7: consecutive windows on the same cluster. */
 export interface IdleResult {
   readonly ttlMs: number;
   readonly windows: readonly IdleWindow[];
@@ -142,7 +145,7 @@ export interface IdleResult {
 export interface IdleWindow {
   readonly sessions: number;
   readonly windowMs: number;
-  /** Cores that the three nodes together kept busy, on average. */
+  /** The average number of cores used by all three nodes. */
   readonly serverCores?: number;
   readonly leaderCores?: number;
   readonly peakRssBytes?: number;
@@ -159,51 +162,51 @@ export interface WatchWindow {
 }
 
 export interface NodeLoad {
-  /** On average. */
+  /** The average number of cores used. */
   readonly cores: number;
-  /** Resident memory, beyond what it was without clients. */
+  /** The increase in resident memory over the node's usage without clients. */
   readonly bytes: number;
 }
 
-/** W8: the leader of many clients is killed. */
+/** W8: the leader is killed while many clients are connected. */
 export interface CrowdResult {
-  /** Of another system. */
+  /** The name of the other system. Absent for Holdfast. */
   readonly system?: string;
   readonly ttlMs: number;
   readonly clients: number;
   readonly speaksTls?: boolean;
-  /** The node to which they were connected. `all nodes`: as behind a balancer. */
+  /** Where the clients were connected. `all nodes` spreads them evenly, as a load balancer would. */
   readonly at: "all nodes" | "another node" | "the leader";
-  /** Processes beside it that only calculated. */
+  /** The number of additional CPU-bound processes. */
   readonly busy: number;
   readonly openedMs: number;
-  /** What the leader took before it was killed, and what the busiest other node took. */
+  /** Resource usage of the leader before it was killed, and of the busiest follower. */
   readonly leader?: NodeLoad;
   readonly other?: NodeLoad;
-  /** Clients whose connection ended. */
+  /** The number of clients that were disconnected. */
   readonly cutOff: number;
-  /** From the kill until half of those, and the last of them, had renewed their lease. */
+  /** The time from the kill until half, and all, of the disconnected clients had renewed their lease. */
   readonly halfBackMs?: number;
   readonly lastBackMs?: number;
   readonly lost: number;
 }
 
-/** W5. */
+/** The results of W5. */
 export interface MillionResult {
   readonly locks: number;
   readonly sessions: number;
-  /** With three nodes on the machine. */
+  /** Rounds with three nodes on the machine. */
   readonly rounds: readonly MillionRound[];
-  /** With the leader alone, as it is where each node has a machine of its own. */
+  /** Rounds with only the leader, which approximates each node having its own machine. */
   readonly alone: readonly MillionRound[];
-  /** A follower, from each start of its process to its first ready answer. */
+  /** The time from each start of a follower's process until it reported ready. */
   readonly start: { readonly readyMs: readonly number[]; readonly entriesBehind: number };
 }
 
-/** Windows of the same length, one after the other. */
+/** Two consecutive windows of equal length. */
 export interface MillionRound {
   readonly without: MillionWindow;
-  /** While the leader made a snapshot, which took less than the window. */
+  /** The window in which the leader took a snapshot, which finished before the window closed. */
   readonly during: MillionWindow;
   readonly snapshot: { readonly ms: number; readonly bytes: number };
 }
@@ -211,22 +214,22 @@ export interface MillionRound {
 export interface MillionWindow {
   readonly operationsPerSecond: number;
   readonly pairMs: Distribution;
-  /** How late a timer of the leader ran at the most. */
+  /** The leader's maximum event loop delay. */
   readonly worstTurnMs: number;
 }
 
-/** W6. */
+/** The results of W6. */
 export interface YearsResult {
   readonly operations: number;
   readonly seconds: number;
-  /** In the first and in the last tenth. */
+  /** Throughput in the first and last 10% of the operations. */
   readonly firstPerSecond: number;
   readonly lastPerSecond: number;
-  /** Of the data directory, looked at four times a second. */
+  /** The peak size of the data directory, sampled four times per second. */
   readonly peakBytes: number;
-  /** Of the largest snapshot. */
+  /** The size of the largest snapshot. */
   readonly snapshotBytes: number;
-  /** What it may have: three snapshots and 256 MiB. */
+  /** The documented size limit of the data directory: three snapshots plus 256 MiB. */
   readonly boundBytes: number;
   readonly snapshots: number;
 }

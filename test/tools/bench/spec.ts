@@ -1,33 +1,36 @@
 /**
- * What the bench and its load processes say to each other: the work as JSON in the last argument, then one JSON line
- * an event on standard output. Only types and the clock that both sides share.
+ * The protocol between the benchmark and its load processes: the workload is passed as JSON in the last
+ * argument, and events come back as JSON lines on stdout. Contains only types and the shared clock.
  */
 import type { Distribution } from "./stats.ts";
 
 /**
- * `net`: the bench's own generator. `fetch`: Node's built-in one, what most programs would use. `library`: one client of ours, which all
- * callers share. `redis`: as a Redis client asks, with a connection for each, or with one for all.
+ * The transport. `net`: the benchmark's own HTTP client. `fetch`: Node's built-in client, which most
+ * applications would use. `library`: one Holdfast client shared by all callers. `redis` and `redis-shared`:
+ * the Redis protocol, with a connection per client or one for all.
  */
 export type Via = "net" | "fetch" | "library" | "redis" | "redis-shared";
 
-/** W1a: acquire and release, one name and one session for each client, closed loop. */
+/** W1a: acquire and release in a closed loop, with one lock and one session per client. */
 export interface PairsSpec {
   readonly work: "pairs";
   readonly via: Via;
   /** URL of the built client library. */
   readonly library: string;
-  /** `host:port` of the leader. A redirect is a wrong answer. */
+  /** The leader's `host:port`. A redirect counts as an invalid response. */
   readonly endpoint: string;
   readonly clients: number;
   readonly warmupMs: number;
   readonly windowMs: number;
-  /** Begins the names of locks, sessions and claims; unlike any other of this cluster. */
+  /** The prefix of lock names, session IDs and claim IDs. Must be unique within the cluster. */
   readonly prefix: string;
-  /** Of all clients together; absent: the next as soon as the one before is done. */
+  /**
+   * The target rate across all clients. If absent, each cycle starts as soon as the previous one completes.
+   */
   readonly pairsPerSecond?: number;
 }
 
-/** W4: the same with retries at every node, while a fault is made. */
+/** W4: like W1a, but with retries across all nodes while a fault is injected. */
 export interface FailoverSpec {
   readonly work: "failover";
   readonly endpoints: readonly string[];
@@ -35,16 +38,16 @@ export interface FailoverSpec {
   readonly warmupMs: number;
   readonly windowMs: number;
   readonly prefix: string;
-  /** One attempt, a followed redirect included, may take that long. */
+  /** The timeout of one attempt, including redirects. */
   readonly attemptMs: number;
-  /** Between two attempts of one client. */
+  /** The delay between a client's attempts. */
   readonly pauseMs: number;
 }
 
-/** `each`: every client of the library has a connection of its own. `one`: all callers share one client. */
+/** `each`: every caller has its own library client and connection. `one`: all callers share one client. */
 export type Connections = "each" | "one";
 
-/** W2 and W3: all want the same, through the library, closed loop. */
+/** W2 and W3: all clients contend for one resource through the client library, in a closed loop. */
 export interface ContendedSpec {
   readonly work: "contended";
   readonly connections: Connections;
@@ -52,14 +55,17 @@ export interface ContendedSpec {
   readonly library: string;
   readonly endpoint: string;
   readonly clients: number;
-  /** Of a semaphore, each client one at a time. Absent: an exclusive lock. */
+  /**
+   * The capacity of the semaphore, from which each client acquires one permit. If absent, an exclusive lock
+   * is used.
+   */
   readonly permits?: number;
   readonly warmupMs: number;
   readonly windowMs: number;
   readonly prefix: string;
 }
 
-/** W7: clients of the library that hold a lock each, and do nothing else. */
+/** W7: library clients that hold one lock each and are otherwise idle. */
 export interface IdleSpec {
   readonly work: "idle";
   readonly library: string;
@@ -67,31 +73,37 @@ export interface IdleSpec {
   /** May be 0. */
   readonly sessions: number;
   readonly ttlMs: number;
-  /** They are opened one after the other within this time, so that their renewals are spread as those of many programs are. */
+  /**
+   * Sessions are opened evenly over this period, so that their renewals are spread out like those of
+   * independent applications.
+   */
   readonly warmupMs: number;
   readonly windowMs: number;
   readonly prefix: string;
 }
 
-/** W8: light clients with a connection, a session and a lock each. After the window the leader is killed, and all of them look for the next one. */
+/**
+ * W8: lightweight clients with one connection, session and lock each. After the window, the leader is killed
+ * and they must find the new one.
+ */
 export interface CrowdSpec {
   readonly work: "crowd";
   readonly endpoints: readonly string[];
   readonly clients: number;
-  /** The clients begin at all endpoints, and not only at the first. */
+  /** If true, the clients are spread across all endpoints instead of starting at the first. */
   readonly isSpread: boolean;
   readonly ttlMs: number;
-  /** They begin one after the other within this time. */
+  /** Clients start evenly over this period. */
   readonly warmupMs: number;
   readonly windowMs: number;
-  /** How long they are watched after the window. */
+  /** How long the clients keep running after the window closes. */
   readonly afterMs: number;
   readonly prefix: string;
-  /** They speak TLS, and trust this authority. */
+  /** If set, the clients use TLS and trust this CA certificate. */
   readonly ca?: string;
 }
 
-/** W9: watchers that follow all changes, while another process takes locks and gives them back. */
+/** W9: watchers follow all changes while another process acquires and releases locks. */
 export interface WatchSpec {
   readonly work: "watch";
   readonly endpoint: string;
@@ -112,39 +124,41 @@ export interface PairsResult {
 }
 
 export interface FailoverResult {
-  /** For each client, when its acquires were answered (`hostClockMs`). */
+  /** For each client, the times at which its acquires succeeded (`hostClockMs`). */
   readonly acquired: readonly (readonly number[])[];
   /** When the window closed. */
   readonly endedMs: number;
   readonly failedAttempts: number;
 }
 
-/** Of what ended within the window. */
+/** Covers the operations that completed within the window. */
 export interface ContendedResult extends PairsResult {
-  /** Of a lock: from a holder's call of `release` to the next one's grant. */
+  /** Locks only: the time from one holder's `release` call to the next holder's grant. */
   readonly handOffMs?: Distribution;
-  /** Of one client for one grant; a wait that was still on when the window closed counts up to then. */
+  /**
+   * The longest wait for a single grant. A wait still pending when the window closed counts up to that point.
+   */
   readonly longestWaitMs: number;
-  /** Of the client that had the fewest, and of the one that had the most. */
+  /** The lowest and highest number of grants to any one client. */
   readonly grantsMin: number;
   readonly grantsMax: number;
-  /** At the same time. */
+  /** The maximum number of concurrent holders. */
   readonly holdersMax: number;
 }
 
 export interface CrowdOutcome {
-  /** Clients whose connection ended after they had their lock. */
+  /** The number of clients that were disconnected after acquiring their lock. */
   readonly cutOff: number;
-  /** From the first connection until all clients had their lock. */
+  /** The time from the first connection until all clients held their lock. */
   readonly openedMs: number;
-  /** For each client that came back in time, when its lease was renewed again (`hostClockMs`). */
+  /** For each client that reconnected in time, when its lease was next renewed (`hostClockMs`). */
   readonly backAtMs: readonly number[];
-  /** Clients whose lease ran out, or whose session the cluster had ended. */
+  /** The number of clients whose lease expired or whose session the cluster ended. */
   readonly lost: number;
 }
 
 export type LoadEvent =
-  /** The window opens, warm-up is over. */
+  /** The warm-up has ended and the window has opened. */
   | { readonly kind: "start" }
   /** The window has closed. */
   | { readonly kind: "end" }
@@ -152,10 +166,10 @@ export type LoadEvent =
   | { readonly kind: "failover"; readonly result: FailoverResult }
   | { readonly kind: "contended"; readonly result: ContendedResult }
   | { readonly kind: "crowd"; readonly result: CrowdOutcome }
-  /** A wrong answer, or none: the bench fails with this text. */
+  /** A response was invalid or missing. The benchmark fails with this message. */
   | { readonly kind: "failed"; readonly text: string };
 
-/** Milliseconds of a clock that never runs back and that all processes of this host read alike. */
+/** Returns milliseconds on a monotonic clock that all processes on this host share. */
 export function hostClockMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }

@@ -1,9 +1,9 @@
 /**
- * The arithmetic of the bench: percentiles, the longest time in which nothing happened, ratios taken pair by pair.
- * Pure. Never rounds: that is the tables' business.
+ * Benchmark statistics: percentiles, the longest gap between events, and pairwise ratios. Pure. Never rounds,
+ * which is left to the tables.
  */
 
-/** Milliseconds; over all samples of a window, none left out. */
+/** Latencies in milliseconds, computed from every sample in a window. */
 export interface Distribution {
   readonly count: number;
   readonly p50: number;
@@ -12,17 +12,17 @@ export interface Distribution {
 }
 
 /**
- * The smallest sample that at least `share` (0 … 1) of all samples do not exceed: always a value that was measured.
- * `sorted` rises and has at least one element.
+ * Returns the smallest sample that is at least as large as `share` (0 to 1) of all samples, so the result is
+ * always a measured value. `sorted` must be ascending and non-empty.
  */
 export function percentile(sorted: readonly number[] | Float64Array, share: number): number {
   const rank = Math.min(sorted.length, Math.max(1, Math.ceil(share * sorted.length)));
   const value = sorted[rank - 1];
-  if (value === undefined) throw new RangeError("a percentile of nothing");
+  if (value === undefined) throw new RangeError("cannot compute a percentile of no samples");
   return value;
 }
 
-/** Exact. Throws RangeError when there is no sample. */
+/** Computes exact percentiles. Throws RangeError if there are no samples. */
 export function distribution(samples: readonly number[]): Distribution {
   const sorted = Float64Array.from(samples).sort();
   return {
@@ -33,16 +33,16 @@ export function distribution(samples: readonly number[]): Distribution {
   };
 }
 
-/** Of an even count the mean of the two in the middle. Throws RangeError when there is none. */
+/** For an even count, returns the mean of the two middle values. Throws RangeError if there are no values. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const upper = sorted[sorted.length >> 1];
   const lower = sorted[(sorted.length - 1) >> 1];
-  if (upper === undefined || lower === undefined) throw new RangeError("a median of nothing");
+  if (upper === undefined || lower === undefined) throw new RangeError("cannot compute the median of no values");
   return (upper + lower) / 2;
 }
 
-/** A stretch of time without an event, `from` and `to` on the clock of the events. */
+/** An interval without events. `from` and `to` use the same clock as the events. */
 export interface Gap {
   readonly from: number;
   readonly to: number;
@@ -50,9 +50,9 @@ export interface Gap {
 }
 
 /**
- * The longest stretch without an event among those that end after `after`. The time from the last event to `until`
- * counts as well: whoever never came back has not had a short gap. Times are in milliseconds and in any order; events
- * later than `until` count as having happened then.
+ * Returns the longest interval without events that ends after `after`. The interval from the last event to
+ * `until` also counts, so that a client that never recovers is not reported with a short gap. Times are in
+ * milliseconds, in any order, and are clamped to `until`.
  */
 export function longestGap(
   times: readonly number[],
@@ -61,7 +61,7 @@ export function longestGap(
   const sorted = Float64Array.from(times, (time) => Math.min(time, until)).sort();
   let longest: Gap = { from: until, to: until, ms: 0 };
   let from = sorted[0] ?? after;
-  // Without any event before the fault, waiting begins with the fault.
+  // If no event precedes the fault, the gap starts at the fault.
   if (from > after) from = after;
   for (let i = 0; i <= sorted.length; i++) {
     const to = sorted[i] ?? until;
@@ -71,13 +71,15 @@ export function longestGap(
   return longest;
 }
 
-/** One window of ours with the window of the other system that came right after it. */
+/** A Holdfast window and the other system's window that immediately followed it. */
 export interface Pairing<A, B> {
   readonly ours: A;
   readonly theirs: B;
 }
 
-/** Pairs rows with equal key and round; what has no partner is left out. Order is that of `ours`. */
+/**
+ * Pairs rows that have the same client count and round, in the order of `ours`. Unmatched rows are dropped.
+ */
 export function pairRows<
   A extends { readonly clients: number; readonly round: number },
   B extends { readonly clients: number; readonly round: number },
@@ -88,7 +90,7 @@ export function pairRows<
   });
 }
 
-/** ours / theirs of each pair in which both are known and theirs is not zero. */
+/** Returns ours / theirs for each pair in which both values are known and theirs is not zero. */
 export function ratios<A, B>(
   pairs: readonly Pairing<A, B>[],
   ofOurs: (row: A) => number | undefined,

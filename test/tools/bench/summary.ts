@@ -1,6 +1,6 @@
 /**
- * The result in short. The first table of docs/BENCHMARKS.md has a line for each way to use a cluster and a column for each system of the same
- * run; the README has its headline figures. Pure.
+ * Summarizes a result. The first table in docs/BENCHMARKS.md has a row per usage pattern and a column per
+ * system in the run, and the README quotes the headline figures. Pure.
  */
 import type { BenchResult, BesideResult, BesideRow } from "./result.ts";
 import { median, pairRows, ratios } from "./stats.ts";
@@ -8,7 +8,7 @@ import { figure, markdownTable } from "./tables.ts";
 
 interface Line {
   readonly title: string;
-  /** Absent: W1a. */
+  /** Absent for W1a. */
   readonly workload: BesideRow["workload"];
   readonly ours: readonly OwnRow[];
 }
@@ -19,30 +19,36 @@ interface OwnRow {
   readonly pairsPerSecond: number;
 }
 
-/** One `redis-server` replicates nothing: it keeps a lock on one disk. */
+/** Returns true for Redis, which is measured as a single node that stores each lock on only one disk. */
 export function isAlone(name: string): boolean {
   return name.startsWith("Redis");
 }
 
-/** Without the lines of these titles. Undefined when nothing is left, and for a run without another system. */
+/**
+ * Returns the summary table without the rows titled in `leftOut`. Returns undefined if no rows remain or the
+ * run measured no other system.
+ */
 export function summaryOf(result: BenchResult, leftOut: ReadonlySet<string> = new Set()): string | undefined {
   const { beside } = result;
   const lines = [...pairLines(result), ...contendedLines(result)].filter(({ title }) => !leftOut.has(title));
   if (beside.length === 0 || lines.length === 0) return undefined;
   return markdownTable(
-    ["a second", "Holdfast", ...beside.map(({ name }) => name)],
+    ["per second", "Holdfast", ...beside.map(({ name }) => name)],
     lines.map((line) => [
       line.title,
       figure(median(line.ours.map(({ pairsPerSecond }) => pairsPerSecond))),
       ...beside.map((other) => {
         const compared = compare(line, other);
-        return compared === undefined ? "–" : `${figure(compared.rate)} (${figure(compared.times, 2)} ×)`;
+        return compared === undefined ? "–" : `${figure(compared.rate)} (${figure(compared.times, 2)}×)`;
       }),
     ]),
   );
 }
 
-/** For each way to use a cluster: how much the others did, as a share of what Holdfast did in the window right before. */
+/**
+ * Returns, for each usage pattern, the other systems' throughput as a fraction of Holdfast's in the preceding
+ * window.
+ */
 export function comparisonsOf(result: BenchResult): readonly {
   readonly title: string;
   readonly others: readonly { readonly name: string; readonly share: number }[];
@@ -56,25 +62,25 @@ export function comparisonsOf(result: BenchResult): readonly {
   }));
 }
 
-const ways = {
-  net: (clients: number) => (clients === 1 ? "one client, HTTP" : `${clients} clients, HTTP`),
-  library: (clients: number) => `${clients} callers of one client, library`,
-  redis: (clients: number) => `${clients} clients of Redis`,
-  "redis-shared": (clients: number) => `${clients} callers of one client of Redis`,
+const transportLabels = {
+  net: (clients: number) => (clients === 1 ? "1 client, HTTP" : `${clients} clients, HTTP`),
+  library: (clients: number) => `${clients} callers sharing one library client`,
+  redis: (clients: number) => `${clients} Redis clients`,
+  "redis-shared": (clients: number) => `${clients} callers sharing one Redis client`,
 } as const;
 
 function pairLines({ windows }: BenchResult): readonly Line[] {
   return (["net", "library", "redis", "redis-shared"] as const).flatMap((via) => {
     const rows = windows.filter((row) => row.via === via);
     return [...new Set(rows.map(({ clients }) => clients))].map((clients) => ({
-      title: `locks taken and given back: ${ways[via](clients)}`,
+      title: `acquire-release cycles: ${transportLabels[via](clients)}`,
       workload: undefined,
       ours: rows.filter((row) => row.clients === clients),
     }));
   });
 }
 
-const connectionsWords = { each: "a connection each", one: "callers of one client" } as const;
+const connectionLabels = { each: "one connection each", one: "one shared connection" } as const;
 
 function contendedLines({ contended = [] }: BenchResult): readonly Line[] {
   return (["W2", "W3"] as const).flatMap((workload) =>
@@ -82,21 +88,24 @@ function contendedLines({ contended = [] }: BenchResult): readonly Line[] {
       const ours = contended.filter((row) => row.workload === workload && row.connections === connections);
       const [first] = ours;
       if (first === undefined) return [];
-      const what =
-        workload === "W2" ? "hand-offs of one lock" : `permits of a semaphore with ${first.permits}`;
+      const label =
+        workload === "W2" ? "hand-offs of one lock" : `grants of a ${first.permits}-permit semaphore`;
       return [
-        { title: `${what}: ${first.clients} clients, ${connectionsWords[connections]}`, workload, ours },
+        { title: `${label}: ${first.clients} clients, ${connectionLabels[connections]}`, workload, ours },
       ];
     }),
   );
 }
 
-/** The README's figures, with the version that was measured. Undefined if the run lacks one of them. */
+/**
+ * Returns the README's headline figures and the version that was measured, or undefined if the run lacks any
+ * of them.
+ */
 export function headlinesOf(result: BenchResult): string | undefined {
   const many = pairLines(result).find(({ ours }) => ours[0]?.clients === 64);
   const [killedMs, stoppedMs] = ["kill", "stop"].map((kind) => {
     const failover = result.failovers.find(({ fault }) => fault === kind);
-    return failover && median(failover.repetitions.map(({ nobodyMs }) => nobodyMs));
+    return failover && median(failover.repetitions.map(({ nobodyMs: outageMs }) => outageMs));
   });
   const replicated = result.beside.filter(({ name }) => !isAlone(name));
   if (many === undefined || killedMs === undefined || stoppedMs === undefined || replicated.length === 0)
@@ -115,7 +124,10 @@ export function headlinesOf(result: BenchResult): string | undefined {
   ].join("\n");
 }
 
-/** How many times as much Holdfast did as the other one in the windows right after, and what that one did in them. */
+/**
+ * Returns Holdfast's throughput as a multiple of the other system's in the paired windows, and the other
+ * system's throughput.
+ */
 function compare(
   { ours, workload }: Line,
   { windows }: BesideResult,

@@ -1,6 +1,6 @@
 /**
- * What a result must say about where it was measured: machine, commit, and how fast the disk really is, measured here
- * and now, in the directory that the servers use.
+ * Collects the environment that a result must record: the machine, the commit, and the disk's actual sync
+ * latency, measured in the directory that the servers use.
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -31,7 +31,10 @@ export function machine(): Machine {
   };
 }
 
-/** The checkout in `root`; files that git does not track and the results themselves do not make it dirty. */
+/**
+ * Describes the git checkout in `root`. Untracked files and the generated benchmark pages do not make it
+ * dirty.
+ */
 export function checkout(root: string): Pick<BenchResult, "version" | "commit" | "isDirty"> {
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
   const commit = git(root, ["rev-parse", "HEAD"]);
@@ -48,10 +51,10 @@ function git(root: string, args: readonly string[]): string | undefined {
   return status === 0 ? stdout.trim() : undefined;
 }
 
-/** Appends 256 bytes and syncs them, one after another, for `ms`. */
+/** Repeatedly appends 256 bytes and syncs them, for `ms` milliseconds. */
 export async function measureDisk(directory: string, ms: number): Promise<DiskResult> {
-  const place = mkdtempSync(join(directory, "holdfast-bench-disk-"));
-  const file = openSync(join(place, "appended"), "w");
+  const folder = mkdtempSync(join(directory, "holdfast-bench-disk-"));
+  const file = openSync(join(folder, "appended"), "w");
   try {
     const record = Buffer.alloc(256, "x");
     const samples: number[] = [];
@@ -71,7 +74,7 @@ export async function measureDisk(directory: string, ms: number): Promise<DiskRe
     };
   } finally {
     closeSync(file);
-    rmSync(place, { recursive: true, force: true });
+    rmSync(folder, { recursive: true, force: true });
   }
 }
 
@@ -81,7 +84,10 @@ function sync(file: number): Promise<void> {
   });
 }
 
-/** By the numbers of statfs(2). On tmpfs nothing is synced at all, and no figure of such a run means anything. */
+/**
+ * Identifies the file system by its statfs(2) magic number. On tmpfs nothing is synced, so the results are
+ * meaningless.
+ */
 function fileSystemOf(directory: string): string {
   const names: Readonly<Record<number, string>> = {
     61267: "ext4",

@@ -1,4 +1,4 @@
-/** The tables and the arguments of the bench. */
+/** Tests the benchmark's result tables and argument parsing. */
 import { describe, expect, it } from "vitest";
 import { readBesideRow } from "./beside.ts";
 import { parseOptions, UsageError } from "./options.ts";
@@ -26,7 +26,7 @@ const result: BenchResult = {
   beside: [
     {
       name: "Other",
-      description: "as it comes",
+      description: "default settings",
       version: "1.2",
       windows: [
         { clients: 64, round: 1, pairsPerSecond: 3_000, serverCpuMicrosPerPair: 400 },
@@ -46,9 +46,9 @@ const result: BenchResult = {
       fault: "kill",
       clients: 16,
       attemptMs: 250,
-      repetitions: [70, 60, 100].map((nobodyMs) => ({
-        nobodyMs,
-        worstClientMs: 2 * nobodyMs,
+      repetitions: [70, 60, 100].map((outageMs) => ({
+        nobodyMs: outageMs,
+        worstClientMs: 2 * outageMs,
         failedAttempts: 1,
         acquires: 2,
       })),
@@ -81,43 +81,43 @@ function linesOf(title: string, of = result): readonly string[] {
   return (section?.table ?? "").split("\n").map((line) => line.replace(/ +/g, " "));
 }
 
-describe("tables", () => {
-  it("line up, text to the left and figures to the right", () => {
+describe("benchmark tables", () => {
+  it("align text to the left and numbers to the right", () => {
     expect(markdownTable(["a", "figure"], [["long text", "1"]])).toBe(
       "| a         | figure |\n|-----------|-------:|\n| long text |      1 |",
     );
   });
 
-  it("group thousands and say what was not measured", () => {
-    expect(figure(1_234_567.8)).toBe("1 234 568");
+  it("group thousands and show a dash for values that were not measured", () => {
+    expect(figure(1_234_567.8)).toBe("1,234,568");
     expect(figure(1_234.5678, 3)).toBe("1234.568");
     expect(figure(999)).toBe("999");
     expect(figure(undefined)).toBe("–");
   });
 
-  it("show every window, fetch and the other system too", () => {
-    const lines = linesOf("W1a: uncontended acquire and release");
+  it("show every window, including those of fetch and of the other system", () => {
+    const lines = linesOf("W1a: uncontended acquire-release cycles");
 
     expect(lines.length).toBe(2 + 5);
     expect(lines[2]).toBe(
-      "| Holdfast | 64 | 1 | 12 000 | 1.23 | 5.00 | 10.0 | 1.23 | 5.00 | 10.0 | 100 | 40 | – | – |",
+      "| Holdfast | 64 | 1 | 12,000 | 1.23 | 5.00 | 10.0 | 1.23 | 5.00 | 10.0 | 100 | 40 | – | – |",
     );
     expect(lines.filter((line) => line.startsWith("| Other"))[0]).toBe(
-      "| Other | 64 | 1 | 3 000 | – | – | – | – | – | – | 400 | – | – | – |",
+      "| Other | 64 | 1 | 3,000 | – | – | – | – | – | – | 400 | – | – | – |",
     );
   });
 
-  it("show the median of the ratios of neighbouring windows, never of fetch", () => {
-    expect(linesOf("Holdfast / Other")[2]).toBe("| 64 | 3.00 × | 4.00 2.00 | – | | 0.23 × | 0.25 0.20 |");
+  it("show the median ratio of adjacent windows, excluding the fetch windows", () => {
+    expect(linesOf("Holdfast / Other")[2]).toBe("| 64 | 3.00× | 4.00 2.00 | – | | 0.23× | 0.25 0.20 |");
   });
 
-  it("show the spread of a fault", () => {
-    expect(linesOf("W4: nobody acquires")[2]).toBe(
-      "| is killed (SIGKILL) | 3 | 16 | 60 | 70 | 100 | 120 | 140 | 200 |",
+  it("show the minimum, median and maximum failover time", () => {
+    expect(linesOf("W4: failover")[2]).toBe(
+      "| killed (SIGKILL) | 3 | 16 | 60 | 70 | 100 | 120 | 140 | 200 |",
     );
   });
 
-  it("say where the processor time of a pair goes, idle time left out", () => {
+  it("break down the CPU time per acquire-release cycle, excluding idle time", () => {
     const windows = result.windows.map((each) => ({
       ...each,
       leaderCpuMicrosPerPair: 70,
@@ -131,34 +131,34 @@ describe("tables", () => {
     const breakdown = { clients: 64, windowMs: 3_000, pairsPerSecond: 8_000, buckets };
 
     const section = sectionsOf({ ...result, windows, breakdown }).find(({ title }) =>
-      title.startsWith("Where"),
+      title.startsWith("CPU"),
     );
 
-    expect(section?.text).toMatch(/100 µs of processor time: 50 in .* 20 in .* 30 in the two followers/);
+    expect(section?.text).toMatch(/100 µs of CPU time: 50 on .* 20 on .* 30 on the two followers/);
     expect(section?.table.replace(/ +/g, " ").split("\n").slice(2)).toEqual([
-      "| raft | 30.0 | 75 % | 5.0 |",
-      "| JSON | 10.0 | 25 % | 0.0 |",
-      "| all but idle | 40.0 | 100 % | 5.0 |",
+      "| raft | 30.0 | 75% | 5.0 |",
+      "| JSON | 10.0 | 25% | 0.0 |",
+      "| total, excluding idle | 40.0 | 100% | 5.0 |",
     ]);
   });
 
-  it("show both ways to want one lock, and the other system", () => {
-    const lines = linesOf("W2: 16 clients want one lock", { ...result, contended });
+  it("show a contended lock with separate and shared connections, and the other system", () => {
+    const lines = linesOf("W2: 16 clients contending for one lock", { ...result, contended });
 
     expect(lines.slice(2)).toEqual([
-      "| Holdfast, a connection each | 1 | 100 | 1.23 | 5.00 | 123 | 12 | 13 | – | – | – |",
-      "| Holdfast, callers of one client | 1 | 200 | 1.23 | 5.00 | 123 | 12 | 13 | – | – | – |",
+      "| Holdfast, one connection each | 1 | 100 | 1.23 | 5.00 | 123 | 12 | 13 | – | – | – |",
+      "| Holdfast, one shared connection | 1 | 200 | 1.23 | 5.00 | 123 | 12 | 13 | – | – | – |",
       "| Other | 1 | 50 | 20.00 | 30.00 | – | – | – | – | – | – |",
     ]);
   });
 
-  it("show how many held a semaphore at once", () => {
-    expect(linesOf("W3: 32 clients want a semaphore of 5 permits", { ...result, contended })[2]).toBe(
-      "| Holdfast, callers of one client | 1 | 300 | 1.23 | 5.00 | 1.23 | 5.00 | 123 | 5 | – | – | – |",
+  it("show the maximum number of concurrent semaphore holders", () => {
+    expect(linesOf("W3: 32 clients contending for a 5-permit semaphore", { ...result, contended })[2]).toBe(
+      "| Holdfast, one shared connection | 1 | 300 | 1.23 | 5.00 | 1.23 | 5.00 | 123 | 5 | – | – | – |",
     );
   });
 
-  it("compare a hot lock with a connection each, and only what both measured", () => {
+  it("compare only workloads that both systems ran, using one connection per client", () => {
     const titles = sectionsOf({ ...result, contended }).map(({ title }) => title);
 
     expect(titles.filter((title) => title.startsWith("Holdfast /"))).toEqual([
@@ -166,11 +166,11 @@ describe("tables", () => {
       "Holdfast / Other, W2",
     ]);
     expect(linesOf("Holdfast / Other, W2", { ...result, contended })[2]).toBe(
-      "| 16 | 2.00 × | 2.00 | – | | – | |",
+      "| 16 | 2.00× | 2.00 | – | | – | |",
     );
   });
 
-  it("show idle sessions beside the cluster without them", () => {
+  it("show idle sessions next to the baseline without sessions", () => {
     const idle = {
       ttlMs: 30_000,
       windows: [
@@ -179,13 +179,13 @@ describe("tables", () => {
       ],
     };
 
-    expect(linesOf("W7: 6 000 idle sessions", { ...result, idle }).slice(2)).toEqual([
+    expect(linesOf("W7: 6,000 idle sessions", { ...result, idle }).slice(2)).toEqual([
       "| 0 | 7.0 | – | – | – |",
-      "| 6 000 | 23.4 | 10.0 | 1 024 | – |",
+      "| 6,000 | 23.4 | 10.0 | 1,024 | – |",
     ]);
   });
 
-  it("show what watchers cost beside the same load without them", () => {
+  it("show the cost of watchers next to the same load without watchers", () => {
     const watched = [
       { watchers: 0, pairsPerSecond: 249, leaderCores: 0.3 },
       { watchers: 1_000, pairsPerSecond: 248, pairP99Ms: 12.34, leaderCores: 0.36, leaderMainCores: 0.33 },
@@ -193,31 +193,31 @@ describe("tables", () => {
 
     expect(linesOf("W9: watchers of all changes", { ...result, watched }).slice(2)).toEqual([
       "| 0 | 249 | – | 30.0 | – | – |",
-      "| 1 000 | 248 | 12.3 | 36.0 | 33.0 | – |",
+      "| 1,000 | 248 | 12.3 | 36.0 | 33.0 | – |",
     ]);
   });
 
-  it("begin the page with a line for each way to use a cluster", () => {
+  it("include a summary with one row per usage pattern", () => {
     const lines = summaryOf({ ...result, contended })
       ?.replace(/ +/g, " ")
       .split("\n");
 
     expect(lines?.slice(2)).toEqual([
-      "| locks taken and given back: 64 clients, HTTP | 10 500 | 3 750 (3.00 ×) |",
-      "| hand-offs of one lock: 16 clients, a connection each | 100 | 50 (2.00 ×) |",
-      "| hand-offs of one lock: 16 clients, callers of one client | 200 | 50 (4.00 ×) |",
-      "| permits of a semaphore with 5: 32 clients, callers of one client | 300 | – |",
+      "| acquire-release cycles: 64 clients, HTTP | 10,500 | 3,750 (3.00×) |",
+      "| hand-offs of one lock: 16 clients, one connection each | 100 | 50 (2.00×) |",
+      "| hand-offs of one lock: 16 clients, one shared connection | 200 | 50 (4.00×) |",
+      "| grants of a 5-permit semaphore: 32 clients, one shared connection | 300 | – |",
     ]);
     expect(summaryOf({ ...result, beside: [] })).toBeUndefined();
   });
 
-  it("leave out what a run did not measure", () => {
+  it("omit workloads that the run did not measure", () => {
     expect(sectionsOf({ ...result, windows: [], beside: [], failovers: [] })).toEqual([]);
   });
 });
 
-describe("arguments", () => {
-  it("have the full run for a default, and a quick one", () => {
+describe("benchmark arguments", () => {
+  it("default to the full run, and can be overridden by --quick and other flags", () => {
     expect(parseOptions([])).toMatchObject({
       workloads: ["W1a", "W2", "W3", "W4", "W7"],
       sessions: 6_000,
@@ -232,32 +232,32 @@ describe("arguments", () => {
     });
   });
 
-  it("take commands of other systems with anything in them", () => {
+  it("accept a --beside command that contains spaces and equals signs", () => {
     expect(parseOptions(["--beside", "A=x --y=z"]).beside).toEqual([{ name: "A", command: "x --y=z" }]);
   });
 
-  it("that are wrong are said to be", () => {
-    for (const wrong of [
+  it("throw a usage error when invalid", () => {
+    for (const invalid of [
       ["--only", "W10"],
       ["--clients", "0"],
       ["--beside", "A="],
       ["--nope"],
       ["--reps", "x"],
     ])
-      expect(() => parseOptions(wrong)).toThrow(UsageError);
+      expect(() => parseOptions(invalid)).toThrow(UsageError);
   });
 });
 
-describe("an answer of another system", () => {
-  it("is taken with what it knows", () => {
-    const answer = {
+describe("a response from a --beside command", () => {
+  it("is parsed without its unknown and incomplete fields", () => {
+    const response = {
       pairsPerSecond: 5,
       pairMs: { p50: 1, p99: 2, max: 3 },
       acquireMs: { p50: 1 },
       more: "x",
     };
 
-    expect(readBesideRow(answer, 16, 2)).toEqual({
+    expect(readBesideRow(response, 16, 2)).toEqual({
       clients: 16,
       round: 2,
       pairsPerSecond: 5,
@@ -265,12 +265,12 @@ describe("an answer of another system", () => {
     });
   });
 
-  it("without a rate is an error", () => {
+  it("is rejected without a positive pairsPerSecond", () => {
     expect(() => readBesideRow({ pairsPerSecond: 0 }, 16, 2)).toThrow(/pairsPerSecond/);
   });
 });
 
-it("progress says which step of how many, and the time left", () => {
+it("benchmark progress shows the current step, the number of steps and the time left", () => {
   const lines: string[] = [];
   const progress = new Progress(
     [

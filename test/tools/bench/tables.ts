@@ -1,6 +1,6 @@
 /**
- * The tables of a result, for a terminal and for docs/BENCHMARKS.md alike. Pure; rounds, and says "–" for what was not
- * measured.
+ * Formats a result as tables, for both the terminal and docs/BENCHMARKS.md. Pure. Rounds values, and shows
+ * "–" for those that were not measured.
  */
 import { idleBucket } from "./profile.ts";
 import type {
@@ -22,7 +22,7 @@ import { median, type Pairing, pairRows, ratios } from "./stats.ts";
 
 export interface Section {
   readonly title: string;
-  /** That measures this again. */
+  /** The command that reproduces the measurement. */
   readonly command: string;
   readonly text?: string;
   readonly table: string;
@@ -43,7 +43,10 @@ export function sectionsOf(result: BenchResult): readonly Section[] {
   ];
 }
 
-/** A Markdown table whose columns line up. The first column is text, the others are figures. */
+/**
+ * Returns a Markdown table with aligned columns. The first column is left-aligned text, and the others are
+ * right-aligned numbers.
+ */
 export function markdownTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = header.map((cell, i) =>
     Math.max(3, cell.length, ...rows.map((row) => (row[i] ?? "").length)),
@@ -57,7 +60,7 @@ export function markdownTable(header: readonly string[], rows: readonly (readonl
 export function figure(value: number | undefined, digits = 0): string {
   return value === undefined
     ? "–"
-    : value.toFixed(digits).replace(/\B(?=(\d{3})+$)/g, digits === 0 ? " " : "");
+    : value.toFixed(digits).replace(/\B(?=(\d{3})+$)/g, digits === 0 ? "," : "");
 }
 
 function mib(bytes: number | undefined): string {
@@ -76,22 +79,22 @@ function windowsSection({ windows, beside, isQuick }: BenchResult): Section {
     (a, b) => a.row.clients - b.row.clients || a.row.round - b.row.round,
   );
   return {
-    title: "W1a: uncontended acquire and release",
+    title: "W1a: uncontended acquire-release cycles",
     command: `npm run bench -- --only W1a${isQuick ? " --quick" : ""}`,
     table: markdownTable(
       [
         "system",
         "clients",
         "window",
-        "pairs/s",
+        "cycles/s",
         "acquire p50 ms",
         "p99",
         "max",
-        "pair p50 ms",
+        "cycle p50 ms",
         "p99",
         "max",
-        "server CPU µs/pair",
-        "client CPU µs/pair",
+        "server CPU µs/cycle",
+        "client CPU µs/cycle",
         "server RSS MiB",
         "other load, cores",
       ],
@@ -114,7 +117,7 @@ function windowsSection({ windows, beside, isQuick }: BenchResult): Section {
   };
 }
 
-/** Absent workload: W1a. */
+/** An undefined workload selects W1a. */
 function besideRows(beside: readonly BesideResult[], workload: BesideRow["workload"]) {
   return beside.flatMap(({ name, windows }) =>
     windows.filter((row) => row.workload === workload).map((row) => ({ name, row })),
@@ -122,15 +125,15 @@ function besideRows(beside: readonly BesideResult[], workload: BesideRow["worklo
 }
 
 const connectionsNames = {
-  each: "Holdfast, a connection each",
-  one: "Holdfast, callers of one client",
+  each: "Holdfast, one connection each",
+  one: "Holdfast, one shared connection",
 } as const;
 
-/** Ours, or what another system tells of its own. */
+/** Holdfast's figures, or the subset that another system reports. */
 type ContendedFigures = BesideRow &
   Partial<Pick<ContendedRow, "longestWaitMs" | "grantsMin" | "grantsMax" | "holdersMax">>;
 
-/** None when it was not measured. */
+/** Returns no sections if the workload was not measured. */
 function contendedSections(
   { contended = [], beside, isQuick }: BenchResult,
   workload: ContendedWorkload,
@@ -145,8 +148,8 @@ function contendedSections(
   const latency = (ms: BesideRow["pairMs"]) => [figure(ms?.p50, 2), figure(ms?.p99, 2)];
   const isLock = workload === "W2";
   const header = isLock
-    ? ["hand-offs/s", "hand-off p50 ms", "p99", "longest wait ms", "grants of a client, min", "max"]
-    : ["pairs/s", "acquire p50 ms", "p99", "pair p50 ms", "p99", "longest wait ms", "holders at once, max"];
+    ? ["hand-offs/s", "hand-off p50 ms", "p99", "longest wait ms", "grants per client, min", "max"]
+    : ["cycles/s", "acquire p50 ms", "p99", "cycle p50 ms", "p99", "longest wait ms", "max concurrent holders"];
   const cells = (row: ContendedFigures) =>
     isLock
       ? [...latency(row.handOffMs), figure(row.longestWaitMs), figure(row.grantsMin), figure(row.grantsMax)]
@@ -159,11 +162,11 @@ function contendedSections(
   return [
     {
       title: isLock
-        ? `W2: ${first.clients} clients want one lock`
-        : `W3: ${first.clients} clients want a semaphore of ${first.permits} permits`,
+        ? `W2: ${first.clients} clients contending for one lock`
+        : `W3: ${first.clients} clients contending for a ${first.permits}-permit semaphore`,
       command: `npm run bench -- --only ${workload}${isQuick ? " --quick" : ""}`,
       table: markdownTable(
-        ["system", "window", ...header, "server CPU µs/pair", "server RSS MiB", "other load, cores"],
+        ["system", "window", ...header, "server CPU µs/cycle", "server RSS MiB", "other load, cores"],
         shown
           .toSorted((a, b) => a.row.round - b.row.round)
           .map(({ name, row }) => [
@@ -180,7 +183,10 @@ function contendedSections(
   ];
 }
 
-/** Of each workload that both measured. In W2 and W3 ours are the windows with a connection for each client. */
+/**
+ * Returns a section for each workload that both systems measured. W2 and W3 use Holdfast's windows with one
+ * connection per client.
+ */
 function ratioSections(result: BenchResult, other: BesideResult): readonly Section[] {
   const { windows, contended = [] } = result;
   return ([undefined, "W2", "W3"] as const).flatMap((workload) => {
@@ -196,7 +202,7 @@ function ratioSections(result: BenchResult, other: BesideResult): readonly Secti
 
 type RatedRow = Omit<WindowRow, "via">;
 
-/** Each window of ours divided by theirs that came right after it. */
+/** Divides each Holdfast window by the other system's window that immediately followed it. */
 function ratioSection(
   { isQuick }: BenchResult,
   other: BesideResult,
@@ -227,7 +233,7 @@ function ratioSection(
     return [
       String(clients),
       ...columns.flatMap((values) => [
-        values.length === 0 ? "–" : `${figure(median(values), 2)} ×`,
+        values.length === 0 ? "–" : `${figure(median(values), 2)}×`,
         values.map((value) => figure(value, 2)).join(" "),
       ]),
     ];
@@ -235,9 +241,9 @@ function ratioSection(
   return {
     title: `Holdfast / ${other.name}${workload === undefined ? "" : `, ${workload}`}`,
     command: `npm run bench -- --only ${workload ?? "W1a"}${isQuick ? " --quick" : ""} --beside ${other.name}=COMMAND`,
-    text: `${other.name} ${other.version}: ${other.description}. The median first, then window by window.`,
+    text: `${other.name} ${other.version}: ${other.description}. Each median is followed by the per-window ratios.`,
     table: markdownTable(
-      ["clients", "pairs/s", "windows", "pair p99", "windows", "server CPU a pair", "windows"],
+      ["clients", "cycles/s", "windows", "cycle p99", "windows", "server CPU per cycle", "windows"],
       rows,
     ),
   };
@@ -245,25 +251,25 @@ function ratioSection(
 
 function failoverSection({ failovers, isQuick }: BenchResult): Section {
   return {
-    title: "W4: nobody acquires",
+    title: "W4: failover",
     command: `npm run bench -- --only W4${isQuick ? " --quick" : ""}`,
     table: markdownTable(
       [
-        "the leader",
-        "times",
+        "leader",
+        "runs",
         "clients",
-        "nobody acquired, ms min",
+        "unavailable ms, min",
         "median",
         "max",
-        "worst single client, ms min",
+        "worst client ms, min",
         "median",
         "max",
       ],
       failovers.map(({ fault, clients, repetitions }) => [
-        fault === "kill" ? "is killed (SIGKILL)" : "hangs (SIGSTOP)",
+fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
         String(repetitions.length),
         String(clients),
-        ...spread(repetitions.map(({ nobodyMs }) => nobodyMs)),
+        ...spread(repetitions.map(({ nobodyMs: outageMs }) => outageMs)),
         ...spread(repetitions.map(({ worstClientMs }) => worstClientMs)),
       ]),
     ),
@@ -274,8 +280,11 @@ function spread(values: readonly number[]): readonly string[] {
   return [Math.min(...values), median(values), Math.max(...values)].map((value) => figure(value));
 }
 
-/** Of the windows with as many clients as the breakdown has; without a profiler, so these are the true ones. */
-function processorText({ windows, breakdown }: BenchResult): string {
+/**
+ * Describes the CPU time in the unprofiled windows that have the same client count as the breakdown, and so
+ * no profiler overhead.
+ */
+function formatCpuTime({ windows, breakdown }: BenchResult): string {
   const rows = windows.filter(({ via, clients }) => via === "net" && clients === breakdown?.clients);
   const of = (pick: (row: WindowRow) => number | undefined) => {
     const values = rows.flatMap((row) => pick(row) ?? []);
@@ -286,8 +295,8 @@ function processorText({ windows, breakdown }: BenchResult): string {
   const main = of((row) => row.leaderMainThreadMicrosPerPair);
   if (all === undefined || leader === undefined || main === undefined) return "";
   return (
-    `Without a profiler a pair costs ${figure(all)} µs of processor time: ${figure(main)} in the leader's main thread, ` +
-    `${figure(leader - main)} in its other threads (the disk, garbage collection), ${figure(all - leader)} in the two followers. `
+    `Without the profiler, a cycle costs ${figure(all)} µs of CPU time: ${figure(main)} on the leader's main thread, ` +
+    `${figure(leader - main)} on its other threads (disk I/O, garbage collection), and ${figure(all - leader)} on the two followers. `
   );
 }
 
@@ -296,17 +305,17 @@ function breakdownSection(result: BenchResult): Section {
   const { buckets, clients, pairsPerSecond } = breakdown ?? { buckets: [], clients: 0, pairsPerSecond: 0 };
   const busy = buckets.filter(({ bucket }) => bucket !== idleBucket);
   const sum = (key: "leader" | "follower") => busy.reduce((total, row) => total + row[key], 0);
-  const share = (value: number) => `${figure((value / sum("leader")) * 100)} %`;
+  const share = (value: number) => `${figure((value / sum("leader")) * 100)}%`;
   return {
-    title: "Where the time goes",
+    title: "CPU time by component",
     command: `npm run bench -- --only W1a${isQuick ? " --quick" : ""}`,
     text:
-      processorText(result) +
-      `The table has self time of the main thread, from a CPU profile of a run of its own with ${clients} clients ` +
-      `(${figure(pairsPerSecond)} pairs/s while profiled, so a little dearer). A profile counts by the wall clock: where ` +
-      "processes share cores, a write that wakes another process may be charged for what that one does.",
+      formatCpuTime(result) +
+      `The table shows main thread self time, from a separate profiled run with ${clients} clients ` +
+      `(${figure(pairsPerSecond)} cycles/s with profiler overhead). The profiler samples wall-clock time, so when ` +
+      "processes share cores, a write that wakes another process may be charged for that process's work.",
     table: markdownTable(
-      ["part", "leader µs/pair", "of its work", "one follower µs/pair"],
+      ["component", "leader µs/cycle", "share", "one follower µs/cycle"],
       [
         ...busy.map(({ bucket, leader, follower }) => [
           bucket,
@@ -314,7 +323,7 @@ function breakdownSection(result: BenchResult): Section {
           share(leader),
           figure(follower, 1),
         ]),
-        ["all but idle", figure(sum("leader"), 1), "100 %", figure(sum("follower"), 1)],
+        ["total, excluding idle", figure(sum("leader"), 1), "100%", figure(sum("follower"), 1)],
       ],
     ),
   };
@@ -332,29 +341,29 @@ function millionSection({ locks, sessions, start, rounds, alone }: MillionResult
   ];
   const rowsOf = (where: string, all: readonly MillionRound[]) =>
     all.flatMap(({ without, during, snapshot: { bytes, ms } }) => [
-      row(`${where}, makes no snapshot`, without),
-      row(`${where}, makes one of ${mib(bytes)} MiB in ${figure(ms / 1_000, 1)} s`, during),
+      row(`${where}, no snapshot`, without),
+      row(`${where}, ${mib(bytes)} MiB snapshot in ${figure(ms / 1_000, 1)} s`, during),
     ]);
   return {
-    title: `W5: ${figure(locks)} locks are held`,
+    title: `W5: ${figure(locks)} held locks`,
     command: `npm run bench -- --only W5 --locks ${locks}`,
     text:
-      `By ${figure(sessions)} sessions. A follower with ${figure(start.entriesBehind)} entries behind its snapshot was ready ` +
-      `${seconds(median(start.readyMs))} s after its start: the median of ${start.readyMs.length}, from ` +
-      `${seconds(Math.min(...start.readyMs))} to ${seconds(Math.max(...start.readyMs))} s. A snapshot changes the worst turn of a leader ` +
-      `that is the only node by ${longerIn(alone)}, and of one that shares the machine with two others by ${longerIn(rounds)}.`,
+      `The locks belong to ${figure(sessions)} sessions. A follower with ${figure(start.entriesBehind)} log entries after its snapshot was ready ` +
+      `${seconds(median(start.readyMs))} s after startup (median of ${start.readyMs.length}, range ` +
+      `${seconds(Math.min(...start.readyMs))} to ${seconds(Math.max(...start.readyMs))} s). A snapshot changes the leader's longest event loop pause ` +
+      `by ${formatPauseIncrease(alone)} on a single node, and by ${formatPauseIncrease(rounds)} when three nodes share the machine.`,
     table: markdownTable(
-      ["the leader", "operations/s", "worst turn ms", "pair p50 ms", "p99", "max"],
-      [...rowsOf("the only node", alone), ...rowsOf("of three", rounds)],
+      ["leader", "operations/s", "longest pause ms", "cycle p50 ms", "p99", "max"],
+      [...rowsOf("single node", alone), ...rowsOf("three nodes", rounds)],
     ),
   };
 }
 
-/** By how much a snapshot made the worst turn longer. */
-function longerIn(rounds: readonly MillionRound[]): string {
+/** Describes how much a snapshot lengthened the longest event loop pause. */
+function formatPauseIncrease(rounds: readonly MillionRound[]): string {
   const longer = rounds.map(({ without, during }) => during.worstTurnMs - without.worstTurnMs);
   const signed = (ms: number) => `${ms > 0 ? "+" : ""}${figure(ms, 1)}`;
-  return `${signed(median(longer))} ms (the median of ${longer.map(signed).join(", ")})`;
+  return `${signed(median(longer))} ms (median of ${longer.map(signed).join(", ")})`;
 }
 
 function yearsSection(years: YearsResult): Section {
@@ -362,12 +371,12 @@ function yearsSection(years: YearsResult): Section {
   return {
     title: `W6: ${figure(operations)} operations on one node`,
     command: `npm run bench -- --only W6 --operations ${operations}`,
-    text: `In ${figure(seconds)} s, with ${figure(years.snapshots)} snapshots. Three of the largest and 256 MiB are the bound.`,
+    text: `Took ${figure(seconds)} s and ${figure(years.snapshots)} snapshots. The size bound is three times the largest snapshot plus 256 MiB.`,
     table: markdownTable(
       [
-        "operations/s in the first tenth",
-        "in the last",
-        "data directory MiB at the most",
+        "operations/s, first 10%",
+        "last 10%",
+        "peak data directory MiB",
         "bound",
         "largest snapshot",
       ],
@@ -387,9 +396,9 @@ function yearsSection(years: YearsResult): Section {
 function crowdSection(crowds: readonly CrowdResult[], isQuick: boolean): Section {
   const { clients, ttlMs, speaksTls = false } = crowds[0] as CrowdResult;
   return {
-    title: `W8: the leader of ${figure(clients)} clients is killed${speaksTls ? ", with TLS" : ""}`,
+    title: `W8: failover with ${figure(clients)} clients${speaksTls ? ", with TLS" : ""}`,
     command: `npm run bench -- --only W8 --sessions ${clients}${speaksTls ? " --tls" : ""}${isQuick ? " --quick" : ""}`,
-    text: `Each client has a connection, a lock, and a ttl of ${figure(ttlMs / 1_000)} s. 100 % is one core.`,
+    text: `Each client has one connection and holds one lock, with a TTL of ${figure(ttlMs / 1_000)} s. 100% is one core.`,
     table: crowdTable(crowds),
   };
 }
@@ -397,9 +406,9 @@ function crowdSection(crowds: readonly CrowdResult[], isQuick: boolean): Section
 export function crowdTable(crowds: readonly CrowdResult[]): string {
   const seconds = (ms: number | undefined) => figure(ms === undefined ? undefined : ms / 1_000, 1);
   return markdownTable(
-    ["connected to", "leader CPU, %", "cut off", "half of them back after s", "all of them", "locks lost"],
+["connected to", "leader CPU (%)", "disconnected", "50% recovered (s)", "all recovered (s)", "locks lost"],
     crowds.map(({ system, at, busy, leader, cutOff, halfBackMs, lastBackMs, lost }) => [
-      `${system === undefined ? "" : `${system}, `}${at}${busy === 0 ? "" : `; ${busy} other processes are busy`}`,
+      `${system === undefined ? "" : `${system}, `}${at}${busy === 0 ? "" : `; ${busy} CPU-bound processes`}`,
       figure(leader === undefined ? undefined : 100 * leader.cores),
       figure(cutOff),
       seconds(halfBackMs),
@@ -414,14 +423,14 @@ function watchSection(windows: readonly WatchWindow[], isQuick: boolean): Sectio
   return {
     title: "W9: watchers of all changes",
     command: `npm run bench -- --only W9${isQuick ? " --quick" : ""}`,
-    text: "Locks are taken and given back 250 times a second, which is 500 changes. All watchers ask the leader. 100 % is one core.",
+    text: "The load is 250 acquire-release cycles, or 500 changes, per second. All watchers poll the leader. 100% is one core.",
     table: markdownTable(
       [
         "watchers",
-        "pairs/s",
-        "pair p99 ms",
+        "cycles/s",
+        "cycle p99 ms",
         "leader, % of a core",
-        "of it the main thread",
+        "main thread only",
         "other load, cores",
       ],
       windows.map((window) => [
@@ -442,9 +451,9 @@ function idleSection({ ttlMs, windows }: IdleResult, isQuick: boolean): Section 
   return {
     title: `W7: ${figure(sessions)} idle sessions`,
     command: `npm run bench -- --only W7 --sessions ${sessions}${isQuick ? " --quick" : ""}`,
-    text: `With a ttl of ${figure(ttlMs / 1_000)} s. All three nodes together; 100 % is one core.`,
+    text: `The TTL is ${figure(ttlMs / 1_000)} s. Figures are totals over all three nodes; 100% is one core.`,
     table: markdownTable(
-      ["sessions", "server CPU, % of a core", "of it the leader", "server RSS MiB", "other load, cores"],
+      ["sessions", "server CPU, % of a core", "leader only", "server RSS MiB", "other load, cores"],
       windows.map((window) => [
         figure(window.sessions),
         percent(window.serverCores),

@@ -1,4 +1,7 @@
-/** The worst turn of a window is of no turn before it, whenever the node was asked. On a clock of the test's own. */
+/**
+ * Checks that the longest event loop pause reported for a window excludes earlier pauses, regardless of when
+ * the metrics were scraped. Uses a fake clock.
+ */
 import { afterEach, expect, it, vi } from "vitest";
 import { createMetrics } from "../../../src/server/metrics/metrics.ts";
 import { forgetTurns, worstTurnIn } from "./turns.ts";
@@ -10,28 +13,30 @@ const wait = async (ms: number): Promise<void> => {
   nowMs += ms;
 };
 
-/** A node's own metrics, on that clock. */
+/** Creates a node's real metrics on the fake clock. */
 function node() {
   nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   const metrics = createMetrics({ version: "1.2.3", look: () => undefined });
-  const ask = async (): Promise<number> => Math.round(worstTurnIn(await metrics.text()) ?? Number.NaN);
-  /** A turn of the event loop that took so long. */
+  const scrape = async (): Promise<number> => Math.round(worstTurnIn(await metrics.text()) ?? Number.NaN);
+  /** Simulates an event loop pause of `lateMs`. */
   const turn = (lateMs: number): void => metrics.noteTick({ lateMs, isLate: false });
-  /** What is said of a window of so many seconds, in which the longest turn took that. */
+  /**
+   * Returns the longest pause reported for a window of `seconds` whose actual longest pause was `longestMs`.
+   */
   const windowOf = async (longestMs: number, seconds = 40): Promise<number> => {
-    await forgetTurns(ask, wait);
+    await forgetTurns(scrape, wait);
     turn(longestMs);
     await wait(seconds * 1_000);
-    return ask();
+    return scrape();
   };
-  return { ask, turn, windowOf, close: () => metrics.close() };
+  return { ask: scrape, turn, windowOf, close: () => metrics.close() };
 }
 
-it.each([0, 1, 20, 40, 100])("asked %i s before the longest turn", async (secondsBefore) => {
-  const { ask, turn, windowOf, close } = node();
+it.each([0, 1, 20, 40, 100])("a benchmark window ignores an earlier event loop pause if metrics were scraped %i s before the pause", async (secondsBefore) => {
+  const { ask: scrape, turn, windowOf, close } = node();
   await wait(100_000);
-  await ask();
+  await scrape();
   await wait(secondsBefore * 1_000);
   turn(1500);
 
@@ -39,19 +44,19 @@ it.each([0, 1, 20, 40, 100])("asked %i s before the longest turn", async (second
   close();
 });
 
-it("asked again behind the longest turn", async () => {
-  const { ask, turn, windowOf, close } = node();
+it("a benchmark window ignores an earlier event loop pause if metrics were scraped again after the pause", async () => {
+  const { ask: scrape, turn, windowOf, close } = node();
   await wait(100_000);
-  await ask();
+  await scrape();
   turn(1500);
   await wait(5_000);
-  await ask();
+  await scrape();
 
   expect(await windowOf(200)).toBeCloseTo(200);
   close();
 });
 
-it.each([5, 29, 32, 60])("window after window, each of %i s", async (seconds) => {
+it.each([5, 29, 32, 60])("consecutive benchmark windows of %i s each report their own longest event loop pause", async (seconds) => {
   const { windowOf, close } = node();
   const found: number[] = [];
   for (const longest of [1500, 200, 900, 100]) found.push(await windowOf(longest, seconds));
@@ -60,7 +65,7 @@ it.each([5, 29, 32, 60])("window after window, each of %i s", async (seconds) =>
   close();
 });
 
-it.each([1, 20, 40, 100])("what lasts %i s between two windows is of neither", async (seconds) => {
+it.each([1, 20, 40, 100])("an event loop pause in a %i s gap between two benchmark windows counts toward neither", async (seconds) => {
   const { turn, windowOf, close } = node();
   const found: number[] = [];
   for (const longest of [200, 100]) {

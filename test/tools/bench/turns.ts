@@ -1,24 +1,27 @@
 /**
- * How long the event loop of a node took for its longest turn, by what the node says itself (`docs/METRICS.md`): of the time since one of
- * its answers, and of the window before that.
+ * Reads a node's maximum event loop delay from its metrics (`docs/METRICS.md`). The metric covers the current
+ * window, which began at an earlier scrape, and the previous window.
  */
 import { pause } from "./spec.ts";
 
-/** A node begins a new window when it answers, and only when the last one is half a minute old. */
+/** A node starts a new window only on a scrape, and only if the current window is at least 30 s old. */
 const windowMs = 31_000;
 
-/** Seconds that `forgetTurns` takes. */
+/** The duration of `resetEventLoopDelay`, in seconds. */
 export const forgetSeconds = (2 * windowMs) / 1_000;
 
-/** What the node says after this is of no turn before it. `ask` asks it, as `worstTurnMs` does. */
-export async function forgetTurns(ask: () => Promise<unknown>, wait = pause): Promise<void> {
+/**
+ * Rotates both windows, so that later scrapes exclude all earlier delays. `scrape` must fetch the node's
+ * metrics.
+ */
+export async function forgetTurns(scrape: () => Promise<unknown>, wait = pause): Promise<void> {
   for (let i = 0; i < 2; i++) {
     await wait(windowMs);
-    await ask();
+    await scrape();
   }
 }
 
-/** In a page of metrics; undefined when it says nothing of it. */
+/** Returns the maximum event loop delay in ms from a metrics page, or undefined if the metric is missing. */
 export function worstTurnIn(page: string): number | undefined {
   const seconds = /^holdfast_event_loop_delay_seconds\{quantile="1"\} (\S+)$/m.exec(page)?.[1];
   return seconds === undefined ? undefined : Number(seconds) * 1_000;

@@ -1,4 +1,6 @@
-/** W9: what watchers of all changes cost the leader, beside the same load without them. */
+/**
+ * W9: measures what watchers of all changes cost the leader, compared with the same load without watchers.
+ */
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";
 import { libraryUrl, withoutAbsent } from "./pairs-runs.ts";
@@ -10,7 +12,7 @@ export interface WatchPlan {
 }
 
 const watchers = 1_000;
-/** Each is two changes: a lock is taken, and given back. */
+/** Each cycle produces two changes: an acquire and a release. */
 const pairsPerSecond = 250;
 const clients = 64;
 const warmupMs = 4_000;
@@ -38,7 +40,7 @@ export async function runWatchWindows(
     const window = await measureWindow(cluster, options, count, `watched-${i}`);
     windows.push(window);
     const { leaderCores = Number.NaN } = window;
-    progress.note(`${count} watchers: the leader takes ${(100 * leaderCores).toFixed(1)} % of a core`);
+    progress.note(`${count} watchers: the leader uses ${(100 * leaderCores).toFixed(1)}% of a core`);
   }
   await cluster.destroy();
   return windows;

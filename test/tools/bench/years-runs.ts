@@ -1,6 +1,7 @@
 /**
- * W6: millions of locks come and go on one node. Does its data directory stay within its bound, and is the last tenth as quick as the
- * first? What only shows after years on a quiet cluster shows here in minutes.
+ * W6: millions of acquires and releases on one node. Measures whether the data directory stays within its
+ * size bound, and whether the last 10% run as fast as the first. Reveals in minutes what would take years to
+ * appear on a lightly loaded cluster.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -15,13 +16,13 @@ export interface YearsPlan {
 }
 
 const sessions = 100;
-const lookEveryMs = 250;
+const sampleIntervalMs = 250;
 
 export function yearsSteps({ operations }: YearsPlan): readonly Step[] {
   return [{ title: `W6, ${operations} operations on one node`, seconds: operations / 12_000 }];
 }
 
-/** The bound of the log and the snapshots behind it: see docs/OPERATIONS.md. */
+/** Returns the size bound for the log and its snapshots. See docs/OPERATIONS.md. */
 export function boundOf(snapshotBytes: number): number {
   return 3 * snapshotBytes + 256 * 2 ** 20;
 }
@@ -36,24 +37,24 @@ export async function runYears(
   const poster = new Poster(cluster);
   const ids = await openSessions(poster, sessions);
   const data = cluster.nodes[0]?.dataPath;
-  if (data === undefined) throw new Error("a cluster has a node");
+  if (data === undefined) throw new Error("the cluster has no node");
   let peakBytes = 0;
   let snapshotBytes = 0;
   let snapshots = 0;
   let known = "";
-  const look = (): void => {
+  const sample = (): void => {
     const files = filesIn(data);
     peakBytes = Math.max(
       peakBytes,
       files.reduce((sum, { bytes }) => sum + bytes, 0),
     );
-    const made = files.filter(({ name }) => name.endsWith(".snap"));
-    snapshotBytes = Math.max(snapshotBytes, ...made.map(({ bytes }) => bytes));
-    const newest = made.map(({ name }) => name).join();
+    const snapshotFiles = files.filter(({ name }) => name.endsWith(".snap"));
+    snapshotBytes = Math.max(snapshotBytes, ...snapshotFiles.map(({ bytes }) => bytes));
+    const newest = snapshotFiles.map(({ name }) => name).join();
     if (newest !== known) snapshots++;
     known = newest;
   };
-  const timer = setInterval(look, lookEveryMs);
+  const timer = setInterval(sample, sampleIntervalMs);
   const tenth = Math.ceil(operations / 10);
   const marks = [hostClockMs()];
   let begun = 0;
@@ -78,14 +79,14 @@ export async function runYears(
       while (done >= marks.length * tenth) {
         marks.push(hostClockMs());
         progress.note(
-          `${done} operations; the data directory had ${(peakBytes / 2 ** 20).toFixed(0)} MiB at the most`,
+          `${done} operations; peak data directory size ${(peakBytes / 2 ** 20).toFixed(0)} MiB`,
         );
       }
     }
   };
   await Promise.race([Promise.all(Array.from({ length: 8 }, work)), cluster.failure]);
   clearInterval(timer);
-  look();
+  sample();
   await cluster.destroy();
   const rate = (from: number): number => (1_000 * tenth) / ((marks[from + 1] ?? 0) - (marks[from] ?? 0));
   return {
@@ -102,12 +103,12 @@ export async function runYears(
 
 function filesIn(path: string): readonly { readonly name: string; readonly bytes: number }[] {
   return readdirSync(path, { withFileTypes: true }).flatMap((entry) => {
-    const inside = join(path, entry.name);
-    if (entry.isDirectory()) return filesIn(inside);
+    const child = join(path, entry.name);
+    if (entry.isDirectory()) return filesIn(child);
     try {
-      return [{ name: entry.name, bytes: statSync(inside).size }];
+      return [{ name: entry.name, bytes: statSync(child).size }];
     } catch {
-      // Gone since it was listed.
+      // The file was deleted after it was listed.
       return [];
     }
   });

@@ -1,13 +1,14 @@
 /**
- * One keep-alive connection with one request under way at a time, on `node:net`: as little of a client as can be, so
- * that what is measured is the server. Also the text of requests. Retries nothing and follows nothing.
+ * A minimal HTTP client on `node:net`, so that the benchmark measures the server and not the client: one
+ * keep-alive connection with one request in flight. Also serializes requests. Never retries or follows
+ * redirects.
  */
 import { connect, type Socket } from "node:net";
 import { type HttpResponse, ResponseParser } from "../http-response.ts";
 
 export interface Answered {
   readonly response: (response: HttpResponse) => void;
-  /** The connection broke, or what came was no response; called at most once, and no response follows. */
+  /** Called at most once, if the connection fails or receives an invalid response. No response follows. */
   readonly broken: (error: Error) => void;
 }
 
@@ -17,7 +18,9 @@ export class Connection {
   #answered: Answered | undefined;
   #broken: Error | undefined;
 
-  /** `endpoint` is `host:port`. What is sent before the connection stands leaves as soon as it does. */
+  /**
+   * `endpoint` is `host:port`. A request sent before the connection is established is buffered until then.
+   */
   constructor(endpoint: string) {
     const colon = endpoint.lastIndexOf(":");
     this.#socket = connect({ host: endpoint.slice(0, colon), port: Number(endpoint.slice(colon + 1)) });
@@ -31,28 +34,28 @@ export class Connection {
     return this.#broken !== undefined;
   }
 
-  /** `request` is the whole request, ASCII only. The answer to the one before must have come. */
-  send(request: string, answered: Answered): void {
-    if (this.#broken !== undefined) return answered.broken(this.#broken);
-    if (this.#answered !== undefined) throw new Error("a request is under way on this connection");
-    this.#answered = answered;
+  /** `request` is the complete request, in ASCII. The previous response must have been received. */
+  send(request: string, callbacks: Answered): void {
+    if (this.#broken !== undefined) return callbacks.broken(this.#broken);
+    if (this.#answered !== undefined) throw new Error("a request is already in flight on this connection");
+    this.#answered = callbacks;
     this.#socket.write(request, "latin1");
   }
 
-  /** Nothing is called any more. */
+  /** Closes the connection without calling the pending callbacks. */
   destroy(): void {
     this.#answered = undefined;
-    this.#broken ??= new Error("destroyed here");
+    this.#broken ??= new Error("the connection was destroyed by the client");
     this.#socket.destroy();
   }
 
   #take(chunk: Buffer): void {
     try {
       for (const response of this.#parser.push(chunk)) {
-        const answered = this.#answered;
+        const callbacks = this.#answered;
         this.#answered = undefined;
-        if (answered === undefined) throw new Error(`an answer that nobody asked for: ${response.head}`);
-        answered.response(response);
+        if (callbacks === undefined) throw new Error(`unsolicited response: ${response.head}`);
+        callbacks.response(response);
       }
     } catch (error) {
       this.#break(error instanceof Error ? error : new Error(String(error)));
@@ -63,16 +66,16 @@ export class Connection {
     if (this.#broken !== undefined) return;
     this.#broken = error;
     this.#socket.destroy();
-    const answered = this.#answered;
+    const callbacks = this.#answered;
     this.#answered = undefined;
-    answered?.broken(error);
+    callbacks?.broken(error);
   }
 }
 
 export interface Request {
   readonly method: "POST" | "DELETE";
   readonly path: string;
-  /** Session id for the header `Holdfast-Session`. */
+  /** The session ID for the `Holdfast-Session` header. */
   readonly session?: string;
   /** JSON, ASCII only. */
   readonly body?: string;

@@ -1,6 +1,6 @@
 /**
- * W2 and W3: each client asks for the same lock, or for a permit of the same semaphore, and gives it back as soon as it has it. Any
- * overlap ends the run.
+ * W2 and W3: every client acquires the same lock, or a permit of the same semaphore, and releases it
+ * immediately. Any violation of mutual exclusion fails the run.
  */
 import type { ContendedSpec, LoadEvent } from "../spec.ts";
 import { Contention } from "./contention.ts";
@@ -9,7 +9,7 @@ import { measure, type Window } from "./window.ts";
 
 const ttlMs = 60_000;
 
-/** Rejects with the first overlap, and when a call of the library does. */
+/** Rejects on the first violation of mutual exclusion, or if a library call fails. */
 export async function runContended(
   spec: ContendedSpec,
   { createHoldfast }: Library,
@@ -28,7 +28,7 @@ export async function runContended(
     ...contention.result(performance.now()),
     ...each,
   }));
-  // A client that fails must not have to wait for the end of the window to be heard.
+  // Report a client failure immediately, not at the end of the window.
   await Promise.race([loops, measured]);
   const result = await measured;
   await loops;
@@ -54,7 +54,8 @@ async function contend({ client, index, spec, window, contention }: Contender): 
       ? client.lock(name)
       : client.semaphore(name).acquire({ capacity: permits }));
     contention.isGranted(index, lock.fence, moment());
-    // Without a turn of the event loop in between, nobody who is granted it as well would ever be seen.
+    // Yield to the event loop while holding the lock. Otherwise a second concurrent holder could never be
+    // observed.
     await new Promise((resolve) => setImmediate(resolve));
     contention.releases(performance.now());
     await lock.release();

@@ -1,13 +1,14 @@
 /**
- * What happens to one lock or semaphore that many want, by the clock of the process that all of them are in. Throws when more have it than
- * may, and when a fence does not rise: a figure of a lock that two had at once is worth nothing. Pure.
+ * Tracks the grants of one contended lock or semaphore, using the clock of the process that runs all the
+ * clients. Throws if there are too many holders or a fencing token does not increase, because measurements of
+ * an incorrect lock are worthless. Pure.
  */
 import type { ContendedResult } from "../spec.ts";
 import { distribution } from "../stats.ts";
 
 interface Client {
   isWaiting: boolean;
-  /** The last time. */
+  /** When the client last requested the lock. */
   askedMs: number;
   grants: number;
   fence: number;
@@ -16,7 +17,7 @@ interface Client {
 export class Contention {
   readonly #permits: number | undefined;
   readonly #clients: readonly Client[];
-  /** Of the window. */
+  /** Latencies measured within the window. */
   readonly #waits: number[] = [];
   readonly #pairs: number[] = [];
   readonly #handOffs: number[] = [];
@@ -25,7 +26,7 @@ export class Contention {
   #fence = 0;
   #releasedMs: number | undefined;
 
-  /** `permits` as in ContendedSpec. */
+  /** See `ContendedSpec.permits`. */
   constructor(clients: number, permits?: number) {
     this.#permits = permits;
     this.#clients = Array.from({ length: clients }, () => ({
@@ -42,7 +43,7 @@ export class Contention {
     client.askedMs = nowMs;
   }
 
-  /** `isCounted`: the window is open. */
+  /** `isCounted` is true while the window is open. */
   isGranted(index: number, fence: number, { nowMs, isCounted }: Moment): void {
     const client = this.#client(index);
     client.isWaiting = false;
@@ -51,9 +52,9 @@ export class Contention {
     this.#holdersMax = Math.max(this.#holdersMax, this.#holders);
     if (this.#holders > allowed)
       throw new Error(
-        `client ${index} was granted what ${allowed} may have, and now ${this.#holders} have it`,
+        `after the grant to client ${index} there are ${this.#holders} holders, but the limit is ${allowed}`,
       );
-    // Two grants of a semaphore may arrive in another order than they were made in; those of one client do not.
+    // Semaphore grants to different clients may arrive out of order, but grants to the same client may not.
     const before = this.#permits === undefined ? this.#fence : client.fence;
     if (fence <= before) throw new Error(`client ${index} was granted fence ${fence} after ${before}`);
     client.fence = fence;
@@ -64,23 +65,23 @@ export class Contention {
     if (this.#releasedMs !== undefined) this.#handOffs.push(nowMs - this.#releasedMs);
   }
 
-  /** It calls `release`: from now on the next one may have it. */
+  /** Records that the holder called `release`. The next client may be granted from now on. */
   releases(nowMs: number): void {
     this.#holders--;
     this.#releasedMs = nowMs;
   }
 
-  /** That was answered. */
+  /** Records the response to a release. */
   hasReleased(index: number, { nowMs, isCounted }: Moment): void {
     if (isCounted) this.#pairs.push(nowMs - this.#client(index).askedMs);
   }
 
-  /** Call it when the window closes. Throws when nothing went from hand to hand in it. */
+  /** Must be called when the window closes. Throws if no hand-off completed within the window. */
   result(nowMs: number): Omit<ContendedResult, "elapsedMs" | "cpuMicros"> {
     if ([this.#waits, this.#pairs, this.#handOffs].some(({ length }) => length === 0))
-      throw new Error("nothing went from hand to hand within the window");
+      throw new Error("no hand-off completed within the window");
     const grants = this.#clients.map((client) => client.grants);
-    const open = this.#clients.flatMap(({ isWaiting, askedMs }) => (isWaiting ? [nowMs - askedMs] : []));
+    const open = this.#clients.flatMap(({ isWaiting, askedMs: requestedMs }) => (isWaiting ? [nowMs - requestedMs] : []));
     const acquireMs = distribution(this.#waits);
     return {
       pairs: this.#pairs.length,
@@ -96,13 +97,13 @@ export class Contention {
 
   #client(index: number): Client {
     const client = this.#clients[index];
-    if (client === undefined) throw new RangeError(`there is no client ${index}`);
+    if (client === undefined) throw new RangeError(`client ${index} does not exist`);
     return client;
   }
 }
 
 export interface Moment {
   readonly nowMs: number;
-  /** The window is open. */
+  /** True while the measurement window is open. */
   readonly isCounted: boolean;
 }

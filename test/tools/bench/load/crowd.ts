@@ -1,15 +1,17 @@
 /**
- * W8: light clients. Each opens one connection (`GET /v1/connect`), a session and a lock, and renews in time. When the connection ends, it
- * looks for the next leader, as every client must, and renews there first.
+ * W8: lightweight clients. Each opens one connection (`GET /v1/connect`) and one session, acquires one lock,
+ * and keeps renewing its lease. When the connection drops, the client finds the new leader, as any client
+ * must, and renews there first.
  */
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type CrowdSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
 import { FrameSocket } from "./frame-socket.ts";
 
-/** Rejects when a client cannot begin. */
+/** Rejects if a client fails to start. */
 export async function runCrowd(spec: CrowdSpec, emit: (event: LoadEvent) => void): Promise<void> {
   const begunMs = hostClockMs();
-  // The group on which clients and nodes agree where the system has no rules of its own. Others take several times as long.
+  // X25519 is the key exchange group that clients and nodes negotiate unless a system policy overrides it.
+  // Other groups are several times slower.
   const secureContext =
     spec.ca === undefined ? undefined : createSecureContext({ ca: spec.ca, ecdhCurve: "X25519" });
   const clients = Array.from({ length: spec.clients }, (_, i) => new LightClient(spec, i, secureContext));
@@ -30,18 +32,19 @@ export async function runCrowd(spec: CrowdSpec, emit: (event: LoadEvent) => void
   emit({ kind: "crowd", result: { openedMs, cutOff, backAtMs, lost } });
 }
 
-interface Answer {
+interface FrameResponse {
   readonly n: number;
   readonly status: number;
   readonly body: { readonly leaseMs?: number; readonly renewAfterMs?: number; readonly detail?: string };
 }
 
-/** A node that no longer leads closes with this code. The reason is the URL of the new leader. */
+/** The close code sent by a node that is no longer the leader. The close reason is the new leader's URL. */
 const movedCode = 4307;
 
 /**
- * Linux looks for a free local port one after the other. With 15 000 connections between two addresses, that takes most of the time of a
- * client. So the clients have several addresses, as clients on several machines do.
+ * Linux searches linearly for a free local port. With 15,000 connections between the same two addresses, that
+ * search dominates the client's CPU time. The clients therefore use several source addresses, as they would
+ * on separate machines.
  */
 const addresses = 20;
 
@@ -51,10 +54,10 @@ const pauseMsMax = 1_000;
 const connecting: (() => void)[] = [];
 
 /**
- * Thousands of clients share one event loop. If all of them connected in one turn, none would hear an answer before the last one had
- * connected.
+ * Throttles connection attempts. Thousands of clients share one event loop, and if they all connected in the
+ * same iteration, none would receive a response until the last had connected.
  */
-function inTurn(connect: () => void): void {
+function scheduleConnect(connect: () => void): void {
   if (connecting.push(connect) === 1) setImmediate(connectNext);
 }
 
@@ -74,7 +77,7 @@ class LightClient {
   #asked = 0;
   #sentMs = 0;
   #deadlineMs = Number.POSITIVE_INFINITY;
-  /** When the lease is to be renewed. */
+  /** When the lease is due for renewal. */
   #dueMs = 0;
   #renewal: NodeJS.Timeout | undefined;
   #isBegun = false;
@@ -91,12 +94,12 @@ class LightClient {
     this.#place = spec.isSpread ? index : 0;
   }
 
-  /** True once its lease has run out, or the cluster has ended its session. */
+  /** True once the client's lease has expired or the cluster has ended its session. */
   get isLost(): boolean {
     return this.#isEnded || hostClockMs() > this.#deadlineMs;
   }
 
-  /** Resolves when it has its lock. Read it once. */
+  /** Connects, and resolves once the client holds its lock. Must be read only once. */
   get begun(): Promise<void> {
     return new Promise((resolve, reject) => this.#connect(resolve, reject));
   }
@@ -116,14 +119,14 @@ class LightClient {
           claimId: `c-${this.#name.replace("/", "-")}`,
         });
       },
-      // A node that does not lead redirects, also a request for a connection.
+      // A follower redirects the WebSocket upgrade like any other request.
       refused: (status, location) => {
         leader = status === 307 ? location : undefined;
       },
       text: (text) => {
-        const given = JSON.parse(text) as Answer | readonly Answer[];
-        const answers = Array.isArray(given) ? (given as readonly Answer[]) : [given as Answer];
-        for (const answer of answers) if (!this.#hear(answer, begun, failed)) return socket.destroy();
+        const parsed = JSON.parse(text) as FrameResponse | readonly FrameResponse[];
+        const responses = Array.isArray(parsed) ? (parsed as readonly FrameResponse[]) : [parsed as FrameResponse];
+        for (const response of responses) if (!this.#hear(response, begun, failed)) return socket.destroy();
       },
       closed: (code, reason) => {
         if (this.#isEnded) return;
@@ -135,7 +138,7 @@ class LightClient {
     this.#socket = socket;
   }
 
-  /** Connects to the leader, if it is known, or else after a pause to the next node. */
+  /** Reconnects to the leader if it is known, and otherwise to another node after a backoff. */
   #lookOn(leader: string | undefined, connect: () => void): void {
     const { endpoints } = this.#spec;
     const known = leader === undefined ? -1 : endpoints.indexOf(new URL(leader).host);
@@ -143,24 +146,26 @@ class LightClient {
       this.#place = known;
       return void setImmediate(connect);
     }
-    // Clients that all took the next node of the same list would meet there.
+    // Pick a random node. If every client took the next one in the list, they would all stampede the same
+    // node.
     this.#place += 1 + Math.floor(Math.random() * (endpoints.length - 1));
     const round = Math.floor(this.#failures / endpoints.length);
     const pauseMs = Math.min(pauseMsMax, pauseMsMin * 2 ** round) * (0.5 + Math.random() / 2);
-    // All clients were cut off at the same time. So those whose lease ends first come first, and the others leave them time.
+    // All clients were disconnected at the same time. Those whose lease expires first reconnect first, and
+    // the others hold back.
     const isFirstTry = this.#isBegun && this.#failures === 0;
     this.#failures++;
     const waitMs = isFirstTry ? Math.max(pauseMs, (this.#dueMs - hostClockMs()) / 2) : pauseMs;
-    setTimeout(() => inTurn(connect), waitMs);
+    setTimeout(() => scheduleConnect(connect), waitMs);
   }
 
-  /** False when the connection is of no more use. */
-  #hear({ status, body }: Answer, begun: () => void, failed: (error: Error) => void): boolean {
-    // Nothing was done: this node does not lead, or not yet.
+  /** Handles a response. Returns false if the connection should be closed. */
+  #hear({ status, body }: FrameResponse, begun: () => void, failed: (error: Error) => void): boolean {
+    // The request had no effect, because this node is not the leader, or not yet.
     if (status === 307 || status === 503) return false;
     if (status >= 400) {
       this.#isEnded = true;
-      if (!this.#isBegun) failed(new Error(`a client cannot begin: ${body.detail}`));
+      if (!this.#isBegun) failed(new Error(`a client failed to start: ${body.detail}`));
       return false;
     }
     if (body.leaseMs === undefined || body.renewAfterMs === undefined) {

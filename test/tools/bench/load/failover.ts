@@ -1,15 +1,15 @@
 /**
- * W4: clients that keep acquiring and releasing while a node is killed or hangs. Each attempt is limited; after a
- * failure the client pauses and asks another node; a redirect is followed within the attempt, but not back to the
- * address that has just let an attempt time out. Requests are repeated under the same ids. Writes down when each
- * acquire was answered; what is made of that is the bench's.
+ * W4: clients that keep acquiring and releasing while a node is killed or hangs. Each attempt has a timeout.
+ * After a failure, the client pauses and tries another node. Redirects are followed within an attempt, except
+ * to an address that just timed out. Retries reuse the same IDs. Records when each acquire succeeded, for the
+ * main process to analyze.
  */
 import { type HttpResponse, headerOf } from "../http-response.ts";
 import { type FailoverSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
 import { Connection, type Request, requestText } from "./connection.ts";
 import { type Answer, Script } from "./requests.ts";
 
-/** Rejects with the first wrong answer. */
+/** Rejects on the first invalid response. */
 export async function runFailover(spec: FailoverSpec, emit: (event: LoadEvent) => void): Promise<void> {
   const clients = Array.from({ length: spec.clients }, (_, i) => new Client(spec, i));
   await Promise.all(clients.map((client) => client.open()));
@@ -38,7 +38,10 @@ class Client {
   readonly #script: Script;
   readonly #connections = new Map<string, Connection>();
   #endpoint: string;
-  /** Let the last attempt time out: nobody's word sends this client there for a while. */
+  /**
+   * The endpoint on which the last attempt timed out. The client avoids it until `untilMs`, even if
+   * redirected there.
+   */
   #hung: { readonly endpoint: string; readonly untilMs: number } | undefined;
   #isStopped = false;
   #renewAtMs = 0;
@@ -51,8 +54,8 @@ class Client {
 
   async open(): Promise<void> {
     const sent = performance.now();
-    const answer = await this.#insist(this.#script.open());
-    if (answer !== undefined) this.#renewAtMs = sent + this.#script.checkOpened(answer);
+    const response = await this.#insist(this.#script.open());
+    if (response !== undefined) this.#renewAtMs = sent + this.#script.checkOpened(response);
   }
 
   stop(): void {
@@ -75,15 +78,15 @@ class Client {
 
   async #renew(): Promise<void> {
     const sent = performance.now();
-    const answer = await this.#insist(this.#script.renew());
-    if (answer !== undefined) this.#renewAtMs = sent + this.#script.checkRenewed(answer);
+    const response = await this.#insist(this.#script.renew());
+    if (response !== undefined) this.#renewAtMs = sent + this.#script.checkRenewed(response);
   }
 
-  /** Until somebody answers; undefined when the run is over first. */
-  async #insist(request: Request, again: Request = request): Promise<Answer | undefined> {
-    for (let asked = request; !this.#isStopped; asked = again) {
-      const answer = await this.#attempt(asked);
-      if (answer !== undefined) return answer;
+  /** Retries until a node responds. Returns undefined if the run stops first. */
+  async #insist(request: Request, retryRequest: Request = request): Promise<Answer | undefined> {
+    for (let next = request; !this.#isStopped; next = retryRequest) {
+      const response = await this.#attempt(next);
+      if (response !== undefined) return response;
       this.failedAttempts++;
       await pause(this.#spec.pauseMs);
     }

@@ -1,16 +1,18 @@
 /**
- * One connection of `GET /v1/connect` on `node:net`: as little of a client as can be, so that what is measured is the server. A client of the
- * library `ws` costs its process as much as it costs the node.
+ * A minimal WebSocket client for `GET /v1/connect` on `node:net`, so that the benchmark measures the server
+ * and not the client. A `ws` client would use as much CPU as the node that serves it.
  */
 import { connect, type Socket } from "node:net";
 import { connect as connectSecurely, type SecureContext } from "node:tls";
 
 export interface FrameEvents {
   opened(): void;
-  /** An HTTP answer came in place of a connection. `location` is the redirect in it. */
+  /**
+   * The server responded with an HTTP status instead of upgrading. `location` is the redirect target, if any.
+   */
   refused(status: number, location: string | undefined): void;
   text(text: string): void;
-  /** Called once, also after `refused`. `code` and `reason` are those of the close frame. */
+  /** Called exactly once, even if the upgrade was rejected. `code` and `reason` come from the close frame. */
   closed(code: number | undefined, reason: string): void;
 }
 
@@ -38,9 +40,9 @@ export class FrameSocket {
     this.#events = events;
     const colon = endpoint.lastIndexOf(":");
     const [host, port] = [endpoint.slice(0, colon), Number(endpoint.slice(colon + 1))];
-    const place = { host, port, localAddress };
+    const address = { host, port, localAddress };
     this.#socket =
-      secureContext === undefined ? connect(place) : connectSecurely({ ...place, secureContext });
+      secureContext === undefined ? connect(address) : connectSecurely({ ...address, secureContext });
     this.#socket.setNoDelay(true);
     this.#socket.on("data", (bytes) => this.#take(bytes));
     this.#socket.on("error", () => undefined);
@@ -53,7 +55,7 @@ export class FrameSocket {
     );
   }
 
-  /** ASCII only. */
+  /** `text` must be ASCII. */
   send(text: string): void {
     this.#write(textOpcode, Buffer.from(text, "latin1"));
   }
@@ -62,7 +64,7 @@ export class FrameSocket {
     this.#socket.destroy();
   }
 
-  /** A client's frame has a mask. With a mask of zeros the payload is as it was. */
+  /** Client frames must be masked. An all-zero mask leaves the payload unchanged. */
   #write(opcode: number, payload: Buffer): void {
     const isShort = payload.length < 126;
     const head = Buffer.alloc(isShort ? 6 : 8);
@@ -78,7 +80,7 @@ export class FrameSocket {
     while (this.#takeFrame());
   }
 
-  /** True once the connection is open. */
+  /** Returns true once the handshake has succeeded. */
   #takeHandshake(): boolean {
     const end = this.#unread.indexOf("\r\n\r\n");
     if (end < 0) return false;
@@ -95,13 +97,16 @@ export class FrameSocket {
     return true;
   }
 
-  /** True when there may be another one. A node's frames have no mask and no parts, and all of them are shorter than 64 KiB here. */
+  /**
+   * Returns true if a frame was consumed, so another may follow. A node's frames are unmasked and
+   * unfragmented, and shorter than 64 KiB in this workload.
+   */
   #takeFrame(): boolean {
     const [first = 0, short = 0] = this.#unread;
     const from = short === 126 ? 4 : 2;
     if (this.#unread.length < from) return false;
     const length = short === 126 ? this.#unread.readUInt16BE(2) : short;
-    if (length > 126 && short !== 126) throw new Error("a frame is longer than this client can read");
+    if (length > 126 && short !== 126) throw new Error("the frame is too long for this client");
     if (this.#unread.length < from + length) return false;
     const payload = this.#unread.subarray(from, from + length);
     this.#unread = this.#unread.subarray(from + length);

@@ -1,11 +1,14 @@
-/** W7: each client of the library opens its session with a lock, and holds it until the run is over. Nothing but renewals is asked for. */
+/**
+ * W7: each library client opens a session, acquires a lock and holds it until the run ends. The only further
+ * requests are renewals.
+ */
 import { type IdleSpec, type LoadEvent, pause } from "../spec.ts";
 import type { Library, LibraryLock } from "./library.ts";
 import { measure } from "./window.ts";
 
-const openAtOnce = 32;
+const openConcurrency = 32;
 
-/** Rejects when a session cannot be opened, and when one is not renewed in time. */
+/** Rejects if a session cannot be opened or is not renewed in time. */
 export async function runIdle(
   spec: IdleSpec,
   { createHoldfast }: Library,
@@ -19,8 +22,8 @@ export async function runIdle(
     while (next < sessions) {
       const i = next++;
       await pause(begunMs + (warmupMs * i) / sessions - performance.now());
-      // Renewals leave on the client's own connection then. The thread that would make them has thousands to count here, and would take
-      // the processors from the nodes.
+      // With `maxStallMs: 0`, renewals use the client's own connection. The renewal thread would have
+      // thousands of sessions to track here, and would take CPU time from the nodes.
       const holdfast = createHoldfast({ endpoints: [`http://${spec.endpoint}`], ttlMs, maxStallMs: 0 });
       const lock = await holdfast.lock(`${prefix}/${i}`).catch((error: Error) => {
         throw new Error(
@@ -30,7 +33,7 @@ export async function runIdle(
       locks.push(lock);
     }
   };
-  await Promise.all([pause(warmupMs), ...Array.from({ length: openAtOnce }, open)]);
+  await Promise.all([pause(warmupMs), ...Array.from({ length: openConcurrency }, open)]);
   await measure({ ...spec, warmupMs: 0 }, { isMeasuring: false, isOver: false }, emit);
   const late = locks.filter(({ state }) => state !== "healthy");
   if (late.length > 0)

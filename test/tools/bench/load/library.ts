@@ -1,11 +1,14 @@
 /**
- * The same work through the client library: one client, and as many callers as there are clients otherwise, each with a lock of its own.
- * What it asks for in one turn travels in one request.
+ * Runs W1a through the client library: one client shared by concurrent callers, each with its own lock. Calls
+ * made in the same event loop iteration are batched into one request.
  */
 import type { PairsSpec } from "../spec.ts";
 import type { Run } from "./pairs.ts";
 
-/** As much of the library as is used here; it is loaded as a user loads it. */
+/**
+ * The subset of the client library that the benchmark uses. The built package is loaded, as in an
+ * application.
+ */
 export interface Library {
   createHoldfast(options: LibraryOptions): LibraryClient;
 }
@@ -24,7 +27,7 @@ export interface LibraryClient {
 
 export interface LibraryLock {
   readonly fence: number;
-  /** `healthy` while its session is renewed in time. */
+  /** `healthy` as long as the lock's session is renewed in time. */
   readonly state: string;
   release(): Promise<void>;
 }
@@ -58,7 +61,7 @@ export async function libraryCallers(run: Run, spec: PairsSpec): Promise<readonl
         run.pairs.push(performance.now() - begun);
       }
     },
-    // All of them share it; closing is once.
+    // All callers share the client, and closing it is idempotent.
     close: () => holdfast.close(),
   }));
 }

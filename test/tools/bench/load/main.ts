@@ -1,6 +1,7 @@
 /**
- * A load process: `node load/main.js SPEC`, SPEC as in spec.ts. Prints one JSON line an event, ends with 0 after its
- * result and with 1 after `failed`. A process of its own, so that its processor time is never counted as a server's.
+ * The load process: `node load/main.js SPEC`, with SPEC as defined in spec.ts. Prints one JSON line per
+ * event, and exits with 0 after its result or with 1 after `failed`. Runs as a separate process so that its
+ * CPU time is never attributed to a server.
  */
 import type { LoadEvent, LoadSpec } from "../spec.ts";
 import { runContended } from "./contended.ts";
@@ -15,7 +16,7 @@ function emit(event: LoadEvent): void {
   process.stdout.write(`${JSON.stringify(event)}\n`);
 }
 
-/** The pipe is asynchronous: what was written must be out before the process ends. */
+/** Flushes stdout before exiting, because writes to a pipe are asynchronous. */
 function end(code: number): void {
   process.stdout.write("", () => process.exit(code));
 }

@@ -1,6 +1,6 @@
 /**
- * W1a: each client opens a session, then acquires and releases its own lock, one request after the other, until the
- * window closes. Latencies count that begin and end within the window. Any wrong answer ends the run.
+ * W1a: each client opens a session, then acquires and releases its own lock in a closed loop until the window
+ * closes. Only cycles that start and end within the window are counted. Any invalid response fails the run.
  */
 import type { LoadEvent, PairsSpec } from "../spec.ts";
 import { distribution } from "../stats.ts";
@@ -10,19 +10,19 @@ import { redisCallers } from "./redis.ts";
 import { type Answer, Script } from "./requests.ts";
 import { measure, type Window } from "./window.ts";
 
-/** One way of asking the server; one request at a time. */
+/** A transport that sends one request at a time. */
 interface Caller {
-  call(request: Request, answered: (answer: Answer) => void, failed: (error: Error) => void): void;
+  call(request: Request, onResponse: (response: Answer) => void, onError: (error: Error) => void): void;
   close(): void;
 }
 
-/** What all clients of a run share. */
+/** State shared by all clients of a run. */
 export interface Run extends Window {
   readonly acquires: number[];
   readonly pairs: number[];
 }
 
-/** Rejects with the first wrong answer. */
+/** Rejects on the first invalid response. */
 export async function runPairs(spec: PairsSpec, emit: (event: LoadEvent) => void): Promise<void> {
   const run: Run = { acquires: [], pairs: [], isMeasuring: false, isOver: false };
   const clients =
@@ -34,7 +34,7 @@ export async function runPairs(spec: PairsSpec, emit: (event: LoadEvent) => void
   await Promise.all(clients.map((client) => client.open()));
   const loops = Promise.all(clients.map((client) => client.loop()));
   const measured = measure(spec, run, emit);
-  // A client that fails must not have to wait for the end of the window to be heard.
+  // Report a client failure immediately, not at the end of the window.
   await Promise.race([loops, measured]);
   const { elapsedMs, cpuMicros } = await measured;
   await loops;
@@ -55,7 +55,7 @@ class Client {
   readonly #run: Run;
   readonly #script: Script;
   readonly #caller: Caller;
-  /** From the beginning of one pair to that of the next; 0 without a pace. */
+  /** The interval between the starts of consecutive cycles, or 0 if the rate is unlimited. */
   readonly #everyMs: number;
   #renewAtMs = 0;
 
@@ -68,8 +68,8 @@ class Client {
 
   async open(): Promise<void> {
     const sent = performance.now();
-    const answer = await this.#ask(this.#script.open());
-    this.#renewAtMs = sent + this.#script.checkOpened(answer);
+    const response = await this.#ask(this.#script.open());
+    this.#renewAtMs = sent + this.#script.checkOpened(response);
   }
 
   async close(): Promise<void> {
@@ -83,7 +83,10 @@ class Client {
     });
   }
 
-  /** Callbacks and not promises: at these rates the difference is the generator's and would be taken for ours. */
+  /**
+   * Uses callbacks, not promises: at these rates the promise overhead would be measurable, and would be
+   * attributed to the server.
+   */
   loop(): Promise<void> {
     return new Promise((resolve, reject) => {
       const script = this.#script;
@@ -91,7 +94,7 @@ class Client {
       let begun = 0;
       let acquired = 0;
       let isCounted = false;
-      // So that the clients do not all begin at the same time.
+      // Stagger the clients so that they do not all start at the same time.
       let dueMs = performance.now() + Math.random() * this.#everyMs;
       const next = () => {
         const early = this.#everyMs === 0 ? 0 : dueMs - performance.now();
@@ -104,23 +107,23 @@ class Client {
         begun = performance.now();
         this.#caller.call(request, checked(onAcquired), reject);
       };
-      const onAcquired = (answer: Answer) => {
+      const onAcquired = (response: Answer) => {
         acquired = performance.now();
-        script.checkAcquired(answer);
+        script.checkAcquired(response);
         this.#caller.call(script.release(), checked(onReleased), reject);
       };
-      const onReleased = (answer: Answer) => {
+      const onReleased = (response: Answer) => {
         const released = performance.now();
-        script.checkReleased(answer);
+        script.checkReleased(response);
         if (isCounted && run.isMeasuring) {
           run.acquires.push(acquired - begun);
           run.pairs.push(released - begun);
         }
         next();
       };
-      const checked = (step: (answer: Answer) => void) => (answer: Answer) => {
+      const checked = (step: (response: Answer) => void) => (response: Answer) => {
         try {
-          step(answer);
+          step(response);
         } catch (error) {
           reject(error);
         }
@@ -138,14 +141,14 @@ class Client {
 function netCaller(endpoint: string): Caller {
   const connection = new Connection(endpoint);
   return {
-    call: (request, answered, failed) =>
-      connection.send(requestText(request, endpoint), { response: answered, broken: failed }),
+    call: (request, onResponse, onError) =>
+      connection.send(requestText(request, endpoint), { response: onResponse, broken: onError }),
     close: () => connection.destroy(),
   };
 }
 
 function fetchCaller(endpoint: string): Caller {
-  const ask = async ({ method, path, session, body }: Request): Promise<Answer> => {
+  const send = async ({ method, path, session, body }: Request): Promise<Answer> => {
     const response = await fetch(`http://${endpoint}${path}`, {
       method,
       redirect: "manual",
@@ -157,5 +160,5 @@ function fetchCaller(endpoint: string): Caller {
     });
     return { status: response.status, body: await response.text() };
   };
-  return { call: (request, answered, failed) => void ask(request).then(answered, failed), close: () => {} };
+  return { call: (request, onResponse, onError) => void send(request).then(onResponse, onError), close: () => {} };
 }

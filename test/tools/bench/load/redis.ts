@@ -1,6 +1,6 @@
 /**
- * The same work as a Redis client asks for it: `SET … NX PX`, then the script that gives back what is still its own. Each client has a connection,
- * or all share one, as the callers of a program do.
+ * Runs W1a as a Redis client would: `SET … NX PX`, then the compare-and-delete release script. Either each
+ * client has its own connection, or all share one, like concurrent callers in one application.
  */
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";
@@ -10,8 +10,8 @@ import type { Run } from "./pairs.ts";
 const release =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
 
-/** Its answers are lines: no request here has another one. */
-class Line {
+/** A minimal Redis connection. Supports only single-line replies, which is all that this workload needs. */
+class RedisConnection {
   readonly #socket: Socket;
   #text = "";
   readonly #asked: ((line: string) => void)[] = [];
@@ -26,15 +26,15 @@ class Line {
       for (const line of lines) this.#asked.shift()?.(line);
     });
     this.#socket.on("close", () =>
-      this.#asked.splice(0).forEach((answer) => answer("the connection was closed")),
+      this.#asked.splice(0).forEach((resolve) => resolve("the connection was closed")),
     );
   }
 
-  /** What is asked in one turn leaves in one write, as real clients do it. */
-  ask(...words: readonly string[]): Promise<string> {
+  /** Pipelines the commands issued in the same tick into one write, as real clients do. */
+  ask(...args: readonly string[]): Promise<string> {
     if (this.#socket.destroyed) return Promise.resolve("the connection was closed");
     if (this.#waiting === "") queueMicrotask(() => this.#send());
-    this.#waiting += `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
+    this.#waiting += `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
     return new Promise((resolve) => void this.#asked.push(resolve));
   }
 
@@ -57,22 +57,22 @@ export function redisCallers(
   close(): Promise<void>;
 }[] {
   const sha = createHash("sha1").update(release).digest("hex");
-  const shared = spec.via === "redis-shared" ? new Line(spec.endpoint) : undefined;
+  const shared = spec.via === "redis-shared" ? new RedisConnection(spec.endpoint) : undefined;
   return Array.from({ length: spec.clients }, (_, index) => {
-    const line = shared ?? new Line(spec.endpoint);
+    const line = shared ?? new RedisConnection(spec.endpoint);
     const name = `${spec.prefix}/${index}`;
     return {
-      // The node knows the script from then on.
+      // Load the script, so that `EVALSHA` works.
       open: async () => void (await line.ask("EVAL", release, "1", name, "")),
       async loop() {
         for (let round = 0; !run.isOver; round++) {
           const token = `${index}-${round}`;
           const isCounted = run.isMeasuring;
           const begun = performance.now();
-          const taken = await line.ask("SET", name, token, "NX", "PX", "60000");
+          const setReply = await line.ask("SET", name, token, "NX", "PX", "60000");
           const acquired = performance.now();
-          const freed = await line.ask("EVALSHA", sha, "1", name, token);
-          if (taken !== "+OK" || freed !== ":1") throw new Error(`${name}: ${taken}, then ${freed}`);
+          const releaseReply = await line.ask("EVALSHA", sha, "1", name, token);
+          if (setReply !== "+OK" || releaseReply !== ":1") throw new Error(`${name}: ${setReply}, then ${releaseReply}`);
           if (!isCounted || !run.isMeasuring) continue;
           run.acquires.push(acquired - begun);
           run.pairs.push(performance.now() - begun);

@@ -1,10 +1,10 @@
 /**
- * The requests of the workloads and what a right answer to each is. A wrong answer is an error with the answer in it:
- * a figure that counts wrong answers is worth nothing.
+ * Builds the requests of the workloads and validates the responses. An invalid response throws an error that
+ * includes it, because a figure that counts invalid responses is worthless.
  */
 import type { Request } from "./connection.ts";
 
-/** Longer than a window and its warm-up; renewed all the same, as a real client's. */
+/** Longer than a window plus its warm-up. The session is renewed anyway, as a real client's would be. */
 const ttlMs = 30_000;
 
 export interface Answer {
@@ -21,7 +21,7 @@ interface Fields {
   readonly renewAfterMs?: unknown;
 }
 
-/** One client: its session, its lock, and the ids of its claims. */
+/** The state of one client: its session, its lock and its claim IDs. */
 export class Script {
   readonly session: string;
   readonly #lock: string;
@@ -47,13 +47,13 @@ export class Script {
     return { method: "DELETE", path: `/v1/sessions/${this.session}` };
   }
 
-  /** The next claim; `acquireAgain` repeats it. */
+  /** Returns the request for a new claim. `acquireAgain` returns its retry. */
   acquire(): Request {
     this.#claim++;
     return this.acquireAgain();
   }
 
-  /** `keep`, because a client that repeats its request under the same id wants what the first one got. */
+  /** Uses `onDisconnect: "keep"`, so that a retry with the same ID gets the result of the first attempt. */
   acquireAgain(): Request {
     const body = `{"sessionId":"${this.session}","claimId":"${this.#claimId}","onDisconnect":"keep"}`;
     return { method: "POST", path: `/v1/locks/${this.#lock}:acquire`, body };
@@ -67,43 +67,46 @@ export class Script {
     return `${this.#claims}${this.#claim.toString(36)}`;
   }
 
-  /** Each `check…` throws when the answer is not the right one. Returns after how many ms the session wants renewal. */
-  checkOpened(answer: Answer): number {
-    const { sessionId, renewAfterMs } = fieldsOf(answer);
-    const isRight = (answer.status === 201 || answer.status === 200) && sessionId === this.session;
-    if (!isRight || typeof renewAfterMs !== "number") throw wrong("opening a session", answer);
+  /**
+   * Returns the time in ms until the session must be renewed. Like every `check…` method, throws if the
+   * response is invalid.
+   */
+  checkOpened(response: Answer): number {
+    const { sessionId, renewAfterMs } = fieldsOf(response);
+    const isValid = (response.status === 201 || response.status === 200) && sessionId === this.session;
+    if (!isValid || typeof renewAfterMs !== "number") throw unexpectedResponse("opening a session", response);
     return renewAfterMs;
   }
 
-  checkRenewed(answer: Answer): number {
-    const { renewAfterMs } = fieldsOf(answer);
-    if (answer.status !== 200 || typeof renewAfterMs !== "number") throw wrong("renewing a session", answer);
+  checkRenewed(response: Answer): number {
+    const { renewAfterMs } = fieldsOf(response);
+    if (response.status !== 200 || typeof renewAfterMs !== "number") throw unexpectedResponse("renewing a session", response);
     return renewAfterMs;
   }
 
-  checkAcquired(answer: Answer): void {
-    const { state, claimId, fence } = fieldsOf(answer);
-    const isRight = answer.status === 200 && state === "held" && claimId === this.#claimId;
-    if (!isRight || typeof fence !== "number") throw wrong("an acquire", answer);
-    if (fence <= this.#fence) throw wrong(`an acquire after fence ${this.#fence}`, answer);
+  checkAcquired(response: Answer): void {
+    const { state, claimId, fence } = fieldsOf(response);
+    const isValid = response.status === 200 && state === "held" && claimId === this.#claimId;
+    if (!isValid || typeof fence !== "number") throw unexpectedResponse("an acquire", response);
+    if (fence <= this.#fence) throw unexpectedResponse(`an acquire after fence ${this.#fence}`, response);
     this.#fence = fence;
   }
 
-  checkReleased(answer: Answer): void {
-    const { state, reason, claimId } = fieldsOf(answer);
-    const isRight = state === "ended" && reason === "released" && claimId === this.#claimId;
-    if (answer.status !== 200 || !isRight) throw wrong("a release", answer);
+  checkReleased(response: Answer): void {
+    const { state, reason, claimId } = fieldsOf(response);
+    const isValid = state === "ended" && reason === "released" && claimId === this.#claimId;
+    if (response.status !== 200 || !isValid) throw unexpectedResponse("a release", response);
   }
 }
 
-function fieldsOf(answer: Answer): Fields {
+function fieldsOf(response: Answer): Fields {
   try {
-    return JSON.parse(answer.body) as Fields;
+    return JSON.parse(response.body) as Fields;
   } catch {
-    throw wrong("a request", answer);
+    throw unexpectedResponse("a request", response);
   }
 }
 
-function wrong(what: string, { status, body }: Answer): Error {
-  return new Error(`a wrong answer to ${what}: ${status} ${body.slice(0, 600)}`);
+function unexpectedResponse(operation: string, { status, body }: Answer): Error {
+  return new Error(`unexpected response to ${operation}: ${status} ${body.slice(0, 600)}`);
 }

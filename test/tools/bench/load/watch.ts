@@ -1,18 +1,21 @@
-/** W9: each watcher follows all changes of the cluster at one node, and asks again as soon as it was answered. */
+/**
+ * W9: each watcher long-polls one node for all changes in the cluster, and polls again as soon as it gets a
+ * response.
+ */
 import { Agent, request } from "node:http";
 import { type LoadEvent, pause, type WatchSpec } from "../spec.ts";
 import { measure } from "./window.ts";
 
-/** Rejects when an answer is no list of changes, or misses some. */
+/** Rejects if a response is not a list of changes, or if changes were missed. */
 export async function runWatch(spec: WatchSpec, emit: (event: LoadEvent) => void): Promise<void> {
   const run = { isMeasuring: false, isOver: false };
   const agent = new Agent({ keepAlive: true, maxSockets: Infinity });
-  const ask = (query: string): Promise<string> =>
+  const poll = (query: string): Promise<string> =>
     new Promise((resolve, reject) => {
-      request(`http://${spec.endpoint}/v1/changes${query}`, { agent }, (answer) => {
+      request(`http://${spec.endpoint}/v1/changes${query}`, { agent }, (response) => {
         let text = "";
-        answer.setEncoding("utf8").on("data", (part: string) => (text += part));
-        answer.on("end", () => (answer.statusCode === 200 ? resolve(text) : reject(new Error(text))));
+        response.setEncoding("utf8").on("data", (part: string) => (text += part));
+        response.on("end", () => (response.statusCode === 200 ? resolve(text) : reject(new Error(text))));
       })
         .on("error", reject)
         .end();
@@ -20,9 +23,10 @@ export async function runWatch(spec: WatchSpec, emit: (event: LoadEvent) => void
   const watch = async (i: number): Promise<void> => {
     await pause((i * spec.warmupMs) / 2 / spec.watchers);
     for (let query = ""; !run.isOver; ) {
-      // The text is not parsed: that would cost this process more than the node.
-      const [, revision, more = ""] = /^\{"revision":(\d+)([^[]*)/.exec(await ask(query)) ?? [];
-      if (revision === undefined || more.includes("forgotten")) throw new Error("changes are missing");
+      // Avoid parsing the JSON, which would cost this process more CPU time than the node spends producing
+      // it.
+      const [, revision, rest = ""] = /^\{"revision":(\d+)([^[]*)/.exec(await poll(query)) ?? [];
+      if (revision === undefined || rest.includes("forgotten")) throw new Error("a watcher missed changes");
       query = `?since=${revision}&pollMs=1000`;
     }
   };

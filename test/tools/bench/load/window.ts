@@ -1,7 +1,10 @@
-/** The window of a load process: what ends within it counts. Its edges are told to the bench, which looks at the servers then. */
+/**
+ * The measurement window of a load process. Only operations that complete within it are counted. Its start
+ * and end are reported to the main process, which samples the servers at those points.
+ */
 import { hostClockMs, type LoadEvent, type LoadSpec, pause } from "../spec.ts";
 
-/** As it stands now. Whoever works looks at it, and stops when it is over. */
+/** The current state of the window. Clients check it and stop once it has ended. */
 export interface Window {
   isMeasuring: boolean;
   isOver: boolean;
@@ -13,7 +16,7 @@ export interface Measured {
   readonly cpuMicros: number;
 }
 
-/** Resolves when it has closed. */
+/** Resolves when the window has closed. */
 export async function measure(
   { warmupMs, windowMs }: Pick<LoadSpec, "warmupMs" | "windowMs">,
   window: Window,
