@@ -1,4 +1,5 @@
-// `npm run chaos -- …`: compiles the chaos run, then runs it in this process, so that one Ctrl-C ends it in order.
+// `npm run chaos -- …` compiles the chaos test and runs it in this process, so that a single Ctrl-C shuts it
+// down cleanly.
 import { compile, root } from "../compile.mjs";
 
 compile("test/tools/chaos/tsconfig.json");

@@ -1,6 +1,6 @@
 /**
- * The one clock of a chaos run: milliseconds of the host's monotonic clock. Processes of one host read the same one, so
- * that times of different clients can be compared; nothing else may date what goes into a history.
+ * The clock of a chaos run: the host's monotonic clock, in milliseconds. All processes on a host share it, so
+ * timestamps from different clients are comparable. Every timestamp in a history must come from this clock.
  */
 export function nowMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;

@@ -20,24 +20,24 @@ function paused(name: string): readonly Use[] {
   return uses;
 }
 
-it("a guarded name refuses the older fence, an unguarded one takes it and the judge says so", () => {
-  const open = paused(unfencedName);
+it("a fenced resource rejects a stale fencing token; an unfenced one accepts it and the checker flags it", () => {
+  const unguarded = paused(unfencedName);
   const guarded = paused("guarded");
   const spec = { lockDelayMs: 200, semaphores: [["pool", 4]] as const };
   const history = historyOf({ reports: [], uses: guarded, healthy: [], spec });
 
   expect(guarded.map(({ accepted }) => accepted)).toEqual([true, false]);
   expect(checkHistory(history)).toEqual([]);
-  expect(open.map(({ accepted }) => accepted)).toEqual([true, true]);
-  expect(checkHistory(controlHistory(open)).map(({ rule }) => rule)).toContain("I11-fenced");
+  expect(unguarded.map(({ accepted }) => accepted)).toEqual([true, true]);
+  expect(checkHistory(controlHistory(unguarded)).map(({ rule }) => rule)).toContain("I11-fenced");
   expect(encodeHistory(history).trim().split("\n").length).toBe(3);
 });
 
-it("shared uses pass each other, and no exclusive one that is older than any of them", () => {
+it("a fenced resource accepts shared uses in any order, but rejects a stale use that conflicts with a newer one", () => {
   const resource = resourceWith([]);
-  const isTaken = (mode: "exclusive" | "shared", fence: number) =>
+  const isAccepted = (mode: "exclusive" | "shared", fence: number) =>
     resource.use({ client: "c", name: "n", mode, fence }, undefined) !== undefined;
 
-  expect([isTaken("shared", 7), isTaken("shared", 6), isTaken("exclusive", 6)]).toEqual([true, true, false]);
-  expect([isTaken("exclusive", 8), isTaken("shared", 7), isTaken("shared", 9)]).toEqual([true, false, true]);
+  expect([isAccepted("shared", 7), isAccepted("shared", 6), isAccepted("exclusive", 6)]).toEqual([true, true, false]);
+  expect([isAccepted("exclusive", 8), isAccepted("shared", 7), isAccepted("shared", 9)]).toEqual([true, false, true]);
 });

@@ -1,7 +1,7 @@
 /**
- * Disks of their own for members: ext4 in a file, mounted over a loop device, so that a disk can be full or lose its
- * power without anything else of the machine taking part. Whether this machine can do that is tried, not guessed, and
- * what it cannot do is said with the reason. Unmounts only what it mounted.
+ * Gives each member a dedicated disk: an ext4 image on a loop device, which can fill up or lose power without
+ * affecting the rest of the machine. Support is detected by probing, and the reason is reported if it is
+ * missing. Only unmounts what it mounted.
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -18,38 +18,38 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 export interface Ability {
-  /** Undefined: it can. */
+  /** Why the capability is unavailable, or undefined if it is available. */
   readonly missing: string | undefined;
 }
 
 export interface DiskAbilities {
-  /** Mount a file system of its own: for full disks. */
+  /** Mounting a dedicated file system, needed for full-disk faults. */
   readonly mount: Ability;
-  /** Stop one in the middle of everything: for power cuts. */
+  /** Shutting down a file system abruptly, needed for power cuts. */
   readonly cut: Ability;
 }
 
 const bytes = 256 * 1024 * 1024;
 
-/** Tries both on a small one. */
+/** Probes both capabilities on a small disk. */
 export function probeDisks(): DiskAbilities {
-  const no = (missing: string): DiskAbilities => ({ mount: { missing }, cut: { missing } });
+  const unsupported = (missing: string): DiskAbilities => ({ mount: { missing }, cut: { missing } });
   if (process.platform !== "linux")
-    return no(`loop mounts are tried on Linux only, this is ${process.platform}`);
-  if (process.getuid?.() !== 0) return no("not root, and a mount needs root");
-  const place = mkdtempSync(join(tmpdir(), "holdfast-disk-"));
+    return unsupported(`loop mounts are supported only on Linux, not on ${process.platform}`);
+  if (process.getuid?.() !== 0) return unsupported("mounting requires root");
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-disk-"));
   let disk: Disk | undefined;
   try {
-    disk = Disk.mount(join(place, "probe"), 16 * 1024 * 1024);
+    disk = Disk.mount(join(directory, "probe"), 16 * 1024 * 1024);
     disk.cutPower();
     disk.restorePower();
     return { mount: { missing: undefined }, cut: { missing: undefined } };
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    return disk === undefined ? no(why) : { mount: { missing: undefined }, cut: { missing: why } };
+    const reason = error instanceof Error ? error.message : String(error);
+    return disk === undefined ? unsupported(reason) : { mount: { missing: undefined }, cut: { missing: reason } };
   } finally {
     disk?.unmount();
-    rmSync(place, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
@@ -63,13 +63,13 @@ export class Disk {
     this.#image = image;
   }
 
-  /** Throws with the reason when this machine cannot. */
+  /** Throws, with the reason, if this machine cannot mount a disk. */
   static mount(path: string, size = bytes): Disk {
     const disk = new Disk(path, `${path}.img`);
     mkdirSync(path);
     closeSync(openSync(disk.#image, "w"));
     truncateSync(disk.#image, size);
-    // No blocks reserved for root: a full disk must be full for everybody.
+    // Reserve no blocks for root, so that a full disk is full for every user.
     run("mkfs.ext4", ["-q", "-F", "-m", "0", disk.#image]);
     disk.#mount();
     return disk;
@@ -80,11 +80,11 @@ export class Disk {
     this.#isMounted = true;
   }
 
-  /** Writes until nothing more fits. */
+  /** Fills the disk completely. */
   fill(): void {
     const file = openSync(join(this.path, "ballast"), "w");
     try {
-      // Down to single bytes: the last free block counts too.
+      // Shrink the writes down to single bytes, to fill the last free block too.
       for (let size = 1024 * 1024; size >= 1; ) {
         try {
           writeSync(file, Buffer.alloc(size, 0x5a));
@@ -102,13 +102,13 @@ export class Disk {
     rmSync(join(this.path, "ballast"), { force: true });
   }
 
-  /** From here on nothing reaches the disk, and what was not synced never will. */
+  /** Simulates a power cut: no further writes reach the disk, and unsynced data is lost. */
   cutPower(): void {
     if (cutters.some((cut) => cut(this.path))) return;
-    throw new Error("neither xfs_io nor perl nor python3 can stop a file system here");
+    throw new Error("cannot shut down the file system: xfs_io, perl and python3 all failed");
   }
 
-  /** Everybody who used it must be gone. */
+  /** Remounts the disk. Every process that used it must have exited. */
   restorePower(): void {
     this.#unmountNow();
     this.#mount();
@@ -119,9 +119,12 @@ export class Disk {
     rmSync(this.#image, { force: true });
   }
 
-  /** A node that was killed may have been making a snapshot: that process must end by itself, and soon. */
+  /**
+   * Retries, because the snapshot process of a killed node may still be using the disk. That process must
+   * exit by itself soon.
+   */
   #unmountNow(): void {
-    for (const until = performance.now() + leftMsMax; this.#isMounted; ) {
+    for (const until = performance.now() + orphanExitMsMax; this.#isMounted; ) {
       try {
         run("umount", [this.path]);
         this.#isMounted = false;
@@ -133,15 +136,15 @@ export class Disk {
   }
 }
 
-/** So long may be at work what a node leaves when it is killed, on a machine that is busy. */
-const leftMsMax = 10_000;
+/** How long the child processes of a killed node may keep running on a busy machine. */
+const orphanExitMsMax = 10_000;
 
-/** A disk that a run left mounted which is no more. Throws while it is in use. */
+/** Unmounts a disk that a dead run left mounted. Throws if the disk is in use. */
 export function unmountLeft(path: string): void {
   run("umount", [path]);
 }
 
-/** FS_IOC_SHUTDOWN with "no log flush" (2): what the journal has not written yet is lost, as in a power cut. */
+/** FS_IOC_SHUTDOWN with "no log flush" (2), which discards unwritten journal data, as a power cut does. */
 const shutdownRequest = 0x8004587d;
 const cutters: readonly ((path: string) => boolean)[] = [
   (path) => succeeds("xfs_io", ["-x", "-c", "shutdown", path]),
@@ -161,7 +164,7 @@ const cutters: readonly ((path: string) => boolean)[] = [
     ]),
 ];
 
-/** Perl opens no directories. */
+/** Returns a file on the disk, because Perl cannot open directories. */
 function anyFileIn(path: string): string {
   const file = join(path, "handle");
   if (!existsSync(file)) closeSync(openSync(file, "w"));
@@ -175,5 +178,5 @@ function succeeds(command: string, args: readonly string[]): boolean {
 function run(command: string, args: readonly string[]): void {
   const { status, error, stderr } = spawnSync(command, args, { encoding: "utf8" });
   if (error !== undefined) throw new Error(`${command}: ${error.message}`);
-  if (status !== 0) throw new Error(`${command} ended with ${status}: ${stderr.trim()}`);
+  if (status !== 0) throw new Error(`${command} exited with ${status}: ${stderr.trim()}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Carries out one planned fault: whom it hits, what is done, what must come of it, and how it is healed. What a fault
- * must come to is docs/FAILURES.md. Touches only the members it was given.
+ * Injects one planned fault: selects the victims, applies the fault, checks the expected behavior, and heals
+ * it. docs/FAILURES.md specifies the expected behavior. Affects only the members that it is given.
  */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,46 +14,46 @@ import { type FaultKind, isLight, type PlannedFault, spareOf } from "./schedule.
 
 export type Injection =
   | { readonly kind: "installed"; readonly detail: string; readonly hitLeader?: boolean }
-  /** This machine cannot do it. */
+  /** This machine does not support the fault. */
   | { readonly kind: "skipped"; readonly reason: string }
-  /** It was tried, and whether it was what it should be cannot be said. */
+  /** The fault was attempted, but may not have had its intended effect. */
   | { readonly kind: "indeterminate"; readonly reason: string };
 
 export interface FaultContext {
   readonly members: Members;
   readonly abilities: DiskAbilities;
-  /** Members that a fault has in hand now. */
+  /** The members that an active fault currently affects. */
   readonly taken: Set<string>;
-  /** A promise of the product was broken. */
+  /** Reports a violation of one of Holdfast's guarantees. */
   readonly complain: (text: string) => void;
-  /** A client process is stopped for longer than its ttl, and writes when it is woken. */
+  /** Pauses a client process for longer than its TTL. The client attempts a write when resumed. */
   readonly pauseClient: () => Promise<Injection>;
-  /** Between two things that a fault does. True: end early. */
+  /** Checked between the steps of a fault. Returns true if the fault should end early. */
   readonly isStopping: () => boolean;
 }
 
-/** From the first step to the last of its healing. Whether everybody is ready again is for the caller to see. */
+/** Injects the fault and heals it. The caller must check that all members are ready again. */
 export async function carryOut(fault: PlannedFault, context: FaultContext): Promise<Injection> {
   const missing = missingFor(fault.kind, context.abilities);
   if (missing !== undefined) return { kind: "skipped", reason: missing };
   if (fault.kind === "client-pause") return context.pauseClient();
   const victims = await victimsOf(fault, context);
-  if (victims.length === 0) return { kind: "indeterminate", reason: "nobody was left to hit" };
+  if (victims.length === 0) return { kind: "indeterminate", reason: "no member was available as a victim" };
   const leader = await context.members.currentLeader();
-  // Who is only slowed down or cut for an instant is still there for the rest.
-  const away = isLight(fault.kind) ? [] : victims;
-  for (const { id } of away) context.taken.add(id);
+  // A member that is only slowed or briefly disconnected still counts toward the quorum.
+  const unavailable = isLight(fault.kind) ? [] : victims;
+  for (const { id } of unavailable) context.taken.add(id);
   try {
-    const injection = await hit(fault, victims, context);
+    const injection = await applyFault(fault, victims, context);
     return injection.kind === "installed"
       ? { ...injection, hitLeader: leader !== undefined && victims.includes(leader) }
       : injection;
   } finally {
-    for (const { id } of away) context.taken.delete(id);
+    for (const { id } of unavailable) context.taken.delete(id);
   }
 }
 
-/** Undefined: this machine can do it. */
+/** Returns why this machine cannot inject the fault, or undefined if it can. */
 export function missingFor(kind: FaultKind, { mount, cut }: DiskAbilities): string | undefined {
   if (kind === "disk-full") return mount.missing;
   return kind === "power-cut" ? (mount.missing ?? cut.missing) : undefined;
@@ -68,15 +68,15 @@ async function victimsOf(fault: PlannedFault, { members, taken }: FaultContext):
   );
   const leader = await members.currentLeader();
   const isWanted = fault.wantsLeader || wantsAlwaysLeader.has(fault.kind);
-  const wished = fault.victims.map((at) => members.all[at]);
+  const preferred = fault.victims.map((at) => members.all[at]);
   const first = isWanted ? [leader] : [];
-  const order = [...new Set([...first, ...wished, ...free])].filter(
+  const order = [...new Set([...first, ...preferred, ...free])].filter(
     (one) => one !== undefined && free.includes(one),
   );
-  const away = members.all.length - members.left.length + taken.size;
-  const spare = spareOf(members.all.length) - away;
-  const takesNobody = isLight(fault.kind) || fault.kind === "clients-from-leader";
-  const most = fault.isQuorumSafe && !takesNobody ? spare : members.all.length;
+  const unavailable = members.all.length - members.left.length + taken.size;
+  const spare = spareOf(members.all.length) - unavailable;
+  const keepsAllMembers = isLight(fault.kind) || fault.kind === "clients-from-leader";
+  const most = fault.isQuorumSafe && !keepsAllMembers ? spare : members.all.length;
   return (order as readonly Member[]).slice(0, Math.min(countOf(fault, members), most));
 }
 
@@ -91,40 +91,40 @@ function countOf({ kind, victims }: PlannedFault, { all }: Members): number {
     case "power-cut":
       return victims.length;
     case "swapped":
-      // Two directories change places where two members can be spared.
+      // Swap two data directories only if the cluster tolerates two failures.
       return spareOf(all.length) >= 2 ? 2 : 1;
     default:
       return 1;
   }
 }
 
-async function hit(
+async function applyFault(
   fault: PlannedFault,
   victims: readonly Member[],
   context: FaultContext,
 ): Promise<Injection> {
   const [victim] = victims as readonly [Member, ...Member[]];
-  const who = victims.map(({ id }) => id).join(", ");
+  const victimIds = victims.map(({ id }) => id).join(", ");
   switch (fault.kind) {
     case "kill":
     case "restart":
       await Promise.all(victims.map((one) => one.kill()));
       await pause(fault.holdMs);
       for (const one of victims) one.start();
-      return installed(`${who} killed, back after ${fault.holdMs} ms`);
+      return installed(`${victimIds} killed, restarted after ${fault.holdMs} ms`);
     case "terminate": {
       const ended = await Promise.all(victims.map((one) => one.terminate()));
-      if (ended.includes(false)) context.complain(`SIGTERM did not end one of ${who} within 10 s`);
+      if (ended.includes(false)) context.complain(`at least one of ${victimIds} did not exit within 10 s of SIGTERM`);
       await pause(fault.holdMs);
       for (const one of victims) one.start();
-      return installed(`${who} terminated, back after ${fault.holdMs} ms`);
+      return installed(`${victimIds} terminated, restarted after ${fault.holdMs} ms`);
     }
     case "pause":
     case "pause-beyond-ttl":
       for (const one of victims) one.node.signal("SIGSTOP");
       await pause(fault.holdMs);
       for (const one of victims) one.node.signal("SIGCONT");
-      return installed(`${who} stopped for ${fault.holdMs} ms`);
+      return installed(`${victimIds} paused for ${fault.holdMs} ms`);
     case "split":
     case "one-way":
     case "bridge":
@@ -186,7 +186,7 @@ function disturbance(
   const passes = passesOf(fault);
   switch (fault.kind) {
     case "split": {
-      // More than can be spared: then nobody hears anybody.
+      // If the fault breaks the quorum, isolate the victims from each other as well.
       const isShattered = !fault.isQuorumSafe;
       const groups = isShattered ? [...taken.map((id) => [id]), others] : [taken, others];
       const cuts = groups.flatMap((one, i) =>
@@ -203,23 +203,23 @@ function disturbance(
       const undos = peers.map((id) =>
         isOut ? network.disturb(victim, id, { passes }) : network.disturb(id, victim, { passes }),
       );
-      const way = isOut ? "is not heard by" : "does not hear";
-      return { undo: together(undos), detail: `${victim} ${way} ${peers.join(", ")} (${passes})` };
+      const direction = isOut ? "cannot send to" : "cannot receive from";
+      return { undo: together(undos), detail: `${victim} ${direction} ${peers.join(", ")} (${passes})` };
     }
     case "bridge": {
       const half = Math.ceil(others.length / 2);
       const [left, right] = [others.slice(0, half), others.slice(half)];
       const undo = network.split(left, right, passes);
-      return { undo, detail: `${left.join("+")} | ${right.join("+")}, both see ${victim} (${passes})` };
+      return { undo, detail: `${left.join("+")} | ${right.join("+")}, both reach ${victim} (${passes})` };
     }
     case "leader-from-peers":
       return {
         undo: network.split([victim], others, passes),
-        detail: `${victim} hears no other member (${passes})`,
+        detail: `${victim} is isolated from all other members (${passes})`,
       };
     case "clients-from-leader": {
       const undo = network.disturbBoth("clients", victim, { passes });
-      return { undo, detail: `clients do not reach ${victim} (${passes})` };
+      return { undo, detail: `clients cannot reach ${victim} (${passes})` };
     }
     default: {
       const flow = { delayMs: Math.round(10 + a * 70), bytesPerSecond: Math.round(40_000 + b * 400_000) };
@@ -254,7 +254,7 @@ async function flap(
     await pause(upMs);
   }
   return installed(
-    `${id} lost and found ${peers.join(", ")} ${cuts} times (${downMs} ms off, ${upMs} ms on)`,
+    `the link from ${id} to ${peers.join(", ")} flapped ${cuts} times (${downMs} ms down, ${upMs} ms up)`,
   );
 }
 
@@ -274,7 +274,7 @@ async function resetLinks(
 
 // ---- data directories
 
-/** How long a start may take until it is refused or ready. */
+/** How long a starting node may take to either exit or become ready. */
 const startLimitMs = 12_000;
 
 async function wipe(member: Member, context: FaultContext): Promise<Injection> {
@@ -284,13 +284,13 @@ async function wipe(member: Member, context: FaultContext): Promise<Injection> {
   renameSync(node.dataPath, kept);
   try {
     await node.init();
-    await mustBeRefused(member, {}, "was wiped and initialised anew", context);
+    await expectStartupFailure(member, {}, "was wiped and reinitialized", context);
   } finally {
     rmSync(node.dataPath, { recursive: true, force: true });
     renameSync(kept, node.dataPath);
   }
   member.start();
-  return installed(`${member.id} wiped and refused; back with its old directory`);
+  return installed(`${member.id} was wiped and rejected; restarted with its original directory`);
 }
 
 async function swap(victims: readonly Member[], context: FaultContext): Promise<Injection> {
@@ -301,22 +301,22 @@ async function swap(victims: readonly Member[], context: FaultContext): Promise<
     const copy = join(members.place, `${a.id}-has-${other.id}`);
     await a.terminate();
     copyLive(other.node.dataPath, copy);
-    await mustBeRefused(a, { data: copy }, `was started with the directory of ${other.id}`, context);
+    await expectStartupFailure(a, { data: copy }, `was started with the directory of ${other.id}`, context);
     rmSync(copy, { recursive: true, force: true });
     a.start();
-    return installed(`${a.id} started with the directory of ${other.id} and refused`);
+    return installed(`${a.id} started with the directory of ${other.id} and was rejected`);
   }
   await Promise.all([a.terminate(), b.terminate()]);
   await Promise.all([
-    mustBeRefused(a, { data: b.node.dataPath }, `was started with the directory of ${b.id}`, context),
-    mustBeRefused(b, { data: a.node.dataPath }, `was started with the directory of ${a.id}`, context),
+    expectStartupFailure(a, { data: b.node.dataPath }, `was started with the directory of ${b.id}`, context),
+    expectStartupFailure(b, { data: a.node.dataPath }, `was started with the directory of ${a.id}`, context),
   ]);
   a.start();
   b.start();
-  return installed(`${a.id} and ${b.id} with each other's directories, both refused`);
+  return installed(`${a.id} and ${b.id} started with swapped directories and were both rejected`);
 }
 
-/** A running node deletes files meanwhile. */
+/** Retries, because the running node may delete files during the copy. */
 function copyLive(from: string, to: string): void {
   for (let tries = 0; ; tries++) {
     try {
@@ -328,26 +328,28 @@ function copyLive(from: string, to: string): void {
   }
 }
 
-async function mustBeRefused(
+async function expectStartupFailure(
   member: Member,
   options: { readonly data?: string },
   what: string,
-  { complain }: FaultContext,
+  { complain: reportViolation }: FaultContext,
 ): Promise<void> {
   member.start(options);
   member.expect(({ code }) => code === 78);
   const exit = await member.exitWithin(startLimitMs);
   if (exit === undefined) {
-    complain(
-      `${member.id} ${what} and still runs after ${startLimitMs} ms: it must be refused with exit code 78`,
+    reportViolation(
+      `${member.id} ${what} and is still running after ${startLimitMs} ms; expected exit code 78`,
     );
     await member.kill();
   } else if (exit.code !== 78)
-    complain(`${member.id} ${what} and ended with ${exitText(exit)} in place of 78`);
+    reportViolation(`${member.id} ${what} and exited with ${exitText(exit)}; expected 78`);
 }
 
-/** Ended in order before, so that nothing of the damage may be taken for a crash's last writes. */
-async function flip(fault: PlannedFault, member: Member, { complain }: FaultContext): Promise<Injection> {
+/**
+ * Shuts the node down cleanly first, so that the corruption cannot be mistaken for a torn write from a crash.
+ */
+async function flip(fault: PlannedFault, member: Member, { complain: reportViolation }: FaultContext): Promise<Injection> {
   const { dataPath } = member.node;
   const kept = `${dataPath}.kept`;
   await member.terminate();
@@ -363,18 +365,19 @@ async function flip(fault: PlannedFault, member: Member, { complain }: FaultCont
     if (!wasReady) await pause(30);
   }
   if (member.isUp) {
-    // It runs right, or it is wrong: that is for the judge. Its older copy may never be used again.
+    // The checkers decide whether the node behaves correctly. Its pre-corruption copy is now stale and must
+    // never be restored.
     member.isDamaged = true;
     rmSync(kept, { recursive: true, force: true });
-    if (!wasReady) complain(`${member.id} with ${what} neither refuses nor becomes ready`);
-    return installed(`${member.id} started with ${what} and runs`);
+    if (!wasReady) reportViolation(`${member.id} with ${what} neither exited nor became ready`);
+    return installed(`${member.id} started with ${what} and is running`);
   }
   const exit = await member.node.exit;
   rmSync(dataPath, { recursive: true, force: true });
   renameSync(kept, dataPath);
   member.start();
   return installed(
-    `${member.id} refused to start with ${what} (${exitText(exit)}); back with the intact copy`,
+    `${member.id} refused to start with ${what} (${exitText(exit)}); restarted from the intact copy`,
   );
 }
 
@@ -387,22 +390,22 @@ function flipBytes(path: string, draws: readonly number[]): string {
   const file = files[Math.floor((draws[0] ?? 0) * files.length)];
   if (file === undefined) throw new Error(`no files in ${path}`);
   const bytes = readFileSync(file.path);
-  const places = draws
+  const offsets = draws
     .slice(1, 2 + Math.floor((draws[5] ?? 0) * 3))
     .map((draw) => Math.floor(draw * bytes.length));
-  for (const [i, at] of places.entries()) {
+  for (const [i, at] of offsets.entries()) {
     const mask = 1 << Math.floor((draws[(i + 2) % draws.length] ?? 0) * 8);
     bytes[at] = (bytes[at] ?? 0) ^ mask;
   }
   writeFileSync(file.path, bytes);
-  return `a flipped bit at ${places.join(" and ")} of ${bytes.length} in ${file.name}`;
+  return `a flipped bit at ${offsets.join(" and ")} of ${bytes.length} in ${file.name}`;
 }
 
 // ---- disks
 
-async function fillDisk(member: Member, { members, complain }: FaultContext): Promise<Injection> {
+async function fillDisk(member: Member, { members, complain: reportViolation }: FaultContext): Promise<Injection> {
   const { disk } = member;
-  if (disk === undefined) return { kind: "indeterminate", reason: `${member.id} has no disk of its own` };
+  if (disk === undefined) return { kind: "indeterminate", reason: `${member.id} has no dedicated disk` };
   member.expect(({ code }) => code === 70);
   let exit: Awaited<ReturnType<Member["exitWithin"]>>;
   try {
@@ -412,24 +415,24 @@ async function fillDisk(member: Member, { members, complain }: FaultContext): Pr
     disk.free();
   }
   if (exit === undefined) {
-    const view = await members.currentLeader();
+    const leader = await members.currentLeader();
     return {
       kind: "indeterminate",
-      reason: `${member.id} had nothing to write in 8 s (${view?.id ?? "nobody"} leads)`,
+      reason: `${member.id} did not write within 8 s (leader: ${leader?.id ?? "none"})`,
     };
   }
   if (exit.code !== 70)
-    complain(`${member.id} ended with ${exitText(exit)} in place of 70 when its disk was full`);
+    reportViolation(`${member.id} exited with ${exitText(exit)} when its disk was full; expected 70`);
   member.start();
-  return installed(`the disk of ${member.id} was full; it ended with ${exitText(exit)} and is back`);
+  return installed(`the disk of ${member.id} was filled; the node exited with ${exitText(exit)} and was restarted`);
 }
 
 async function cutPower(fault: PlannedFault, victims: readonly Member[]): Promise<Injection> {
   const hits = victims.flatMap((member) =>
     member.disk === undefined ? [] : [{ member, disk: member.disk }],
   );
-  if (hits.length === 0) return { kind: "indeterminate", reason: "no disk of its own" };
-  // The processes live on for a moment: what they say is synced now must not be.
+  if (hits.length === 0) return { kind: "indeterminate", reason: "no victim has a dedicated disk" };
+  // The processes keep running briefly, and must not acknowledge any write as synced during that time.
   for (const { member, disk } of hits) {
     member.expect(({ code, signal }) => signal === "SIGKILL" || code === 70);
     disk.cutPower();
@@ -444,5 +447,5 @@ async function cutPower(fault: PlannedFault, victims: readonly Member[]): Promis
     disk.restorePower();
     member.start();
   }
-  return installed(`power of ${hits.map(({ member }) => member.id).join(", ")} was cut`);
+  return installed(`power to ${hits.map(({ member }) => member.id).join(", ")} was cut`);
 }

@@ -13,8 +13,8 @@ const operation = (id: number, answeredAt: number | undefined): Operation => ({
   answer: undefined,
 });
 
-function figures(answers: readonly (number | undefined)[]) {
-  const operations = answers.map((at, id) => operation(id, at));
+function figures(responseTimes: readonly (number | undefined)[]) {
+  const operations = responseTimes.map((at, id) => operation(id, at));
   return figuresOf(
     { operations, beliefs: [], uses: [] },
     {
@@ -30,8 +30,8 @@ function figures(answers: readonly (number | undefined)[]) {
   );
 }
 
-it("counts everything that was answered before the faults, as the clients do", () => {
-  // A run waits until its clients have counted enough, and they count from their start.
+it("chaos run statistics count every operation completed before the first fault, including the warm-up", () => {
+  // A run waits until its clients have counted enough operations, and they count from the moment they start.
   expect(figures([400, 900, 1_500, 2_999, 3_500, undefined])).toMatchObject({
     operations: 6,
     unknown: 1,
@@ -40,7 +40,7 @@ it("counts everything that was answered before the faults, as the clients do", (
   });
 });
 
-it("gives the speed where a majority was there, and the longest silence between the first fault and the last", () => {
+it("chaos run statistics report throughput while a quorum exists, and the longest outage during the faults", () => {
   expect(figures([2_000, 4_500, 5_000, 8_000, 9_500])).toMatchObject({
     perSecondDuring: 1,
     safeSeconds: 2,

@@ -1,22 +1,23 @@
-/**
- * What a run came to, in figures. Pure.
- */
+/** Computes the statistics of a chaos run. Pure. */
 import type { History } from "../check/history.ts";
 
 export interface Figures {
   readonly operations: number;
   readonly unknown: number;
-  /** Answered until the first fault, warming up included: never fewer than the clients had counted by then. */
+  /**
+   * Operations completed before the first fault, including the warm-up. Never less than the clients' own
+   * count at that point.
+   */
   readonly operationsBefore: number;
   readonly perSecondBefore: number;
-  /** In the windows of faults that leave a majority, which clients can reach. */
+  /** Throughput during faults that leave a quorum that clients can reach. */
   readonly perSecondDuring: number;
   readonly safeSeconds: number;
-  /** Between two answers to anybody, from the first fault to the last healing, milliseconds. */
+  /** The longest gap between two responses to any client, from the first fault until the last one healed. */
   readonly longestOutageMs: number;
   readonly recoveryMs: number | undefined;
   readonly grants: number;
-  /** How many of the installed faults hit who led. */
+  /** The number of injected faults that hit the leader. */
   readonly leaderHits: number;
   readonly uses: number;
   readonly refusedUses: number;
@@ -40,21 +41,21 @@ export function figuresOf(
   },
 ): Figures {
   const { leaderHits, quiet, windows, recoveryMs, tookMs } = known;
-  const answers = operations.flatMap(({ answeredAt }) => answeredAt ?? []).sort((a, b) => a - b);
-  const within = ({ from, to }: Window) => answers.filter((at) => at >= from && at < to).length;
+  const responseTimes = operations.flatMap(({ answeredAt }) => answeredAt ?? []).sort((a, b) => a - b);
+  const within = ({ from, to }: Window) => responseTimes.filter((at) => at >= from && at < to).length;
   const lengthOf = (of: readonly Window[]) => of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;
   const safe = windows.filter(({ isQuorumSafe }) => isQuorumSafe);
-  const answeredSafe = safe.reduce((sum, window) => sum + within(window), 0);
+  const completedWithQuorum = safe.reduce((sum, window) => sum + within(window), 0);
   const first = windows[0]?.from ?? quiet.from;
   const last = windows.at(-1)?.to ?? quiet.to;
-  const during = answers.filter((at) => at >= first && at <= last);
+  const during = responseTimes.filter((at) => at >= first && at <= last);
   const gaps = [...during, last].map((at, i) => at - (during[i - 1] ?? first));
   return {
     operations: operations.length,
-    unknown: operations.length - answers.length,
-    operationsBefore: answers.filter((at) => at < quiet.to).length,
+    unknown: operations.length - responseTimes.length,
+    operationsBefore: responseTimes.filter((at) => at < quiet.to).length,
     perSecondBefore: within(quiet) / lengthOf([quiet]),
-    perSecondDuring: answeredSafe / Math.max(0.001, lengthOf(safe)),
+    perSecondDuring: completedWithQuorum / Math.max(0.001, lengthOf(safe)),
     safeSeconds: lengthOf(safe),
     longestOutageMs: Math.round(gaps.reduce((most, gap) => Math.max(most, gap), 0)),
     recoveryMs: recoveryMs === undefined ? undefined : Math.round(recoveryMs),

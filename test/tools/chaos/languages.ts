@@ -1,6 +1,6 @@
 /**
- * Programs in other languages, with the clients of `docs/`, which work under the same locks while nodes die. Each speaks in lines of JSON, as
- * `drivers/driver.py` says.
+ * Runs applications that use the Python and Go clients and contend for the same locks while nodes fail. Each
+ * communicates in JSON lines, as described in `drivers/driver.py`.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
@@ -18,7 +18,7 @@ import type { WorkloadReport, WorkloadSpec } from "./messages.ts";
 type Held = Omit<Grip, "client">;
 
 interface Line {
-  /** `read` is null for a read. */
+  /** `read` is null for a read, and the previously read value for a write. */
   readonly use?: Held & { readonly read: number | null };
   readonly held?: Held & Pick<Belief, "from" | "to">;
 }
@@ -36,14 +36,14 @@ export class Languages {
     this.#resource = resource;
   }
 
-  /** `progress` is told which language is missing here. */
+  /** Reports unavailable languages through `progress`. */
   async start(
     spec: Pick<WorkloadSpec, "urls" | "ttlMs" | "commonLocks">,
     progress: (line: string) => void,
   ): Promise<void> {
     if (hasPython) this.#run("python", ["python3", join(drivers, "driver.py")], spec);
-    else progress("without the client for Python: there is no `python3` on the PATH");
-    if (whyNoGo !== undefined) return progress(`without the client for Go: ${whyNoGo}`);
+    else progress("skipping the Python client: `python3` is not on the PATH");
+    if (whyNoGo !== undefined) return progress(`skipping the Go client: ${whyNoGo}`);
     makeGoProject(this.#place);
     copyFileSync(join(drivers, "driver.go"), join(this.#place, "main.go"));
     const env = { ...process.env, ...goEnvironment };
@@ -66,16 +66,16 @@ export class Languages {
           PYTHONFAULTHANDLER: "1",
         },
       });
-      let said = "";
-      child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
+      let stderr = "";
+      child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
       child.stdin.on("error", () => undefined);
       createInterface({ input: child.stdout }).on("line", (line) => {
-        const answer = this.#hear(client, JSON.parse(line) as Line);
-        if (answer !== undefined) child.stdin.write(`${JSON.stringify(answer)}\n`);
+        const response = this.#hear(client, JSON.parse(line) as Line);
+        if (response !== undefined) child.stdin.write(`${JSON.stringify(response)}\n`);
       });
       const ended = new Promise<void>((resolve) => {
         child.on("close", (code, signal) => {
-          if (code !== 0) this.#complaints.push(`${client} ended with ${code ?? signal}: ${said}`);
+          if (code !== 0) this.#complaints.push(`${client} exited with ${code ?? signal}: ${stderr}`);
           resolve();
         });
       });
@@ -94,19 +94,22 @@ export class Languages {
     return undefined;
   }
 
-  /** Their requests are in no history. */
+  /** Contains only the holds. The requests of these clients are not recorded. */
   get report(): WorkloadReport {
     return { operations: [], beliefs: this.#beliefs, abandoned: [], complaints: this.#complaints };
   }
 
-  /** Lets all finish what they had begun. Whoever does not in time is ended by force, which is a complaint. */
+  /**
+   * Lets all processes finish their current work. Any that exceeds `limitMs` is aborted, which is reported as
+   * a failure.
+   */
   async end(limitMs = 0): Promise<void> {
     for (const child of this.#running.keys()) child.stdin?.end();
-    const late = setTimeout(() => {
+    const timeout = setTimeout(() => {
       for (const child of this.#running.keys()) child.kill("SIGABRT");
     }, limitMs);
     await Promise.all(this.#running.values());
-    clearTimeout(late);
+    clearTimeout(timeout);
     rmSync(this.#place, { recursive: true, force: true });
   }
 }

@@ -1,7 +1,7 @@
 /**
- * `npm run chaos`: reads the arguments, runs clusters under faults, and says what came of it. Progress goes to standard
- * error, the figures to standard output; the last line is `N passed, N failed, N skipped`. What a failure leaves behind
- * is kept in test/.artifacts/chaos.
+ * The entry point of `npm run chaos`: parses the arguments, runs clusters under faults, and reports the
+ * results. Progress goes to stderr and statistics to stdout, ending with `N passed, N failed, N skipped`. The
+ * artifacts of a failure are saved in test/.artifacts/chaos.
  */
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -14,7 +14,10 @@ import { countsOf, type FaultCounts, momentsText, resultText, timelineText } fro
 import { type Left, type RunResult, runCluster } from "./run.ts";
 import { shareOfKinds } from "./schedule.ts";
 
-/** Resolves to the exit code: 0 all kept, 1 something is broken, 64 wrong arguments. A signal ends it with 130. */
+/**
+ * Resolves to the exit code: 0 if all checks passed, 1 if any failed, 64 for invalid arguments. A signal
+ * exits with 130.
+ */
 export async function main(args: readonly string[], root: string): Promise<number> {
   let options: ChaosOptions;
   try {
@@ -26,13 +29,13 @@ export async function main(args: readonly string[], root: string): Promise<numbe
   }
   if (options.isHelp) process.stdout.write(help);
   if (options.isHelp) return 0;
-  if (options.judge !== undefined) return judgeFile(resolve(root, options.judge));
+  if (options.judge !== undefined) return checkFile(resolve(root, options.judge));
   const session = new ChaosSession(options, root);
   return session.run();
 }
 
-/** Judges a history that was kept, and says how long each checker took. */
-function judgeFile(path: string): number {
+/** Checks a saved history and prints how long each checker took. */
+function checkFile(path: string): number {
   const history = decodeHistory(readFileSync(path, "utf8"));
   process.stdout.write(`${history.operations.length} operations\n`);
   let failed = 0;
@@ -40,7 +43,7 @@ function judgeFile(path: string): number {
   for (const { name, findings } of checkEach(history)) {
     const ms = (performance.now() - began).toFixed(0);
     began = performance.now();
-    process.stdout.write(`${name}: ${findings.length === 0 ? "kept" : "BROKEN"}, ${ms} ms\n`);
+    process.stdout.write(`${name}: ${findings.length === 0 ? "ok" : "FAILED"}, ${ms} ms\n`);
     if (findings.length === 0) continue;
     failed++;
     process.stdout.write(`${formatFindings(history, findings)}\n`);
@@ -49,7 +52,7 @@ function judgeFile(path: string): number {
   return failed === 0 ? 0 : 1;
 }
 
-interface Written {
+interface RunSummary {
   readonly seed: number;
   readonly nodes: number;
   readonly figures: RunResult["figures"];
@@ -59,14 +62,17 @@ interface Written {
   readonly kept: string | undefined;
 }
 
-/** More faults than this that came to nothing: then the run did not do what it says. */
-const vainShareMax = 0.15;
+/**
+ * The run fails if a larger share of its faults is indeterminate, because it then did not test what it claims
+ * to.
+ */
+const indeterminateShareMax = 0.15;
 
 class ChaosSession {
   readonly #options: ChaosOptions;
   readonly #root: string;
   readonly #open = new Set<() => Promise<void>>();
-  readonly #written: Written[] = [];
+  readonly #written: RunSummary[] = [];
   #isStopping = false;
 
   constructor(options: ChaosOptions, root: string) {
@@ -84,7 +90,7 @@ class ChaosSession {
         if (minutes === undefined || performance.now() >= until) break;
       }
     } catch (error) {
-      // What was ended on purpose has nothing to complain of.
+      // Errors caused by a deliberate shutdown are not reported.
       if (!this.#isStopping)
         process.stderr.write(`chaos: ${error instanceof Error ? error.stack : String(error)}\n`);
       await this.#endAll();
@@ -102,7 +108,7 @@ class ChaosSession {
       if (this.#isStopping) return;
       const share = Math.floor(faults / nodes.length) + (part < faults % nodes.length ? 1 : 0);
       if (share === 0) continue;
-      // What an older run of this seed has left is of no use beside this one's.
+      // Remove the artifacts of an earlier run with this seed, so that they are not mixed with this run's.
       rmSync(this.#placeOf({ seed, nodes: count }), { recursive: true, force: true });
       const result = await runCluster({
         seed,
@@ -119,9 +125,9 @@ class ChaosSession {
         },
         onHistory: (history) =>
           this.#write({ seed, nodes: count }, { "history.jsonl": encodeHistory(history) }),
-        onCollapse: (left) => {
+        onCollapse: (artifacts) => {
           if (!this.#isStopping)
-            this.#keepFiles(left, { "timeline.txt": momentsText(left.timeline.moments) });
+            this.#keepFiles(artifacts, { "timeline.txt": momentsText(artifacts.timeline.moments) });
         },
       });
       const isBroken = result.checks.some((check) => !check.isKept);
@@ -130,9 +136,9 @@ class ChaosSession {
       if (kept === undefined) rmSync(this.#placeOf(result), { recursive: true, force: true });
       await result.dispose();
       const { figures, checks, findings } = result;
-      const written = { seed, nodes: count, figures, checks, findings, faults: countsOf(result.done), kept };
-      this.#written.push(written);
-      process.stdout.write(resultText(written));
+      const summary = { seed, nodes: count, figures, checks, findings, faults: countsOf(result.done), kept };
+      this.#written.push(summary);
+      process.stdout.write(resultText(summary));
     }
   }
 
@@ -141,21 +147,24 @@ class ChaosSession {
   }
 
   #write(run: Pick<Left, "seed" | "nodes">, files: Readonly<Record<string, string>>): void {
-    const place = this.#placeOf(run);
-    mkdirSync(place, { recursive: true });
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(place, name), text);
+    const directory = this.#placeOf(run);
+    mkdirSync(directory, { recursive: true });
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   }
 
-  /** Beside the history, when it came so far. Returns where they are. */
-  #keepFiles(left: Left, files: Readonly<Record<string, string>>): string {
-    const place = this.#placeOf(left);
-    this.#write(left, files);
-    for (const log of left.logs) if (existsSync(log)) copyFileSync(log, join(place, basename(log)));
-    process.stderr.write(`chaos: what is left to look at is in ${place}\n`);
-    return place;
+  /** Saves the files and logs next to the history, if one was written. Returns the directory. */
+  #keepFiles(artifacts: Left, files: Readonly<Record<string, string>>): string {
+    const directory = this.#placeOf(artifacts);
+    this.#write(artifacts, files);
+    for (const log of artifacts.logs) if (existsSync(log)) copyFileSync(log, join(directory, basename(log)));
+    process.stderr.write(`chaos: artifacts saved in ${directory}\n`);
+    return directory;
   }
 
-  /** Each kind once in each round, unless this machine cannot do it or there were fewer faults than kinds. */
+  /**
+   * Prints the summary. Every fault kind must have been injected, unless this machine does not support it or
+   * there were fewer faults than kinds.
+   */
   #close(): number {
     const abilities = probeDisks();
     const checks = this.#written.flatMap((one) => one.checks);
@@ -178,14 +187,14 @@ class ChaosSession {
     }
     const tried = this.#written.flatMap(({ faults }) => Object.values(faults));
     const installed = tried.reduce((sum, one) => sum + one.installed, 0);
-    const vain = tried.reduce((sum, one) => sum + one.indeterminate, 0);
-    const isMeant = vain <= vainShareMax * (installed + vain);
-    if (isMeant) passed++;
+    const indeterminate = tried.reduce((sum, one) => sum + one.indeterminate, 0);
+    const isConclusive = indeterminate <= indeterminateShareMax * (installed + indeterminate);
+    if (isConclusive) passed++;
     else failed++;
     process.stdout.write(
-      `${installed} faults installed, ${vain} came to nothing${isMeant ? "" : ": too many"}\n`,
+      `${installed} faults injected, ${indeterminate} indeterminate${isConclusive ? "" : " (too many)"}\n`,
     );
-    if (lacking.length > 0) process.stdout.write(`never installed: ${lacking.join(", ")}\n`);
+    if (lacking.length > 0) process.stdout.write(`never injected: ${lacking.join(", ")}\n`);
     const { json } = this.#options;
     if (json !== undefined) {
       const path = resolve(this.#root, json);
@@ -202,7 +211,7 @@ class ChaosSession {
       process.on(signal, () => {
         if (this.#isStopping) return;
         this.#isStopping = true;
-        process.stderr.write(`chaos: ${signal}: ending what was started\n`);
+        process.stderr.write(`chaos: ${signal}: cleaning up\n`);
         void this.#endAll().finally(() => process.exit(130));
       });
     }

@@ -1,9 +1,8 @@
 /**
- * A cluster under chaos: real processes, each with a cluster file of its own in which the other members' addresses are
- * the proxies on its way to them, so that every directed pair can be cut. The founders' file must be the same on all
- * while they found (they compare its addresses); afterwards nobody compares it, so all found with a common one and are
- * then started with their own.
- * Every end of a process is held against what was meant to happen to it.
+ * A cluster under chaos testing. Each member is a real process with its own cluster file, in which the other
+ * members' addresses point at proxies, so that every directed link can be cut. During bootstrap the initial
+ * members compare addresses, so they bootstrap with a common file and then restart with their own. Every
+ * process exit is checked against what the current fault expects.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -23,15 +22,15 @@ export interface MembersOptions {
   readonly random: Prng;
 }
 
-/** Milliseconds. Shorter than the defaults, so that ttls are short and a run sees many of them. */
+/** Shorter than the defaults, so that TTLs can be short and a run spans many of them. */
 export const timing = { tickMs: 50, heartbeatMs: 100, electionTimeoutMs: 400 };
-/** The smallest that a session is granted: four times the longest election timeout. */
+/** The minimum session TTL: four times the longest election timeout. */
 export const ttlMs = 8 * timing.electionTimeoutMs;
 
 export interface UnexpectedExit {
   readonly id: string;
   readonly exit: Exit;
-  /** The last lines of its log. */
+  /** The last lines of the member's log. */
   readonly said: string;
 }
 
@@ -41,9 +40,9 @@ export class Member {
   readonly id: string;
   readonly node: ClusterNode;
   readonly disk: Disk | undefined;
-  /** It cannot come back in this run, and why; what it may do from then on is no concern of the rest. */
+  /** Set to the reason if the member is permanently out of this run. Its later behavior is ignored. */
   outBecause: string | undefined;
-  /** Its directory was damaged and it started all the same: it may notice later. */
+  /** True if the member started despite a corrupted directory. It may detect the corruption later. */
   isDamaged = false;
   readonly #timeline: Timeline;
   readonly #setUp: (isUp: boolean) => void;
@@ -78,17 +77,17 @@ export class Member {
     void this.node.exit.then((exit) => {
       this.#setUp(false);
       const end = endOf(exit, { isExpected: this.#expected?.(exit) === true, isDamaged: this.isDamaged });
-      if (end === "damage-noticed") this.outBecause = "its directory was damaged";
+      if (end === "damage-noticed") this.outBecause = "its directory was corrupted";
       this.#timeline.add(
         this.id,
-        `ended: ${exitText(exit)}${end === "unexpected" ? ", which nobody expected" : ""}`,
+        `exited: ${exitText(exit)}${end === "unexpected" ? " (unexpected)" : ""}`,
       );
       if (end !== "unexpected") return;
       this.#unexpected.push({ id: this.id, exit, said: this.node.stderr.split("\n").slice(-12).join("\n") });
     });
   }
 
-  /** How the process may end from here on, until it is started again. */
+  /** Sets which exits are expected until the next start. */
   expect(expected: Expectation): void {
     this.#expected = expected;
   }
@@ -98,7 +97,7 @@ export class Member {
     await this.node.kill();
   }
 
-  /** Whether it ended in order within ten seconds. It is ended by force otherwise. */
+  /** Sends SIGTERM and returns true if the process exits within 10 s. Otherwise kills it. */
   async terminate(): Promise<boolean> {
     this.expect(({ code }) => code === 0);
     this.node.signal("SIGCONT");
@@ -108,7 +107,7 @@ export class Member {
     return ended;
   }
 
-  /** Undefined: it still runs after that time. */
+  /** Returns undefined if the process is still running after `limitMs`. */
   async exitWithin(limitMs: number): Promise<Exit | undefined> {
     return Promise.race([this.node.exit, pause(limitMs).then(() => undefined)]);
   }
@@ -119,8 +118,9 @@ export class Member {
 }
 
 /**
- * What the end of a process means. One whose directory was damaged may notice at any time, and is out then; but not when
- * it ended as was meant to happen, like by a power cut, which has the same exit code: it comes back.
+ * Classifies a process exit. A member with a corrupted directory may detect the corruption at any time, and
+ * is then out of the run. An expected exit takes precedence: a power cut, for example, has the same exit
+ * code, but the member restarts.
  */
 export function endOf(
   exit: Exit,
@@ -130,7 +130,10 @@ export function endOf(
   return isDamaged && isRefusal(exit) ? "damage-noticed" : "unexpected";
 }
 
-/** Storage that must not be trusted (70), a directory that cannot be used or may not join, LevelDB's own abort. */
+/**
+ * Returns true for untrustworthy storage (70), a directory that is unusable (73) or may not join (78), or an
+ * abort in LevelDB.
+ */
 export function isRefusal({ code, signal }: Exit): boolean {
   return code === 70 || code === 73 || code === 78 || signal === "SIGABRT";
 }
@@ -160,30 +163,33 @@ export class Members {
     this.unexpected = parts.unexpected;
   }
 
-  /** Makes and founds it; resolves when all run with their own files and one leads. */
+  /**
+   * Creates and bootstraps the cluster. Resolves once every member runs with its own cluster file and a
+   * leader is elected.
+   */
   static async start(options: MembersOptions): Promise<Members> {
     const { count, timeline, hasDisks, random } = options;
     sweep();
-    const place = mkdtempSync(join(tmpdir(), placePrefix));
-    writeFileSync(join(place, ownerFile), String(process.pid));
-    const ports = await quietPorts(2 * count, random);
-    const places = Array.from({ length: count }, (_, i) => ({
+    const directory = mkdtempSync(join(tmpdir(), directoryPrefix));
+    writeFileSync(join(directory, ownerFile), String(process.pid));
+    const ports = await nonEphemeralPorts(2 * count, random);
+    const addresses = Array.from({ length: count }, (_, i) => ({
       id: `n${i + 1}`,
       peerPort: ports[2 * i] as number,
       httpPort: ports[2 * i + 1] as number,
     }));
-    const network = await Network.open(places);
+    const network = await Network.open(addresses);
     const unexpected: UnexpectedExit[] = [];
     const disks: Disk[] = [];
-    const all = places.map(({ id, httpPort }) => {
-      const disk = hasDisks ? mountOrNot(join(place, `${id}-disk`), timeline) : undefined;
+    const all = addresses.map(({ id, httpPort }) => {
+      const disk = hasDisks ? tryMount(join(directory, `${id}-disk`), timeline) : undefined;
       if (disk !== undefined) disks.push(disk);
       const node = new ClusterNode({
         id,
         url: `http://127.0.0.1:${httpPort}`,
-        place,
-        config: join(place, `${id}.yaml`),
-        data: join(disk?.path ?? place, `${id}-data`),
+        place: directory,
+        config: join(directory, `${id}.yaml`),
+        data: join(disk?.path ?? directory, `${id}-data`),
         onText: (text) => {
           timeline.addLines(id, text);
           if (/ listening /.test(text)) network.setUp(id, true);
@@ -192,9 +198,9 @@ export class Members {
       network.setUp(id, false);
       return new Member(node, { disk, timeline, setUp: (isUp) => network.setUp(id, isUp), unexpected });
     });
-    const members = new Members({ place, all, network, disks, unexpected });
+    const members = new Members({ place: directory, all, network, disks, unexpected });
     try {
-      await members.#found(places);
+      await members.#found(addresses);
     } catch (error) {
       await members.destroy();
       throw error;
@@ -202,42 +208,42 @@ export class Members {
     return members;
   }
 
-  async #found(places: readonly Place[]): Promise<void> {
+  async #found(addresses: readonly Place[]): Promise<void> {
     const direct = ({ peerPort }: Place) => `127.0.0.1:${peerPort}`;
-    for (const self of places) this.#write(self, places, direct);
+    for (const self of addresses) this.#write(self, addresses, direct);
     for (const { node } of this.all) await node.init();
     for (const member of this.all) member.start();
     await this.leader();
     await Promise.all(this.all.map((member) => member.terminate()));
-    for (const self of places) {
+    for (const self of addresses) {
       const seen = (other: Place) =>
         other === self ? direct(self) : this.network.peerAddress(self.id, other.id);
-      this.#write(self, places, seen);
+      this.#write(self, addresses, seen);
     }
     for (const member of this.all) member.start();
     await this.leader();
   }
 
-  #write(self: Place, places: readonly Place[], peerOf: (place: Place) => string): void {
+  #write(self: Place, addresses: readonly Place[], peerOf: (directory: Place) => string): void {
     const file = {
       clusterName: "chaos",
-      members: places.map((place) => ({
-        id: place.id,
-        peer: peerOf(place),
-        http: this.network.clientAddress(place.id),
+      members: addresses.map((directory) => ({
+        id: directory.id,
+        peer: peerOf(directory),
+        http: this.network.clientAddress(directory.id),
       })),
       timing,
       settings: { disconnectGraceMs: 3_000 },
-      // A member that is away for some seconds comes back through the state of another one.
-      // Each client stays where it connects.
+      // Frequent snapshots make a member that was down for a few seconds catch up by snapshot install.
+      // Clients stay on the node that they connect to.
       node: { snapshotEveryBytes: 65_536, redirectedClients: 0 },
       listen: { http: `127.0.0.1:${self.httpPort}`, peer: `127.0.0.1:${self.peerPort}` },
     };
-    // JSON is YAML.
+    // JSON is valid YAML.
     writeFileSync(join(this.place, `${self.id}.yaml`), JSON.stringify(file, undefined, 2));
   }
 
-  /** Those that can still take part. */
+  /** The members that are still part of the run. */
   get left(): readonly Member[] {
     return this.all.filter(({ outBecause }) => outBecause === undefined);
   }
@@ -246,7 +252,7 @@ export class Members {
     return this.all.map(({ id }) => `http://${this.network.clientAddress(id)}`);
   }
 
-  /** Who says that it leads, and serves; undefined when nobody does. */
+  /** Returns the member that reports itself as leader in the highest term, or undefined if there is none. */
   async currentLeader(): Promise<Member | undefined> {
     const found = await Promise.all(
       this.left
@@ -270,25 +276,27 @@ export class Members {
     throw new Error(`no leader within ${limitMs} ms`);
   }
 
-  /** Those that are left and not ready after that time. */
+  /** Returns the remaining members that are not ready within `limitMs`. */
   async unready(limitMs: number): Promise<readonly Member[]> {
     const until = performance.now() + limitMs;
     for (;;) {
-      const { left } = this;
-      const are = await Promise.all(left.map((member) => member.isReady()));
-      const lacking = left.filter((_, i) => are[i] !== true);
+      const { left: remaining } = this;
+      const readiness = await Promise.all(remaining.map((member) => member.isReady()));
+      const lacking = remaining.filter((_, i) => readiness[i] !== true);
       if (lacking.length === 0 || performance.now() >= until) return lacking;
       await pause(30);
     }
   }
 
-  /** Ends every process, in order where that goes, and unmounts. The logs and directories stay. */
+  /**
+   * Stops every process, gracefully if possible, and closes the network. Keeps the logs and data directories.
+   */
   async stop(): Promise<void> {
     await Promise.all(this.all.map((member) => (member.isUp ? member.terminate() : undefined)));
     await this.network.close();
   }
 
-  /** Copies of what may be wanted later must have been made. */
+  /** Kills all processes and deletes all files. Copy any artifacts first. */
   async destroy(): Promise<void> {
     for (const member of this.all) {
       member.node.signal("SIGCONT");
@@ -300,21 +308,24 @@ export class Members {
   }
 }
 
-const placePrefix = "holdfast-chaos-";
+const directoryPrefix = "holdfast-chaos-";
 const ownerFile = "owner";
 
-/** What a run left behind that was ended by SIGKILL: nobody could unmount for it. Those of living runs stay. */
+/**
+ * Cleans up after runs that were killed with SIGKILL and could not unmount their disks. Skips runs that are
+ * still alive.
+ */
 function sweep(): void {
-  for (const name of readdirSync(tmpdir()).filter((one) => one.startsWith(placePrefix))) {
-    const place = join(tmpdir(), name);
+  for (const name of readdirSync(tmpdir()).filter((one) => one.startsWith(directoryPrefix))) {
+    const directory = join(tmpdir(), name);
     try {
-      if (isAlive(Number(readFileSync(join(place, ownerFile), "utf8")))) continue;
-      for (const disk of readdirSync(place).filter((one) => one.endsWith("-disk"))) {
-        unmountLeft(join(place, disk));
+      if (isAlive(Number(readFileSync(join(directory, ownerFile), "utf8")))) continue;
+      for (const disk of readdirSync(directory).filter((one) => one.endsWith("-disk"))) {
+        unmountLeft(join(directory, disk));
       }
-      rmSync(place, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     } catch {
-      // Somebody else's, or still in use: not ours to insist on.
+      // The directory belongs to another user or is still in use, so leave it.
     }
   }
 }
@@ -328,25 +339,22 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Where the loop devices are used up, some members have a disk of their own and some do not. */
-function mountOrNot(path: string, timeline: Timeline): Disk | undefined {
+/** Returns undefined if the mount fails. If loop devices run out, only some members get a dedicated disk. */
+function tryMount(path: string, timeline: Timeline): Disk | undefined {
   try {
     return Disk.mount(path);
   } catch (error) {
-    timeline.add("chaos", `no disk at ${path}: ${error instanceof Error ? error.message : String(error)}`);
+    timeline.add("chaos", `cannot mount a disk at ${path}: ${error instanceof Error ? error.message : String(error)}`);
     return undefined;
   }
 }
 
-/**
- * Free ports below those that the system gives to outgoing connections: a member that is started again must find its
- * own still free.
- */
-async function quietPorts(count: number, random: Prng): Promise<readonly number[]> {
+/** Returns free ports below the ephemeral range, so that a restarting member finds its ports still free. */
+async function nonEphemeralPorts(count: number, random: Prng): Promise<readonly number[]> {
   const found = new Set<number>();
   for (let tries = 0; found.size < count; tries++) {
     if (tries > 1_000) throw new Error("no free ports between 20000 and 31999");
-    // Not from the seed alone: two runs of one seed may stand side by side.
+    // Mix in the PID, because two runs with the same seed may run concurrently.
     const port = 20_000 + ((random.between(0, 11_999) + process.pid * 7) % 12_000);
     if (await isFree(port)) found.add(port);
   }

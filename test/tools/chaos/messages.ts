@@ -1,50 +1,54 @@
-/**
- * What the controller and its client processes say to each other. Types only.
- */
+/** The messages between the controller and its client processes. Types only. */
 
 import type { Grip } from "../check/resource.ts";
 import type { Records } from "../check/writer.ts";
 
-/** What a program knows of its cluster, and does there. */
+/** The cluster that an application connects to, and the workload that it runs. */
 export interface ProgramSpec {
   readonly seed: number;
-  /** Of the API, one for each member, as clients reach it. */
+  /** The API URL of each member, as seen by clients. */
   readonly urls: readonly string[];
   readonly ttlMs: number;
   readonly lockDelayMs: number;
   readonly locks: readonly string[];
-  /** Semaphores and their capacities. The first client that asks for permits makes the semaphore. */
+  /** Semaphores and their capacities. The first client to request permits creates the semaphore. */
   readonly semaphores: readonly (readonly [name: string, capacity: number])[];
-  /** Mean pause of a program between two pieces of work. */
+  /** The mean pause between an application's operations. */
   readonly thinkMs: number;
 }
 
 export interface WorkloadSpec extends ProgramSpec {
-  /** Names of the programs that this process runs. Without any, it only takes orders. */
+  /**
+   * The names of the applications that this process runs. If empty, it only handles `sleep` and `rival`
+   * requests.
+   */
   readonly clients: readonly string[];
-  /** Locks that programs in other languages take, too. The requests for them are in no history. */
+  /**
+   * Locks that the Python and Go clients also acquire. Requests for these locks are not recorded in the
+   * history.
+   */
   readonly commonLocks: readonly string[];
 }
 
 export type ToWorkload =
   | { readonly kind: "begin"; readonly spec: WorkloadSpec }
-  /** Take the lock, stop this very process between the look at the lease and the write, write when woken. */
+  /** Acquire the lock, pause this process between the lease check and the write, and write when resumed. */
   | { readonly kind: "sleep"; readonly name: string; readonly client: string }
-  /** Take the lock when it can be had, use it, give it back. */
+  /** Acquire the lock once it is available, use it, and release it. */
   | { readonly kind: "rival"; readonly name: string; readonly client: string }
   | { readonly kind: "used"; readonly id: number; readonly value: number | undefined }
-  /** Finish what is under way, begin nothing. */
+  /** Finish the operations in flight and start no new ones. */
   | { readonly kind: "drain" }
-  /** Hand over everything that was written down. */
+  /** Send back everything that was recorded. */
   | { readonly kind: "report" };
 
 export type FromWorkload =
   | { readonly kind: "ready" }
-  /** `Resource.use`. */
+  /** A call to `Resource.use`. */
   | { readonly kind: "use"; readonly id: number; readonly grip: Grip; readonly read: number | undefined }
-  /** Twice a second: how many operations were answered so far. */
+  /** The number of operations completed so far, sent twice per second. */
   | { readonly kind: "count"; readonly answered: number }
-  /** It holds the lock, believes in it, and stops itself right after this message. */
+  /** The client holds the lock with a valid lease, and pauses itself right after sending this message. */
   | { readonly kind: "asleep"; readonly name: string; readonly fence: number }
   | { readonly kind: "slept"; readonly name: string; readonly outcome: SleepOutcome }
   | { readonly kind: "rivalled"; readonly name: string; readonly fence: number | undefined }
@@ -52,11 +56,11 @@ export type FromWorkload =
   | { readonly kind: "report"; readonly report: WorkloadReport };
 
 export type SleepOutcome =
-  /** Nobody knows a hold: the cluster did not grant it in time. */
+  /** The cluster did not grant the lock in time. */
   | { readonly kind: "no-hold" }
   | { readonly kind: "wrote"; readonly accepted: boolean; readonly believedAfter: boolean };
 
 export interface WorkloadReport extends Records {
-  /** What the API never says, and said; what the library never does, and did. */
+  /** Violations of the API's or the client library's contract. */
   readonly complaints: readonly string[];
 }

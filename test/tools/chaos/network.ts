@@ -1,13 +1,13 @@
 /**
- * The network of one cluster: a proxy for each (member that dials, member that is dialled) and one in front of each
- * member's API. A link is directed and belongs to two members, not to a connection: what a goes to say to b is shut on
- * the connection that a dialled and on the one that b dialled. Knows nothing of what the bytes mean.
+ * The network of one cluster: a proxy for each ordered pair of members, and one in front of each member's
+ * API. A link is directed and belongs to a pair of members, not to a connection: cutting a → b blocks that
+ * direction on the connections dialed by either side. The network does not interpret the traffic.
  */
 import { createProxy, type Flow, type Proxy, Valve } from "./proxy.ts";
 
 export interface Place {
   readonly id: string;
-  /** Where the process listens. */
+  /** The ports on which the process listens. */
   readonly peerPort: number;
   readonly httpPort: number;
 }
@@ -17,29 +17,29 @@ export type Undo = () => void;
 export class Network {
   readonly #ids: readonly string[];
   readonly #valves = new Map<string, Valve>();
-  /** By `dialler>target`; clients dial as `clients`. */
+  /** Keyed by `dialer>target`. The dialer name for clients is `clients`. */
   readonly #proxies = new Map<string, Proxy>();
 
   private constructor(ids: readonly string[]) {
     this.#ids = ids;
   }
 
-  static async open(places: readonly Place[]): Promise<Network> {
-    const network = new Network(places.map(({ id }) => id));
-    for (const { id, peerPort, httpPort } of places) {
-      for (const other of places) if (other.id !== id) await network.#add(other.id, id, peerPort);
+  static async open(members: readonly Place[]): Promise<Network> {
+    const network = new Network(members.map(({ id }) => id));
+    for (const { id, peerPort, httpPort } of members) {
+      for (const other of members) if (other.id !== id) await network.#add(other.id, id, peerPort);
       await network.#add("clients", id, httpPort);
     }
     return network;
   }
 
-  async #add(dialler: string, target: string, port: number): Promise<void> {
+  async #add(dialer: string, target: string, port: number): Promise<void> {
     const proxy = await createProxy({
       target: { host: "127.0.0.1", port },
-      up: this.#valve(dialler, target),
-      down: this.#valve(target, dialler),
+      up: this.#valve(dialer, target),
+      down: this.#valve(target, dialer),
     });
-    this.#proxies.set(`${dialler}>${target}`, proxy);
+    this.#proxies.set(`${dialer}>${target}`, proxy);
   }
 
   #valve(from: string, to: string): Valve {
@@ -49,22 +49,22 @@ export class Network {
     return valve;
   }
 
-  #proxy(dialler: string, target: string): Proxy {
-    const proxy = this.#proxies.get(`${dialler}>${target}`);
-    if (proxy === undefined) throw new Error(`no link from ${dialler} to ${target}`);
+  #proxy(dialer: string, target: string): Proxy {
+    const proxy = this.#proxies.get(`${dialer}>${target}`);
+    if (proxy === undefined) throw new Error(`no link from ${dialer} to ${target}`);
     return proxy;
   }
 
-  /** What `dialler` has to dial to reach `target`. */
-  peerAddress(dialler: string, target: string): string {
-    return this.#proxy(dialler, target).address;
+  /** Returns the address that `dialer` must dial to reach `target`. */
+  peerAddress(dialer: string, target: string): string {
+    return this.#proxy(dialer, target).address;
   }
 
   clientAddress(target: string): string {
     return this.#proxy("clients", target).address;
   }
 
-  /** What goes from the one to the other; `clients` is all clients. */
+  /** Applies a fault to the traffic from `from` to `to`. The name `clients` stands for all clients. */
   disturb(from: string, to: string, fault: Partial<Flow>): Undo {
     return this.#valve(from, to).ask(fault);
   }
@@ -73,21 +73,21 @@ export class Network {
     return together([this.disturb(a, b, fault), this.disturb(b, a, fault)]);
   }
 
-  /** No member of the one side hears one of the other. */
+  /** Partitions the two groups from each other, in both directions. */
   split(one: readonly string[], other: readonly string[], passes: Flow["passes"]): Undo {
     return together(one.flatMap((a) => other.map((b) => this.disturbBoth(a, b, { passes }))));
   }
 
-  /** Resets what stands between these two, whoever dialled. */
+  /** Resets all connections between the two members, regardless of which one dialed. */
   reset(a: string, b: string): void {
     this.#proxies.get(`${a}>${b}`)?.reset();
     this.#proxies.get(`${b}>${a}`)?.reset();
   }
 
-  /** Whether a process listens: whoever dials one that is dead must be refused. */
+  /** Records whether a member is listening, so that connections to a dead member are refused. */
   setUp(id: string, isUp: boolean): void {
-    for (const dialler of [...this.#ids, "clients"]) {
-      this.#proxies.get(`${dialler}>${id}`)?.setTargetUp(isUp);
+    for (const dialer of [...this.#ids, "clients"]) {
+      this.#proxies.get(`${dialer}>${id}`)?.setTargetUp(isUp);
     }
   }
 

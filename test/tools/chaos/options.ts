@@ -1,56 +1,54 @@
-/**
- * The arguments of `npm run chaos`. Says what is wrong with them and never starts anything.
- */
+/** Parses and validates the arguments of `npm run chaos`. Has no side effects. */
 import { parseArgs } from "node:util";
 import { type FaultKind, faultKinds } from "./schedule.ts";
 
 export interface ChaosOptions {
   readonly isHelp: boolean;
   readonly seed: number;
-  /** One cluster after the other of each size. */
+  /** The cluster sizes to run, in sequence. */
   readonly nodes: readonly number[];
-  /** Over all clusters of one round. */
+  /** The total number of faults across all clusters of one round. */
   readonly faults: number;
-  /** Only these. */
+  /** The fault kinds to inject. */
   readonly kinds: readonly FaultKind[];
-  /** Undefined: one round. Else rounds with rising seeds until so much time has passed. */
+  /** If set, runs rounds with increasing seeds until this time has elapsed. Otherwise runs one round. */
   readonly minutes: number | undefined;
-  /** Keep what was written also when nothing is wrong. */
+  /** Keep the artifacts even if all checks pass. */
   readonly isKept: boolean;
   readonly json: string | undefined;
-  /** A history that was kept, to be judged again in place of a run. */
+  /** The path of a saved history to check instead of running a cluster. */
   readonly judge: string | undefined;
 }
 
-/** An argument is wrong; the message is for a person. */
+/** An invalid argument. The message is shown to the user. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
 export const help = `npm run chaos -- [options]
 
-Real clusters of the built program under faults of processes, links, disks and clients, judged from what clients saw.
+Runs real clusters under process, network, disk and client faults, and checks the history that the clients observed.
 
-  --seed S      fixes which faults come, at whom, how long (not the timing of what they meet); default 1
-  --faults N    over both clusters of a round; default 34, with --minutes 120
-  --kinds A,B   only these of ${faultKinds.join(", ")}
-  --minutes M   rounds with seeds S, S+1, … for so long, in place of one
-  --nodes 3|5   only clusters of that size; default one of 3, then one of 5
-  --keep        keep history, logs and timeline also when nothing is wrong
-  --json FILE   the figures, for programs
-  --judge FILE  no cluster: judge a kept history.jsonl again, with the time of each checker
+  --seed S      determines the faults, their victims and their durations, but not the timing of the workload; default 1
+  --faults N    total faults across the clusters of a round; default 34, or 120 with --minutes
+  --kinds A,B   inject only these kinds: ${faultKinds.join(", ")}
+  --minutes M   run rounds with seeds S, S+1, … for M minutes, instead of a single round
+  --nodes 3|5   run only clusters of this size; default a 3-node cluster, then a 5-node cluster
+  --keep        keep the history, logs and timeline even if all checks pass
+  --json FILE   write the results to FILE as JSON
+  --judge FILE  check a saved history.jsonl instead of running a cluster, and time each checker
 `;
 
-/** Throws UsageError. */
+/** Throws UsageError if an argument is invalid. */
 export function parseOptions(args: readonly string[]): ChaosOptions {
   const { values } = parse(args);
   return {
     isHelp: values.help,
-    seed: whole("--seed", values.seed, 0, 2 ** 31),
-    nodes: values.nodes === undefined ? [3, 5] : [nodes(values.nodes)],
-    faults: whole("--faults", values.faults ?? (values.minutes === undefined ? "34" : "120"), 1, 100_000),
-    kinds: values.kinds === undefined ? faultKinds : values.kinds.split(",").map(kind),
-    minutes: values.minutes === undefined ? undefined : whole("--minutes", values.minutes, 1, 10_000),
+    seed: parseInteger("--seed", values.seed, 0, 2 ** 31),
+    nodes: values.nodes === undefined ? [3, 5] : [parseNodes(values.nodes)],
+    faults: parseInteger("--faults", values.faults ?? (values.minutes === undefined ? "34" : "120"), 1, 100_000),
+    kinds: values.kinds === undefined ? faultKinds : values.kinds.split(",").map(parseKind),
+    minutes: values.minutes === undefined ? undefined : parseInteger("--minutes", values.minutes, 1, 10_000),
     isKept: values.keep,
     json: values.json,
     judge: values.judge,
@@ -78,19 +76,19 @@ function parse(args: readonly string[]) {
   }
 }
 
-function nodes(text: string): number {
+function parseNodes(text: string): number {
   if (text === "3" || text === "5") return Number(text);
-  throw new UsageError(`--nodes takes 3 or 5, not ${text}`);
+  throw new UsageError(`--nodes must be 3 or 5, not ${text}`);
 }
 
-function kind(text: string): FaultKind {
+function parseKind(text: string): FaultKind {
   const found = faultKinds.find((one) => one === text.trim());
-  if (found === undefined) throw new UsageError(`--kinds takes ${faultKinds.join(", ")}, not ${text}`);
+  if (found === undefined) throw new UsageError(`--kinds must be one of ${faultKinds.join(", ")}, not ${text}`);
   return found;
 }
 
-function whole(option: string, text: string, min: number, max: number): number {
+function parseInteger(option: string, text: string, min: number, max: number): number {
   const value = Number(text);
   if (/^\d+$/.test(text) && value >= min && value <= max) return value;
-  throw new UsageError(`${option} takes a whole number from ${min} to ${max}, not ${text}`);
+  throw new UsageError(`${option} must be an integer from ${min} to ${max}, not ${text}`);
 }

@@ -1,6 +1,6 @@
 /**
- * A holder that is stopped between its look at the lock and its write, for longer than its lease, and the rival that works under the lock
- * meanwhile. Only the fence can keep the late write out.
+ * A holder that is paused for longer than its lease between checking the lock and writing, and a rival that
+ * uses the lock in the meantime. Only the fencing token can reject the stale write.
  */
 import { HoldfastError, LockLostError } from "../../../src/index.ts";
 import type { SleepOutcome } from "./messages.ts";
@@ -12,46 +12,46 @@ function lockOf(name: string) {
   return { name, mode: "exclusive", permits: 1 } as const;
 }
 
-/** `stop` stops this process until somebody wakes it. */
+/** `stop` pauses this process until the controller resumes it. */
 export async function writeLate(
   options: ClientOptions,
   name: string,
   stop: (fence: number) => Promise<void>,
 ): Promise<SleepOutcome> {
   const client = new RecordedClient(options, { isConnected: true, hasThread: true });
-  const thing = lockOf(name);
+  const resource = lockOf(name);
   let outcome = { kind: "no-hold" } as SleepOutcome;
   const loss = await client.holdfast
     .withLock(name, { waitMs }, async (lock) => {
-      const belief = client.believe(lock, [thing]);
-      const read = await client.use(lock, thing);
-      if (read === undefined || !belief.isHeld()) return belief.end();
+      const hold = client.believe(lock, [resource]);
+      const read = await client.use(lock, resource);
+      if (read === undefined || !hold.isHeld()) return hold.end();
       await stop(lock.fence);
-      // Everything that could tell this process of the time that passed runs after the write.
-      const writing = client.use(lock, thing, read);
-      const believedAfter = belief.isHeld();
-      outcome = { kind: "wrote", accepted: (await writing) !== undefined, believedAfter };
-      belief.end();
+      // Issue the write first, before any timer or I/O can reveal how much time has passed.
+      const writing = client.use(lock, resource, read);
+      const wasValidAfter = hold.isHeld();
+      outcome = { kind: "wrote", accepted: (await writing) !== undefined, believedAfter: wasValidAfter };
+      hold.end();
     })
     .catch((error: unknown) => error);
   if (loss !== undefined && !(loss instanceof HoldfastError)) throw loss;
   if (outcome.kind === "wrote" && !(loss instanceof LockLostError))
-    options.complain(`${options.name} lost ${name}, and withLock does not say so: ${String(loss)}`);
+    options.complain(`${options.name} lost ${name}, but withLock did not report it: ${String(loss)}`);
   await client.holdfast.close();
   return outcome;
 }
 
-/** The fence under which it wrote. Undefined when it did not come so far. */
+/** Returns the fencing token of the write, or undefined if no write succeeded. */
 export async function writeMeanwhile(options: ClientOptions, name: string): Promise<number | undefined> {
   const client = new RecordedClient(options, { isConnected: false, hasThread: false });
-  const thing = lockOf(name);
+  const resource = lockOf(name);
   const fence = await client.holdfast
     .withLock(name, { waitMs }, async (lock) => {
-      const belief = client.believe(lock, [thing]);
-      const read = await client.use(lock, thing);
+      const hold = client.believe(lock, [resource]);
+      const read = await client.use(lock, resource);
       const isWritten =
-        belief.isHeld() && read !== undefined && (await client.use(lock, thing, read)) === read;
-      belief.end();
+        hold.isHeld() && read !== undefined && (await client.use(lock, resource, read)) === read;
+      hold.end();
       return isWritten ? lock.fence : undefined;
     })
     .catch((error: unknown) => {

@@ -1,6 +1,7 @@
 /**
- * A program that uses the public library in all its ways, and works under its locks for as long as the library says that it may. It lives
- * again and again, and ends each life in order or by being killed in the middle of its work.
+ * An application that exercises the whole public client API, and works under its locks for as long as the
+ * library reports them as held. It restarts repeatedly, and each incarnation either shuts down cleanly or is
+ * killed mid-operation.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { HoldfastError, type Lock, type LockOptions, RefusedError, type Thing } from "../../../src/index.ts";
@@ -8,11 +9,11 @@ import type { Asked } from "../check/history.ts";
 import { nowMs, pause } from "./clock.ts";
 import { type ClientOptions, RecordedClient } from "./recorded-client.ts";
 
-/** One of the names that are held for seconds now and then. */
+/** The lock that is occasionally held for several seconds. */
 const longHeld = "nightly";
 
 export interface ProgramOptions extends ClientOptions {
-  /** True: it is never killed, and ends the session of nobody. Default: false. */
+  /** If true, the application is never killed and never kills other sessions. Defaults to false. */
   readonly isCalm?: boolean;
 }
 
@@ -26,12 +27,12 @@ export class Program {
     this.#random = createPrng(options.spec.seed, `program ${options.name}`);
   }
 
-  /** Nothing new is begun. */
+  /** Stops the application from starting new operations. */
   stop(): void {
     this.#isStopping = true;
   }
 
-  /** Resolves when it was stopped, and has finished what it had begun. */
+  /** Resolves after `stop`, once the operations in flight have finished. */
   async run(): Promise<void> {
     while (!this.#isStopping) await this.#live();
   }
@@ -56,9 +57,9 @@ export class Program {
   }
 
   async #fail(error: unknown): Promise<void> {
-    // The cluster may refuse nothing that these programs do.
+    // The cluster must never reject a request from these applications.
     if (!(error instanceof HoldfastError) || error instanceof RefusedError)
-      this.#o.complain(`${this.#o.name} is told ${error instanceof Error ? error.stack : String(error)}`);
+      this.#o.complain(`${this.#o.name} got an unexpected error: ${error instanceof Error ? error.stack : String(error)}`);
     await pause(20);
   }
 
@@ -75,7 +76,9 @@ export class Program {
     }
   }
 
-  /** Hot names for the rules among many, and one of its own for the traffic. */
+  /**
+   * Picks either hot resources, to exercise contention, or the application's own lock, to generate traffic.
+   */
   #things(): readonly [Asked, ...Asked[]] {
     const random = this.#random;
     const { locks, semaphores } = this.#o.spec;
@@ -101,13 +104,13 @@ export class Program {
 
   async #hold(
     client: RecordedClient,
-    things: readonly [Asked, ...Asked[]],
+    resources: readonly [Asked, ...Asked[]],
     options: LockOptions,
   ): Promise<void> {
     const random = this.#random;
     const { holdfast } = client;
-    const [{ name, mode, permits }, ...more] = things;
-    const work = (lock: Lock): Promise<void> => this.#use(client, lock, things, options.maxHoldMs);
+    const [{ name, mode, permits }, ...more] = resources;
+    const work = (lock: Lock): Promise<void> => this.#use(client, lock, resources, options.maxHoldMs);
     const isWith = random.chance(0.5);
     const isTry = random.chance(0.35);
     const { waitMs: _, ...trying } = options;
@@ -117,11 +120,11 @@ export class Program {
       if (isWith) return semaphore.withPermits(options, work);
       lock = isTry ? await semaphore.tryAcquire(trying) : await semaphore.acquire(options);
     } else {
-      const what = more.length === 0 ? name : things.map((thing) => this.#thingOf(thing));
-      if (isWith) return holdfast.withLock(what, { ...options, mode }, work);
+      const target = more.length === 0 ? name : resources.map((resource) => this.#thingOf(resource));
+      if (isWith) return holdfast.withLock(target, { ...options, mode }, work);
       lock = isTry
-        ? await holdfast.tryLock(what, { ...trying, mode })
-        : await holdfast.lock(what, { ...options, mode });
+        ? await holdfast.tryLock(target, { ...trying, mode })
+        : await holdfast.lock(target, { ...options, mode });
     }
     if (lock === undefined) return;
     try {
@@ -134,22 +137,22 @@ export class Program {
   async #use(
     client: RecordedClient,
     lock: Lock,
-    things: readonly Asked[],
+    resources: readonly Asked[],
     maxHoldMs: number | undefined,
   ): Promise<void> {
     const random = this.#random;
-    const belief = client.believe(lock, things);
+    const hold = client.believe(lock, resources);
     try {
-      for (const { name, mode } of things) {
-        if (mode === "permits" || !belief.isHeld()) continue;
+      for (const { name, mode } of resources) {
+        if (mode === "permits" || !hold.isHeld()) continue;
         const read = await client.use(lock, { name, mode });
         if (random.chance(0.3)) await pause(random.between(1, 12));
-        if (read !== undefined && belief.isHeld()) await client.use(lock, { name, mode }, read);
+        if (read !== undefined && hold.isHeld()) await client.use(lock, { name, mode }, read);
       }
-      // Long enough for everything that may happen to a lease to happen under a hold.
-      const isLong = things.some(({ name }) => name === longHeld) && random.chance(0.04);
+      // Hold long enough for any lease event to occur during the hold.
+      const isLong = resources.some(({ name }) => name === longHeld) && random.chance(0.04);
       const until = nowMs() + (isLong ? random.between(500, 3_000) : (maxHoldMs ?? 0) * 1.2);
-      while (nowMs() < until && belief.isHeld()) await pause(50);
+      while (nowMs() < until && hold.isHeld()) await pause(50);
       if (random.chance(0.06))
         await client.ask({
           method: "POST",
@@ -157,18 +160,18 @@ export class Program {
           body: { sequencers: [lock.sequencer] },
         });
     } finally {
-      belief.end();
+      hold.end();
     }
   }
 
-  /** Looks who has a name. Now and then an operator then ends the session of a holder. */
+  /** Reads the holders of a resource, and occasionally kills a holder's session as an operator would. */
   async #look(client: RecordedClient): Promise<void> {
     const random = this.#random;
     const { locks, semaphores } = this.#o.spec;
-    const place = random.chance(0.7)
+    const resourcePath = random.chance(0.7)
       ? `locks/${encodeURIComponent(random.pick(locks))}`
       : `semaphores/${encodeURIComponent(random.pick(semaphores)[0])}`;
-    const { holders = [] } = await client.ask({ method: "GET", path: `/v1/${place}` });
+    const { holders = [] } = await client.ask({ method: "GET", path: `/v1/${resourcePath}` });
     const [victim] = holders as readonly { readonly sessionRef: string }[];
     if (victim === undefined || this.#o.isCalm === true || !random.chance(0.03)) return;
     const path = `/v1/sessions/${victim.sessionRef}:kill`;

@@ -12,7 +12,7 @@ afterEach(async () => {
 
 interface End {
   readonly socket: Socket;
-  /** Everything that arrived. */
+  /** Returns all data received so far. */
   read(): string;
   readonly isClosed: () => boolean;
 }
@@ -31,15 +31,15 @@ function endOf(socket: Socket): End {
   return { socket, read: () => text, isClosed: () => isClosed };
 }
 
-async function until(isSo: () => boolean, limitMs = 3_000): Promise<void> {
+async function until(condition: () => boolean, limitMs = 3_000): Promise<void> {
   const end = performance.now() + limitMs;
-  while (!isSo()) {
-    if (performance.now() > end) throw new Error("it never came true");
+  while (!condition()) {
+    if (performance.now() > end) throw new Error("timed out waiting for the condition");
     await pause(5);
   }
 }
 
-interface Line {
+interface ProxiedConnection {
   readonly near: End;
   readonly far: End;
   readonly up: Valve;
@@ -66,7 +66,7 @@ function dial(address: string): End {
   return endOf(connect({ host, port: Number(port) }));
 }
 
-async function line(): Promise<Line> {
+async function openProxied(): Promise<ProxiedConnection> {
   const { port, ends } = await listening();
   const [up, down] = [new Valve(), new Valve()];
   const proxy = await createProxy({ target: { host: "127.0.0.1", port }, up, down });
@@ -76,8 +76,8 @@ async function line(): Promise<Line> {
   return { near, far: ends[0] as End, up, down, proxy };
 }
 
-it("passes bytes both ways, and the end of each", async () => {
-  const { near, far } = await line();
+it("the chaos proxy forwards data and half-closes in both directions", async () => {
+  const { near, far } = await openProxied();
 
   near.socket.write("to ");
   far.socket.write("back ");
@@ -90,8 +90,8 @@ it("passes bytes both ways, and the end of each", async () => {
   expect(near.read()).toBe("back too");
 });
 
-it("one way swallowed is one way: the other goes on, on the same connection", async () => {
-  const { near, far, up, proxy } = await line();
+it("the chaos proxy can drop one direction of a connection while the other keeps flowing", async () => {
+  const { near, far, up, proxy } = await openProxied();
 
   up.ask({ passes: "swallow" });
   near.socket.write("lost");
@@ -104,22 +104,22 @@ it("one way swallowed is one way: the other goes on, on the same connection", as
   expect(proxy.connections).toBe(1);
 });
 
-it("a stream that lost bytes is reset when the way is open again; one that lost none goes on", async () => {
-  const [broken, whole] = [await line(), await line()];
+it("when a link heals, the chaos proxy resets only the connections that lost data", async () => {
+  const [broken, intact] = [await openProxied(), await openProxied()];
 
-  const heals = [broken.up.ask({ passes: "swallow" }), whole.up.ask({ passes: "swallow" })];
+  const heals = [broken.up.ask({ passes: "swallow" }), intact.up.ask({ passes: "swallow" })];
   broken.near.socket.write("lost");
   await pause(50);
   for (const heal of heals) heal();
 
   await until(() => broken.near.isClosed() && broken.far.isClosed());
-  whole.near.socket.write("still here");
-  await until(() => whole.far.read() === "still here");
+  intact.near.socket.write("still here");
+  await until(() => intact.far.read() === "still here");
   expect(broken.far.read()).toBe("");
 });
 
-it("what was held arrives later, whole and in order", async () => {
-  const { near, far, up } = await line();
+it("the chaos proxy delivers held data complete and in order once the link heals", async () => {
+  const { near, far, up } = await openProxied();
 
   const heal = up.ask({ passes: "hold" });
   for (let i = 0; i < 100; i++) near.socket.write(`${i} `);
@@ -131,7 +131,7 @@ it("what was held arrives later, whole and in order", async () => {
   await until(() => far.read() === all);
 });
 
-it("overlapping faults end one by one, and the worst of them counts", async () => {
+it("overlapping link faults combine to the worst effect and can be undone one by one", async () => {
   const valve = new Valve();
 
   const slow = valve.ask({ delayMs: 20, bytesPerSecond: 1_000 });
@@ -150,8 +150,8 @@ it("overlapping faults end one by one, and the worst of them counts", async () =
   expect(valve.flow.bytesPerSecond).toBe(Number.POSITIVE_INFINITY);
 });
 
-it("delay and rate slow one direction down", async () => {
-  const { near, far, up } = await line();
+it("the chaos proxy applies latency and a rate limit to one direction only", async () => {
+  const { near, far, up } = await openProxied();
 
   up.ask({ delayMs: 80, bytesPerSecond: 10_000 });
   const since = performance.now();
@@ -164,8 +164,8 @@ it("delay and rate slow one direction down", async () => {
   expect(performance.now() - since).toBeGreaterThanOrEqual(170);
 });
 
-it("a connection that begins while the way is shut hears nothing, and is not refused", async () => {
-  const { up, down, proxy } = await line();
+it("a connection opened through a cut link is not refused, but receives nothing", async () => {
+  const { up, down, proxy } = await openProxied();
 
   up.ask({ passes: "swallow" });
   down.ask({ passes: "swallow" });
@@ -176,8 +176,8 @@ it("a connection that begins while the way is shut hears nothing, and is not ref
   expect([late.read(), late.isClosed()]).toEqual(["", false]);
 });
 
-it("an end that happens behind a shut way is not told until it opens", async () => {
-  const { near, far, down } = await line();
+it("a connection reset behind a cut link is not propagated until the link heals", async () => {
+  const { near, far, down } = await openProxied();
 
   const heal = down.ask({ passes: "swallow" });
   far.socket.resetAndDestroy();
@@ -188,8 +188,8 @@ it("an end that happens behind a shut way is not told until it opens", async () 
   await until(() => near.isClosed());
 });
 
-it("where nobody listens connections are refused, unless the way there is shut", async () => {
-  const { proxy, up } = await line();
+it("the chaos proxy refuses connections while its target is down, unless the link is cut", async () => {
+  const { proxy, up } = await openProxied();
 
   proxy.setTargetUp(false);
   const refused = dial(proxy.address);
@@ -202,8 +202,8 @@ it("where nobody listens connections are refused, unless the way there is shut",
   expect(silent.isClosed()).toBe(false);
 });
 
-it("reset ends every connection with an error on both sides", async () => {
-  const { near, far, proxy } = await line();
+it("resetting the chaos proxy closes both ends of a connection with ECONNRESET", async () => {
+  const { near, far, proxy } = await openProxied();
   let error: NodeJS.ErrnoException | undefined;
   near.socket.on("error", (one) => {
     error = one;
@@ -216,12 +216,12 @@ it("reset ends every connection with an error on both sides", async () => {
   expect(proxy.connections).toBe(0);
 });
 
-it("what one member says to another is cut on the connections of both, and nothing else is", async () => {
+it("cutting the link from one member to another blocks that direction on both their connections, and no other", async () => {
   const [a, b, c] = await Promise.all([listening(), listening(), listening()]);
-  const place = (id: string, { port }: { readonly port: number }) => ({ id, peerPort: port, httpPort: port });
-  const network = await Network.open([place("a", a), place("b", b), place("c", c)]);
+  const portsOf = (id: string, { port }: { readonly port: number }) => ({ id, peerPort: port, httpPort: port });
+  const network = await Network.open([portsOf("a", a), portsOf("b", b), portsOf("c", c)]);
   open.push(() => network.close());
-  // Who dials says its name, so that it is found again among those who were accepted.
+  // The dialer sends its name, so that its connection can be identified among the accepted ones.
   const between = async (from: string, to: string, accepted: End[]) => {
     const near = dial(network.peerAddress(from, to));
     near.socket.write(from);
@@ -247,15 +247,15 @@ it("what one member says to another is cut on the connections of both, and nothi
   expect(ba.near.read()).toBe("");
 });
 
-it("resets a connection whose end it has just passed on, and leaves no socket behind", async () => {
+it("the chaos proxy leaks no socket when it resets a connection whose FIN it has just forwarded", async () => {
   const sockets = (): number =>
     process.getActiveResourcesInfo().filter((what) => what === "TCPSocketWrap").length;
-  // Of tests that ran before in this process.
+  // Sockets left by earlier tests in this process.
   const others = sockets();
-  const { near, far, up, proxy } = await line();
+  const { near, far, up, proxy } = await openProxied();
   const open = up.ask({ passes: "hold" });
   near.socket.end();
-  // Its end arrives at the proxy, which has to keep it.
+  // Let the FIN reach the proxy, which must hold it back.
   await pause(50);
 
   open();

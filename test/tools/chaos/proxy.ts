@@ -1,26 +1,26 @@
 /**
- * One TCP proxy in front of one address, so that links can be broken without root: bytes of either direction are
- * passed on, delayed, slowed, kept back or swallowed. It never changes or reorders bytes, and a stream that lost some
- * is never continued: such a connection is reset as soon as the direction is open again, as TCP would have it.
- * Where it differs from a broken wire: while a direction is shut a new connection is accepted by this host and then
- * hears nothing, instead of hearing nothing at all.
+ * A TCP proxy that injects link faults without root. In either direction, data can be forwarded, delayed,
+ * throttled, held or dropped. The proxy never alters or reorders data, and never resumes a stream that lost
+ * some: that connection is reset as soon as the link heals, as it would be with TCP. Unlike a real partition,
+ * a cut link still accepts new connections, which then receive nothing.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 
 export interface Flow {
   /**
-   * `all` passes. `hold`: nothing arrives until the flow passes again, then all of it (a short cut, with TCP sending
-   * again). `swallow`: nothing arrives, ever (a long cut, or a box in between that forgot the connection).
+   * `all`: data is forwarded. `hold`: data is buffered until the link heals (a short outage, bridged by TCP
+   * retransmission). `swallow`: data is dropped (a long outage, or a middlebox that lost the connection's
+   * state).
    */
   readonly passes: "all" | "hold" | "swallow";
-  /** Added to each piece, milliseconds. */
+  /** Latency added to each chunk. */
   readonly delayMs: number;
   readonly bytesPerSecond: number;
 }
 
 export const openFlow: Flow = { passes: "all", delayMs: 0, bytesPerSecond: Number.POSITIVE_INFINITY };
 
-/** One direction of one link. Faults overlap: the worst of all that were asked for counts. */
+/** One direction of one link. Faults may overlap, and combine to the worst effect. */
 export class Valve {
   readonly #asked = new Set<Partial<Flow>>();
   readonly #pipes = new Set<() => void>();
@@ -30,17 +30,17 @@ export class Valve {
     return this.#flow;
   }
 
-  /** Returns what undoes it; may be called twice. */
+  /** Applies a fault. Returns an idempotent function that undoes it. */
   ask(fault: Partial<Flow>): () => void {
-    const asked = { ...fault };
-    this.#asked.add(asked);
+    const applied = { ...fault };
+    this.#asked.add(applied);
     this.#change();
     return () => {
-      if (this.#asked.delete(asked)) this.#change();
+      if (this.#asked.delete(applied)) this.#change();
     };
   }
 
-  /** `changed` is called after each change, until the function that this returns was called. */
+  /** Calls `changed` after every change. Returns a function that unsubscribes. */
   watch(changed: () => void): () => void {
     this.#pipes.add(changed);
     return () => void this.#pipes.delete(changed);
@@ -62,18 +62,18 @@ export class Valve {
 
 export interface ProxyOptions {
   readonly target: { readonly host: string; readonly port: number };
-  /** From who connects to the target. */
+  /** The direction from the connecting side to the target. */
   readonly up: Valve;
-  /** Back. */
+  /** The direction from the target to the connecting side. */
   readonly down: Valve;
 }
 
 export interface Proxy {
-  /** `host:port` where it listens, for its whole life. */
+  /** The `host:port` on which the proxy listens. Never changes. */
   readonly address: string;
-  /** Connections that stand, both ends. */
+  /** The number of open connections. */
   readonly connections: number;
-  /** False: nobody listens at the target, so connections are refused here too, unless the way there is shut. */
+  /** While the target is down, the proxy refuses connections too, unless the link to the target is cut. */
   setTargetUp(isUp: boolean): void;
   /** Resets every connection. */
   reset(): void;
@@ -97,7 +97,8 @@ class TcpProxy implements Proxy {
 
   constructor(options: ProxyOptions) {
     this.#options = options;
-    // Half-open, because the end of one direction must not overtake what the other still has to carry.
+    // Allow half-open sockets, so that a FIN in one direction does not cut off data still queued in the
+    // other.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
     this.#server.on("error", () => {});
     this.#unwatch = options.up.watch(() => this.#listenOrNot());
@@ -129,9 +130,9 @@ class TcpProxy implements Proxy {
   }
 
   #listenOrNot(): void {
-    const shall = !this.#isClosed && (this.#isTargetUp || this.#options.up.flow.passes !== "all");
-    if (shall && !this.#server.listening) this.#server.listen(this.#port, "127.0.0.1");
-    if (!shall && this.#server.listening) this.#server.close();
+    const shouldListen = !this.#isClosed && (this.#isTargetUp || this.#options.up.flow.passes !== "all");
+    if (shouldListen && !this.#server.listening) this.#server.listen(this.#port, "127.0.0.1");
+    if (!shouldListen && this.#server.listening) this.#server.close();
   }
 
   #accept(socket: Socket): void {
@@ -152,7 +153,7 @@ class TcpProxy implements Proxy {
   }
 }
 
-/** A connection: the accepted socket, the dialled one, and a pipe each way. */
+/** One proxied connection: the accepted socket, the dialed socket, and a pipe in each direction. */
 class Pair {
   readonly #near: Socket;
   readonly #options: ProxyOptions;
@@ -182,7 +183,7 @@ class Pair {
     if (this.isOver) return;
     const { up, down } = this.#options;
     if (this.#far === undefined && up.flow.passes === "all") this.#dial();
-    // An end that could not be told of while its direction was shut is told now.
+    // Propagate a close that occurred while the link was cut.
     if (this.#isBroken && up.flow.passes === "all" && down.flow.passes === "all") return this.reset();
     for (const pipe of this.#pipes) pipe.changed();
   }
@@ -195,18 +196,18 @@ class Pair {
     far.once("connect", () => {
       if (this.isOver) return;
       const { up, down } = this.#options;
-      const cannotGoOn = () => this.reset();
-      this.#pipes = [new Pipe(this.#near, far, up, cannotGoOn), new Pipe(far, this.#near, down, cannotGoOn)];
+      const onDataLoss = () => this.reset();
+      this.#pipes = [new Pipe(this.#near, far, up, onDataLoss), new Pipe(far, this.#near, down, onDataLoss)];
     });
   }
 
-  /** One end is gone. The other hears of it if anything from there reaches it. */
+  /** Handles the close of one side. The other side is notified only if the link toward it is open. */
   #lost(side: Socket): void {
     if (this.isOver) return;
     const { up, down } = this.#options;
-    const way = side === this.#near ? up : down;
-    const isTold = way.flow.passes === "all" && !this.#pipes.some((pipe) => pipe.isFrom(side) && pipe.isBusy);
-    if (isTold || this.#far === undefined) return this.reset();
+    const valve = side === this.#near ? up : down;
+    const canPropagate = valve.flow.passes === "all" && !this.#pipes.some((pipe) => pipe.isFrom(side) && pipe.isBusy);
+    if (canPropagate || this.#far === undefined) return this.reset();
     this.#isBroken = true;
     const pipe = this.#pipes.find((one) => one.isFrom(side));
     pipe?.whenEmpty(() => this.reset());
@@ -219,8 +220,8 @@ class Pair {
     for (const pipe of this.#pipes) pipe.stop();
     for (const socket of [this.#near, this.#far]) {
       if (socket === undefined || socket.destroyed) continue;
-      // One that is still connecting has nothing to reset. One whose end is on its way refuses it (EINVAL), and Node
-      // would then never close it and turn for ever when the process ends.
+      // A socket that is still connecting has nothing to reset. Resetting one with a pending FIN fails with
+      // EINVAL, after which Node never closes it and spins forever at process exit.
       if (socket.connecting || (socket.writableEnded && !socket.writableFinished)) socket.destroy();
       else socket.resetAndDestroy();
     }
@@ -229,7 +230,7 @@ class Pair {
 }
 
 interface Piece {
-  /** Undefined: the end of the stream. */
+  /** Undefined marks the end of the stream. */
   readonly chunk: Buffer | undefined;
   readonly dueAt: number;
 }
@@ -244,18 +245,18 @@ class Pipe {
   readonly #cannotGoOn: () => void;
   readonly #queue: Piece[] = [];
   #queuedBytes = 0;
-  /** When the throttled wire is free again. */
+  /** When the throttled link can send again. */
   #freeAt = 0;
   #hasHole = false;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
   #onEmpty: (() => void) | undefined;
 
-  constructor(source: Socket, sink: Socket, valve: Valve, cannotGoOn: () => void) {
+  constructor(source: Socket, sink: Socket, valve: Valve, onDataLoss: () => void) {
     this.#source = source;
     this.#sink = sink;
     this.#valve = valve;
-    this.#cannotGoOn = cannotGoOn;
+    this.#cannotGoOn = onDataLoss;
     source.on("data", (chunk) => this.#take(chunk));
     source.on("end", () => this.#take(undefined));
     sink.on("drain", () => this.#resume());
@@ -270,7 +271,7 @@ class Pipe {
     return this.#queue.length > 0;
   }
 
-  /** Once, when everything that was queued has gone out. */
+  /** Calls `empty` once, when the queue has drained. */
   whenEmpty(empty: () => void): void {
     this.#onEmpty = empty;
     this.#pump();
@@ -286,7 +287,7 @@ class Pipe {
     const now = performance.now();
     const bytes = chunk?.length ?? 0;
     this.#freeAt = Math.max(this.#freeAt, now) + (bytes / bytesPerSecond) * 1_000;
-    // The order stays, also when a delay was just lifted.
+    // Preserve order, even if a delay was just removed.
     const dueAt = Math.max(this.#freeAt + delayMs, this.#queue.at(-1)?.dueAt ?? 0);
     this.#queue.push({ chunk, dueAt });
     this.#queuedBytes += bytes;

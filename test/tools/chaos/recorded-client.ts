@@ -1,6 +1,6 @@
 /**
- * A client of the public library, whose requests and answers go into the history. It can end as a program does that is killed: nothing is
- * sent or heard any more.
+ * A client of the public library whose requests and responses are recorded in the history. `kill` simulates a
+ * process crash, after which nothing is sent or received.
  */
 import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
 import { createConnectedHost } from "../../../src/clients/typescript/connection.ts";
@@ -23,22 +23,28 @@ export interface ClientOptions {
   readonly spec: ProgramSpec;
   readonly history: HistoryWriter;
   readonly complain: (text: string) => void;
-  /** `Resource.use` of the resource that the locks protect. */
+  /** Calls `Resource.use` on the resource that the locks protect. */
   readonly use: (grip: Grip, read: number | undefined) => Promise<number | undefined>;
 }
 
 export interface Transport {
-  /** One connection carries all requests, as for users of `createHoldfast`. Otherwise each request is plain HTTP. */
+  /**
+   * If true, one connection carries all requests, as with `createHoldfast`. Otherwise each request uses plain
+   * HTTP.
+   */
   readonly isConnected: boolean;
-  /** A thread renews the session, as for users of `createHoldfast`. Its renewals are not in the history, and it outlives `kill`. */
+  /**
+   * If true, a thread renews the session, as with `createHoldfast`. Its renewals are not recorded, and it
+   * outlives `kill`.
+   */
   readonly hasThread: boolean;
 }
 
-/** What the program believes of a lock that it got. */
+/** The application's view of whether a lock that it acquired is still valid. */
 export interface Belief {
-  /** True while the library promises the lock. */
+  /** Returns true while the library guarantees that the lock is held. */
   isHeld(): boolean;
-  /** Called before the lock is given back. */
+  /** Must be called before the lock is released. */
   end(): void;
 }
 
@@ -53,8 +59,8 @@ export class RecordedClient {
 
   constructor(options: ClientOptions, { isConnected, hasThread }: Transport) {
     this.#o = options;
-    const { name, spec, history, complain } = options;
-    const broken = (rule: string, detail: string): void => complain(`${name}: ${rule}: ${detail}`);
+    const { name, spec, history, complain: reportViolation } = options;
+    const broken = (rule: string, detail: string): void => reportViolation(`${name}: ${rule}: ${detail}`);
     this.#exchanges = new ExchangeHistory({ name, history, broken });
     this.#host = isConnected ? createConnectedHost() : machineHost;
     const recorded = (host: ClientHost): ClientHost => ({
@@ -74,65 +80,71 @@ export class RecordedClient {
     this.#requests = createRequests({ endpoints, timeoutMs: 5_000, host: recorded(machineHost) });
   }
 
-  async #exchange(host: ClientHost, url: string, asked: HttpRequest): Promise<HttpAnswer> {
+  async #exchange(host: ClientHost, url: string, request: HttpRequest): Promise<HttpAnswer> {
     const { pathname, search } = new URL(url);
-    const { method = "GET", body } = asked;
+    const { method = "GET", body } = request;
     const sent = { method, target: pathname + search, body: body === undefined ? {} : JSON.parse(body) };
     if (this.#isKilled) return new Promise(() => undefined);
-    const heard = this.#exchanges.ask(sent);
-    const answer = await host.exchange(url, asked).catch((error: Error) => error);
+    const recordResponse = this.#exchanges.ask(sent);
+    const response = await host.exchange(url, request).catch((error: Error) => error);
     if (this.#isKilled) return new Promise(() => undefined);
-    if (answer instanceof Error) throw answer;
-    heard(toldBy(answer));
-    return answer;
+    if (response instanceof Error) throw response;
+    recordResponse(toRecordedResponse(response));
+    return response;
   }
 
-  /** What the library has no call for goes as plain HTTP: looks at names, and the acts of an operator. Nothing when no node answers. */
+  /**
+   * Sends a plain HTTP request, for reads and operator actions that the library does not offer. Returns an
+   * empty object if no node responds.
+   */
   async ask(request: ApiRequest): Promise<Readonly<Record<string, unknown>>> {
-    const answer = await this.#requests.request(request).catch((error: unknown) => {
+    const response = await this.#requests.request(request).catch((error: unknown) => {
       if (!(error instanceof NoAnswer)) throw error;
     });
-    return { ...answer?.body };
+    return { ...response?.body };
   }
 
-  /** The program has just got this lock, and acts on it. */
-  believe(lock: Lock, things: readonly Asked[]): Belief {
+  /** Starts recording the interval during which the application treats a newly acquired lock as held. */
+  believe(lock: Lock, resources: readonly Asked[]): Belief {
     const from = nowMs();
     let until = from + lock.remainingMs();
     const end = (): void => {
-      if (!this.#beliefs.delete(belief)) return;
+      if (!this.#beliefs.delete(hold)) return;
       const to = Math.min(nowMs(), until);
       const { claimId, fence } = lock;
       const sessionId = this.#exchanges.sessionOf(claimId);
-      for (const asked of things)
+      for (const asked of resources)
         this.#o.history.believed({ client: this.#o.name, sessionId, claimId, asked, fence, from, to });
     };
     const isHeld = (): boolean => {
       const now = nowMs();
       const leftMs = lock.remainingMs();
       if (leftMs === 0) end();
-      if (this.#beliefs.has(belief)) until = now + leftMs;
-      return this.#beliefs.has(belief);
+      if (this.#beliefs.has(hold)) until = now + leftMs;
+      return this.#beliefs.has(hold);
     };
-    const belief = { isHeld, end };
-    this.#beliefs.add(belief);
+    const hold = { isHeld, end };
+    this.#beliefs.add(hold);
     lock.signal.addEventListener("abort", end);
-    return belief;
+    return hold;
   }
 
-  /** Reads the resource under the fence of the lock, or writes what follows from `read`. Undefined: the resource refuses it. */
-  use({ fence }: Lock, thing: Pick<Grip, "name" | "mode">, read?: number): Promise<number | undefined> {
-    return this.#o.use({ ...thing, fence, client: this.#o.name }, read);
+  /**
+   * Reads the resource with the lock's fencing token, or writes the value derived from `read`. Returns
+   * undefined if the resource rejects the token.
+   */
+  use({ fence }: Lock, resource: Pick<Grip, "name" | "mode">, read?: number): Promise<number | undefined> {
+    return this.#o.use({ ...resource, fence, client: this.#o.name }, read);
   }
 
   kill(): void {
-    for (const belief of this.#beliefs) belief.end();
+    for (const hold of this.#beliefs) hold.end();
     this.#exchanges.abandon();
     this.#isKilled = true;
     this.#host.close?.();
   }
 }
 
-function toldBy({ status, headers, body, ...answer }: HttpAnswer): Told {
-  return { status, headers: headers as Told["headers"], body: body ?? JSON.parse(answer.text || "{}") };
+function toRecordedResponse({ status, headers, body, ...response }: HttpAnswer): Told {
+  return { status, headers: headers as Told["headers"], body: body ?? JSON.parse(response.text || "{}") };
 }

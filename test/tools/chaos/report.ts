@@ -1,6 +1,4 @@
-/**
- * What came of a run, as text: the closing figures, and the timeline of a failure. Pure.
- */
+/** Formats the results of a run: the final statistics, and the timeline of a failure. Pure. */
 import { formatFindings } from "../check/format.ts";
 import type { Operation } from "../check/history.ts";
 import type { Figures } from "./figures.ts";
@@ -49,15 +47,15 @@ export function resultText(result: {
   const share = ((unknown / Math.max(1, operations)) * 100).toFixed(2);
   return [
     `seed ${seed}, ${nodes} nodes, ${seconds} s`,
-    `  faults: ${sum("installed")} installed, ${sum("skipped")} skipped, ${sum("indeterminate")} indeterminate; ` +
+    `  faults: ${sum("installed")} injected, ${sum("skipped")} skipped, ${sum("indeterminate")} indeterminate; ` +
       `${figures.leaderHits} hit the leader`,
     `  ${byKind.join(", ")}`,
-    `  ${operations} operations, ${share} % unknown; ${perSecondBefore.toFixed(0)} op/s before the faults, ` +
-      `${perSecondDuring.toFixed(0)} op/s in ${figures.safeSeconds.toFixed(0)} s with a majority under them`,
-    `  longest time without an answer ${figures.longestOutageMs} ms; a leader ${figures.recoveryMs ?? "–"} ms after the last`,
-    `  ${grants} grants believed in, ${uses} uses of the resource, ${refusedUses} refused`,
-    ...checks.filter(({ isKept }) => !isKept).map(({ name, detail }) => `  BROKEN: ${name}: ${detail}`),
-    ...(kept === undefined ? [] : [`  kept in ${kept}`]),
+    `  ${operations} operations, ${share}% unknown; ${perSecondBefore.toFixed(0)} op/s before the faults, ` +
+      `${perSecondDuring.toFixed(0)} op/s during ${figures.safeSeconds.toFixed(0)} s of faults that left a quorum`,
+    `  longest outage ${figures.longestOutageMs} ms; leader available ${figures.recoveryMs ?? "–"} ms after the last fault`,
+    `  ${grants} grants observed, ${uses} uses of the resource, ${refusedUses} rejected`,
+    ...checks.filter(({ isKept }) => !isKept).map(({ name, detail }) => `  FAILED: ${name}: ${detail}`),
+    ...(kept === undefined ? [] : [`  artifacts saved in ${kept}`]),
     "",
   ].join("\n");
 }
@@ -66,30 +64,30 @@ function sumOf({ installed, skipped, indeterminate }: FaultCount): number {
   return installed + skipped + indeterminate;
 }
 
-/** Everything in the order of time, from the first moment on, in seconds. */
+/** Formats the checks, the faults and then all events in chronological order. */
 export function timelineText({ timeline, history, done, checks, findings }: RunResult): string {
-  const operations = history.operations.flatMap(momentsOf);
-  const beliefs = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): Moment[] => [
-    { at: from, who: client, text: `believes in ${claimId} (${asked.mode} ${asked.name}, fence ${fence})` },
-    { at: to, who: client, text: `believes no more in ${claimId}` },
+  const operations = history.operations.flatMap(eventsOf);
+  const holds = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): Moment[] => [
+    { at: from, who: client, text: `holds ${claimId} (${asked.mode} ${asked.name}, fence ${fence})` },
+    { at: to, who: client, text: `no longer holds ${claimId}` },
   ]);
   const uses = history.uses.map(
     ({ client, name, mode, fence, at, accepted, read, wrote }): Moment => ({
       at,
       who: "resource",
-      text: `${accepted ? "took" : "REFUSED"} ${mode} ${name} of ${client}, fence ${fence}, ${read} to ${wrote}`,
+      text: `${accepted ? "accepted" : "REJECTED"} ${mode} ${name} from ${client}, fence ${fence}, ${read} to ${wrote}`,
     }),
   );
   return [
-    ...checks.map(({ name, isKept, detail }) => `${isKept ? "kept" : "BROKEN"}: ${name}: ${detail}`),
+    ...checks.map(({ name, isKept, detail }) => `${isKept ? "ok" : "FAILED"}: ${name}: ${detail}`),
     formatFindings(history, findings),
     ...done.map(({ fault, injection }) => `fault ${fault.index} ${fault.kind}: ${injectionText(injection)}`),
     "",
-    momentsText([...timeline.moments, ...operations, ...beliefs, ...uses]),
+    momentsText([...timeline.moments, ...operations, ...holds, ...uses]),
   ].join("\n");
 }
 
-/** In the order of time, in seconds from the first on. */
+/** Formats the events in chronological order, with times in seconds since the first. */
 export function momentsText(moments: readonly Moment[]): string {
   const sorted = moments.toSorted((a, b) => a.at - b.at);
   const start = sorted[0]?.at ?? 0;
@@ -100,12 +98,12 @@ export function momentsText(moments: readonly Moment[]): string {
   return lines.join("");
 }
 
-function momentsOf(operation: Operation): readonly Moment[] {
+function eventsOf(operation: Operation): readonly Moment[] {
   const { id, client, sentAt, answeredAt, revision, answer, ...rest } = operation;
   const sent: Moment = { at: sentAt, who: client, text: `#${id} ${JSON.stringify(rest)}` };
-  if (answeredAt === undefined) return [{ ...sent, text: `${sent.text} (never answered)` }];
+  if (answeredAt === undefined) return [{ ...sent, text: `${sent.text} (no response)` }];
   return [
     sent,
-    { at: answeredAt, who: client, text: `#${id} answered at ${revision}: ${JSON.stringify(answer)}` },
+    { at: answeredAt, who: client, text: `#${id} response at revision ${revision}: ${JSON.stringify(answer)}` },
   ];
 }

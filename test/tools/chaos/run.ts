@@ -1,6 +1,7 @@
 /**
- * One cluster from its founding to the verdict: quiet traffic, faults by the schedule, healing, last reads and writes.
- * What was found goes into the result; nothing is printed but progress. Heals and ends everything however it ends.
+ * Runs one cluster from bootstrap to verdict: fault-free traffic, the scheduled faults, healing, and final
+ * reads and writes. Findings are returned in the result, and only progress is printed. Always heals and
+ * cleans up, however the run ends.
  */
 import { createPrng } from "../../../src/base/prng.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
@@ -28,17 +29,17 @@ export interface RunOptions {
   readonly kinds: readonly FaultKind[];
   readonly abilities: DiskAbilities;
   readonly progress: (line: string) => void;
-  /** True once a signal came: no more faults. */
+  /** Returns true after a signal, when no more faults should be injected. */
   readonly isStopping: () => boolean;
-  /** Told how to end all at once, and again when that is no longer needed. */
+  /** Registers a function that tears the run down. Returns a function that unregisters it. */
   readonly onOpen: (end: () => Promise<void>) => () => void;
-  /** Called before it is judged: a judge that hangs or throws must not take it along. */
+  /** Called before the history is checked, so that it is saved even if a checker hangs or throws. */
   readonly onHistory: (history: History) => void;
-  /** Called before a rejection, while the files are still there. */
-  readonly onCollapse: (left: Left) => void;
+  /** Called before the run rejects, while its files still exist. */
+  readonly onCollapse: (artifacts: Left) => void;
 }
 
-/** What there is to look at, however far it came. */
+/** The artifacts that are available for debugging, however far the run got. */
 export interface Left {
   readonly seed: number;
   readonly nodes: number;
@@ -55,7 +56,7 @@ export interface Done {
 export interface Check {
   readonly name: string;
   readonly isKept: boolean;
-  /** The figure, or what broke it. */
+  /** The measured value, or the cause of the failure. */
   readonly detail: string;
 }
 
@@ -65,25 +66,25 @@ export interface RunResult extends Left {
   readonly checks: readonly Check[];
   readonly findings: readonly Finding[];
   readonly history: History;
-  /** Removes the logs too. */
+  /** Tears down the cluster, including its logs. */
   readonly dispose: () => Promise<void>;
 }
 
 const floors = { operationsBefore: 800, perSecondDuring: 20, unknownShareMax: 0.2 };
-/** Less of such windows says nothing. */
+/** With less time than this in quorum-safe fault windows, their throughput is not meaningful. */
 const safeSecondsMin = 8;
 const waitMsMax = 2_500;
-/** Twice the longest election timeout, and what a loaded machine needs for starting processes. */
+/** Twice the longest election timeout, plus time for a loaded machine to start processes. */
 const recoveryLimitMs = 2 * 2 * timing.electionTimeoutMs + 3_000;
 const readyLimitMs = 15_000;
 const warmUpMs = 1_500;
-/** On a machine that is busy with other things it lasts until there was enough traffic. */
+/** On a busy machine, the fault-free window is extended until enough operations have completed. */
 const quietWindowMs = 4_000;
 const quietWindowMsMax = 6 * quietWindowMs;
-/** An abandoned session may outlive its last renewal by almost three ttls (SEMANTICS §1 rules 5 and 6). */
+/** An abandoned session may outlive its last renewal by almost three TTLs (SEMANTICS §1 rules 5 and 6). */
 const aftermathMs = 3 * ttlMs + 4_000;
 
-/** Rejects when it could not be played to its end. */
+/** Rejects if the run could not be completed. */
 export async function runCluster(options: RunOptions): Promise<RunResult> {
   const run = new Run(options);
   try {
@@ -121,7 +122,7 @@ class Run {
     return { seed, nodes, timeline: this.#timeline, logs };
   }
 
-  /** Everything that was started; may be called again. */
+  /** Stops everything that the run started. Idempotent. */
   async end(): Promise<void> {
     this.#closed();
     await this.#workers?.end();
@@ -159,7 +160,7 @@ class Run {
     const limit = waitMsMax + recoveryLimitMs;
     const [drainedMs] = await Promise.all([workers.drain(limit), languages.end(limit)]);
     this.#check(
-      "pending operations are answered",
+      "pending operations complete",
       drainedMs !== undefined,
       drainedMs === undefined ? `not within ${limit} ms` : `after ${Math.round(drainedMs)} ms`,
     );
@@ -170,7 +171,7 @@ class Run {
 
   #check(name: string, isKept: boolean, detail: string): void {
     this.#checks.push({ name, isKept, detail });
-    this.#timeline.add("chaos", `${isKept ? "kept" : "BROKEN"}: ${name}: ${detail}`);
+    this.#timeline.add("chaos", `${isKept ? "ok" : "FAILED"}: ${name}: ${detail}`);
   }
 
   #say(text: string): void {
@@ -182,7 +183,10 @@ class Run {
 
   // ---- before the faults
 
-  /** With the guard off a stale write must get through, and the judge must see it; with the guard on it must not. */
+  /**
+   * Control experiment: without fencing, a stale write must succeed and the checkers must detect it. With
+   * fencing, it must be rejected.
+   */
   async #control(workers: Workers): Promise<void> {
     const [open, guarded] = await Promise.all([
       workers.pauseClient(unfencedName),
@@ -190,11 +194,11 @@ class Run {
     ]);
     const seen = checkHistory(controlHistory(workers.uses)).filter(({ rule }) => rule === fencedRule);
     this.#check(
-      "control: without fences a stale write gets through and is found",
+      "control: without fencing, a stale write succeeds and is detected",
       open.staleAccepted === true && seen.length > 0,
-      `${open.reason}; ${seen[0]?.detail ?? "nothing was found"}`,
+      `${open.reason}; ${seen[0]?.detail ?? "not detected"}`,
     );
-    this.#check("control: with fences it is refused", guarded.staleAccepted === false, guarded.reason);
+    this.#check("control: with fencing, a stale write is rejected", guarded.staleAccepted === false, guarded.reason);
     this.#say(`control: unguarded, ${open.reason}; guarded, ${guarded.reason}`);
   }
 
@@ -241,7 +245,7 @@ class Run {
       this.#complain(
         `${member.id} is not ready ${readyLimitMs} ms after ${faults.map(({ kind }) => kind).join(" and ")}`,
       );
-      if (!member.isUp) member.outBecause = "it ended";
+      if (!member.isUp) member.outBecause = "it exited";
     }
     const seconds = (nowMs() - from) / 1_000;
     const text = this.#done
@@ -250,16 +254,16 @@ class Run {
     const rate = Math.round((workers.answered - before) / seconds);
     const back = Math.round(nowMs() - healedAt);
     this.#say(
-      `${text.join("; ")}${isQuorumSafe ? "" : " [no majority]"}; ${rate} op/s, all back after ${back} ms`,
+      `${text.join("; ")}${isQuorumSafe ? "" : " [no quorum]"}; ${rate} op/s, all members ready after ${back} ms`,
     );
   }
 
   #complain(text: string): void {
     this.#complaints.push(text);
-    this.#say(`BROKEN: ${text}`);
+    this.#say(`FAILED: ${text}`);
   }
 
-  // ---- after them
+  // ---- after the faults
 
   async #recover(members: Members): Promise<number | undefined> {
     const since = nowMs();
@@ -268,14 +272,16 @@ class Run {
       () => undefined,
     );
     this.#check(
-      "a leader after healing",
+      "a leader is elected after healing",
       recovered !== undefined,
       recovered === undefined ? `none within ${recoveryLimitMs} ms` : `after ${Math.round(recovered)} ms`,
     );
     return recovered;
   }
 
-  /** Long enough for whoever was abandoned to be gone for certain: only then can the judge say who is not. */
+  /**
+   * Waits until all abandoned sessions must have expired, so that the checkers can flag any that have not.
+   */
   async #aftermath(): Promise<void> {
     if (this.#options.isStopping()) return;
     const from = nowMs();
@@ -284,35 +290,35 @@ class Run {
     this.#healthy.push({ from, to: this.#aftermathWindow.to });
   }
 
-  /** Through every member: a write is decided and read. */
+  /** Commits a write and reads it back through every member. */
   async #lastWords(members: Members): Promise<void> {
     const failures: string[] = [];
     for (const [i, { id, node }] of members.left.entries()) {
       const sessionId = `last-words-of-${id}-${i}`.padEnd(20, "x");
       const requests = createRequests({ endpoints: [node.url], timeoutMs: 5_000 });
-      const ask = (request: ApiRequest): Promise<number | undefined> =>
+      const send = (request: ApiRequest): Promise<number | undefined> =>
         requests.request(request).then(
           ({ status }) => status,
           () => undefined,
         );
-      const opened = await ask({ method: "POST", path: "/v1/sessions", body: { sessionId, ttlMs } });
-      const seen = await ask({ method: "GET", path: `/v1/sessions/${sessionId}` });
+      const opened = await send({ method: "POST", path: "/v1/sessions", body: { sessionId, ttlMs } });
+      const seen = await send({ method: "GET", path: `/v1/sessions/${sessionId}` });
       if (seen !== 200)
-        failures.push(`${id}: ${opened ?? "no answer"} to a write, ${seen ?? "no answer"} to a read`);
+        failures.push(`${id}: ${opened ?? "no response"} to a write, ${seen ?? "no response"} to a read`);
     }
     this.#check(
-      "a write and a read through every member",
+      "a write and a read succeed through every member",
       failures.length === 0,
-      failures.join("; ") || "all answered",
+      failures.join("; ") || "all succeeded",
     );
   }
 
   async #watched(watchers: ChaosWatchers): Promise<void> {
-    const heard = await watchers.end().catch((error: Error) => error.message);
-    const fault = typeof heard === "string" ? heard : faultIn(heard as [Heard, Heard]);
-    const count = typeof heard === "string" ? 0 : Math.min(...heard.map(({ changes }) => changes.length));
+    const logs = await watchers.end().catch((error: Error) => error.message);
+    const fault = typeof logs === "string" ? logs : faultIn(logs as [Heard, Heard]);
+    const count = typeof logs === "string" ? 0 : Math.min(...logs.map(({ changes }) => changes.length));
     this.#check(
-      "watchers hear every change once and in order",
+      "watchers receive every change exactly once and in order",
       fault === undefined && count > 0,
       fault ?? `${count} changes`,
     );
@@ -332,7 +338,7 @@ class Run {
     await members.stop();
     const history = historyOf({ reports, uses: workers.uses, healthy: this.#healthy, spec });
     this.#options.onHistory(history);
-    this.#say(`judging ${history.operations.length} operations`);
+    this.#say(`checking ${history.operations.length} operations`);
     const findings = checkHistory(history);
     const leaderHits = this.#done.filter(
       ({ injection }) => injection.kind === "installed" && injection.hitLeader === true,
@@ -346,18 +352,18 @@ class Run {
     });
     this.#gates(figures);
     this.#afterHealing(history);
-    this.#check("no promise is broken", findings.length === 0, firstOf(findings));
+    this.#check("no guarantee is violated", findings.length === 0, firstOf(findings));
     this.#check(
-      "faults come to what they should",
+      "faults have their expected effects",
       this.#complaints.length === 0,
       this.#complaints.join("; ") || "all",
     );
-    const said = reports.flatMap(({ complaints }) => complaints);
-    for (const text of said) this.#timeline.add("clients", text);
-    this.#check("answers are those of the API", said.length === 0, said.slice(0, 5).join("; ") || "all");
+    const clientViolations = reports.flatMap(({ complaints }) => complaints);
+    for (const text of clientViolations) this.#timeline.add("clients", text);
+    this.#check("responses conform to the API", clientViolations.length === 0, clientViolations.slice(0, 5).join("; ") || "all");
     const { unexpected } = members;
     const exits = unexpected.map(({ id, exit }) => `${id}: ${exitText(exit)}`);
-    this.#check("members end only as they should", exits.length === 0, exits.join("; ") || "all");
+    this.#check("no member exits unexpectedly", exits.length === 0, exits.join("; ") || "all");
     return {
       ...this.left(),
       done: this.#done,
@@ -369,12 +375,12 @@ class Run {
     };
   }
 
-  /** What is asked of a cluster that is well is answered: nobody has to give up any more. */
+  /** Checks that every request sent to the healed cluster gets a response. */
   #afterHealing({ operations, abandoned }: History): void {
     const window = this.#aftermathWindow;
     if (window === undefined) return;
-    // A keepalive is called off when its session is closed.
-    const asked = operations.filter(
+    // Keep-alives are excluded, because they are aborted when their session closes.
+    const sent = operations.filter(
       ({ kind, sentAt }) => kind !== "keepalive" && sentAt >= window.from && sentAt < window.to,
     );
     const released = new Set(
@@ -388,8 +394,9 @@ class Run {
         ? { client: one.client, from: one.sentAt, to: ends.get(one.sessionId) ?? 0 }
         : [],
     );
-    // A program that is killed hears no answer, and one that gives an acquire up hears that of the release.
-    const open = asked.filter(
+    // A killed application receives no responses, and an aborted acquire is settled by the response to its
+    // release.
+    const open = sent.filter(
       (one) =>
         one.answeredAt === undefined &&
         !(one.kind === "acquire" && released.has(one.claimId)) &&
@@ -397,11 +404,11 @@ class Run {
           ({ client, from, to }) => one.client === client && one.sentAt >= from && one.sentAt <= to,
         ),
     );
-    const which = open.map(({ id, kind, client }) => `#${id} ${kind} of ${client}`).slice(0, 5);
+    const examples = open.map(({ id, kind, client }) => `#${id} ${kind} from ${client}`).slice(0, 5);
     this.#check(
-      "everything asked after the healing is answered",
-      open.length === 0 && asked.length > 0,
-      `${asked.length - open.length} of ${asked.length}${which.length > 0 ? `; not ${which.join(", ")}` : ""}`,
+      "every request after healing gets a response",
+      open.length === 0 && sent.length > 0,
+      `${sent.length - open.length} of ${sent.length}${examples.length > 0 ? `; missing ${examples.join(", ")}` : ""}`,
     );
   }
 
@@ -411,19 +418,19 @@ class Run {
       operationsBefore >= floors.operationsBefore,
       String(operationsBefore),
     );
-    // A single election is a good part of a second or two.
+    // Skip short totals, which a single election would dominate.
     if (safeSeconds >= safeSecondsMin) {
       this.#check(
-        `at least ${floors.perSecondDuring} while a majority is there`,
+        `at least ${floors.perSecondDuring} op/s while a quorum is available`,
         perSecondDuring >= floors.perSecondDuring,
         `${perSecondDuring.toFixed(0)} over ${safeSeconds.toFixed(0)} s`,
       );
     }
     const share = operations === 0 ? 1 : unknown / operations;
     this.#check(
-      `at most ${floors.unknownShareMax * 100} % of outcomes unknown`,
+      `at most ${floors.unknownShareMax * 100}% of outcomes unknown`,
       share <= floors.unknownShareMax,
-      `${(share * 100).toFixed(2)} %`,
+      `${(share * 100).toFixed(2)}%`,
     );
   }
 }
@@ -458,7 +465,7 @@ export function injectionText(injection: Injection): string {
 }
 
 function firstOf(findings: readonly Finding[]): string {
-  if (findings.length === 0) return "no finding";
+  if (findings.length === 0) return "no violations";
   return `${findings.length}: ${findings
     .slice(0, 5)
     .map(({ rule, detail }) => `${rule} ${detail}`)

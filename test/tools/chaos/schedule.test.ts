@@ -15,32 +15,32 @@ function scheduleOf(seed: number, nodes = 5, faults = 200): readonly Strike[] {
   return createSchedule({ seed, nodes, faults, mustHave, kinds: faultKinds, ttlMs });
 }
 
-function validateRequest(strikes: readonly Strike[]): readonly PlannedFault[] {
+function allFaults(strikes: readonly Strike[]): readonly PlannedFault[] {
   return strikes.flatMap(({ faults }) => faults);
 }
 
-it("the same seed gives the same schedule, another seed another one", () => {
+it("a fault schedule is determined by its seed, and differs between seeds", () => {
   expect(scheduleOf(7)).toEqual(scheduleOf(7));
   expect(scheduleOf(8)).not.toEqual(scheduleOf(7));
 });
 
-it("every kind that must come comes, as far as there are faults for them", () => {
+it("a fault schedule includes every required kind if it has enough faults", () => {
   for (let seed = 0; seed < 50; seed++) {
-    const kinds = new Set(validateRequest(scheduleOf(seed, 3, faultKinds.length)).map(({ kind }) => kind));
+    const kinds = new Set(allFaults(scheduleOf(seed, 3, faultKinds.length)).map(({ kind }) => kind));
     expect(kinds.size).toBe(faultKinds.length);
-    expect(validateRequest(scheduleOf(seed, 3, 5)).length).toBe(5);
+    expect(allFaults(scheduleOf(seed, 3, 5)).length).toBe(5);
   }
 });
 
-it("two clusters share the kinds among them", () => {
+it("the fault schedules of two clusters together cover every kind exactly once", () => {
   for (let seed = 0; seed < 50; seed++) {
     const parts = [0, 1].map((part) => shareOfKinds(faultKinds, { seed, part, parts: 2 }));
     expect(parts.flat().toSorted()).toEqual([...faultKinds].toSorted());
   }
 });
 
-it("about four of five faults leave a majority, and half of them want the leader", () => {
-  const all = Array.from({ length: 20 }, (_, seed) => validateRequest(scheduleOf(seed))).flat();
+it("about 80% of scheduled faults leave a quorum, and half target the leader", () => {
+  const all = Array.from({ length: 20 }, (_, seed) => allFaults(scheduleOf(seed))).flat();
   const share = (is: (fault: PlannedFault) => boolean) => all.filter(is).length / all.length;
 
   expect(share(({ isQuorumSafe }) => isQuorumSafe)).toBeGreaterThan(0.75);
@@ -48,7 +48,7 @@ it("about four of five faults leave a majority, and half of them want the leader
   expect(share(({ wantsLeader }) => wantsLeader)).toBeCloseTo(0.5, 1);
 });
 
-it("a fault that is safe takes no more members than can be spared, two together neither", () => {
+it("quorum-safe faults never take down more members than the cluster tolerates, even combined", () => {
   const light = ["client-pause", "slow-link", "reset"];
   for (const nodes of [3, 5]) {
     for (let seed = 0; seed < 30; seed++) {
@@ -66,7 +66,7 @@ it("a fault that is safe takes no more members than can be spared, two together 
   }
 });
 
-it("strikes are of one or two faults, and some of them are of two", () => {
+it("a fault schedule injects one or two faults at a time, and sometimes two", () => {
   const sizes = Array.from({ length: 20 }, (_, seed) =>
     scheduleOf(seed).map(({ faults }) => faults.length),
   ).flat();
@@ -75,8 +75,8 @@ it("strikes are of one or two faults, and some of them are of two", () => {
   expect(sizes.filter((size) => size === 2).length / sizes.length).toBeGreaterThan(0.15);
 });
 
-it("a pause beyond the ttl is one", () => {
-  const pauses = validateRequest(scheduleOf(3)).filter(({ kind }) => kind === "pause-beyond-ttl");
+it("a pause-beyond-ttl fault lasts longer than the TTL", () => {
+  const pauses = allFaults(scheduleOf(3)).filter(({ kind }) => kind === "pause-beyond-ttl");
 
   expect(pauses.length).toBeGreaterThan(0);
   for (const { holdMs } of pauses) expect(holdMs).toBeGreaterThan(ttlMs);

@@ -1,11 +1,11 @@
 /**
- * Which faults a run injects, in which order, how long, how strong and at whom: all of it drawn from one seed before
- * anything runs. Each fault has a random stream of its own, so taking one out leaves all others as they are. Pure: who
- * leads when a fault comes is not known here, so a target is a wish (`leader`, or the nth of those there are).
+ * Plans a run's faults (order, duration, severity and victims) from one seed, before anything runs. Each
+ * fault has its own random stream, so removing one does not change the others. Pure: the leader at injection
+ * time is unknown here, so victims are only preferences (the leader, or a member by position).
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
-/** In the order of the report. */
+/** Listed in the order of the report. */
 export const faultKinds = [
   "kill",
   "restart",
@@ -31,23 +31,26 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface PlannedFault {
-  /** Names its random stream; counts from 0 over the whole run. */
+  /** The fault's zero-based position in the run, which also selects its random stream. */
   readonly index: number;
   readonly kind: FaultKind;
   readonly wantsLeader: boolean;
-  /** Members that it takes at once, in the order of preference: positions among those that are left. */
+  /** The positions of the members to take down together, in order of preference. */
   readonly victims: readonly number[];
-  /** False: more members than the cluster can spare are taken, or its clients cannot reach the one that leads. */
+  /**
+   * False if the fault takes down more members than the cluster tolerates, or cuts clients off from the
+   * leader.
+   */
   readonly isQuorumSafe: boolean;
   readonly holdMs: number;
-  /** 0 … 1, for whatever the kind has to choose besides. */
+  /** Random numbers between 0 and 1 for any other choices that the fault kind needs. */
   readonly draws: readonly number[];
 }
 
-/** Faults that are under way together: one or two. */
+/** One or two faults that are active at the same time. */
 export interface Strike {
   readonly faults: readonly PlannedFault[];
-  /** How long nothing is wrong before it. */
+  /** The fault-free time before the strike. */
   readonly quietMs: number;
 }
 
@@ -55,7 +58,7 @@ export interface ScheduleOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly faults: number;
-  /** Kinds that must come, as far as there are faults for them; the rest is drawn from `kinds`. */
+  /** Kinds that must occur, if there are enough faults. The remaining faults are drawn from `kinds`. */
   readonly mustHave: readonly FaultKind[];
   readonly kinds: readonly FaultKind[];
   readonly ttlMs: number;
@@ -64,15 +67,15 @@ export interface ScheduleOptions {
 export function createSchedule(options: ScheduleOptions): readonly Strike[] {
   const { seed, nodes, faults, mustHave, kinds: allowed } = options;
   const order = createPrng(seed, `order of ${nodes}`);
-  const must = shuffled(mustHave, order).slice(0, faults);
-  const drawn = Array.from({ length: faults - must.length }, () => order.pick(allowed));
-  // Shuffled together: what must come is not always what comes first.
-  const kinds = shuffled([...must, ...drawn], order);
+  const required = shuffled(mustHave, order).slice(0, faults);
+  const drawn = Array.from({ length: faults - required.length }, () => order.pick(allowed));
+  // Shuffle both lists together, so that the required kinds do not always come first.
+  const kinds = shuffled([...required, ...drawn], order);
   const planned = kinds.map((kind, index) => planFault(options, kind, index));
   return inStrikes(planned, options);
 }
 
-/** Those of `kinds` that run `part` of `parts` must have, so that together they have all. */
+/** Returns the kinds that run number `part` must include, so that all `parts` runs together cover `kinds`. */
 export function shareOfKinds(
   kinds: readonly FaultKind[],
   { seed, part, parts }: { readonly seed: number; readonly part: number; readonly parts: number },
@@ -80,19 +83,19 @@ export function shareOfKinds(
   return shuffled(kinds, createPrng(seed, "kinds")).filter((_, i) => i % parts === part);
 }
 
-/** It takes no member away from the rest. */
+/** Returns true for faults that do not remove a member from the quorum. */
 export function isLight(kind: FaultKind): boolean {
   return kind === "client-pause" || kind === "slow-link" || kind === "reset";
 }
 
-/** Members that may be away while the rest still decides. */
+/** Returns how many members can fail without losing the quorum. */
 export function spareOf(nodes: number): number {
   return Math.floor((nodes - 1) / 2);
 }
 
 const canBreakQuorum: ReadonlySet<FaultKind> = new Set(["kill", "pause", "split", "power-cut"]);
-/** They need the whole cluster as it is, or say something only when nothing else is wrong. */
-const isAlone: ReadonlySet<FaultKind> = new Set([
+/** Faults that need an otherwise healthy cluster, either to run or to be meaningful. */
+const exclusiveKinds: ReadonlySet<FaultKind> = new Set([
   "wiped",
   "swapped",
   "flipped",
@@ -138,14 +141,14 @@ function holdMsOf(kind: FaultKind, ttlMs: number, random: Prng): number {
     case "flipped":
     case "disk-full":
     case "client-pause":
-      // They last as long as it takes.
+      // These faults have no fixed duration.
       return 0;
     default:
       return random.between(800, 2_800);
   }
 }
 
-/** About every third of those that can share has a companion. */
+/** Groups the faults into strikes. About a third of those that can be combined are paired with another. */
 function inStrikes(planned: readonly PlannedFault[], { seed, nodes }: ScheduleOptions): readonly Strike[] {
   const strikes: Strike[] = [];
   const left = [...planned];
@@ -158,10 +161,10 @@ function inStrikes(planned: readonly PlannedFault[], { seed, nodes }: ScheduleOp
   return strikes;
 }
 
-/** Together they leave a majority, and each still shows what it is there for. */
+/** Returns true if both faults together leave a quorum and neither masks the other's effect. */
 function canShare(a: PlannedFault, b: PlannedFault, nodes: number): boolean {
   if (a.kind === b.kind || !a.isQuorumSafe || !b.isQuorumSafe) return false;
-  if (isAlone.has(a.kind) || isAlone.has(b.kind)) {
+  if (exclusiveKinds.has(a.kind) || exclusiveKinds.has(b.kind)) {
     return a.kind === "client-pause" || b.kind === "client-pause";
   }
   const takenBy = ({ kind, victims }: PlannedFault) => (isLight(kind) ? 0 : victims.length);

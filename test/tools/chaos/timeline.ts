@@ -1,9 +1,9 @@
 /**
- * What happened in a run, in order: faults, what members said, what the controller found. Text for a person; nothing is
- * judged by it.
+ * A chronological log of a run: faults, member log lines and the controller's findings. For debugging only;
+ * no check depends on it.
  */
 export interface Moment {
-  /** Of the shared clock. */
+  /** A timestamp on the shared clock. */
   readonly at: number;
   readonly who: string;
   readonly text: string;

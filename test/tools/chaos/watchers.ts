@@ -1,13 +1,17 @@
 /**
- * Two watchers of all changes. Each goes on at another member when its own one dies, so they are told by different members most of the time.
- * In the end both must have heard the same, once and in order, but for changes that no member remembered.
+ * Two watchers of all changes. Each fails over when its member dies, so they usually read from different
+ * members. In the end both must have received the same changes, exactly once and in order, except for those
+ * that no member still retained.
  */
 import type { ChangeView, MissedChanges } from "../../../src/index.ts";
 import { createHoldfast } from "../../../src/index.ts";
 
 export interface Heard {
   readonly changes: readonly Pick<ChangeView, "revision" | "claimId" | "state">[];
-  /** Revisions that were forgotten, from the last change before to the first after, both left out. */
+  /**
+   * Ranges of revisions that the cluster reported as no longer retained: greater than `after`, up to and
+   * including `upTo`.
+   */
   readonly gaps: readonly { readonly after: number; readonly upTo: number }[];
 }
 
@@ -16,12 +20,12 @@ export class ChaosWatchers {
   readonly #heard: Promise<Heard>[];
 
   constructor(urls: readonly string[]) {
-    const turned = [...urls.slice(1), ...urls.slice(0, 1)];
-    this.#heard = [urls, turned].map((endpoints) => listen(endpoints, this.#stop.signal));
+    const rotated = [...urls.slice(1), ...urls.slice(0, 1)];
+    this.#heard = [urls, rotated].map((endpoints) => listen(endpoints, this.#stop.signal));
     for (const one of this.#heard) one.catch(() => undefined);
   }
 
-  /** Rejects when a watcher was refused for good. */
+  /** Rejects if a watcher failed permanently. */
   async end(): Promise<readonly Heard[]> {
     this.#stop.abort();
     return Promise.all(this.#heard);
@@ -47,21 +51,23 @@ function isMissed(change: ChangeView | MissedChanges): change is MissedChanges {
   return change.state === "missed";
 }
 
-/** What is wrong with that which two watchers heard. Undefined when nothing is. */
+/**
+ * Describes the first discrepancy between two watchers' logs, or returns undefined if they are consistent.
+ */
 export function faultIn([one, other]: readonly [Heard, Heard]): string | undefined {
   const upTo = Math.min(...[one, other].map(({ changes }) => changes.at(-1)?.revision ?? 0));
   const gaps = [...one.gaps, ...other.gaps];
   const [a, b] = [one, other].map(({ changes }) =>
     changes
-      // The last revision of one watcher may not be whole.
+      // A watcher may have received only part of its last revision.
       .filter(({ revision }) => revision < upTo)
       .filter(({ revision }) => !gaps.some((gap) => revision > gap.after && revision <= gap.upTo))
       .map(({ revision, claimId, state }) => ({ revision, text: `${revision} ${claimId} ${state}` })),
   ) as [{ revision: number; text: string }[], { revision: number; text: string }[]];
   const late = a.findIndex(({ revision }, i) => revision < (a[i - 1]?.revision ?? 0));
   if (late >= 0) return `${a[late]?.text} came after ${a[late - 1]?.text}`;
-  if (new Set(a.map(({ text }) => text)).size < a.length) return "a change came twice";
+  if (new Set(a.map(({ text }) => text)).size < a.length) return "a change was delivered twice";
   const at = a.findIndex(({ text }, i) => text !== b[i]?.text);
-  if (at >= 0) return `one heard ${a[at]?.text}, the other ${b[at]?.text ?? "nothing more"}`;
-  return b.length > a.length ? `only one heard ${b[a.length]?.text}` : undefined;
+  if (at >= 0) return `the first watcher received ${a[at]?.text}, the second ${b[at]?.text ?? "nothing more"}`;
+  return b.length > a.length ? `only the second watcher received ${b[a.length]?.text}` : undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The client processes as the controller sees them: starts them, keeps the resource that they use, stops and wakes the
- * paused writers, and puts the history together. Ends only processes that it forked.
+ * The controller's side of the client processes: starts them, hosts the resource that they protect, resumes
+ * the paused writers, and assembles the history. Kills only the processes that it forked.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -12,7 +12,7 @@ import type { Injection } from "./faults.ts";
 import type { FromWorkload, ToWorkload, WorkloadReport, WorkloadSpec } from "./messages.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Two that play clients, two that are stopped, one that takes what the stopped ones held. */
+/** Two processes run the workload. Two more act as paused holders, and one takes over their locks. */
 const players = 2;
 const clientsEach = 12;
 export const unfencedName = "control/unfenced";
@@ -24,13 +24,13 @@ export interface WorkersOptions {
 }
 
 export interface PauseResult {
-  /** Undefined: it did not come so far. */
+  /** Undefined if the client never attempted the stale write. */
   readonly staleAccepted: boolean | undefined;
   readonly reason: string;
 }
 
 type Kind = FromWorkload["kind"];
-type Heard<K extends Kind> = Extract<FromWorkload, { kind: K }>;
+type MessageOf<K extends Kind> = Extract<FromWorkload, { kind: K }>;
 
 class Worker {
   readonly name: string;
@@ -39,7 +39,7 @@ class Worker {
   answered = 0;
   readonly #waiting = new Set<(message: FromWorkload) => void>();
 
-  constructor(name: string, use: (message: Heard<"use">) => Extract<ToWorkload, { kind: "used" }>) {
+  constructor(name: string, use: (message: MessageOf<"use">) => Extract<ToWorkload, { kind: "used" }>) {
     this.name = name;
     this.child = fork(fileURLToPath(new URL("./workload.js", import.meta.url)), [], {
       serialization: "advanced",
@@ -57,20 +57,23 @@ class Worker {
     if (this.child.connected) this.child.send(message, () => {});
   }
 
-  /** The first of these kinds, about `name` if that is given; undefined when none came in time. */
-  next<K extends Kind>(kinds: readonly K[], limitMs: number, name?: string): Promise<Heard<K> | undefined> {
+  /**
+   * Waits for the next message of one of these kinds, and about `name` if given. Returns undefined on
+   * timeout.
+   */
+  next<K extends Kind>(kinds: readonly K[], limitMs: number, name?: string): Promise<MessageOf<K> | undefined> {
     return new Promise((resolve) => {
-      const end = (message: Heard<K> | undefined) => {
+      const end = (message: MessageOf<K> | undefined) => {
         clearTimeout(timer);
-        this.#waiting.delete(heard);
+        this.#waiting.delete(onMessage);
         resolve(message);
       };
-      const heard = (message: FromWorkload) => {
-        const isMeant = name === undefined || ("name" in message && message.name === name);
-        if (isMeant && (kinds as readonly Kind[]).includes(message.kind)) end(message as Heard<K>);
+      const onMessage = (message: FromWorkload) => {
+        const matchesName = name === undefined || ("name" in message && message.name === name);
+        if (matchesName && (kinds as readonly Kind[]).includes(message.kind)) end(message as MessageOf<K>);
       };
       const timer = setTimeout(() => end(undefined), limitMs);
-      this.#waiting.add(heard);
+      this.#waiting.add(onMessage);
     });
   }
 
@@ -99,7 +102,7 @@ export class Workers {
 
   constructor(options: WorkersOptions) {
     this.#options = options;
-    const use = ({ id, grip, read }: Heard<"use">) =>
+    const use = ({ id, grip, read }: MessageOf<"use">) =>
       ({ kind: "used", id, value: this.resource.use(grip, read) }) as const;
     this.#players = Array.from({ length: players }, (_, i) => new Worker(`players ${i + 1}`, use));
     this.#sleepers = [1, 2].map((i) => new Worker(`sleeper ${i}`, use));
@@ -110,7 +113,7 @@ export class Workers {
     return [...this.#players, ...this.#sleepers, this.#rival];
   }
 
-  /** Resolves when all play. */
+  /** Resolves once all processes are running. */
   async begin(): Promise<void> {
     await Promise.all(
       this.#all.map(async (worker, at) => {
@@ -124,10 +127,13 @@ export class Workers {
   }
 
   get answered(): number {
-    return this.#all.reduce((sum, { answered }) => sum + answered, 0);
+    return this.#all.reduce((sum, { answered: completed }) => sum + completed, 0);
   }
 
-  /** A client holds, is stopped for longer than its ttl while another one takes over, and writes when woken. */
+  /**
+   * Has a client acquire a lock, pause for longer than its TTL while another client takes over, and write
+   * when resumed.
+   */
   async pauseClient(name: string): Promise<PauseResult> {
     const sleeper = this.#sleepers.find(({ isBusy }) => !isBusy);
     if (sleeper === undefined) return { staleAccepted: undefined, reason: "both sleepers are busy" };
@@ -137,40 +143,40 @@ export class Workers {
     try {
       const began = sleeper.next(["asleep", "slept"], 25_000, name);
       sleeper.say({ kind: "sleep", name, client: `sleeper${number}` });
-      if ((await began)?.kind !== "asleep") return { staleAccepted: undefined, reason: "it got no hold" };
+      if ((await began)?.kind !== "asleep") return { staleAccepted: undefined, reason: "the client did not acquire the lock" };
       const since = nowMs();
-      timeline.add("clients", `the holder of ${name} is stopped`);
+      timeline.add("clients", `the holder of ${name} is paused`);
       const rivalled = this.#rival.next(["rivalled"], 30_000, name);
       this.#rival.say({ kind: "rival", name, client: `rival${number}` });
       const rival = await rivalled;
       await pause(Math.max(0, since + spec.ttlMs + 100 - nowMs()));
       const woken = sleeper.next(["slept"], 10_000, name);
       sleeper.child.kill("SIGCONT");
-      timeline.add("clients", `the holder of ${name} is woken after ${Math.round(nowMs() - since)} ms`);
+      timeline.add("clients", `the holder of ${name} is resumed after ${Math.round(nowMs() - since)} ms`);
       const slept = await woken;
       if (rival?.fence === undefined)
-        return { staleAccepted: undefined, reason: "nobody else got the lock meanwhile" };
-      if (slept?.outcome.kind !== "wrote") return { staleAccepted: undefined, reason: "it did not wake" };
-      const { accepted, believedAfter } = slept.outcome;
-      const reason = believedAfter
-        ? "it still believed in its hold"
-        : `its write was ${accepted ? "taken" : "refused"}`;
-      return { staleAccepted: believedAfter ? true : accepted, reason };
+        return { staleAccepted: undefined, reason: "no other client acquired the lock during the pause" };
+      if (slept?.outcome.kind !== "wrote") return { staleAccepted: undefined, reason: "the client did not resume" };
+      const { accepted, believedAfter: wasValidAfter } = slept.outcome;
+      const reason = wasValidAfter
+        ? "the client still considered its lock valid"
+        : `the client's write was ${accepted ? "accepted" : "rejected"}`;
+      return { staleAccepted: wasValidAfter ? true : accepted, reason };
     } finally {
       sleeper.child.kill("SIGCONT");
       sleeper.isBusy = false;
     }
   }
 
-  /** The same as a fault: on a fenced name, where the write must be refused. */
-  async pauseAsFault(complain: (text: string) => void): Promise<Injection> {
+  /** Runs `pauseClient` as a fault, on a fenced resource that must reject the stale write. */
+  async pauseAsFault(reportViolation: (text: string) => void): Promise<Injection> {
     const { staleAccepted, reason } = await this.pauseClient(`paused/${this.#pauses + 1}`);
     if (staleAccepted === undefined) return { kind: "indeterminate", reason };
-    if (staleAccepted) complain(`a client was stopped for longer than its ttl, and ${reason}`);
-    return { kind: "installed", detail: `a holder was stopped for longer than its ttl, and ${reason}` };
+    if (staleAccepted) reportViolation(`a client was paused for longer than its TTL, and ${reason}`);
+    return { kind: "installed", detail: `a holder was paused for longer than its TTL, and ${reason}` };
   }
 
-  /** Milliseconds until all had finished what they had begun; undefined when one has not in time. */
+  /** Returns the milliseconds until all operations in flight had finished, or undefined on timeout. */
   async drain(limitMs: number): Promise<number | undefined> {
     const since = nowMs();
     const drained = this.#players.map((worker) => worker.next(["drained"], limitMs));
@@ -187,7 +193,7 @@ export class Workers {
         return (await report)?.report;
       }),
     );
-    if (reports.includes(undefined)) throw new Error("a client process handed over nothing");
+    if (reports.includes(undefined)) throw new Error("a client process did not send its report");
     return reports.flatMap((report) => report ?? []);
   }
 
@@ -196,7 +202,7 @@ export class Workers {
   }
 }
 
-/** The notes of all processes as one history. What was done to unguarded names is left out. */
+/** Merges the records of all processes into one history, excluding uses of the unfenced resource. */
 export function historyOf(input: {
   readonly reports: readonly Records[];
   readonly uses: readonly Use[];
@@ -214,13 +220,13 @@ export function historyOf(input: {
     notes: reports.flatMap((report) => report.notes ?? []),
     healthy,
     capacities: new Map(spec.semaphores),
-    // One host, one clock: what is left is the rounding of ticks.
+    // All processes share one clock, so the only drift comes from tick rounding.
     drift: 0.01,
     lockDelayMs: spec.lockDelayMs,
   };
 }
 
-/** The control's own history: nothing but what was done to the unguarded name. */
+/** Returns the history of the control experiment, which contains only the uses of the unfenced resource. */
 export function controlHistory(uses: readonly Use[]): History {
   const spec = { semaphores: [], lockDelayMs: 0 };
   const history = historyOf({ reports: [], uses: [], healthy: [], spec });

@@ -1,7 +1,7 @@
 /**
- * A process that runs some programs against the cluster, and takes orders for the paused writer and its rival. Forked by the controller,
- * spoken to over the channel of `fork`; it ends when that channel closes. A process of its own, so that SIGSTOP stops a client and nothing
- * else.
+ * A client process that runs applications against the cluster, and acts as the paused writer or its rival on
+ * request. The controller forks it and communicates over IPC, and it exits when the channel closes. It is a
+ * separate process so that SIGSTOP pauses only a client.
  */
 import type { Grip } from "../check/resource.ts";
 import { HistoryWriter } from "../check/writer.ts";
@@ -12,42 +12,42 @@ import { Program } from "./program.ts";
 import type { ClientOptions } from "./recorded-client.ts";
 
 const history = new HistoryWriter(nowMs);
-/** Of the locks that programs in other languages take, too. Only the beliefs are judged. */
+/** The history of the locks shared with the Python and Go clients. Only its hold intervals are checked. */
 const common = new HistoryWriter(nowMs);
 const complaints: string[] = [];
-const answers = new Map<number, (value: number | undefined) => void>();
+const pendingUses = new Map<number, (value: number | undefined) => void>();
 let uses = 0;
-let programs: readonly Program[] = [];
+let applications: readonly Program[] = [];
 let isDraining = false;
 let running: Promise<unknown> = Promise.resolve();
 let spec: WorkloadSpec | undefined;
 
-function say(message: FromWorkload, told?: () => void): void {
-  process.send?.(message, undefined, undefined, told);
+function send(message: FromWorkload, onSent?: () => void): void {
+  process.send?.(message, undefined, undefined, onSent);
 }
 
-function complain(text: string): void {
+function reportViolation(text: string): void {
   complaints.push(text);
 }
 
-/** The resource lives in the controller. */
+/** Forwards the use to the controller, which hosts the resource. */
 function use(grip: Grip, read: number | undefined): Promise<number | undefined> {
   const id = ++uses;
   return new Promise((resolve) => {
-    answers.set(id, resolve);
-    say({ kind: "use", id, grip, read });
+    pendingUses.set(id, resolve);
+    send({ kind: "use", id, grip, read });
   });
 }
 
-/** The process stops when the controller knows of it. */
+/** Returns a function that notifies the controller and then pauses this process. */
 function stopAt(name: string): (fence: number) => Promise<void> {
   return async (fence) => {
-    await new Promise<void>((told) => say({ kind: "asleep", name, fence }, told));
+    await new Promise<void>((onSent) => send({ kind: "asleep", name, fence }, onSent));
     process.kill(process.pid, "SIGSTOP");
   };
 }
 
-/** Until the end, together with programs in other languages. */
+/** Contends with the Python and Go clients for the common locks until the run drains. */
 async function takeCommonLocks(options: ClientOptions, names: readonly string[]): Promise<void> {
   for (let i = 0; !isDraining; i++) {
     await writeMeanwhile({ ...options, history: common }, names[i % names.length] ?? "");
@@ -55,49 +55,49 @@ async function takeCommonLocks(options: ClientOptions, names: readonly string[])
   }
 }
 
-async function answer(message: ToWorkload): Promise<void> {
+async function handleMessage(message: ToWorkload): Promise<void> {
   if (message.kind === "used") {
-    answers.get(message.id)?.(message.value);
-    answers.delete(message.id);
+    pendingUses.get(message.id)?.(message.value);
+    pendingUses.delete(message.id);
   }
   if (message.kind === "begin") spec = message.spec;
   const known = spec;
   if (known === undefined) return;
-  const optionsOf = (name: string): ClientOptions => ({ name, spec: known, history, complain, use });
+  const optionsOf = (name: string): ClientOptions => ({ name, spec: known, history, complain: reportViolation, use });
   const { clients, commonLocks } = known;
   switch (message.kind) {
     case "begin":
-      programs = clients.map((name) => new Program(optionsOf(name)));
+      applications = clients.map((name) => new Program(optionsOf(name)));
       running = Promise.all([
-        ...programs.map((program) => program.run()),
+        ...applications.map((application) => application.run()),
         ...clients.slice(0, 1).map((name) => takeCommonLocks(optionsOf(`${name}-common`), commonLocks)),
       ]);
-      return say({ kind: "ready" });
+      return send({ kind: "ready" });
     case "sleep": {
       const { name, client } = message;
-      return say({ kind: "slept", name, outcome: await writeLate(optionsOf(client), name, stopAt(name)) });
+      return send({ kind: "slept", name, outcome: await writeLate(optionsOf(client), name, stopAt(name)) });
     }
     case "rival": {
       const { name, client } = message;
-      return say({ kind: "rivalled", name, fence: await writeMeanwhile(optionsOf(client), name) });
+      return send({ kind: "rivalled", name, fence: await writeMeanwhile(optionsOf(client), name) });
     }
     case "drain":
       isDraining = true;
-      for (const program of programs) program.stop();
+      for (const application of applications) application.stop();
       await running;
-      return say({ kind: "drained" });
+      return send({ kind: "drained" });
     case "report": {
       const beliefs = [...history.records.beliefs, ...common.records.beliefs];
-      return say({ kind: "report", report: { ...history.records, beliefs, complaints } });
+      return send({ kind: "report", report: { ...history.records, beliefs, complaints } });
     }
     default:
   }
 }
 
 process.on("message", (message: ToWorkload) => {
-  answer(message).catch((error: unknown) =>
-    complain(`a client failed: ${error instanceof Error ? error.stack : String(error)}`),
+  handleMessage(message).catch((error: unknown) =>
+    reportViolation(`a client failed: ${error instanceof Error ? error.stack : String(error)}`),
   );
 });
 process.on("disconnect", () => process.exit(0));
-setInterval(() => say({ kind: "count", answered: history.answered }), 500).unref();
+setInterval(() => send({ kind: "count", answered: history.answered }), 500).unref();
