@@ -1,5 +1,5 @@
-// `npm run test:repeat -- N [SEED]`: the simulator's and the real-process tests N times, each with new seeds, and every
-// seed printed, so that a failure can be had again.
+// `npm run test:repeat -- N [SEED]` runs the simulator and real-process tests N times with different seeds,
+// and prints each seed so that failures can be reproduced.
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
@@ -24,12 +24,12 @@ for (let i = 0; i < Number(times); i++) {
   const env = { ...process.env, SIM_SEED_BASE: String(seed * 1_000), E2E_SEED: String(seed) };
   const run = spawnSync(process.execPath, [vitest, "run", ...files], { cwd: root, env, encoding: "utf8" });
   for (const line of run.stdout.split("\n")) if (/^(simulated|kill test)/.test(line)) console.log(line);
-  const closing = /^(\d+) passed, (\d+) failed, (\d+) skipped$/m.exec(run.stdout);
+  const summary = /^(\d+) passed, (\d+) failed, (\d+) skipped$/m.exec(run.stdout);
   for (const [j, name] of ["passed", "failed", "skipped"].entries())
-    totals[name] += Number(closing?.[j + 1] ?? 0);
-  if (run.status !== 0 || closing === null) {
+    totals[name] += Number(summary?.[j + 1] ?? 0);
+  if (run.status !== 0 || summary === null) {
     failedSeeds.push(seed);
-    if (closing === null) totals.failed++;
+    if (summary === null) totals.failed++;
     console.log(run.stdout, run.stderr);
   }
 }

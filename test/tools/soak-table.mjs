@@ -1,9 +1,9 @@
-// The figures of a soak as a table. Pure.
+// Formats the results of a soak test as a table. Pure.
 
-/** `soak`: what `npm run soak` writes. */
+/** Takes the results collected by `npm run soak`. */
 export function soakTable({ minutes, from, sim, chaos }) {
   const hours = (sim.simulatedMs / 3_600_000).toFixed(1);
-  const share = (part, whole) => `${((100 * part) / Math.max(1, whole)).toFixed(2)} %`;
+  const share = (part, whole) => `${((100 * part) / Math.max(1, whole)).toFixed(2)}%`;
   const perSecond = ({ operations, ms }) => (operations / Math.max(1, ms / 1_000)).toFixed(0);
   const { runs } = chaos;
   const sum = (of) => runs.reduce((total, run) => total + of(run), 0);
@@ -20,18 +20,18 @@ export function soakTable({ minutes, from, sim, chaos }) {
     ],
     [
       "simulator speed",
-      `${sim.speed.timesRealTime} × real time and ${sim.speed.eventsPerSecond} events/s a core`,
+      `${sim.speed.timesRealTime} × real time and ${sim.speed.eventsPerSecond} events/s per core`,
     ],
     [
       "simulated operations",
-      `${sim.operations}, ${share(sim.unknown, sim.operations)} of unknown outcome; ` +
+      `${sim.operations}, ${share(sim.unknown, sim.operations)} with unknown outcome; ` +
         `${perSecond(sim.calm)}/s before faults, ${perSecond(sim.quorumSafe)}/s in quorum-safe windows`,
     ],
-    ["simulated runs that broke a promise", String(sim.failed.length)],
-    ["real clusters", `${runs.length}, ${installed} faults installed, ${skippedFaults} skipped`],
-    ["real operations", `${operations}, ${share(unknown, operations)} of unknown outcome`],
-    ["longest time without an answer", `${longest} ms`],
-    ["broken promises and missed floors of real clusters", String(chaos.failed)],
+    ["simulated runs with a violation", String(sim.failed.length)],
+    ["real clusters", `${runs.length}, ${installed} faults injected, ${skippedFaults} skipped`],
+    ["real operations", `${operations}, ${share(unknown, operations)} with unknown outcome`],
+    ["longest outage", `${longest} ms`],
+    ["failed checks on real clusters", String(chaos.failed)],
   ];
   return [
     "| measure | result |",
