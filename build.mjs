@@ -1,6 +1,7 @@
 /**
- * Makes what runs. `dist/` gets the compiled modules, of which tests load single ones. `lib/` gets the program and the library as users get
- * them: in few files, with the packages that they were tested with. Files that would stay the same are left alone, as they may be in use.
+ * Builds the project. `dist/` gets the compiled modules, which tests import individually. `lib/` gets the CLI
+ * and the library as shipped: bundled into a few files, together with the dependencies that they were tested
+ * with. Unchanged files are not rewritten, because they may be in use.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,7 +14,7 @@ const source = join(root, "src");
 const compiled = join(root, "dist");
 const packed = join(root, "lib");
 
-/** What users import, and then what is started by its path. */
+/** The entry points: first those that users import, then those that are started by path. */
 const imported = ["index.ts", "fencing.ts", "testing.ts"];
 const started = [
   "cli/main.ts",
@@ -22,7 +23,10 @@ const started = [
   "server/snapshots/snapshot-main.ts",
 ];
 
-/** All modules come into one folder, so the paths that lead from one to other files change. Lines and columns stay. */
+/**
+ * Rewrites paths relative to `import.meta.url`, because bundling moves all modules into one folder. Preserves
+ * line and column numbers.
+ */
 const paths = {
   name: "paths",
   transform: {
@@ -41,8 +45,9 @@ const paths = {
 };
 
 /**
- * LevelDB is the only part that is not JavaScript. Its builds for the usual systems come along, so that nothing is compiled or fetched when
- * people install this. On other systems they install the package that compiles it.
+ * LevelDB is the only native dependency. Prebuilt binaries for common platforms are included, so that
+ * installation compiles and downloads nothing. On other platforms, users install `classic-level`, which
+ * compiles it.
  */
 const native = {
   name: "native",
@@ -74,7 +79,7 @@ async function bundle() {
     platform: "node",
     plugins: [paths, native],
     transform: { define: { __dirname: "import.meta.dirname", __filename: "import.meta.filename" } },
-    // `ws` uses them where people have installed them.
+    // Optional native add-ons, which `ws` uses if they are installed.
     external: ["bufferutil", "utf-8-validate"],
   });
   const { output } = await made.generate({ format: "esm", sourcemap: true, chunkFileNames: "[name].js" });
@@ -82,13 +87,15 @@ async function bundle() {
   return output;
 }
 
-/** The folders of all packages that these modules come from. */
+/** Returns the folders of the packages that contain these modules. */
 function packagesOf(modules) {
   const folders = modules.flatMap((file) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []);
   return [...new Set(folders)].sort();
 }
 
-/** A CycloneDX SBOM of the bundle. It has no timestamp or serial number, so that releases are reproducible. */
+/**
+ * A CycloneDX SBOM of the bundle. It has no timestamp or serial number, so that releases are reproducible.
+ */
 function sbomOf(folders) {
   const componentOf = (folder) => {
     const { name, version, license } = manifestOf(folder);
@@ -120,7 +127,7 @@ function licencesOf(folders) {
   return `The packages of which this folder has parts, and their licences.\n\n${texts.join(`\n\n${"-".repeat(80)}\n\n`)}\n`;
 }
 
-/** A source map without the texts of other packages, which would be half of `lib/`. */
+/** Strips the sources of dependencies from a source map. They would make up half of `lib/`. */
 function ownSources(text) {
   const map = JSON.parse(text);
   map.sourcesContent = map.sourcesContent.map((content, i) =>
@@ -129,7 +136,7 @@ function ownSources(text) {
   return JSON.stringify(map);
 }
 
-/** The declarations that users see: those of what they import, and all to which these refer. */
+/** Returns the public declaration files: those of the entry points, and all that they reference. */
 function declarations() {
   const paths = new Set(imported);
   for (const path of paths) {
@@ -161,7 +168,7 @@ const add = (from, names) => {
 const within = (folder, pattern) =>
   readdirSync(folder, { recursive: true }).filter((name) => pattern.test(name));
 add(compiled, declarations());
-// The status page loads its modules one by one.
+// The status page loads its modules individually, so they are copied unbundled.
 add(
   join(compiled, "server/frontend"),
   within(join(source, "server/frontend"), /^page\/.*\.ts$/).map((path) => path.replace(/\.ts$/, ".js")),

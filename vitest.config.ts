@@ -10,8 +10,9 @@ const root = fileURLToPath(new URL(".", import.meta.url));
 execFileSync(process.execPath, ["build.mjs"], { cwd: root, stdio: "inherit" });
 
 /**
- * Tests import from `src/` and get what was just built of it, the same modules as the command runs. Node loads them as they are: a third
- * of the time of the unit tests went into making each of them anew, and into calls between them.
+ * Redirects imports from `src/` to the freshly built modules in `dist/`, the same code that the CLI runs.
+ * Node loads them natively, because transforming each module and calling between transformed modules took a
+ * third of the unit test time.
  */
 const built: Plugin = {
   name: "built",
@@ -23,26 +24,32 @@ const built: Plugin = {
   },
 };
 
-/** Of each project. A worker keeps what it has loaded and compiled: what a test leaves in a module is its own to clear away. */
+/**
+ * Settings shared by all projects. Workers keep their module cache between files, so a test must clean up any
+ * module state that it changes.
+ */
 const shared = {
   isolate: false,
   server: { deps: { external: [/\/dist\//] } },
   setupFiles: ["./test/support/seed.ts"],
-  // A busy machine may show late what a test waits for.
+  // On a busy machine, a polled condition may take long to become true.
   expect: { poll: { timeout: 60_000 } },
 };
 
-/** Of the project `unit`. */
+/** The CPU-bound tests, which make up the `unit` project. */
 const calculating = [
   "test/{base,api,core,repo,tools/{explore,sim,check,bench},server/{config,metrics,frontend/redis}}/**/*.test.ts",
   "test/compat/released/offer.test.ts",
   "test/clients/typescript/*.test.ts",
 ];
 
-/** Needs both processors for itself: another client's locks cannot go on while the machine does not run the nodes. */
+/**
+ * Needs all CPUs to itself: it checks that other clients' locks make progress, which is impossible while the
+ * nodes are starved of CPU.
+ */
 const alone = "test/server/frontend/listener/everything.test.ts";
 
-/** The files that take the longest begin first: one that begins last is waited for alone. */
+/** The slowest files start first, so that the run does not end up waiting for a single one. */
 const longest = [
   "sim/scenarios",
   "e2e/library",
@@ -76,7 +83,7 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
-/** For docs/examples, which name the package as its users do. */
+/** For docs/examples, which import the package by name, as users do. */
 const alias = {
   "holdfast/fencing": join(root, "dist/fencing.js"),
   "holdfast/testing": join(root, "dist/testing.js"),
@@ -84,14 +91,15 @@ const alias = {
 };
 
 /**
- * Three projects: `unit` runs in threads and opens nothing; `system` opens files, sockets and processes; `alone` runs when they are done.
- * A worker serves one project and starts cold, so each more would cost seconds. The time limits find what hangs and measure nothing: a
- * shared machine may be several times slower than at other times.
+ * Three projects: `unit` runs in threads and does no I/O, `system` uses files, sockets and processes, and
+ * `alone` runs after both. Each worker serves one project and starts cold, so every additional project would
+ * cost seconds. The timeouts only detect hangs and are not performance checks, because a shared machine can
+ * be several times slower than usual.
  */
 export default defineConfig({
   test: {
     reporters: ["default", "./test/support/reporter.ts"],
-    // Most tests wait for something most of the time: a lease, an election, a process.
+    // Most tests spend most of their time waiting for a lease, an election or a process.
     maxWorkers: 2 * availableParallelism(),
     sequence: { sequencer: LongestFirst },
     projects: [
@@ -102,7 +110,7 @@ export default defineConfig({
           name: "unit",
           include: [...calculating],
           pool: "threads",
-          // They calculate, and wait for nothing.
+          // These tests are CPU-bound, so more workers would not help.
           maxWorkers: availableParallelism(),
           testTimeout: 600_000,
           hookTimeout: 180_000,
@@ -114,11 +122,11 @@ export default defineConfig({
         test: {
           ...shared,
           name: "system",
-          // All others, so that none is forgotten.
+          // Everything else, so that no test file is missed.
           include: ["test/**/*.test.ts"],
           exclude: [...calculating, alone, "test/.artifacts/**", "test/interop/**"],
           pool: "forks",
-          // After what calculates: some things here are to be quick.
+          // Runs after the CPU-bound tests, because some of these tests are timing-sensitive.
           sequence: { groupOrder: 1 },
           testTimeout: 600_000,
           hookTimeout: 180_000,

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The command `holdfast`: runs the built program. Plain JavaScript, so that it can say when nothing was built yet, and that Node is too old:
- * Node 12 has to read all of it.
+ * The `holdfast` executable, which runs the built CLI. Written in plain JavaScript so that it can report a
+ * missing build or an unsupported Node version. The whole file must parse on Node 12.
  */
 import { existsSync } from "node:fs";
 
@@ -14,11 +14,11 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.stderr.write(`holdfast: ${text}\n`);
   process.exitCode = 78;
 } else if (existsSync(program)) {
-  // The code with which Node ends when a top-level await never does. Node 12 cannot read such an await.
+  // Exit with 13 if `main` never settles, as Node does for top-level await, which Node 12 cannot parse.
   process.exitCode = 13;
   import(program.href)
     .then(({ main }) => main(process.argv.slice(2)))
-    // What was written goes out first; idle connections must not keep the process.
+    // Flush stdout, then exit explicitly so that idle connections do not keep the process alive.
     .then((code) => process.stdout.write("", () => process.exit(code)));
 } else {
   process.stderr.write("holdfast: not built yet: run npm run build\n");
