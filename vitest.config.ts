@@ -47,7 +47,7 @@ const calculating = [
  * Needs all CPUs to itself: it checks that other clients' locks make progress, which is impossible while the
  * nodes are starved of CPU.
  */
-const alone = "test/server/frontend/listener/everything.test.ts";
+const alone = "test/server/frontend/listener/fuzz.test.ts";
 
 /** The slowest files start first, so that the run does not end up waiting for a single one. */
 const longest = [

@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Ajv } from "ajv";
 import { describe, expect, it } from "vitest";
-import { errorCodes, errorEntry, laterErrorCodes } from "../../src/api/errors.ts";
+import { errorCodes, errorEntry, reservedErrorCodes } from "../../src/api/errors.ts";
 import { matchRoute, routeIds, routeOf } from "../../src/api/routes.ts";
 import type { Schema } from "../../src/api/schema.ts";
 import {
@@ -77,7 +77,7 @@ describe("docs/API.md", () => {
   it("lists the reserved error codes", () => {
     const sentence = /Reserved for later versions: ([^.]*)\./.exec(doc)?.[1] ?? "";
 
-    expect([...sentence.matchAll(/`([a-z-]+)`/g)].map((match) => match[1])).toEqual([...laterErrorCodes]);
+    expect([...sentence.matchAll(/`([a-z-]+)`/g)].map((match) => match[1])).toEqual([...reservedErrorCodes]);
   });
 
   it.each([

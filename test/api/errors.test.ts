@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { errorCatalogue, errorCodes, errorEntry, errorType, laterErrorCodes } from "../../src/api/errors.ts";
+import { errorCatalog, errorCodes, errorEntry, errorType, reservedErrorCodes } from "../../src/api/errors.ts";
 
 describe("the error catalog", () => {
   it("marks exactly 503, 429, 408 and not-leader as retryable", () => {
@@ -23,7 +23,7 @@ describe("the error catalog", () => {
     const titles = errorCodes.map((code) => errorEntry(code).title);
 
     expect(new Set(titles).size).toBe(titles.length);
-    for (const code of laterErrorCodes) expect(Object.keys(errorCatalogue)).not.toContain(code);
+    for (const code of reservedErrorCodes) expect(Object.keys(errorCatalog)).not.toContain(code);
   });
 
   it("uses different statuses for lock contention (423) and quorum loss (503)", () => {

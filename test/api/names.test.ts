@@ -6,7 +6,7 @@ import {
   isClaimId,
   isSessionId,
   isWellFormed,
-  lockNameFault,
+  lockNameErrorOf,
   utf8Length,
 } from "../../src/api/names.ts";
 import { anyCharacter } from "../support/prop.ts";
@@ -27,7 +27,7 @@ describe("lock names", () => {
     ["é".repeat(256)],
     ["🔒".repeat(128)],
   ])("accepts %j", (name) => {
-    expect(lockNameFault(name)).toBeUndefined();
+    expect(lockNameErrorOf(name)).toBeUndefined();
   });
 
   it.each([
@@ -53,14 +53,14 @@ describe("lock names", () => {
     ["e\u0301", "NFC"],
     ["\u212b", "NFC"],
   ])("rejects %j (%s)", (name, reason) => {
-    expect(lockNameFault(name)).toContain(reason);
+    expect(lockNameErrorOf(name)).toContain(reason);
   });
 
   it("round-trip through URL encoding", () => {
     fc.assert(
       fc.property(fc.string({ unit: "grapheme", maxLength: 40 }), (text) => {
         const name = text.normalize("NFC");
-        fc.pre(lockNameFault(name) === undefined);
+        fc.pre(lockNameErrorOf(name) === undefined);
 
         expect(decodePathPart(encodeLockName(name))).toBe(name);
       }),

@@ -3,7 +3,7 @@ import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, it } from "vitest";
 import { errorCodes, errorEntry } from "../../src/api/errors.ts";
 import { openApiDocument, operationIdOf, templateOf } from "../../src/api/openapi.ts";
-import { codesOf, routeAnswers } from "../../src/api/route-responses.ts";
+import { codesOf, routeResponses } from "../../src/api/route-responses.ts";
 import { type RouteId, routeIds, routeOf } from "../../src/api/routes.ts";
 import { shareOf } from "../support/scale.ts";
 
@@ -59,7 +59,7 @@ describe("the OpenAPI document", () => {
     expect(operation.summary).toBe(summary);
     expect(named("path")).toEqual([...path.matchAll(/\{([a-z]+)\}/g)].map((match) => match[1]));
     expect(named("query")).toEqual(Object.keys(query.properties ?? {}));
-    expect(named("header")).toEqual(routeAnswers[id].session === undefined ? [] : ["Holdfast-Session"]);
+    expect(named("header")).toEqual(routeResponses[id].session === undefined ? [] : ["Holdfast-Session"]);
     for (const parameter of parameters) {
       if (parameter.in === "path") expect(parameter.required).toBe(true);
       if (parameter.in !== "query") continue;
@@ -74,7 +74,7 @@ describe("the OpenAPI document", () => {
     );
     const problems = new Set(codesOf(id).map((code) => errorEntry(code).status));
     const statuses = [
-      ...Object.keys(routeAnswers[id].ok).map(Number),
+      ...Object.keys(routeResponses[id].ok).map(Number),
       ...problems,
       ...(id === "readyz" ? [503] : []),
       ...(id === "connect" ? [101] : []),

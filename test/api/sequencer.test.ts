@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { lockNameFault } from "../../src/api/names.ts";
+import { lockNameErrorOf } from "../../src/api/names.ts";
 import { encodeSequencer, parseSequencer, type Sequencer, sequencerMax } from "../../src/api/sequencer.ts";
 import { createPrng } from "../../src/base/prng.ts";
 import { check } from "../support/prop.ts";
@@ -17,7 +17,7 @@ const grant: Sequencer = {
 const anyName = fc
   .string({ unit: "grapheme", minLength: 1, maxLength: 60 })
   .map((text) => text.normalize("NFC"))
-  .filter((name) => lockNameFault(name) === undefined);
+  .filter((name) => lockNameErrorOf(name) === undefined);
 
 const anyGrant: fc.Arbitrary<Sequencer> = fc.record({
   clusterId: fc.stringMatching(/^[a-z0-9-]{1,36}$/),
@@ -47,7 +47,7 @@ describe("a sequencer", () => {
     ["ASCII characters", "x".repeat(512)],
     ["colons and slashes", "a:/".repeat(170) + "a"],
   ])("fits in 1 KB for a maximum-length name consisting of %s", (_what, name) => {
-    expect(lockNameFault(name)).toBeUndefined();
+    expect(lockNameErrorOf(name)).toBeUndefined();
     const longest = {
       clusterId: "f".repeat(36),
       mode: "exclusive",

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { assert, assertInteger, InvariantError, present } from "../../src/base/assert.ts";
 import { crc32, createHasher } from "../../src/base/hash.ts";
 import { memberId, memberName, rosterMembers } from "../../src/base/identity.ts";
-import { compareText } from "../../src/base/order.ts";
+import { compareStrings } from "../../src/base/order.ts";
 import { createPrng } from "../../src/base/prng.ts";
 import { check } from "../support/prop.ts";
 
@@ -72,7 +72,7 @@ it("a failed assertion includes its details in the error message", () => {
 });
 
 it("compareText orders strings by code unit, not by locale", () => {
-  expect(["ä", "z", "Z", "a"].sort(compareText)).toEqual(["Z", "a", "z", "ä"]);
+  expect(["ä", "z", "Z", "a"].sort(compareStrings)).toEqual(["Z", "a", "z", "ä"]);
 });
 
 it("member IDs have the form name@incarnation and are sorted by name", () => {

@@ -18,12 +18,12 @@ let cluster: Cluster;
 let port: number;
 /** Environment variables that connect with the admin token. */
 let access: Readonly<Record<string, string>>;
-const states = (): string => join(cluster.place, "states");
+const states = (): string => join(cluster.directory, "states");
 
 beforeAll(async () => {
   const edit = (yaml: string): string => yaml.replace("lockDelayMs: 5000", "lockDelayMs: 500");
   cluster = await Cluster.create({ isHere: true, size: 1, edit });
-  const inDirectory = (name: string): string => join(cluster.place, name);
+  const inDirectory = (name: string): string => join(cluster.directory, name);
   await run(["cert", "--config", cluster.configPath]);
   const yaml = readFileSync(cluster.configPath, "utf8");
   writeFileSync(cluster.configPath, yaml.replace(/^(# )?security: .*$/m, "security: { tls: tls }"));
@@ -164,7 +164,7 @@ it("the OpenTofu bridge stores each state in its own file, even for paths with t
   for (const path of paths.slice(0, 5)) expect((await send("GET", path)).body).toBe(path);
   const files = ["%252e%252e%252fa", "a%252Fb", "a%2Fb", "a-b", "c"].map((name) => `${name}.tfstate`);
   expect(readdirSync(states())).toEqual(expect.arrayContaining(files));
-  expect(readdirSync(cluster.place).filter((name) => name.endsWith(".tfstate"))).toEqual([]);
+  expect(readdirSync(cluster.directory).filter((name) => name.endsWith(".tfstate"))).toEqual([]);
 });
 
 it("the OpenTofu bridge rejects oversized, chunked and malformed bodies, and unknown hosts", async () => {

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { clusterFileSchemaText } from "../../src/server/config/json-schema.ts";
+import { formatClusterFileSchema } from "../../src/server/config/json-schema.ts";
 import { run, temporaryDirectory, writeClusterFile } from "./process.ts";
 
 let temporary: ReturnType<typeof temporaryDirectory>;
@@ -64,5 +64,5 @@ describe("config show --origin", () => {
 });
 
 test("config schema prints the JSON Schema", async () => {
-  expect(await run(["config", "schema"])).toMatchObject({ code: 0, stdout: clusterFileSchemaText() });
+  expect(await run(["config", "schema"])).toMatchObject({ code: 0, stdout: formatClusterFileSchema() });
 });

@@ -9,7 +9,7 @@ import { parse, parseAllDocuments } from "yaml";
 import { parseClusterFile } from "../../src/server/config/cluster-file.ts";
 import { lateFileName } from "../../src/server/storage/rejoin.ts";
 import { freeBase } from "../support/ports.ts";
-import { endAll, type Running, run, startFile, temporaryDirectory, writeClusterFile } from "./process.ts";
+import { endAll, type RunningProcess, run, startFile, temporaryDirectory, writeClusterFile } from "./process.ts";
 
 const readExample = (name: string): string =>
   readFileSync(new URL(`../../docs/containers/${name}`, import.meta.url), "utf8");
@@ -73,7 +73,7 @@ describe("the container image", () => {
   const [, command = "[]"] = /^CMD (\[.*\])$/m.exec(readExample("Dockerfile")) ?? [];
   const [file = "", ...args] = JSON.parse(command) as readonly string[];
 
-  const startContainer = (id: string, config: string, data: string): Running =>
+  const startContainer = (id: string, config: string, data: string): RunningProcess =>
     startFile(file, args, {
       environment: {
         PATH: `${temporary.path}:${process.env["PATH"]}`,
@@ -96,7 +96,7 @@ describe("the container image", () => {
     mkdirSync(join(data, "lost+found"), { recursive: true });
     for (const message of ["is the data directory of n1 now", "is a data directory already"]) {
       const node = startContainer("n1", config, data);
-      await node.said("stderr", /role=leader/);
+      await node.waitForOutput("stderr", /role=leader/);
       node.child.kill("SIGTERM");
       expect(await node.ended).toMatchObject({ code: 0, stdout: expect.stringContaining(message) });
     }
@@ -117,7 +117,7 @@ describe("the container image", () => {
     const environment = { HOLDFAST_ENDPOINTS: `http://127.0.0.1:${base}` };
     const config = configOf(3);
     const initialMembers = ids.slice(0, 3).map((id) => startContainer(id, config, volumeOf(id)));
-    await Promise.all(initialMembers.map((node) => node.said("stderr", /role=/)));
+    await Promise.all(initialMembers.map((node) => node.waitForOutput("stderr", /role=/)));
     initialMembers[2]?.child.kill("SIGKILL");
     await initialMembers[2]?.ended;
     rmSync(volumeOf("n3"), { recursive: true });
@@ -135,10 +135,10 @@ describe("the container image", () => {
       writeFileSync(late, `${(first ?? 0) - 20_000} ${last}\n`);
 
       const node = startContainer(id, known, volumeOf(id));
-      await node.said("stdout", new RegExp(`holdfast cluster ${verb} ${id} `));
-      await node.said("stderr", /waiting to be added/);
+      await node.waitForOutput("stdout", new RegExp(`holdfast cluster ${verb} ${id} `));
+      await node.waitForOutput("stderr", /waiting to be added/);
       expect(await run(["cluster", verb, id], { environment })).toMatchObject({ code: 0 });
-      await node.said("stderr", /leader=/);
+      await node.waitForOutput("stderr", /leader=/);
     }
   });
 });

@@ -10,8 +10,8 @@ import {
   commandLine,
   endAll,
   isAlive,
-  type Ran,
-  type Running,
+  type CliResult,
+  type RunningProcess,
   run,
   start,
   startFile,
@@ -23,7 +23,7 @@ let temporary: ReturnType<typeof temporaryDirectory>;
 let base: number;
 let data: string;
 /** A dev cluster shared by several tests. */
-let shared: Running | undefined;
+let shared: RunningProcess | undefined;
 
 beforeEach(async () => {
   temporary = temporaryDirectory();
@@ -47,15 +47,15 @@ interface Ready {
   }[];
 }
 
-function eventsOf(dev: Running, name: string): readonly Record<string, unknown>[] {
+function eventsOf(dev: RunningProcess, name: string): readonly Record<string, unknown>[] {
   const lines = dev.stdout().split("\n").slice(0, -1);
   return lines
     .map((line) => JSON.parse(line) as Record<string, unknown>)
     .filter(({ event }) => event === name);
 }
 
-async function readyOf(dev: Running): Promise<Ready> {
-  await dev.said("stdout", /"event":"ready".*\n/);
+async function readyOf(dev: RunningProcess): Promise<Ready> {
+  await dev.waitForOutput("stdout", /"event":"ready".*\n/);
   return eventsOf(dev, "ready")[0] as unknown as Ready;
 }
 
@@ -79,7 +79,7 @@ describe("`holdfast dev` with one node", () => {
     await startDev("--nodes", "1");
   });
 
-  async function startDev(...more: readonly string[]): Promise<Running> {
+  async function startDev(...more: readonly string[]): Promise<RunningProcess> {
     shared = start([...args, ...more]);
     ready = await readyOf(shared);
     options = environmentOf(ready);
@@ -103,7 +103,7 @@ describe("`holdfast dev` with one node", () => {
   }
 
   /** Runs an `acquire` that is expected to fail. It leaves nothing behind, so it needs no child process. */
-  function acquireInProcess(...args: readonly string[]): Promise<Ran> {
+  function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
     return run(["acquire", ...args], { ...options, isHere: true });
   }
 
@@ -266,13 +266,13 @@ describe("`holdfast dev` with one node", () => {
   test("acquire --keep holds the lock until SIGTERM, SIGINT or the end of stdin", async () => {
     const before = await sessionCount();
     let holder = start(["acquire", "k", "--keep"], options);
-    await holder.said("stdout", /fence/);
+    await holder.waitForOutput("stdout", /fence/);
     for (const signal of ["SIGTERM", "SIGINT"] as const) {
       const waiter = start(["acquire", "k", "--keep"], options);
-      await waiter.said("stderr", /waiting for k at place 1, held by /);
+      await waiter.waitForOutput("stderr", /waiting for k at place 1, held by /);
 
       holder.child.kill(signal);
-      await waiter.said("stdout", /fence/);
+      await waiter.waitForOutput("stdout", /fence/);
 
       expect(await holder.ended).toMatchObject(releasedCleanly);
       holder = waiter;
@@ -291,7 +291,7 @@ describe("`holdfast dev` with one node", () => {
       "sessionId"
     ];
     const borrowed = start(["acquire", "m", "--keep", "--session", String(sessionId)], options);
-    await borrowed.said("stdout", /fence/);
+    await borrowed.waitForOutput("stdout", /fence/);
 
     await run(["session", "close", String(sessionId)], options);
 
@@ -301,7 +301,7 @@ describe("`holdfast dev` with one node", () => {
   test("an interrupted acquire leaves no waiter in the queue", async () => {
     await hold("q");
     const waiter = start(["acquire", "q"], options);
-    await waiter.said("stderr", /waiting for q/);
+    await waiter.waitForOutput("stderr", /waiting for q/);
 
     waiter.child.kill("SIGINT");
 
@@ -435,16 +435,16 @@ test.skipIf(!hasScript)("`holdfast dev` reports quorum loss once, and the new le
   const line = `exec ${commandLine(["dev", "--data", data, "--port", String(base)])}`;
   const dev = startFile("script", ["-qefc", line, "/dev/null"], { environment: { NO_COLOR: "1" } });
   const type = (key: string) => dev.child.stdin?.write(key);
-  await dev.said("stdout", /k kills the leader/);
+  await dev.waitForOutput("stdout", /k kills the leader/);
 
   type("k");
-  await dev.said("stdout", /n\d leads/);
+  await dev.waitForOutput("stdout", /n\d leads/);
   type("k");
-  await dev.said("stdout", /no majority runs: no lock can be taken or kept; r starts again what is down/);
+  await dev.waitForOutput("stdout", /no majority runs: no lock can be taken or kept; r starts again what is down/);
   type("k");
-  await dev.said("stdout", /nobody leads at this moment/);
+  await dev.waitForOutput("stdout", /nobody leads at this moment/);
   type("r");
-  await dev.said("stdout", /starting [^]*n\d leads/);
+  await dev.waitForOutput("stdout", /starting [^]*n\d leads/);
   type("q");
 
   expect((await dev.ended).code).toBe(0);

@@ -21,7 +21,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { present } from "../../src/base/assert.ts";
 import type { Identity } from "../../src/base/identity.ts";
-import { createWorkshop } from "../../src/cli/doctor/copy.ts";
+import { createTempDirectory } from "../../src/cli/doctor/copy.ts";
 import type { DoctorReport } from "../../src/cli/doctor/report.ts";
 import { encodeCommand } from "../../src/core/codec/command.ts";
 import type { Command } from "../../src/core/locks/commands.ts";
@@ -31,18 +31,18 @@ import { chainOf, chainStart } from "../../src/core/raft/chain.ts";
 import type { Entry } from "../../src/core/raft/types.ts";
 import { refOf } from "../../src/server/frontend/handlers/request/session-ref.ts";
 import { writeSnapshot } from "../../src/server/node/snapshot-maker.ts";
-import { readWhole, SnapshotReader, type WholeRead } from "../../src/server/node/snapshot-reader.ts";
+import { readWhole, SnapshotReader, type SnapshotReadResult } from "../../src/server/node/snapshot-reader.ts";
 import { openDataDirectory } from "../../src/server/storage/data-directory.ts";
 import { readIdentity, writeIdentity } from "../../src/server/storage/identity.ts";
 import { openSnapshotFiles } from "../../src/server/storage/snapshot-files.ts";
-import { startNodeHere } from "../e2e/node-here.ts";
-import { boundaryOf, expected, foundAt, hardState, mustWrite } from "../server/storage/log-builder.ts";
+import { startInProcessNode } from "../e2e/in-process-node.ts";
+import { boundaryOf, expected, bootstrapAt, hardState, mustWrite } from "../server/storage/log-builder.ts";
 import { freeBase } from "../support/ports.ts";
 import { shareOf } from "../support/scale.ts";
 import {
   commandLine,
   endAll,
-  type Ran,
+  type CliResult,
   run,
   start,
   startFile,
@@ -66,7 +66,7 @@ beforeAll(async () => {
   await run(["init", "--config", config, "--id", "n1", "--data", base]);
   for (const turn of ["first", "second"]) {
     let log = "";
-    const server = startNodeHere({ config, id: "n1", data: base }, (text) => (log += text));
+    const server = startInProcessNode({ config, id: "n1", data: base }, (text) => (log += text));
     const ended = server.exit.then(() => {
       throw new Error(`the node exited: ${log}`);
     });
@@ -125,7 +125,7 @@ async function writeEntries(url: string, turn: string): Promise<void> {
 /** Starts a node on `data`, expecting startup to fail, and returns its exit code and stderr. */
 async function failedStart(): Promise<{ readonly code: number | null; readonly stderr: string }> {
   let stderr = "";
-  const { code } = await startNodeHere({ config, id: "n1", data }, (text) => (stderr += text)).exit;
+  const { code } = await startInProcessNode({ config, id: "n1", data }, (text) => (stderr += text)).exit;
   return { code, stderr };
 }
 
@@ -155,7 +155,7 @@ function fingerprint(path: string): Readonly<Record<string, string>> {
 }
 
 /** Runs the command and asserts that it neither modifies `path` nor leaves temporary files behind. */
-async function runReadOnly(args: readonly string[], path = data): Promise<Ran> {
+async function runReadOnly(args: readonly string[], path = data): Promise<CliResult> {
   const before = existsSync(path) && statSync(path).isDirectory() ? fingerprint(path) : undefined;
   const result = await run(args);
   if (before !== undefined) expect(fingerprint(path)).toEqual(before);
@@ -181,7 +181,7 @@ interface Line {
 }
 
 async function runDump(args: readonly string[] = []): Promise<{
-  readonly ran: Ran;
+  readonly ran: CliResult;
   readonly head: unknown;
   readonly lines: readonly Line[];
 }> {
@@ -223,7 +223,7 @@ function newestSnapshot(): number {
  * which need not be valid.
  */
 async function bootstrapWith(path: string, contents: readonly Uint8Array[]): Promise<void> {
-  const { storage } = await foundAt(path);
+  const { storage } = await bootstrapAt(path);
   const entries: Entry[] = [];
   for (const data of [new Uint8Array(), ...contents]) {
     const previous = entries.at(-1);
@@ -574,7 +574,7 @@ describe("doctor", () => {
   });
 
   test("removes its temporary copy even while another process is still writing to it", async () => {
-    const scratch = createWorkshop();
+    const scratch = createTempDirectory();
     const folder = join(scratch.path, "busy");
     mkdirSync(folder);
     const writerScript = `const { writeFileSync } = require("node:fs");
@@ -702,7 +702,7 @@ describe("a data directory from a newer lock machine version", () => {
   async function upgradeSnapshot(): Promise<void> {
     const index = newestSnapshot();
     const files = openSnapshotFiles(join(data, "snapshots"));
-    const read = await new Promise<WholeRead>((resolve) =>
+    const read = await new Promise<SnapshotReadResult>((resolve) =>
       readWhole(new SnapshotReader(), files.read.bind(files, index), resolve),
     );
     if (read.kind !== "loaded") throw new Error(read.kind);

@@ -4,13 +4,13 @@ import { afterEach, describe, expect, test } from "vitest";
 import { apiFailure } from "../../src/cli/api-failure.ts";
 import { CliError } from "../../src/cli/exit-codes.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
-import { waitingText } from "../../src/cli/messages.ts";
+import { formatWaiting } from "../../src/cli/messages.ts";
 import { hostTrusting, machineHost } from "../../src/clients/typescript/host.ts";
-import { type NoAnswer } from "../../src/clients/typescript/request-failures.ts";
+import { type NoResponse } from "../../src/clients/typescript/request-failures.ts";
 import { createRequests } from "../../src/clients/typescript/requests.ts";
 import { authority, issued } from "../support/certificates.ts";
 import { run, until } from "./process.ts";
-import { createStub, nobodyAt, type Stub, type StubAnswer } from "./stub.ts";
+import { createStub, unreachableOrigin, type Stub, type StubResponse } from "./stub.ts";
 
 const stubs: Stub[] = [];
 
@@ -24,8 +24,8 @@ async function stub(respond: Parameters<typeof createStub>[0]): Promise<Stub> {
   return created;
 }
 
-const success: StubAnswer = { status: 200, body: { ok: true } };
-const noLeader: StubAnswer = {
+const success: StubResponse = { status: 200, body: { ok: true } };
+const noLeader: StubResponse = {
   status: 503,
   body: { code: "no-leader", detail: "No node leads.", retryAfterMs: 5 },
 };
@@ -61,10 +61,10 @@ describe("the CLI's HTTP client", () => {
     await client.request({ ...post, sessionId: "s".repeat(16) });
     await client.request(post);
 
-    expect(follower.asked).toHaveLength(1);
-    expect(leader.asked).toHaveLength(2);
-    expect(leader.asked[0]).toEqual(follower.asked[0]);
-    expect(leader.asked[0]).toEqual({
+    expect(follower.requests).toHaveLength(1);
+    expect(leader.requests).toHaveLength(2);
+    expect(leader.requests[0]).toEqual(follower.requests[0]);
+    expect(leader.requests[0]).toEqual({
       method: "POST",
       url: post.path,
       body: JSON.stringify(post.body),
@@ -77,12 +77,12 @@ describe("the CLI's HTTP client", () => {
 
     await createHttpClient({ endpoints: [node.origin], timeoutMs: 20_000 }).request(post);
 
-    expect(new Set(node.asked.map(({ body }) => body))).toEqual(new Set([JSON.stringify(post.body)]));
-    expect(node.asked).toHaveLength(4);
+    expect(new Set(node.requests.map(({ body }) => body))).toEqual(new Set([JSON.stringify(post.body)]));
+    expect(node.requests).toHaveLength(4);
   });
 
   test("tries the next node when one is down, hangs up, does not respond or has no leader", async () => {
-    const unreachable = await nobodyAt();
+    const unreachable = await unreachableOrigin();
     const hangingUp = await stub(() => "hang-up");
     const silent = await stub(() => "silence");
     const lost = await stub(() => noLeader);
@@ -92,11 +92,11 @@ describe("the CLI's HTTP client", () => {
     const response = await createHttpClient({ endpoints, timeoutMs: 30_000, attemptMs: 300 }).request(post);
 
     expect(response.status).toBe(200);
-    expect([hangingUp, silent, lost, good].map(({ asked }) => asked.length)).toEqual([1, 1, 1, 1]);
+    expect([hangingUp, silent, lost, good].map(({ requests: asked }) => asked.length)).toEqual([1, 1, 1, 1]);
   });
 
   test("falls back to the configured endpoints when the redirect target is down", async () => {
-    const dead = await nobodyAt();
+    const dead = await unreachableOrigin();
     const follower = await stub((_, count) =>
       count === 1 ? { status: 307, headers: { location: `${dead}/` } } : success,
     );
@@ -104,11 +104,11 @@ describe("the CLI's HTTP client", () => {
     const response = await createHttpClient({ endpoints: [follower.origin], timeoutMs: 20_000 }).request(post);
 
     expect(response.status).toBe(200);
-    expect(follower.asked).toHaveLength(2);
+    expect(follower.requests).toHaveLength(2);
   });
 
   test("fails as unreachable long before the timeout if every connection is refused", async () => {
-    const endpoints = [await nobodyAt(), await nobodyAt()];
+    const endpoints = [await unreachableOrigin(), await unreachableOrigin()];
 
     const failure = await failureOf(createHttpClient({ endpoints, timeoutMs: 600_000 }).request(post));
 
@@ -163,7 +163,7 @@ describe("the CLI's HTTP client", () => {
       );
 
       expect(failure).toMatchObject({ exitCode: 69, code: "no-leader" });
-      expect(node.asked.length).toBeGreaterThan(1);
+      expect(node.requests.length).toBeGreaterThan(1);
     },
   );
 
@@ -176,7 +176,7 @@ describe("the CLI's HTTP client", () => {
 
     const slow = await stub(() => success);
     await createHttpClient({ endpoints: [slow.origin], timeoutMs: 200 }).request({ ...post, heldMs: 10_000 });
-    expect(slow.asked).toHaveLength(1);
+    expect(slow.requests).toHaveLength(1);
   });
 
   test("reports a redirect loop as no-leader", async () => {
@@ -239,7 +239,7 @@ describe("the CLI's HTTP client", () => {
   });
 
   test("reports an unreachable leader and the node that redirected to it", async () => {
-    const leader = await nobodyAt();
+    const leader = await unreachableOrigin();
     const follower = await stub(() => ({ status: 307, headers: { location: `${leader}/elsewhere` } }));
 
     const failure = await failureOf(
@@ -251,7 +251,7 @@ describe("the CLI's HTTP client", () => {
   });
 
   test("reports an unknown outcome only if the request was sent", async () => {
-    const endpoints = [await nobodyAt()];
+    const endpoints = [await unreachableOrigin()];
     const errors = [
       { code: "EHOSTUNREACH", isSent: false },
       { code: "ETIMEDOUT", isSent: false },
@@ -261,7 +261,7 @@ describe("the CLI's HTTP client", () => {
     const inDoubt = errors.map(async (failure) => {
       const exchange = () => Promise.reject(Object.assign(new Error(failure.code), failure));
       const requests = createRequests({ endpoints, timeoutMs: 50, host: { ...machineHost, exchange } });
-      return requests.request(post).catch((error: unknown) => (error as NoAnswer).isInDoubt);
+      return requests.request(post).catch((error: unknown) => (error as NoResponse).isInDoubt);
     });
 
     expect(await Promise.all(inDoubt)).toEqual([false, false, true]);
@@ -298,7 +298,7 @@ describe("the CLI's HTTP client", () => {
       exitCode: 69,
       detail: expect.stringMatching(/speaks no TLS/),
     });
-    expect(plain.asked).toEqual([]);
+    expect(plain.requests).toEqual([]);
     secure.close();
   });
 
@@ -410,7 +410,7 @@ test.each(["released", "session-closed"])(
     );
 
     expect(rejection).toBe(`not acquired\n  ${message}`);
-    expect(waitingText("backup", { position: 1, ...body })).toBe(`waiting for backup at place 1, ${message}`);
+    expect(formatWaiting("backup", { position: 1, ...body })).toBe(`waiting for backup at place 1, ${message}`);
     expect(show?.stdout).toMatch(/^backup is closed for 57s more/);
     expect(show?.stdout).not.toContain("closed after");
     expect(tried).toMatchObject({ code: 75, stdout: `backup is ${message}, 1 waiting\n` });
@@ -419,7 +419,7 @@ test.each(["released", "session-closed"])(
 );
 
 test("a command with an explicit --timeout keeps retrying even if connections are refused", async () => {
-  const { stderr } = await run(["ls", "--timeout", "5s", "--endpoint", await nobodyAt()]);
+  const { stderr } = await run(["ls", "--timeout", "5s", "--endpoint", await unreachableOrigin()]);
 
   expect(stderr).toMatch(/^no answer yet: asking for up to 5s/);
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import type { ClusterView, MembersChange, MemberView } from "../../src/api/types.ts";
 import { endAll, run, temporaryDirectory } from "./process.ts";
-import { createStub, nobodyAt, type Stub, type StubAnswer } from "./stub.ts";
+import { createStub, unreachableOrigin, type Stub, type StubResponse } from "./stub.ts";
 
 const stubs: Stub[] = [];
 afterEach(async () => {
@@ -53,11 +53,11 @@ const change = (state: MembersChange["state"]): MembersChange => ({
  */
 async function stubCluster(
   views: readonly ClusterView[],
-  responses: readonly StubAnswer[] = [{ status: 202, body: change("started") }],
+  responses: readonly StubResponse[] = [{ status: 202, body: change("started") }],
 ): Promise<Stub> {
   const [pendingViews, pendingResponses] = [[...views], [...responses]];
   const stub = await createStub(({ method }) => {
-    if (method !== "GET") return (pendingResponses.length > 1 ? pendingResponses.shift() : pendingResponses[0]) as StubAnswer;
+    if (method !== "GET") return (pendingResponses.length > 1 ? pendingResponses.shift() : pendingResponses[0]) as StubResponse;
     return { status: 200, body: pendingViews.length > 1 ? pendingViews.shift() : pendingViews[0] };
   });
   stubs.push(stub);
@@ -114,7 +114,7 @@ describe("a membership change", () => {
       "catching up: n4 is 12 entries behind",
       "joint: a majority of the old members and one of the new decide together",
     ]);
-    const requests = stub.asked.filter(({ method }) => method === "POST");
+    const requests = stub.requests.filter(({ method }) => method === "POST");
     expect(requests.map(({ body }) => JSON.parse(body))).toEqual([{ id: "n4", configuration: 4 }]);
   });
 
@@ -147,7 +147,7 @@ describe("a membership change", () => {
     expect(code).toBe(0);
     expect(stdout).toContain("now:  3 members (n1, n2, n3), of which 2 must run: 1 may be down");
     expect(stdout).toContain("then: 4 members");
-    expect(JSON.parse(stub.asked.at(-1)?.body ?? "")).toEqual({ id: "n4", dryRun: true, configuration: 4 });
+    expect(JSON.parse(stub.requests.at(-1)?.body ?? "")).toEqual({ id: "n4", dryRun: true, configuration: 4 });
   });
 
   test("with --no-wait exits as soon as the change has started", async () => {
@@ -164,7 +164,7 @@ describe("a membership change", () => {
     const stub = await stubCluster([viewOf(three)], [early, early, { status: 202, body: change("started") }]);
     const { code } = await cli(stub, "add", "n4", "--no-wait");
 
-    expect([code, stub.asked.filter(({ method }) => method === "POST").length]).toEqual([0, 3]);
+    expect([code, stub.requests.filter(({ method }) => method === "POST").length]).toEqual([0, 3]);
   });
 
   describe("whose response was lost", () => {
@@ -249,7 +249,7 @@ describe("a membership change", () => {
     const stub = await stubCluster([viewOf(three)]);
     // The stub identifies itself as node `stub`, and any open port passes as a peer port.
     const stubAddress = new URL(stub.origin).host;
-    const unreachable = new URL(await nobodyAt()).host;
+    const unreachable = new URL(await unreachableOrigin()).host;
     const requestChange = (...args: string[]) => cli(stub, ...args, "--no-wait");
 
     const reachable = await requestChange("add", "stub", "--peer", stubAddress, "--http", stubAddress);
@@ -257,7 +257,7 @@ describe("a membership change", () => {
     const unchecked = await requestChange("add", "n4", "--peer", unreachable, "--http", unreachable, "--unchecked");
 
     expect([reachable.code, absent.code, unchecked.code]).toEqual([0, 69, 0]);
-    const requests = stub.asked.filter(({ method }) => method !== "GET").map(({ body }) => JSON.parse(body));
+    const requests = stub.requests.filter(({ method }) => method !== "GET").map(({ body }) => JSON.parse(body));
     expect(requests).toEqual([
       { id: "stub", peer: stubAddress, http: stubAddress, configuration: 4 },
       { id: "n4", peer: unreachable, http: unreachable, configuration: 4 },
@@ -270,7 +270,7 @@ describe("a membership change", () => {
     await cli(stub, "replace", "n3", "--no-wait");
     await cli(stub, "remove", "a b", "--no-wait");
 
-    const requests = stub.asked.filter(({ method }) => method !== "GET");
+    const requests = stub.requests.filter(({ method }) => method !== "GET");
     expect(requests.map(({ method, url, body }) => [method, url, JSON.parse(body)])).toEqual([
       ["POST", "/v1/cluster/members", { id: "n4", replaces: "n3", configuration: 4 }],
       ["POST", "/v1/cluster/members", { id: "n3", replaces: "n3", configuration: 4 }],

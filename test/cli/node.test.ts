@@ -7,7 +7,7 @@ import { freeBase } from "../support/ports.ts";
 import {
   endAll,
   isAlive,
-  type Ran,
+  type CliResult,
   run,
   start,
   temporaryDirectory,
@@ -40,11 +40,11 @@ function nodeArgs(
 }
 
 /** Runs a start that is expected to fail, in-process. */
-function runExpectingFailure(args: readonly string[]): Promise<Ran> {
+function runExpectingFailure(args: readonly string[]): Promise<CliResult> {
   return run(args, { isHere: true });
 }
 
-function expectFailure(result: Ran, code: number, ...patterns: readonly RegExp[]): void {
+function expectFailure(result: CliResult, code: number, ...patterns: readonly RegExp[]): void {
   expect({ code: result.code, stdout: result.stdout }, result.stderr).toEqual({ code, stdout: "" });
   for (const text of patterns) expect(result.stderr).toMatch(text);
   expect(result.stderr, "must not print a stack trace").not.toMatch(/\n\s+at /);
@@ -87,7 +87,7 @@ describe("server", () => {
   test("runs a node, locks its data directory, survives SIGHUP and shuts down gracefully on SIGTERM", async () => {
     await run(nodeArgs("init"));
     const server = start([...nodeArgs("server"), "-o", "ndjson"]);
-    await server.said("stderr", /"event":"listening"/);
+    await server.waitForOutput("stderr", /"event":"listening"/);
     await until(async () => (await fetch(`http://127.0.0.1:${base}/readyz`)).status === 200);
     expectFailure(await runExpectingFailure(nodeArgs("server")), 73, /is open in another process/);
 
@@ -110,17 +110,17 @@ describe("server", () => {
     await run(nodeArgs("init", { file }));
     const server = start([...nodeArgs("server", { file }), "-o", "ndjson"]);
     const whoami = async (): Promise<number> => (await fetch(`http://127.0.0.1:${base}/v1/whoami`)).status;
-    await server.said("stderr", /"event":"listening"/);
+    await server.waitForOutput("stderr", /"event":"listening"/);
     await until(async () => (await whoami()) === 200);
 
     writeClusterFile(temporary.path, base, "security: { anonymous: none, tls: tls }\n");
     server.child.kill("SIGHUP");
-    await server.said("stderr", /"event":"restart-needed".*security\.tls/);
+    await server.waitForOutput("stderr", /"event":"restart-needed".*security\.tls/);
     expect(await whoami()).toBe(401);
 
     writeClusterFile(temporary.path, base, "timing: { tikMs: 1, heartbeatMs: 1s }\n");
     server.child.kill("SIGHUP");
-    await server.said("stderr", /"event":"reload-failed".*tikMs is not known[^\\]*; [^\\]*heartbeatMs/);
+    await server.waitForOutput("stderr", /"event":"reload-failed".*tikMs is not known[^\\]*; [^\\]*heartbeatMs/);
     server.child.kill("SIGTERM");
     expect(await server.ended).toMatchObject({ code: 0 });
   });

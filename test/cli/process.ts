@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { program } from "../support/root.ts";
-import { runHere, runsHere } from "./here.ts";
+import { runInProcess, canRunInProcess } from "./in-process.ts";
 
-export interface Ran {
+export interface CliResult {
   readonly code: number | null;
   readonly signal: string | null;
   readonly stdout: string;
@@ -23,19 +23,19 @@ export interface RunOptions {
 }
 
 /** A running process and its output so far. */
-export interface Running {
+export interface RunningProcess {
   readonly child: ChildProcess;
   readonly pid: number;
-  readonly ended: Promise<Ran>;
+  readonly ended: Promise<CliResult>;
   stdout(): string;
   stderr(): string;
   /** Resolves once the stream's output matches `pattern`. Rejects if the process exits first. */
-  said(stream: "stdout" | "stderr", pattern: RegExp): Promise<string>;
+  waitForOutput(stream: "stdout" | "stderr", pattern: RegExp): Promise<string>;
 }
 
 const started = new Set<ChildProcess>();
 
-export function start(args: readonly string[], options: RunOptions = {}): Running {
+export function start(args: readonly string[], options: RunOptions = {}): RunningProcess {
   return startFile(process.execPath, [program, ...args], options);
 }
 
@@ -49,7 +49,7 @@ export function startFile(
   file: string,
   args: readonly string[],
   { environment = {}, cwd }: RunOptions = {},
-): Running {
+): RunningProcess {
   const child = spawn(file, args, {
     cwd,
     env: { ...inheritedEnvironment(), ...environment },
@@ -65,7 +65,7 @@ export function startFile(
     });
   }
   child.stdin.on("error", () => {});
-  const ended = new Promise<Ran>((resolve) => {
+  const ended = new Promise<CliResult>((resolve) => {
     child.once("close", (code, signal) => {
       started.delete(child);
       resolve({ code, signal, ...text });
@@ -77,7 +77,7 @@ export function startFile(
     ended,
     stdout: () => text.stdout,
     stderr: () => text.stderr,
-    said: (stream, pattern) =>
+    waitForOutput: (stream, pattern) =>
       new Promise((resolve, reject) => {
         const check = () => {
           if (!pattern.test(text[stream])) return;
@@ -103,16 +103,16 @@ function needsOwnProcess({ cwd, environment = {} }: RunOptions): boolean {
 }
 
 /** Runs a command to completion with empty stdin, in its own process if it needs one. */
-export function run(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
-  if (options.isHere ?? (!needsOwnProcess(options) && runsHere(args)))
-    return runHere(args, { ...inheritedEnvironment(), ...options.environment });
+export function run(args: readonly string[], options: RunOptions = {}): Promise<CliResult> {
+  if (options.isHere ?? (!needsOwnProcess(options) && canRunInProcess(args)))
+    return runInProcess(args, { ...inheritedEnvironment(), ...options.environment });
   const running = start(args, options);
   running.child.stdin?.end();
   return running.ended;
 }
 
 /** Terminates every process that the test left running, except `kept`, and waits for them to exit. */
-export async function endAll(kept?: Running): Promise<void> {
+export async function endAll(kept?: RunningProcess): Promise<void> {
   const ending = [...started].filter((child) => child !== kept?.child);
   const endings = ending.map((child) => new Promise((resolve) => child.once("close", resolve)));
   for (const child of ending) {

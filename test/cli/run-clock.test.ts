@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isOverByJump, jumpText, watchJumps } from "../../src/cli/run/supervise.ts";
+import { isOverByJump, formatClockJump, watchJumps } from "../../src/cli/run/supervise.ts";
 import { createElapsedClock } from "../../src/clients/typescript/elapsed-clock.ts";
 import { machineHost } from "../../src/clients/typescript/host.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";
@@ -50,5 +50,5 @@ test.each([
 });
 
 test("a clock jump is reported rounded to whole seconds", () => {
-  expect(jumpText(119_999.7)).toBe("the clock of this machine jumped by 2m");
+  expect(formatClockJump(119_999.7)).toBe("the clock of this machine jumped by 2m");
 });

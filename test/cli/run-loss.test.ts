@@ -3,8 +3,8 @@
  */
 import { existsSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
-import { commandLine, endAll, type Ran, run, start, startFile, until } from "./process.ts";
-import { type Asked, createStub, type Stub, type StubAnswer } from "./stub.ts";
+import { commandLine, endAll, type CliResult, run, start, startFile, until } from "./process.ts";
+import { type StubRequest, createStub, type Stub, type StubResponse } from "./stub.ts";
 
 let stub: Stub | undefined;
 
@@ -30,10 +30,10 @@ const held = {
 };
 
 type Handlers = Partial<
-  Record<"open" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve", (request: Asked) => StubAnswer>
+  Record<"open" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve", (request: StubRequest) => StubResponse>
 >;
 
-function kindOf({ method, url }: Asked): keyof Handlers | "cluster" {
+function kindOf({ method, url }: StubRequest): keyof Handlers | "cluster" {
   if (url.endsWith(":keepalive")) return "keep";
   if (url.endsWith(":acquire")) return "acquire";
   if (url.endsWith(":reserve-note")) return "reserve";
@@ -44,7 +44,7 @@ function kindOf({ method, url }: Asked): keyof Handlers | "cluster" {
 }
 
 async function serve(handlers: Handlers): Promise<Stub> {
-  const defaults: Record<keyof Handlers | "cluster", StubAnswer> = {
+  const defaults: Record<keyof Handlers | "cluster", StubResponse> = {
     open: { status: 201, body: session },
     keep: { status: 200, body: session },
     acquire: { status: 200, body: held },
@@ -69,11 +69,11 @@ function runArgs(...more: readonly string[]): readonly string[] {
 function runToEnd(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
-): Promise<Ran> {
+): Promise<CliResult> {
   return run(args, { environment, isHere: true });
 }
 
-function expectNothingRun({ stderr }: Ran): void {
+function expectNothingRun({ stderr }: CliResult): void {
   expect(eventsIn(stderr).map(({ event }) => event)).not.toContain("started");
 }
 
@@ -95,13 +95,13 @@ async function runUntilNotice(options: {
   const { notice, leaseMs = 60_000, script, flags = [] } = options;
   let isNoticeDue = false;
   const good = { ...session, leaseMs };
-  const { asked: requests } = await serve({
+  const { requests } = await serve({
     open: () => ({ status: 201, body: good }),
     keep: () => ({ status: 200, body: isNoticeDue ? { ...session, ...notice } : good }),
     release: () => ({ status: 409, body: { code: "claim-lost", detail: "Lost." } }),
   });
   const running = start(runArgs(...flags, "-c", script));
-  await running.said("stdout", /ready/);
+  await running.waitForOutput("stdout", /ready/);
   isNoticeDue = true;
   const result = await running.ended;
   const lost = eventsIn(result.stderr).find(({ event }) => event === "lost");
@@ -153,7 +153,7 @@ describe("a skipped `holdfast run`", () => {
 
 test("work completed under the lock is not reported as lost, even if no node responds until the lease expires", async () => {
   let notes = 0;
-  const unlessDown = (response: StubAnswer) => () => (notes > 0 ? "hang-up" : response);
+  const unlessDown = (response: StubResponse) => () => (notes > 0 ? "hang-up" : response);
   const short = { ...session, ttlMs: 1_500, leaseMs: 1_000 };
   await serve({
     open: () => ({ status: 201, body: short }),
@@ -181,7 +181,7 @@ test("work completed under the lock is not reported as lost, even if no node res
 
 test("a note that exceeds the cluster's size limit is not retried", async () => {
   const detail = "/note must have at most 5 bytes";
-  const { asked: requests } = await serve({
+  const { requests } = await serve({
     release: ({ url, body }) =>
       url.endsWith(":note") && body.includes("monday")
         ? { status: 422, body: { code: "invalid", detail } }
@@ -196,7 +196,7 @@ test("a note that exceeds the cluster's size limit is not retried", async () => 
 });
 
 test("a signal immediately stops a run that is checking its --once key", async () => {
-  const { asked: requests } = await serve({ reserve: () => "silence" });
+  const { requests } = await serve({ reserve: () => "silence" });
   const running = start(runArgs("--once", "monday", "--", "true"));
   await until(() => requests.some((one) => kindOf(one) === "reserve"));
   const startMs = performance.now();
@@ -282,7 +282,7 @@ describe("a keepalive notice that the hold has ended", () => {
 
   test("is ignored if it concerns another claim of the session", async () => {
     const ended = [{ claimId: "3f9a_9", reason: "forced", revision: 8 }];
-    const { asked: requests } = await serve({ keep: () => ({ status: 200, body: { ...session, ended } }) });
+    const { requests } = await serve({ keep: () => ({ status: 200, body: { ...session, ended } }) });
     const running = start(runArgs("-c", "read line; exit 3"));
     await until(() => requests.filter((one) => kindOf(one) === "keep").length > 2);
 
@@ -298,13 +298,13 @@ describe("a wall clock jump past the lease deadline", () => {
   const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(setClock)}` };
 
   test("pauses the command until the cluster confirms that the session is alive", async () => {
-    const { asked: requests } = await serve({});
+    const { requests } = await serve({});
     const script = `trap 'echo asked; exit 1' TERM; echo ready; read line; exit 3`;
     const running = start(runArgs("--max-hold", "1m", "-c", script), { environment });
-    await running.said("stdout", /ready/);
+    await running.waitForOutput("stdout", /ready/);
 
     running.child.kill("SIGWINCH");
-    await running.said("stderr", /"event":"clock-jumped".*\n/);
+    await running.waitForOutput("stderr", /"event":"clock-jumped".*\n/);
     const { length } = requests;
     await until(() => requests.length > length + 2);
     running.child.stdin?.end("\n");
@@ -322,7 +322,7 @@ describe("a wall clock jump past the lease deadline", () => {
       keep: () => ({ status: 410, body: { code: "session-expired", detail: "Gone." } }),
     });
     const running = start(runArgs("-c", forever), { environment });
-    await running.said("stdout", /ready/);
+    await running.waitForOutput("stdout", /ready/);
 
     running.child.kill("SIGWINCH");
 
@@ -342,13 +342,13 @@ test("a nested run is terminated when the cluster ends the outer run's hold", as
   const outer = { ...held, claimId: "outer", resources: [{ lock: "a", mode: "exclusive", sequencer: "" }] };
   let isNoticeDue = false;
   const ended = [{ claimId: "outer", reason: "max-hold", revision: 8 }];
-  const { asked: requests } = await serve({
+  const { requests } = await serve({
     keep: () => ({ status: 200, body: isNoticeDue ? { ...session, revision: 9, ended } : session }),
     acquire: () => ({ status: 409, body: { code: "already-held", detail: "Held.", claim: outer } }),
   });
   const environment = { HOLDFAST_SESSION: "s".repeat(16), HOLDFAST_OWNER: "run-outer" };
   const running = start(runArgs("-c", forever), { environment });
-  await running.said("stdout", /ready/);
+  await running.waitForOutput("stdout", /ready/);
   isNoticeDue = true;
   const result = await running.ended;
 
@@ -364,13 +364,13 @@ test("a nested run is terminated when the cluster ends the outer run's hold", as
 test("a nested run does not release the outer run's hold when their session cannot be renewed", async () => {
   const outer = { ...held, claimId: "outer" };
   let isCut = false;
-  const { asked: requests } = await serve({
+  const { requests } = await serve({
     keep: () => (isCut ? "hang-up" : { status: 200, body: { ...session, leaseMs: 2_000 } }),
     acquire: () => ({ status: 409, body: { code: "already-held", detail: "Held.", claim: outer } }),
   });
   const environment = { HOLDFAST_SESSION: "s".repeat(16), HOLDFAST_OWNER: "run-outer" };
   const running = start(runArgs("-c", forever), { environment });
-  await running.said("stdout", /ready/);
+  await running.waitForOutput("stdout", /ready/);
   isCut = true;
   const result = await running.ended;
 
@@ -436,7 +436,7 @@ test("`run` exits with 90 and reports the cause if the release shows that the lo
 });
 
 test.skipIf(!existsSync("/dev/full"))("`run` is unaffected by an unwritable stderr", async () => {
-  const { asked: requests } = await serve({});
+  const { requests } = await serve({});
   const line = commandLine(["run", "-v", "--endpoint", stub?.origin ?? "", "a", "-c", "sleep 0.3; exit 3"]);
 
   const result = await startFile("/bin/sh", ["-c", `${line} 2>/dev/full`]).ended;
@@ -464,7 +464,7 @@ describe("without -v, a stalled run", () => {
     });
     const running = start([...quiet(), "-c", "exit 3"], { environment });
 
-    await running.said(
+    await running.waitForOutput(
       "stderr",
       /^holdfast: waiting for a at place 1, held by deploy@ci \(session 77aa\) for 12m/m,
     );
@@ -478,7 +478,7 @@ describe("without -v, a stalled run", () => {
     const waiting = { claimId: "3f9a_1", state: "waiting", position: 1, waitedMs: 5, blockedBy };
     const note = "monday";
     const startMs = performance.now();
-    const { asked: requests } = await serve({
+    const { requests } = await serve({
       acquire: () => ({ status: 202, body: waiting }),
       release: () => ({ status: 200, body: performance.now() < startMs + 2_000 ? waiting : held }),
       lock: () => ({ status: 200, body: { lock: "a", note } }),
@@ -495,7 +495,7 @@ describe("without -v, a stalled run", () => {
     const script = "exec 3<&0; (read line <&3) & exit 3";
     const running = start([...quiet(), "-c", script], { environment });
 
-    await running.said(
+    await running.waitForOutput(
       "stderr",
       /^holdfast: the command ended \S+ ago; a is kept .*: process (\d+) \(\w+\)\. To end it: kill \1$/m,
     );
@@ -507,7 +507,7 @@ describe("without -v, a stalled run", () => {
 
 test("a release is retried until it gets a response", async () => {
   let count = 0;
-  const { asked: requests } = await serve({
+  const { requests } = await serve({
     release: () => (++count < 3 ? "hang-up" : { status: 200, body: { state: "ended", reason: "released" } }),
   });
 
@@ -537,7 +537,7 @@ test("a signal during the release does not abort it and leave the lock in lock-d
 });
 
 test("a keepalive is retried after an error that does not end the session", async () => {
-  const { asked: requests } = await serve({ keep: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }) });
+  const { requests } = await serve({ keep: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }) });
   const running = start(runArgs("-c", "read line; exit 3"));
   await until(() => requests.filter((one) => kindOf(one) === "keep").length > 2);
 
@@ -547,7 +547,7 @@ test("a keepalive is retried after an error that does not end the session", asyn
 });
 
 test("`run` sends the given mode, permits, capacity, max-hold, lock-delay, label, TTL and owner", async () => {
-  const { asked: requests } = await serve({});
+  const { requests } = await serve({});
   const read = { ...held, maxHoldLeftMs: 60_000 };
   const acquire = () => JSON.parse(requests.filter((one) => kindOf(one) === "acquire").at(-1)?.body ?? "{}");
 
@@ -572,7 +572,7 @@ test("`run` sends the given mode, permits, capacity, max-hold, lock-delay, label
   });
   const result = await run(runArgs("--max-hold", "1m", "-c", "echo $HOLDFAST_SEQUENCER $HOLDFAST_MODE"));
   expect(result).toMatchObject({ code: 0, stdout: "hf1.abc exclusive\n" });
-  expect(JSON.parse(stub?.asked.find((one) => kindOf(one) === "acquire")?.body ?? "{}")).toMatchObject({
+  expect(JSON.parse(stub?.requests.find((one) => kindOf(one) === "acquire")?.body ?? "{}")).toMatchObject({
     maxHoldMs: 60_000,
   });
 });
@@ -581,7 +581,7 @@ test.each([[], ["-n"]])(
   "a claim canceled by a broken connection is requested again with a new ID, with flags %j",
   async (...flags) => {
     let count = 0;
-    const { asked: requests } = await serve({
+    const { requests } = await serve({
       acquire: () => {
         count++;
         if (count === 1) return "hang-up";
@@ -599,7 +599,7 @@ test.each([[], ["-n"]])(
 );
 
 test("a claim in a borrowed session is released after an internal server error", async () => {
-  const { asked: requests } = await serve({
+  const { requests } = await serve({
     keep: () => ({ status: 200, body: session }),
     acquire: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }),
   });

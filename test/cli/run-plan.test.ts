@@ -6,7 +6,7 @@ import {
   killAtMs,
   maxHoldTimes,
   planRun,
-  refusalExitCode,
+  exitCodeBeforeStart,
   spawnExitCode,
 } from "../../src/cli/run/plan.ts";
 import {
@@ -146,7 +146,7 @@ describe("exit codes of `holdfast run`", () => {
     [126, "command-not-executable", 126],
     [127, "command-not-found", 127],
   ])("a failure before the command starts (exit code %i, %s) gives %i", (exitCode, code, expected) => {
-    expect(refusalExitCode({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
+    expect(exitCodeBeforeStart({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
   });
 });
 

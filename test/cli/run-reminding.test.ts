@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { waitingText } from "../../src/cli/messages.ts";
+import { formatWaiting } from "../../src/cli/messages.ts";
 import { programOf } from "../../src/cli/run/processes.ts";
 import { agedBy, remind } from "../../src/cli/run/report.ts";
 
@@ -48,10 +48,10 @@ test("agedBy advances the durations in a waiting claim by the elapsed time", () 
 test("the waiting message distinguishes a waiter ahead in the queue from a holder", () => {
   const ahead = { claimId: "c", sessionRef: "2", label: "writer", metadata: {} };
 
-  expect(waitingText("cfg", { position: 2, blockedBy: [ahead] })).toBe(
+  expect(formatWaiting("cfg", { position: 2, blockedBy: [ahead] })).toBe(
     "waiting for cfg at place 2, behind writer (session 2), who waits too",
   );
-  expect(waitingText("cfg", { position: 1, blockedBy: [{ ...ahead, heldMs: 3000 }] })).toBe(
+  expect(formatWaiting("cfg", { position: 1, blockedBy: [{ ...ahead, heldMs: 3000 }] })).toBe(
     "waiting for cfg at place 1, held by writer (session 2) for 3s",
   );
 });

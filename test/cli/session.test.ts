@@ -3,7 +3,7 @@ import { borrowSession, openSession } from "../../src/cli/claiming.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
 import type { ClientSession } from "../../src/clients/typescript/session.ts";
 import { until } from "./process.ts";
-import { createStub, type Stub, type StubAnswer } from "./stub.ts";
+import { createStub, type Stub, type StubResponse } from "./stub.ts";
 
 let stub: Stub | undefined;
 let session: ClientSession | undefined;
@@ -17,7 +17,7 @@ afterEach(async () => {
 
 const granted = { sessionRef: "3f9a", leaseMs: 60_000, renewAfterMs: 1, ended: [] };
 
-async function open(responses: readonly StubAnswer[]): Promise<ClientSession> {
+async function open(responses: readonly StubResponse[]): Promise<ClientSession> {
   stub = await createStub((_, count) => responses[count - 1] ?? responses.at(-1) ?? "silence");
   const client = createHttpClient({ endpoints: [stub.origin], timeoutMs: 20_000 });
   session = await openSession(client, {
@@ -36,7 +36,7 @@ describe("a CLI command's session", () => {
     ]);
 
     expect(own).toMatchObject({ isOwn: true, ref: "3f9a" });
-    expect(stub?.asked.map(({ body }) => JSON.parse(body))).toEqual([
+    expect(stub?.requests.map(({ body }) => JSON.parse(body))).toEqual([
       { sessionId: own.id, label: "me" },
       { sessionId: own.id, label: "me" },
     ]);
@@ -45,11 +45,11 @@ describe("a CLI command's session", () => {
 
   test("is renewed repeatedly until it is closed", async () => {
     const own = await open([{ status: 201, body: granted }]);
-    await until(() => (stub?.asked.length ?? 0) >= 4);
+    await until(() => (stub?.requests.length ?? 0) >= 4);
 
     await own.close();
 
-    const urls = stub?.asked.slice(1).map(({ url }) => url) ?? [];
+    const urls = stub?.requests.slice(1).map(({ url }) => url) ?? [];
     expect(new Set(urls.slice(0, -1))).toEqual(new Set([`/v1/sessions/${own.id}:keepalive`]));
     expect(urls.at(-1)).toBe(`/v1/sessions/${own.id}`);
   });
@@ -65,28 +65,28 @@ describe("a CLI command's session", () => {
   });
 
   test("reports a revoked claim as ended without affecting other claims", async () => {
-    const ended = (claimId: string): StubAnswer => ({
+    const ended = (claimId: string): StubResponse => ({
       status: 200,
       body: { ...granted, ended: [{ claimId, reason: "revoked", revision: 1 }] },
     });
     const own = await open([{ status: 201, body: granted }, ended("c_2"), ended("c_1")]);
-    await until(() => own.standingOf("c_1").kind === "over");
+    await until(() => own.statusOf("c_1").kind === "over");
 
-    expect(own.standingOf("c_1")).toMatchObject({ over: { kind: "claim-ended", reason: "revoked" } });
-    expect(own.standingOf("c_3")).toMatchObject({ kind: "held" });
+    expect(own.statusOf("c_1")).toMatchObject({ over: { kind: "claim-ended", reason: "revoked" } });
+    expect(own.statusOf("c_3")).toMatchObject({ kind: "held" });
   });
 
   test("expires if no renewal succeeds in time, and then sends no more keepalives or close", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 600 } }, "silence"]);
     await until(() => own.isOver);
-    const requestCount = stub?.asked.length;
+    const requestCount = stub?.requests.length;
 
     expect(own.lease().phase).toBe("unknown");
     expect(own.leftMs()).toBe(0);
     expect(await own.verify()).toBe(false);
     await own.close();
 
-    expect(stub?.asked.length).toBe(requestCount);
+    expect(stub?.requests.length).toBe(requestCount);
   });
 
   test("measures its lease from the request's send time, so it can be expired on arrival", async () => {
@@ -111,7 +111,7 @@ describe("a CLI command's session", () => {
 
     expect(borrowed.isOwn).toBe(false);
     const renewal = ["POST", `/v1/sessions/${"s".repeat(16)}:keepalive`, "{}"];
-    expect(stub.asked.map(({ method, url, body }) => [method, url, body])).toEqual([
+    expect(stub.requests.map(({ method, url, body }) => [method, url, body])).toEqual([
       renewal,
       renewal,
       renewal,

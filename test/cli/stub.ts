@@ -2,14 +2,14 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 
-export interface Asked {
+export interface StubRequest {
   readonly method: string;
   readonly url: string;
   readonly body: string;
   readonly session: string | undefined;
 }
 
-export type StubAnswer =
+export type StubResponse =
   | { readonly status: number; readonly body?: unknown; readonly headers?: Readonly<Record<string, string>> }
   /** Never responds. */
   | "silence"
@@ -18,18 +18,18 @@ export type StubAnswer =
 
 export interface Stub {
   readonly origin: string;
-  readonly asked: readonly Asked[];
+  readonly requests: readonly StubRequest[];
   close(): Promise<void>;
 }
 
-export async function createStub(respond: (request: Asked, count: number) => StubAnswer): Promise<Stub> {
-  const requests: Asked[] = [];
+export async function createStub(respond: (request: StubRequest, count: number) => StubResponse): Promise<Stub> {
+  const requests: StubRequest[] = [];
   const server = createServer((request, response) => void serve(request, response));
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     let body = "";
     for await (const chunk of request.setEncoding("utf8")) body += chunk;
     const { method = "", url = "", headers } = request;
-    const recorded: Asked = { method, url, body, session: headers["holdfast-session"] as string | undefined };
+    const recorded: StubRequest = { method, url, body, session: headers["holdfast-session"] as string | undefined };
     requests.push(recorded);
     const reply = respond(recorded, requests.length);
     if (reply === "silence") return;
@@ -45,11 +45,11 @@ export async function createStub(respond: (request: Asked, count: number) => Stu
     response.end(typeof reply.body === "string" ? reply.body : JSON.stringify(reply.body ?? {}));
   };
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  return { origin: originOf(server), asked: requests, close: () => closeServer(server) };
+  return { origin: originOf(server), requests, close: () => closeServer(server) };
 }
 
 /** Returns an origin on which nothing is listening. */
-export async function nobodyAt(): Promise<string> {
+export async function unreachableOrigin(): Promise<string> {
   const stub = await createStub(() => "silence");
   await stub.close();
   return stub.origin;

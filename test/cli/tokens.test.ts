@@ -51,7 +51,7 @@ it("token set writes a new secret with mode 0600, and leaves the file alone if t
 
 const renew = (file: string) =>
   run(["token", "set", "ci", "--new-secret", "--to", file, "--endpoint", node.origin]);
-const puts = () => node.asked.filter(({ method }) => method === "PUT");
+const puts = () => node.requests.filter(({ method }) => method === "PUT");
 
 it.each([
   ["of another token", "admin", /admin\.token holds the token admin, and not ci.*\n.*another file with --to/],
@@ -100,7 +100,7 @@ it("token set warns that a role without a name pattern applies to all names", as
 it("token delete rejects the initial admin token and explains how to replace it", async () => {
   const rejected = await run(["token", "delete", "admin", "--endpoint", node.origin]);
 
-  expect([rejected.code, node.asked]).toEqual([1, []]);
+  expect([rejected.code, node.requests]).toEqual([1, []]);
   expect(rejected.stderr).toMatch(/first token.*\n.*holdfast cert --config FILE --new-admin/);
 });
 
@@ -122,7 +122,7 @@ it("session kill --of-token repeats the request until no sessions are left, and 
   const killed = await kill("-o", "json");
 
   expect(killed).toMatchObject({ code: 0, stdout: '{"name":"ci","ended":6,"left":0}\n' });
-  expect(node.asked.map(({ method, url, body }) => `${method} ${url} ${body}`)).toEqual(
+  expect(node.requests.map(({ method, url, body }) => `${method} ${url} ${body}`)).toEqual(
     Array(2).fill('POST /v1/tokens/ci:end-sessions {"reason":"seen"}'),
   );
   expect(await kill("0123456789abcdef")).toMatchObject({

@@ -6,15 +6,15 @@ import type { ClusterView } from "../../src/api/types.ts";
 import {
   type Contended,
   increase,
-  type NodePicture,
-  type Picture,
+  type NodeSample,
+  type TopSample,
   quantile,
-  Samples,
+  ScrapedMetrics,
 } from "../../src/cli/top/collect.ts";
-import { cut, linesOf, objectOf } from "../../src/cli/top/draw.ts";
-import { validateRequest } from "../server/metrics/promql.ts";
-import { commandLine, endAll, isAlive, type Running, run, startFile, until } from "./process.ts";
-import { createStub, nobodyAt, type Stub, type StubAnswer } from "./stub.ts";
+import { cut, renderLines, renderJson } from "../../src/cli/top/draw.ts";
+import { validatePromql } from "../server/metrics/promql.ts";
+import { commandLine, endAll, isAlive, type RunningProcess, run, startFile, until } from "./process.ts";
+import { createStub, unreachableOrigin, type Stub, type StubResponse } from "./stub.ts";
 
 const stubs: Stub[] = [];
 
@@ -80,7 +80,7 @@ const scraped = [
 ].join("\n");
 
 /** Starts a stub cluster in which only the first node responds. `more` overrides the response for a path. */
-async function clusterStub(more: (path: string) => StubAnswer | undefined = () => undefined): Promise<Stub> {
+async function clusterStub(more: (path: string) => StubResponse | undefined = () => undefined): Promise<Stub> {
   const stub = await createStub(({ url }) => {
     const [path = ""] = url.split("?");
     const response = more(path);
@@ -121,12 +121,12 @@ describe("`holdfast top` without a terminal", () => {
 
     await top(stub, "jobs/ä");
 
-    const lists = stub.asked.map(({ url }) => url).filter((url) => /locks|semaphores/.test(url));
+    const lists = stub.requests.map(({ url }) => url).filter((url) => /locks|semaphores/.test(url));
     expect(lists.sort()).toEqual([
       "/v1/locks?consistency=stale&limit=1000&prefix=jobs%2F%C3%A4",
       "/v1/semaphores?consistency=stale&limit=1000&prefix=jobs%2F%C3%A4",
     ]);
-    expect(stub.asked.every(({ method }) => method === "GET")).toBe(true);
+    expect(stub.requests.every(({ method }) => method === "GET")).toBe(true);
   });
 
   test("prints a single JSON object that omits the settings", async () => {
@@ -214,7 +214,7 @@ describe("`holdfast top` without a terminal", () => {
     const { stdout } = await top(stub);
 
     expect(stdout).toContain("looked at 0 of 100002: too many to look at");
-    expect(stub.asked.some(({ url }) => url.startsWith("/v1/locks"))).toBe(false);
+    expect(stub.requests.some(({ url }) => url.startsWith("/v1/locks"))).toBe(false);
   });
 
   test("follows list cursors for at most five pages", async () => {
@@ -226,12 +226,12 @@ describe("`holdfast top` without a terminal", () => {
 
     const { stdout } = await top(stub);
 
-    expect(stub.asked.filter(({ url }) => url.startsWith("/v1/locks"))).toHaveLength(5);
+    expect(stub.requests.filter(({ url }) => url.startsWith("/v1/locks"))).toHaveLength(5);
     expect(stdout).toContain("looked at 5 of 3: the first by name; a prefix narrows it");
   });
 
   test("exits with 69 if no node is reachable, and with 64 if --interval is too short", async () => {
-    const origin = await nobodyAt();
+    const origin = await unreachableOrigin();
 
     const [unreachable, tooFrequent] = await Promise.all([
       run(["top", "--endpoint", origin, "--timeout", "1s"]),
@@ -249,11 +249,11 @@ describe("`holdfast top` without a terminal", () => {
 
 describe("metric scrapes in `holdfast top`", () => {
   const bucket = (le: string, count: number): string => `holdfast_x_seconds_bucket{le="${le}"} ${count}`;
-  const before = new Samples([bucket("0.1", 90), bucket("1", 100), bucket("+Inf", 100)].join("\n"));
+  const before = new ScrapedMetrics([bucket("0.1", 90), bucket("1", 100), bucket("+Inf", 100)].join("\n"));
 
   test("a quantile covers the samples since the previous scrape, or all samples after a restart", () => {
-    const now = new Samples([bucket("0.1", 90), bucket("1", 110), bucket("+Inf", 110)].join("\n"));
-    const restarted = new Samples([bucket("0.1", 5), bucket("1", 5), bucket("+Inf", 5)].join("\n"));
+    const now = new ScrapedMetrics([bucket("0.1", 90), bucket("1", 110), bucket("+Inf", 110)].join("\n"));
+    const restarted = new ScrapedMetrics([bucket("0.1", 5), bucket("1", 5), bucket("+Inf", 5)].join("\n"));
 
     expect(quantile(before, undefined, "holdfast_x_seconds", 0.9)).toBe(0.1);
     expect(quantile(now, before, "holdfast_x_seconds", 0.5)).toBe(1);
@@ -263,13 +263,13 @@ describe("metric scrapes in `holdfast top`", () => {
   });
 
   test("a counter increase is summed over labels and handles a restart", () => {
-    const earlier = new Samples('holdfast_n_total{a="1"} 3\nholdfast_n_total{a="2"} 4');
-    const later = new Samples('holdfast_n_total{a="1"} 5\nholdfast_n_total{a="2"} 4');
+    const earlier = new ScrapedMetrics('holdfast_n_total{a="1"} 3\nholdfast_n_total{a="2"} 4');
+    const later = new ScrapedMetrics('holdfast_n_total{a="1"} 5\nholdfast_n_total{a="2"} 4');
 
     expect(increase(later, earlier, "holdfast_n_total")).toBe(2);
     expect(increase(earlier, later, "holdfast_n_total")).toBe(7);
     expect(increase(later, earlier, "holdfast_m_total")).toBeUndefined();
-    expect(new Samples("nonsense\nholdfast_n_total").sum("holdfast_n_total")).toBeUndefined();
+    expect(new ScrapedMetrics("nonsense\nholdfast_n_total").sum("holdfast_n_total")).toBeUndefined();
   });
 
   test("every metric that top reads is published by the nodes", () => {
@@ -282,14 +282,14 @@ describe("metric scrapes in `holdfast top`", () => {
     // top refers to a histogram by its base name, but nodes publish its buckets.
     for (const name of names)
       expect(
-        name.endsWith("_seconds") ? validateRequest(`${name}_bucket`) : validateRequest(name),
+        name.endsWith("_seconds") ? validatePromql(`${name}_bucket`) : validatePromql(name),
         name,
       ).toEqual([]);
   });
 });
 
 describe("rendering in `holdfast top`", () => {
-  const node: NodePicture = {
+  const node: NodeSample = {
     id: "n1",
     http: undefined,
     role: "leader",
@@ -312,7 +312,7 @@ describe("rendering in `holdfast top`", () => {
     heldMs: 1_000,
     availableInMs: undefined,
   };
-  const picture: Picture = {
+  const picture: TopSample = {
     cluster: clusterOf("http://127.0.0.1:1"),
     isCounted: true,
     nodes: [node],
@@ -330,9 +330,9 @@ describe("rendering in `holdfast top`", () => {
       availableInMs: 8_000,
     };
     const { contended } = picture;
-    const lines = linesOf(
+    const lines = renderLines(
       { ...picture, contended: { ...contended, items: [closed] } },
-      { width: 120, height: 24, trouble: undefined, foot: undefined },
+      { width: 120, height: 24, failure: undefined, footer: undefined },
     );
 
     expect(lines.find((line) => line.includes("job"))).toContain("closed, opens in 8s");
@@ -344,7 +344,7 @@ describe("rendering in `holdfast top`", () => {
     [20, 6],
     [1, 1],
   ])("fits a terminal of %i columns by %i rows", (width, height) => {
-    const lines = linesOf(picture, { width, height, trouble: "no node answers\u0007", foot: "q quits" });
+    const lines = renderLines(picture, { width, height, failure: "no node answers\u0007", footer: "q quits" });
 
     expect(lines.length).toBeLessThanOrEqual(height);
     expect(Math.max(...lines.map((line) => [...line].length))).toBeLessThanOrEqual(width);
@@ -352,7 +352,7 @@ describe("rendering in `holdfast top`", () => {
   });
 
   test("keeps the error line and the footer when the rest does not fit", () => {
-    const lines = linesOf(picture, { width: 80, height: 12, trouble: "no node answers", foot: "q quits" });
+    const lines = renderLines(picture, { width: 80, height: 12, failure: "no node answers", footer: "q quits" });
 
     expect(lines.slice(-2)).toEqual(["no node answers", "q quits"]);
     expect(lines).toContain("a second: grants 1235  proposals 0.25  reads 0  refusals 12");
@@ -366,7 +366,7 @@ describe("rendering in `holdfast top`", () => {
   });
 
   test("omits an infinite latency from the JSON output", () => {
-    expect(JSON.parse(JSON.stringify(objectOf(picture)))["nodes"][0]).not.toHaveProperty("fsyncP99Ms");
+    expect(JSON.parse(JSON.stringify(renderJson(picture)))["nodes"][0]).not.toHaveProperty("fsyncP99Ms");
   });
 });
 
@@ -382,7 +382,7 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
    * Runs top under `script`, whose stdin is the keyboard and whose stdout is the screen. The shell prints its
    * PID, then execs top.
    */
-  function watch(stub: Stub): Running {
+  function watch(stub: Stub): RunningProcess {
     const line = commandLine(["top", "--endpoint", stub.origin, "--interval", "250ms"]);
     return startFile("script", ["-qefc", `stty cols 60 rows 12; echo "pid $$"; exec ${line}`, "/dev/null"]);
   }
@@ -392,7 +392,7 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     ["Ctrl-C", "\u0003"],
   ])("redraws periodically, exits on %s and restores the terminal", async (_, key) => {
     const running = watch(await clusterStub());
-    await running.said("stdout", /a second: [\s\S]*a second: /);
+    await running.waitForOutput("stdout", /a second: [\s\S]*a second: /);
     running.child.stdin?.write(key);
     const { code, stdout } = await running.ended;
 
@@ -424,12 +424,12 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     await running.ended;
 
     // The second poll is needed to compute rates.
-    expect(stub.asked.filter(({ url }) => url === "/v1/cluster")).toHaveLength(2);
+    expect(stub.requests.filter(({ url }) => url === "/v1/cluster")).toHaveLength(2);
   });
 
   test("exits with 143 on SIGTERM and restores the terminal", async () => {
     const running = watch(await clusterStub());
-    await running.said("stdout", /a second: /);
+    await running.waitForOutput("stdout", /a second: /);
     const pid = Number(/pid (\d+)/.exec(running.stdout())?.[1]);
     process.kill(pid, "SIGTERM");
     const { code, stdout } = await running.ended;
@@ -443,9 +443,9 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     let isSilent = false;
     const stub = await clusterStub(() => (isSilent ? "hang-up" : undefined));
     const running = watch(stub);
-    await running.said("stdout", /a second: /);
+    await running.waitForOutput("stdout", /a second: /);
     isSilent = true;
-    const shown = await running.said("stdout", /no node answers/);
+    const shown = await running.waitForOutput("stdout", /no node answers/);
     const after = shown.length;
     isSilent = false;
     await until(() => /a second: .*/.test(running.stdout().slice(after)));

@@ -23,10 +23,10 @@ import {
   type StoreHead,
 } from "../../src/server/storage/records.ts";
 import { encodePing } from "../../src/server/transport/connection.ts";
-import type { TransportRefusal } from "../../src/server/transport/contract.ts";
+import type { TransportRejection } from "../../src/server/transport/contract.ts";
 import { encodeHello, type Hello } from "../../src/server/transport/hello.ts";
 import { type FrameKind, kindBytes } from "../../src/server/transport/link.ts";
-import { encodeRefusal } from "../../src/server/transport/refusal.ts";
+import { encodeRejection } from "../../src/server/transport/rejection.ts";
 
 export interface Format<T> {
   readonly encoding: "msgpack" | "binary";
@@ -48,7 +48,7 @@ export interface Records {
   "anchor slot": AnchorState;
   frame: { readonly checksum: number; readonly frameKind: FrameKind; readonly body: Uint8Array };
   hello: Hello;
-  refusal: TransportRefusal;
+  refusal: TransportRejection;
   ping: { readonly nonce: number; readonly step: number };
   "peer message": PeerMessage;
 }
@@ -73,7 +73,7 @@ export const formats: { readonly [Name in keyof Records]: Format<Records[Name]> 
   "anchor slot": binary((state) => encodeAnchor(state).subarray(0, 512)),
   frame: binary(({ checksum, frameKind, body }) => encodeFrame([kindBytes[frameKind], body], () => checksum)),
   hello: msgpack(encodeHello),
-  refusal: msgpack(encodeRefusal),
+  refusal: msgpack(encodeRejection),
   ping: binary(({ nonce, step }) => encodePing(nonce, step)),
   "peer message": {
     ...msgpack(encodeMessage),

@@ -4,7 +4,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { present } from "../../src/base/assert.ts";
-import { compareText } from "../../src/base/order.ts";
+import { compareStrings } from "../../src/base/order.ts";
 import { type Format, formats } from "./formats.ts";
 import { comparePositions, layoutOf, type Row } from "./layout.ts";
 import { readSchemas } from "./schema.ts";
@@ -26,7 +26,7 @@ export function currentRows(): readonly Row[] {
   const schemas = readSchemas(fileURLToPath(new URL("formats.ts", import.meta.url)), "Records");
   return Object.entries(formats).flatMap(([name, format]) =>
     layoutOf(name, present(schemas.get(name), name), format as Format<unknown>).toSorted((a, b) =>
-      compareText(a.record, b.record),
+      compareStrings(a.record, b.record),
     ),
   );
 }

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { LockView } from "../../src/api/types.ts";
 import { startAgent } from "../cli/mcp/agent.ts";
-import { commandLine, type Ran, start, startFile, temporaryDirectory } from "../cli/process.ts";
-import { createStub, type StubAnswer } from "../cli/stub.ts";
+import { commandLine, type CliResult, start, startFile, temporaryDirectory } from "../cli/process.ts";
+import { createStub, type StubResponse } from "../cli/stub.ts";
 import { Cluster, eventually, holdfast, pause } from "./cluster.ts";
 
 const directory = temporaryDirectory();
@@ -57,7 +57,7 @@ async function runHook(
   folder: string,
   event: object | string,
   { words: args = [], endpoints = cluster.urls }: HookOptions = {},
-): Promise<Ran> {
+): Promise<CliResult> {
   const environment = { ...noAgent, HOLDFAST_ENDPOINTS: endpoints.join() };
   const running = start(["mcp", "--hook", ...args], { cwd: folder, environment });
   running.child.stdin?.end(typeof event === "string" ? event : JSON.stringify(event));
@@ -70,11 +70,11 @@ function editOf(session: string, folder: string, path: string): object {
   return { session_id: session, cwd: folder, hook_event_name: "PreToolUse", ...call };
 }
 
-function edit(session: string, folder: string, path: string, options?: HookOptions): Promise<Ran> {
+function edit(session: string, folder: string, path: string, options?: HookOptions): Promise<CliResult> {
   return runHook(folder, editOf(session, folder, path), options);
 }
 
-function finish(session: string): Promise<Ran> {
+function finish(session: string): Promise<CliResult> {
   return runHook(shop, { session_id: session, cwd: shop, hook_event_name: "Stop", stop_hook_active: false });
 }
 
@@ -89,7 +89,7 @@ async function lockOf(path: string): Promise<string> {
 }
 
 /** Commits all changes. `session` identifies the agent in whose shell git runs. */
-function commit(folder: string, { session = "", endpoints = cluster.urls } = {}): Promise<Ran> {
+function commit(folder: string, { session = "", endpoints = cluster.urls } = {}): Promise<CliResult> {
   const environment = { ...noAgent, CLAUDE_CODE_SESSION_ID: session, HOLDFAST_ENDPOINTS: endpoints.join() };
   const args = [...author, "commit", "--quiet", "--all", "--message", "change"];
   return startFile("git", args, { cwd: folder, environment }).ended;
@@ -446,7 +446,7 @@ describe("the edit hook rejects an edit", () => {
   });
 
   /** A node that opens sessions, responds to claims with `claim`, and drops every other request. */
-  async function nodeThatResponds(claim: StubAnswer): Promise<HookOptions> {
+  async function nodeThatResponds(claim: StubResponse): Promise<HookOptions> {
     const stub = await createStub(({ url }) =>
       url === "/v1/sessions" ? { status: 200 } : url === "/v1/claims" ? claim : "hang-up",
     );

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { readBackup } from "../../src/server/snapshots/backup-file.ts";
 import { bodyOf, Cluster, type ClusterNode, holdfast } from "./cluster.ts";
-import { Programs } from "./programs.ts";
+import { ClientLoad } from "./client-load.ts";
 
 let old: Cluster;
 let file: string;
@@ -17,7 +17,7 @@ let fence: number;
 beforeAll(async () => {
   old = await Cluster.start({ isHere: true });
   fence = await lock(await old.leader(), "the-holder-of-the-old-one", "orders");
-  file = join(old.place, "monday.backup");
+  file = join(old.directory, "monday.backup");
 });
 
 afterAll(async () => {
@@ -49,7 +49,7 @@ async function lock(node: ClusterNode, sessionId: string, name: string): Promise
 }
 
 it("a restored cluster keeps the backup's state, with a new cluster ID and higher fencing tokens", async () => {
-  const clients = new Programs({ urls: old.urls, seed: 1, count: 2, locks: ["busy"] });
+  const clients = new ClientLoad({ urls: old.urls, seed: 1, count: 2, locks: ["busy"] });
   const leader = await old.leader();
   await request(leader, "PUT", "/v1/semaphores/gpu", { capacity: 3 });
   await request(leader, "PUT", "/v1/cluster/settings", { lockDelayMs: 700 });
@@ -140,12 +140,12 @@ it("`cluster restore` rejects a damaged, truncated, missing or unrelated file", 
   const bytes = readFileSync(file);
   const middle = bytes.length >> 1;
   bytes[middle] = (bytes[middle] as number) ^ 1;
-  const damaged = join(old.place, "damaged.backup");
+  const damaged = join(old.directory, "damaged.backup");
   writeFileSync(damaged, bytes);
-  const short = join(old.place, "short.backup");
+  const short = join(old.directory, "short.backup");
   writeFileSync(short, readFileSync(file).subarray(0, -10));
-  for (const bad of [damaged, short, join(old.place, "nowhere"), old.configPath]) {
-    const data = join(old.place, "of-nothing");
+  for (const bad of [damaged, short, join(old.directory, "nowhere"), old.configPath]) {
+    const data = join(old.directory, "of-nothing");
     const args = ["cluster", "restore", bad, "--config", old.configPath, "--id", "n1", "--data", data];
     const result = await holdfast(args, []);
 
@@ -164,7 +164,7 @@ it("`recover` builds a backup from the surviving directories and reports which m
     const first = fresh.node("n1");
     for (const node of old.nodes) await node.stop();
     const [n1, n2, n3] = old.nodes.map(({ dataPath }) => dataPath) as [string, string, string];
-    const saved = join(old.place, "saved.backup");
+    const saved = join(old.directory, "saved.backup");
     const anchor = readFileSync(join(n1, "anchor"));
     writeFileSync(join(n1, "anchor"), anchor.subarray(0, 10));
     const both = await holdfast(["recover", "--to", saved, n1, n2, n3, "-o", "json"], []);

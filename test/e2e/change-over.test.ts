@@ -37,7 +37,7 @@ function writeSecurity(security: string): void {
 it("securing a running cluster loses no lock and requires no client restart", async () => {
   const { code, stderr } = await run(["cert", "--config", cluster.configPath]);
   expect([code, stderr]).toEqual([0, ""]);
-  const tls = join(cluster.place, "tls");
+  const tls = join(cluster.directory, "tls");
   const secureUrls = cluster.urls.map((url) => url.replace("http:", "https:"));
   const holdfast = createHoldfast({
     endpoints: [...cluster.urls, ...secureUrls],
@@ -67,7 +67,7 @@ it("securing a running cluster loses no lock and requires no client restart", as
   const changing = rounds;
   const access = ["--endpoint", secureUrls.join(), "--ca", join(tls, "ca.crt")];
   const asAdmin = [...access, "--token-file", join(tls, "admin.token")];
-  const pythonToken = join(cluster.place, "python.token");
+  const pythonToken = join(cluster.directory, "python.token");
   const token = (...args: readonly string[]) =>
     run(["token", "set", "python", ...args, "--to", pythonToken, ...asAdmin]);
   expect((await token("acquire:python/")).code).toBe(0);
@@ -78,7 +78,7 @@ it("securing a running cluster loses no lock and requires no client restart", as
         HOLDFAST_TOKEN_FILE: pythonToken,
       })
     : undefined;
-  await python?.said("held");
+  await python?.waitForOutput("held");
   for (let step = 1; step <= 3; step++) {
     const rotated = await run(["cert", "--config", cluster.configPath, "--rotate", "-o", "json"]);
     expect([rotated.code, JSON.parse(rotated.stdout).rotation]).toEqual([0, expect.any(String)]);
@@ -106,7 +106,7 @@ it("securing a running cluster loses no lock and requires no client restart", as
   await busy;
 
   python?.stop();
-  expect([await python?.ended, python?.text]).toEqual(
+  expect([await python?.ended, python?.output]).toEqual(
     hasPython ? [0, "held\nkept\n"] : [undefined, undefined],
   );
   expect(kept.state).toBe("healthy");

@@ -7,10 +7,10 @@ import { spawn } from "node:child_process";
 import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Ran, run } from "../cli/process.ts";
+import { type CliResult, run } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { program, root } from "../support/root.ts";
-import { startNodeHere } from "./node-here.ts";
+import { startInProcessNode } from "./in-process-node.ts";
 
 export interface Exit {
   readonly code: number | null;
@@ -22,7 +22,7 @@ export interface NodeOptions {
   /** URL of the node's HTTP API. */
   readonly url: string;
   /** Directory for the node's log file. */
-  readonly place: string;
+  readonly directory: string;
   /** Path of the cluster file used for `init` and `server`. */
   readonly config: string;
   /** Data directory. Defaults to the node's ID inside `directory`. */
@@ -81,7 +81,7 @@ export class ClusterNode {
   stderr = "";
 
   constructor(options: NodeOptions) {
-    const { id, url, place: directory, config, data = join(directory, id), onText = () => {}, isHere = false } = options;
+    const { id, url, directory, config, data = join(directory, id), onText = () => {}, isHere = false } = options;
     this.id = id;
     this.url = url;
     this.#config = config;
@@ -130,7 +130,7 @@ export class ClusterNode {
       this.#onText(text);
     };
     const node = { config, id: this.id, data };
-    const running = isHere ? startNodeHere(node, onText) : startNodeProcess(node, onText, options.program);
+    const running = isHere ? startInProcessNode(node, onText) : startNodeProcess(node, onText, options.program);
     this.#running = running;
     this.#exit = running.exit.then((exit) => {
       if (this.#running === running) this.#running = undefined;
@@ -168,12 +168,12 @@ export interface ClusterOptions extends Pick<NodeOptions, "isHere"> {
 }
 
 export class Cluster {
-  readonly place: string;
+  readonly directory: string;
   readonly configPath: string;
   readonly nodes: readonly ClusterNode[];
 
   private constructor(directory: string, configPath: string, nodes: readonly ClusterNode[]) {
-    this.place = directory;
+    this.directory = directory;
     this.configPath = configPath;
     this.nodes = nodes;
   }
@@ -202,7 +202,7 @@ export class Cluster {
         new ClusterNode({
           id: `n${n}`,
           url: `http://127.0.0.1:${ports[n - 1]}`,
-          place: directory,
+          directory,
           config: configPath,
           ...(isHere === undefined ? {} : { isHere }),
         }),
@@ -236,7 +236,7 @@ export class Cluster {
   /** Creates a second node with an existing member's ID. It is killed when the cluster is destroyed. */
   another(id: string): ClusterNode {
     const { url } = this.node(id);
-    const node = new ClusterNode({ id, url, place: this.place, config: this.configPath });
+    const node = new ClusterNode({ id, url, directory: this.directory, config: this.configPath });
     this.#others.push(node);
     return node;
   }
@@ -282,12 +282,12 @@ export class Cluster {
     const all = [...this.nodes, ...this.#others];
     for (const node of all) node.signal("SIGCONT");
     await Promise.all(all.map((node) => node.kill()));
-    rmSync(this.place, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
 /** Runs a CLI command against the endpoints, without blocking the event loop. */
-export function holdfast(args: readonly string[], endpoints: readonly string[]): Promise<Ran> {
+export function holdfast(args: readonly string[], endpoints: readonly string[]): Promise<CliResult> {
   return run(args, { environment: { HOLDFAST_ENDPOINTS: endpoints.join() } });
 }
 
@@ -295,7 +295,7 @@ export function holdfast(args: readonly string[], endpoints: readonly string[]):
  * Like `AbortSignal.timeout`, whose signal Node 20 may garbage-collect before it fires. Here the timer keeps
  * the signal alive.
  */
-export function timeLimit(ms: number): AbortSignal {
+export function timeoutSignal(ms: number): AbortSignal {
   const controller = new AbortController();
   setTimeout(() => controller.abort(), ms).unref();
   return controller.signal;
@@ -330,7 +330,7 @@ export async function eventually<T>(
 /** Returns the HTTP status, or undefined if there was no response. */
 export async function statusOf(url: string): Promise<number | undefined> {
   try {
-    const response = await fetch(url, { signal: timeLimit(1_000) });
+    const response = await fetch(url, { signal: timeoutSignal(1_000) });
     await response.arrayBuffer();
     return response.status;
   } catch {
@@ -340,7 +340,7 @@ export async function statusOf(url: string): Promise<number | undefined> {
 
 export async function bodyOf(url: string): Promise<Record<string, unknown> | undefined> {
   try {
-    const response = await fetch(url, { signal: timeLimit(1_000) });
+    const response = await fetch(url, { signal: timeoutSignal(1_000) });
     return (await response.json()) as Record<string, unknown>;
   } catch {
     return undefined;

@@ -3,7 +3,7 @@
  * text output, JSON output and exit codes.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type Ran, run } from "../cli/process.ts";
+import { type CliResult, run } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 
@@ -18,12 +18,12 @@ afterAll(() => cluster.destroy());
 afterEach(() => tools.clean());
 
 /** Runs a CLI command against the test cluster. */
-function holdfast(...args: readonly string[]): Promise<Ran> {
+function holdfast(...args: readonly string[]): Promise<CliResult> {
   return run([...args], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") } });
 }
 
 /** Runs an `acquire` that is expected to fail. It leaves nothing behind, so it needs no child process. */
-function acquireInProcess(...args: readonly string[]): Promise<Ran> {
+function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
   return run(["acquire", ...args], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") },
     isHere: true,
@@ -56,8 +56,8 @@ describe("semaphore", () => {
     await holdfast("semaphore", "set", name, "--capacity", "3");
     const sessionId = await tools.session(60_000);
     const path = `/v1/semaphores/${name}:acquire`;
-    await tools.ask("POST", path, { sessionId, claimId: `${name}-a`, permits: 2, metadata: { job: "7" } });
-    await tools.ask("POST", path, { sessionId, permits: 2, waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });
+    await tools.request("POST", path, { sessionId, claimId: `${name}-a`, permits: 2, metadata: { job: "7" } });
+    await tools.request("POST", path, { sessionId, permits: 2, waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });
 
     const shown = await holdfast("semaphore", "show", name);
 
@@ -76,10 +76,10 @@ describe("semaphore", () => {
     const name = tools.name();
     await holdfast("semaphore", "set", name, "--capacity", "1");
     const sessionId = await tools.session(60_000);
-    await tools.ask("POST", `/v1/semaphores/${name}:acquire`, { sessionId });
+    await tools.request("POST", `/v1/semaphores/${name}:acquire`, { sessionId });
 
     const rejected = await holdfast("semaphore", "delete", name);
-    await tools.ask("DELETE", `/v1/sessions/${sessionId}`);
+    await tools.request("DELETE", `/v1/sessions/${sessionId}`);
     const done = await holdfast("semaphore", "delete", name);
 
     expect(rejected).toMatchObject({ code: 1, stdout: "" });
@@ -130,10 +130,10 @@ describe("check", () => {
   test("exits with 0 while the sequencer's claim is held, and with 1 once it is released", async () => {
     const sessionId = await tools.session(60_000);
     const name = tools.name();
-    const { body } = await tools.ask("POST", `/v1/locks/${name}:acquire`, { sessionId });
+    const { body } = await tools.request("POST", `/v1/locks/${name}:acquire`, { sessionId });
     const [{ sequencer }] = body["resources"] as [{ sequencer: string }];
     const good = await holdfast("check", sequencer);
-    await tools.ask("DELETE", `/v1/claims/${String(body["claimId"])}`, undefined, sessionId);
+    await tools.request("DELETE", `/v1/claims/${String(body["claimId"])}`, undefined, sessionId);
     const bad = await holdfast("check", sequencer, "hf1.nonsense.00000000");
 
     expect(good).toMatchObject({ code: 0, stdout: `current  ${name}, fence ${String(body["fence"])}\n` });
@@ -176,7 +176,7 @@ describe("session kill", () => {
   test("ends another client's session by its ref, and the client receives the reason", async () => {
     const name = tools.name();
     const { sessionId } = await tools.hold(name);
-    const { body } = await tools.ask("GET", `/v1/sessions/${sessionId}`);
+    const { body } = await tools.request("GET", `/v1/sessions/${sessionId}`);
     const ref = String(body["sessionRef"]);
 
     const killed = await holdfast("session", "kill", ref, "--reason", "gone for good");
@@ -184,7 +184,7 @@ describe("session kill", () => {
     expect(killed.code).toBe(0);
     // Without this hint, an operator who sees the lock still unavailable would think that the kill failed.
     expect(killed.stdout).toMatch(new RegExp(`^session ${ref} is killed\nWhat it held opens in \\d+s: `));
-    const found = await tools.ask("POST", `/v1/sessions/${sessionId}:keepalive`);
+    const found = await tools.request("POST", `/v1/sessions/${sessionId}:keepalive`);
     expect(found).toMatchObject({
       status: 410,
       body: { ended: { reason: "killed", note: "gone for good" } },

@@ -31,7 +31,7 @@ it("killing the leader disconnects only its own clients, and no client loses a l
 
   expect(statuses).toEqual(Array.from({ length: 20 }, () => 200));
   for (const { client, fence, claimId } of held)
-    expect((await client.ask("GET", `/v1/claims/${claimId}`)).body).toMatchObject({ state: "held", fence });
+    expect((await client.request("GET", `/v1/claims/${claimId}`)).body).toMatchObject({ state: "held", fence });
   for (const { client } of held) client.socket.terminate();
 });
 
@@ -47,16 +47,16 @@ async function hold(url: string, i: number): Promise<Held> {
   const client = await openFrames(url);
   const sessionId = `a-client-of-a-crowd-${i}`;
   const claimId = `held-${i}`;
-  await client.ask("POST", "/v1/sessions", { sessionId });
-  const { body } = await client.ask("POST", `/v1/locks/of-${i}:acquire`, { claimId }, sessionId);
+  await client.request("POST", "/v1/sessions", { sessionId });
+  const { body } = await client.request("POST", `/v1/locks/of-${i}:acquire`, { claimId }, sessionId);
   return { url, sessionId, claimId, fence: body["fence"], client };
 }
 
 let count = 0;
 
 /** Sends a keepalive in the exact format that the official clients use. */
-function renew({ client, sessionId }: Held): ReturnType<FrameClient["answer"]> {
+function renew({ client, sessionId }: Held): ReturnType<FrameClient["responseTo"]> {
   const n = ++count;
   client.send(`{"n":${n},"method":"POST","path":"/v1/sessions/${sessionId}:keepalive","body":{}}`);
-  return client.answer(n);
+  return client.responseTo(n);
 }

@@ -14,7 +14,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, ask: request, lock, name } = tools;
+const { run, request, lock, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ size: 1, isHere: true });
@@ -69,13 +69,13 @@ describe("`holdfast elect`", () => {
         environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },
       });
     const [waiting, plain] = [campaign("--json"), campaign()];
-    await waiting.said("stderr", /"event":"waiting"/);
+    await waiting.waitForOutput("stderr", /"event":"waiting"/);
     await until(async () => (await lock(lockName))["queueLength"] === 2);
     const [node] = cluster.nodes;
     await node?.stop();
-    await waiting.said("stderr", /"event":"again"/);
+    await waiting.waitForOutput("stderr", /"event":"again"/);
     // The message is printed even without -v.
-    await plain.said("stderr", /campaigns again: ./);
+    await plain.waitForOutput("stderr", /campaigns again: ./);
     node?.start();
     await cluster.leader();
     await release();

@@ -3,7 +3,7 @@ import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { endAll, type Running, startFile, temporaryDirectory } from "../cli/process.ts";
+import { endAll, type RunningProcess, startFile, temporaryDirectory } from "../cli/process.ts";
 import { type Cluster, eventually } from "./cluster.ts";
 import { startShortCluster } from "./run-harness.ts";
 
@@ -42,7 +42,7 @@ function normalize(text: string): string {
     .trim();
 }
 
-function sh(line: string): Running {
+function sh(line: string): RunningProcess {
   const running = startFile("/bin/sh", ["-c", line], {
     cwd: directory.path,
     environment: {

@@ -145,7 +145,7 @@ it("a node rejects a data directory that belongs to another node or cluster name
   a.start({ data: b.dataPath });
   expect(await a.exit).toMatchObject({ code: 78 });
 
-  const renamed = join(cluster.place, "renamed.yaml");
+  const renamed = join(cluster.directory, "renamed.yaml");
   writeFileSync(
     renamed,
     readFileSync(cluster.configPath, "utf8").replace("clusterName: example", "clusterName: other"),
@@ -186,7 +186,7 @@ it("a second node running on a copy of a live node's directory is rejected", asy
   await cluster.ready(victim);
 
   // The duplicate needs its own listen ports to start at all, but it connects to the real peers.
-  const config = join(cluster.place, "twin.yaml");
+  const config = join(cluster.directory, "twin.yaml");
   const yaml = readFileSync(cluster.configPath, "utf8");
   const ports = await cluster.spareAddresses(2);
   writeFileSync(config, `${yaml}\nlisten: { http: ${ports[0]}, peer: ${ports[1]} }\n`);

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { createPrng } from "../../src/base/prng.ts";
 import { scaled } from "../support/scale.ts";
 import { Cluster, type ClusterNode, eventually, pause } from "./cluster.ts";
-import { Programs } from "./programs.ts";
+import { ClientLoad } from "./client-load.ts";
 
 const seed = Number(process.env["E2E_SEED"] ?? 1);
 const faultCount = scaled(20, 3);
@@ -33,7 +33,7 @@ afterAll(async () => {
 
 it(`no acknowledged write is lost across ${faultCount} node kills and pauses (seed ${seed})`, async () => {
   const random = createPrng(seed, "kill test");
-  const clients = new Programs({ urls: cluster.urls, seed, count: scaled(8, 4) });
+  const clients = new ClientLoad({ urls: cluster.urls, seed, count: scaled(8, 4) });
   const counts = { kills: 0, pauses: 0 };
 
   for (let fault = 0; fault < faultCount; fault++) {
@@ -54,7 +54,7 @@ it(`no acknowledged write is lost across ${faultCount} node kills and pauses (se
     await cluster.ready(victim);
   }
   await eventually(
-    async () => clients.answered >= 100 * faultCount,
+    async () => clients.completed >= 100 * faultCount,
     () => "the clients are not making progress",
   );
   await clients.end();

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, type TestContext } from "vitest";
 import { until } from "../cli/process.ts";
-import { goEnvironment, makeGoProject, whyNoGo } from "../clients/go/go.ts";
+import { goEnvironment, createGoProject, goSkipReason } from "../clients/go/go.ts";
 import { root } from "../support/root.ts";
 import { Cluster } from "./cluster.ts";
 
@@ -47,15 +47,15 @@ type Language = typeof java;
 
 function skipUnlessInstalled({ command: [name = ""], version }: Language, skip: TestContext["skip"]): void {
   const { status, stdout: installed } = spawnSync(name, [version], { encoding: "utf8" });
-  if (name === "go") skip(whyNoGo !== undefined, whyNoGo);
+  if (name === "go") skip(goSkipReason !== undefined, goSkipReason);
   skip(status !== 0, `\`${name}\` is not on the PATH`);
   skip(name === "dotnet" && Number.parseInt(installed, 10) < 10, "dotnet is older than 10");
 }
 
 /** Runs the program `text` against the node at `url`. Rejects unless it exits with 0. */
 function run({ language, file, command: [name = "", ...args] }: Language, text: string, url: string) {
-  const folder = mkdtempSync(join(cluster.place, language));
-  makeGoProject(folder);
+  const folder = mkdtempSync(join(cluster.directory, language));
+  createGoProject(folder);
   // Disable native AOT, for which .NET would download a compiler.
   const first = language === "csharp" ? "#:property PublishAot=false\n" : "";
   writeFileSync(join(folder, file), first + text.replace(/http:\/\/127\.0\.0\.1:740\d/g, url));

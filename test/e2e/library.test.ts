@@ -105,7 +105,7 @@ interface HolderFault {
   readonly maxStallMs?: number;
   /** Moves the holder's wall clock forward by this much. */
   readonly jumpMs?: number;
-  readonly happens?: (holder: ChildProcess) => Promise<unknown>;
+  readonly inject?: (holder: ChildProcess) => Promise<unknown>;
 }
 
 /**
@@ -116,7 +116,7 @@ async function lostBeforeGranted(name: string, fault: HolderFault): Promise<numb
   const holder = startHolder(name, fault);
   const held = await holder.nextEvent();
   const granted = next.lock(name).then((lock) => ({ lock, atMs: nowMs() }));
-  await fault.happens?.(holder.child);
+  await fault.inject?.(holder.child);
   const [over, { lock, atMs }] = await Promise.all([holder.nextEvent(), granted]);
   expect(over.event).toBe("over");
   expect(lock.fence).toBeGreaterThan(held.fence);
@@ -140,7 +140,7 @@ describe("a holder considers its lock lost before the next client is granted it"
     [
       "its process is paused for twice the TTL",
       {
-        happens: async (holder: ChildProcess) => {
+        inject: async (holder: ChildProcess) => {
           holder.kill("SIGSTOP");
           await pause(2 * shortTtlMs);
           holder.kill("SIGCONT");
@@ -152,7 +152,7 @@ describe("a holder considers its lock lost before the next client is granted it"
     [
       "no node responds for twice the TTL",
       {
-        happens: async () => {
+        inject: async () => {
           for (const node of cluster.nodes) node.signal("SIGSTOP");
           await pause(2 * shortTtlMs);
           for (const node of cluster.nodes) node.signal("SIGCONT");
@@ -194,7 +194,7 @@ it("a client and a `holdfast run` keep their locks, and a waiter its position, w
     const lock = await one.lock("kept");
     const waiting = next.lock("kept");
     const running = run(["run", "--ttl", "30s", "-c", "echo ready; read line; exit 4"]);
-    await running.said("stdout", /ready/);
+    await running.waitForOutput("stdout", /ready/);
     const fence = eventOf(running, "acquired")?.["fence"];
 
     await killed.kill();

@@ -10,11 +10,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { Ran } from "../cli/process.ts";
+import type { CliResult } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { scaled } from "../support/scale.ts";
 import { bodyOf, ClusterNode, eventually, holdfast, pause } from "./cluster.ts";
-import { Programs, sessionsLost } from "./programs.ts";
+import { ClientLoad, sessionsLost } from "./client-load.ts";
 
 const seed = Number(process.env["E2E_SEED"] ?? 1);
 const seconds = Number(process.env["MEMBERS_SECONDS"] ?? scaled(10, 2));
@@ -61,7 +61,7 @@ async function startNode(
 ): Promise<ClusterNode> {
   const config = join(workDirectory, joins ? "cluster.yaml" : "founder.yaml");
   const url = urls[names.indexOf(id)] as string;
-  const node = new ClusterNode({ id, url, place: workDirectory, config, data: join(workDirectory, directory), isHere });
+  const node = new ClusterNode({ id, url, directory: workDirectory, config, data: join(workDirectory, directory), isHere });
   await node.init({ joins });
   node.start();
   nodes.set(directory, node);
@@ -80,7 +80,7 @@ const running = (): ClusterNode[] => [...nodes.values()].filter(({ isRunning }) 
  * Runs a `holdfast cluster` command against the running nodes, retrying while the new node is not yet waiting
  * to join.
  */
-async function change(...args: readonly string[]): Promise<Ran> {
+async function change(...args: readonly string[]): Promise<CliResult> {
   for (;;) {
     const result = await holdfast(
       ["cluster", ...args],
@@ -127,7 +127,7 @@ async function restoredFrom(file: string): Promise<number> {
     [],
   );
   expect(made.code, made.stderr).toBe(0);
-  const node = new ClusterNode({ id: "n1", url: restoredUrl, place: workDirectory, config, data, isHere: true });
+  const node = new ClusterNode({ id: "n1", url: restoredUrl, directory: workDirectory, config, data, isHere: true });
   nodes.set("restored", node);
   node.start();
   await leaderName(() => [node]);
@@ -153,12 +153,12 @@ async function restoredFrom(file: string): Promise<number> {
 it(`membership changes under load lose no acknowledged write (seed ${seed})`, async () => {
   await startNode("n1", { joins: false, isHere: false });
   await leaderName();
-  const clients = new Programs({ urls, seed, count: scaled(6, 2) });
+  const clients = new ClientLoad({ urls, seed, count: scaled(6, 2) });
   const letClientsRun = async (): Promise<void> => {
-    const wanted = clients.answered + scaled(50, 20);
+    const wanted = clients.completed + scaled(50, 20);
     await pause((seconds * 1_000) / steps);
     await eventually(
-      async () => clients.answered >= wanted,
+      async () => clients.completed >= wanted,
       () => "the clients are not making progress",
     );
   };

@@ -3,8 +3,8 @@
  * were sent.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { catalogue, metricPrefix } from "../../src/server/metrics/catalogue.ts";
-import { Cluster, timeLimit } from "./cluster.ts";
+import { metricCatalog, metricPrefix } from "../../src/server/metrics/catalog.ts";
+import { Cluster, timeoutSignal } from "./cluster.ts";
 
 let cluster: Cluster;
 
@@ -17,7 +17,7 @@ afterAll(async () => {
 });
 
 async function scrape(url: string): Promise<{ readonly type: string; readonly text: string }> {
-  const response = await fetch(`${url}/metrics`, { signal: timeLimit(10_000) });
+  const response = await fetch(`${url}/metrics`, { signal: timeoutSignal(10_000) });
   expect(response.status).toBe(200);
   return { type: response.headers.get("content-type") ?? "", text: await response.text() };
 }
@@ -36,7 +36,7 @@ it("every node publishes the metric catalog, exactly one is serving, and request
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify(body),
-      signal: timeLimit(10_000),
+      signal: timeoutSignal(10_000),
     });
   await post("/v1/sessions", { sessionId, ttlMs: 60_000 });
   for (let i = 0; i < 5; i++) await post(`/v1/locks/lock-${i}:acquire`, { sessionId, claimId: `claim-${i}` });
@@ -52,7 +52,7 @@ it("every node publishes the metric catalog, exactly one is serving, and request
 
   for (const { type, text } of all) {
     expect(type).toContain("text/plain");
-    for (const name of Object.keys(catalogue)) expect(text).toContain(`# TYPE ${metricPrefix}${name} `);
+    for (const name of Object.keys(metricCatalog)) expect(text).toContain(`# TYPE ${metricPrefix}${name} `);
     // Client-supplied names must never appear in labels.
     expect(text).not.toMatch(/metrics-are-no-secret|claim-0|lock-0/);
     expect(valueOf(text, "holdfast_storage_write_seconds_count")).toBeGreaterThan(0);

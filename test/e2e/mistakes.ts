@@ -5,7 +5,7 @@
  */
 
 /** The state of the cluster when a row runs. */
-export type Stage =
+export type MistakeStage =
   /** No cluster, only files. */
   | "alone"
   /** All three nodes are running. */
@@ -36,7 +36,7 @@ export interface Mistake {
   readonly needsProcess?: true;
 }
 
-export interface Answered {
+export interface MistakeOutput {
   readonly code: number | null;
   readonly signal: string | null;
   readonly stdout: string;
@@ -47,8 +47,8 @@ export interface Answered {
  * Returns the ways in which a command's result differs from `row`, whose placeholders must already be
  * expanded.
  */
-export function faultsOf(
-  result: Answered,
+export function mismatchesOf(
+  result: MistakeOutput,
   row: Pick<Mistake, "code" | "wrong" | "where" | "remedy" | "stream">,
 ): readonly string[] {
   const mismatches: string[] = [];
@@ -59,11 +59,11 @@ export function faultsOf(
   for (const part of ["wrong", "where", "remedy"] as const) {
     if (row[part] === "" || !output.includes(row[part])) mismatches.push(`missing "${part}" fragment: ${row[part]}`);
   }
-  return [...mismatches, ...crudeness(`${result.stdout}\n${result.stderr}`)];
+  return [...mismatches, ...leakedInternalsOf(`${result.stdout}\n${result.stderr}`)];
 }
 
 /** Returns internals that must never reach a user in any format, such as a stack trace or `undefined`. */
-export function crudeness(text: string): readonly string[] {
+export function leakedInternalsOf(text: string): readonly string[] {
   const leak = /^\s+at .*[:(]|node:internal|an internal error|\bundefined\b|\[object |\bNaN\b/m.exec(text);
   return leak === null ? [] : [`contains ${JSON.stringify(leak[0])}`];
 }
@@ -1024,7 +1024,7 @@ const withoutQuorum: readonly Mistake[] = [
   },
 ];
 
-export const mistakes: Readonly<Record<Stage, readonly Mistake[]>> = {
+export const mistakes: Readonly<Record<MistakeStage, readonly Mistake[]>> = {
   alone,
   serving,
   "without-n3": withoutN3,

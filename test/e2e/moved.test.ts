@@ -39,7 +39,7 @@ function nodeOf({ id, http }: Address, members: readonly Address[], isHere = tru
   );
   const settings = `settings:\n  defaultTtlMs: ${ttlMs}\n`;
   writeFileSync(config, `clusterName: moved\nmembers:\n${lines.join("")}${settings}`);
-  return new ClusterNode({ id, url: `http://127.0.0.1:${http}`, place: directory, config, isHere });
+  return new ClusterNode({ id, url: `http://127.0.0.1:${http}`, directory, config, isHere });
 }
 
 function start(node: ClusterNode): void {

@@ -6,14 +6,14 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { createHoldfast, type Holdfast, type HoldfastOptions, NotAcquiredError } from "../../src/index.ts";
-import { type Ran, start } from "../cli/process.ts";
+import { type CliResult, start } from "../cli/process.ts";
 import { root } from "../support/root.ts";
 import type { Cluster } from "./cluster.ts";
 import { createTools, eventNames, eventOf, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, lock, ask: request, name } = tools;
+const { run, lock, request, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -23,7 +23,7 @@ afterEach(() => tools.clean());
 
 afterAll(() => cluster.destroy());
 
-function command(...args: readonly string[]): Promise<Ran> {
+function command(...args: readonly string[]): Promise<CliResult> {
   return start([...args, "--endpoint", cluster.urls.join(",")]).ended;
 }
 
@@ -124,7 +124,7 @@ test("a named holder's max-hold expiry is reported once, to the next job that re
   ];
 
   expect(jobs.map(({ code }) => code)).toEqual([0, 90, 0]);
-  expect(eventOf(jobs[1] as Ran, "failed")?.["text"]).toContain(`${lockName} was lost (max-hold)`);
+  expect(eventOf(jobs[1] as CliResult, "failed")?.["text"]).toContain(`${lockName} was lost (max-hold)`);
 });
 
 describe("library clients with the same named holder", () => {

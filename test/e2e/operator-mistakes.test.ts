@@ -8,11 +8,11 @@ import { createServer as createHttpServer } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { endAll, type Ran, run } from "../cli/process.ts";
+import { endAll, type CliResult, run } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { shareOf } from "../support/scale.ts";
 import { type Cluster, type ClusterNode, eventually } from "./cluster.ts";
-import { crudeness, faultsOf, type Mistake, mistakes } from "./mistakes.ts";
+import { leakedInternalsOf, mismatchesOf, type Mistake, mistakes } from "./mistakes.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
@@ -40,7 +40,7 @@ describe("the error message checker", () => {
   const right = { code: 64, signal: null, stdout: "", stderr: "--wait is no number: write one\n" };
 
   it("accepts a correct result", () => {
-    expect(faultsOf(right, row)).toEqual([]);
+    expect(mismatchesOf(right, row)).toEqual([]);
   });
 
   it.each([
@@ -53,11 +53,11 @@ describe("the error message checker", () => {
     ["a stack trace", { ...right, stderr: `${right.stderr}    at main (file:///main.js:3:9)\n` }, row],
     ["output that contains `undefined`", { ...right, stdout: "name undefined" }, row],
   ])("rejects %s", (_what, result, expected) => {
-    expect(faultsOf(result, expected)).toHaveLength(1);
+    expect(mismatchesOf(result, expected)).toHaveLength(1);
   });
 
   it("rejects a message on the wrong stream", () => {
-    expect(faultsOf(right, { ...row, stream: "stdout" })).toHaveLength(3);
+    expect(mismatchesOf(right, { ...row, stream: "stdout" })).toHaveLength(3);
   });
 });
 
@@ -108,13 +108,13 @@ function testAll(rows: readonly Mistake[]): void {
 
     const { wrong, where, remedy } = row;
     const expected = { ...row, wrong: expand(wrong), where: expand(where), remedy: expand(remedy) };
-    expect(faultsOf(textResult, expected), JSON.stringify(textResult)).toEqual([]);
+    expect(mismatchesOf(textResult, expected), JSON.stringify(textResult)).toEqual([]);
     if (jsonResult !== undefined)
       expect(jsonMismatchesOf(jsonResult, row), JSON.stringify(jsonResult)).toEqual([]);
   });
 }
 
-function execute(args: readonly string[], row: Mistake): Promise<Ran> {
+function execute(args: readonly string[], row: Mistake): Promise<CliResult> {
   const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join(","), ...row.environment };
   return run(args, { environment, isHere: row.needsProcess !== true });
 }
@@ -122,7 +122,7 @@ function execute(args: readonly string[], row: Mistake): Promise<Ran> {
 /**
  * Checks the exit code, and that the last output line is JSON unless the mistake is the output format itself.
  */
-function jsonMismatchesOf({ code, stdout, stderr }: Ran, row: Mistake): readonly string[] {
+function jsonMismatchesOf({ code, stdout, stderr }: CliResult, row: Mistake): readonly string[] {
   const mismatches = code === row.code ? [] : [`exit code ${code} instead of ${row.code}`];
   if (row.args.includes("-o")) return mismatches;
   const last = `${stdout}\n${stderr}`.trim().split("\n").at(-1) ?? "";
@@ -131,13 +131,13 @@ function jsonMismatchesOf({ code, stdout, stderr }: Ran, row: Mistake): readonly
   } catch {
     mismatches.push(`not JSON: ${last}`);
   }
-  return [...mismatches, ...crudeness(`${stdout}\n${stderr}`)];
+  return [...mismatches, ...leakedInternalsOf(`${stdout}\n${stderr}`)];
 }
 
 /** Expands `$name` placeholders. Uppercase names such as `$HOLDFAST_SEQUENCER` are left unchanged. */
 function expand(text: string): string {
   return text.replace(/\$([a-z][a-z0-9.-]*[a-z0-9])/g, (_, name: string) => {
-    return placeholders.get(name) ?? join(cluster.place, name);
+    return placeholders.get(name) ?? join(cluster.directory, name);
   });
 }
 
@@ -146,7 +146,7 @@ function node(id: string): ClusterNode {
 }
 
 function pathOf(name: string): string {
-  return join(cluster.place, name);
+  return join(cluster.directory, name);
 }
 
 const sound = [
@@ -245,7 +245,7 @@ async function makeClaims(): Promise<void> {
   const [holder, other] = ["h".repeat(24), "o".repeat(24)] as const;
   for (const id of [holder, other]) await mustRun("session", "create", "--id", id, "--ttl", "1h");
   await mustRun("semaphore", "set", "three", "--capacity", "3");
-  const { ask: request } = createTools(() => cluster);
+  const { request } = createTools(() => cluster);
   const held = await request("POST", "/v1/locks/held:acquire", { sessionId: holder });
   const one = await request("POST", "/v1/semaphores/three:acquire", { sessionId: holder, permits: 1 });
   expect([held.status, one.status]).toEqual([200, 200]);
@@ -253,7 +253,7 @@ async function makeClaims(): Promise<void> {
   placeholders.set("other-session", other);
 }
 
-async function mustRun(...args: readonly string[]): Promise<Ran> {
+async function mustRun(...args: readonly string[]): Promise<CliResult> {
   const result = await run(args, { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") } });
   expect(result.code, result.stderr).toBe(0);
   return result;

@@ -21,7 +21,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Cluster } from "./cluster.ts";
-import { copyClone, runsIn } from "./packed.ts";
+import { copyClone, expectPackageRuns } from "./packed.ts";
 import { startShortCluster } from "./run-harness.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -186,7 +186,7 @@ it("typesVersions maps every entry point for compilers that do not support `expo
   );
 });
 
-it("the installed package works as an ES module, with `require` and as a CLI", () => runsIn(project, process.execPath, cluster));
+it("the installed package works as an ES module, with `require` and as a CLI", () => expectPackageRuns(project, process.execPath, cluster));
 
 /** For a git dependency, npm runs only `prepare` in a fresh clone. */
 it.each([

@@ -38,7 +38,7 @@ const commonJs = `
  * Runs an ES module, a CommonJS program and the CLI in a directory where the package is installed. `node` may
  * be another runtime.
  */
-export async function runsIn(
+export async function expectPackageRuns(
   folder: string,
   node: string,
   cluster: Cluster,

@@ -8,7 +8,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import { delimiter, join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { commandLine, endAll, type Running, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { commandLine, endAll, type RunningProcess, startFile, temporaryDirectory, until } from "../cli/process.ts";
 import { root } from "../support/root.ts";
 import type { Cluster } from "./cluster.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
@@ -80,7 +80,7 @@ abstract class Pipeline {
   readonly results = new Map<string, Result>();
   readonly who: string;
   isCancelled = false;
-  readonly #shells = new Set<Running>();
+  readonly #shells = new Set<RunningProcess>();
 
   constructor(who: string) {
     this.who = who;
@@ -89,7 +89,7 @@ abstract class Pipeline {
   /** Runs the jobs that have no result yet. */
   abstract run(): Promise<void>;
   /** Sends the signal that the CI system sends to a running step on cancellation. */
-  protected abstract stop(shell: Running): void;
+  protected abstract stop(shell: RunningProcess): void;
   /** When a step counts as finished: when its shell exits, or when all writers have closed its output. */
   protected readonly stepEnd: "exit" | "close" = "exit";
 
@@ -180,7 +180,7 @@ class GitHub extends Pipeline {
   }
 
   /** GitHub signals only the shell. */
-  protected stop({ pid }: Running): void {
+  protected stop({ pid }: RunningProcess): void {
     process.kill(pid, "SIGINT");
   }
 }
@@ -226,7 +226,7 @@ class GitLab extends Pipeline {
   }
 
   /** GitLab signals the whole process group. */
-  protected stop({ pid }: Running): void {
+  protected stop({ pid }: RunningProcess): void {
     process.kill(-pid, "SIGTERM");
   }
 }

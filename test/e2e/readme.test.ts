@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { program } from "../support/root.ts";
-import { Cluster, eventually, timeLimit } from "./cluster.ts";
+import { Cluster, eventually, timeoutSignal } from "./cluster.ts";
 
 let cluster: Cluster;
 
@@ -45,7 +45,7 @@ async function request(
           method,
           headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers },
           ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-          signal: timeLimit(30_000),
+          signal: timeoutSignal(30_000),
         });
         const parsed = (await response.json()) as Record<string, unknown>;
         if (response.status !== 503) return { status: response.status, body: parsed };
@@ -97,7 +97,7 @@ it("the curl commands in docs/API.md succeed when run in order", async () => {
   // Skip the commands that need certificates.
   const lines = blocks.join("").replace(/^curl -K .*$/gm, "");
   const [node = ""] = cluster.urls;
-  const script = `cd ${cluster.place}\ncurl() { command curl -f --retry 5 "$@" && echo; }\n${lines}`;
+  const script = `cd ${cluster.directory}\ncurl() { command curl -f --retry 5 "$@" && echo; }\n${lines}`;
 
   const responses = await responsesOf(script.replace("http://127.0.0.1:7400", node));
 

@@ -7,7 +7,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSy
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { endAll, type Running, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { endAll, type RunningProcess, startFile, temporaryDirectory, until } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { scaled } from "../support/scale.ts";
 import { type Cluster, holdfast } from "./cluster.ts";
@@ -56,7 +56,7 @@ function sh(
   file: string,
   environment: Readonly<Record<string, string>> = {},
   ...args: readonly string[]
-): Running {
+): RunningProcess {
   const running = startFile("/bin/sh", [file, ...args], {
     cwd: path,
     environment: {
@@ -132,7 +132,7 @@ test("cron recipe: if the first host dies mid-job, one other host does the work 
     date: "echo 2027-01-31\n",
     report: 'echo "$NAME $$" >> log; [ "$NAME" = first ] && exec sleep 1000; sleep 0.5; echo done >> log\n',
   });
-  const host = (NAME: string): Running =>
+  const host = (NAME: string): RunningProcess =>
     sh(path, "nightly.sh", { NAME, PATH: `${path}:${path}/bin:${process.env["PATH"]}` });
   const first = host("first");
   await until(() => linesOf(join(path, "log")).length === 1);
@@ -209,13 +209,13 @@ test("leader discovery recipe: clients read the leader's address", async () => {
 
 test("rolling deploy recipe: hosts deploy one at a time, in request order", async () => {
   const path = directory("deploy", { restart: "exit 0", "wait-until-healthy": gatedScript("go") });
-  const hosts: Running[] = [];
+  const hosts: RunningProcess[] = [];
   for (let i = 0; i < scaled(4, 3); i++) {
     const host = sh(path, "deploy.sh");
     hosts.push(host);
     await (i === 0
       ? until(() => linesOf(join(path, "log")).length === 1)
-      : host.said("stderr", /waiting for deploy\/web at place/));
+      : host.waitForOutput("stderr", /waiting for deploy\/web at place/));
   }
   writeFileSync(join(path, "go"), "");
   const results = await Promise.all(hosts.map(({ ended }) => ended));
@@ -229,7 +229,7 @@ test("rolling deploy recipe: hosts deploy one at a time, in request order", asyn
 
 test("newest-version recipe: older versions are skipped, and other services keep their queue position", async () => {
   const path = directory("newest", { deploy: `echo "$1 $VERSION" >> deployed; ${gatedScript("go")}` });
-  const start = (service: string, VERSION: string): Running =>
+  const start = (service: string, VERSION: string): RunningProcess =>
     sh(path, "newest.sh", { VERSION }, service, VERSION);
   const waiting = async (count: number): Promise<void> => {
     while ((await tools.lock("deploy/prod"))["queueLength"] !== count)
@@ -291,7 +291,7 @@ describe("connection limiter recipe", () => {
     expect(await sh(path, "setup.sh").ended).toMatchObject({ code: 0 });
     const workers = Array.from({ length: scaled(8, 4) }, () => sh(path, "work.sh"));
     const settled = async () => {
-      const { body } = await tools.ask("GET", "/v1/semaphores/db%2Fconnections");
+      const { body } = await tools.request("GET", "/v1/semaphores/db%2Fconnections");
       return body["available"] === 0 && body["queueLength"] === workers.length - 3;
     };
     while (!(await settled())) await new Promise((resolve) => setTimeout(resolve, 20));

@@ -17,7 +17,7 @@ const clients: Redis[] = [];
 const validity = validFor(30, new Date());
 /** A corporate CA that signs only the client-facing certificates. */
 const company = createAuthority("company", validity);
-const pathOf = (...path: readonly string[]): string => join(cluster.place, ...path);
+const pathOf = (...path: readonly string[]): string => join(cluster.directory, ...path);
 
 beforeAll(async () => {
   cluster = await Cluster.create();

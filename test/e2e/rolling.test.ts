@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { scaled } from "../support/scale.ts";
-import { Cluster, eventually, pause, timeLimit } from "./cluster.ts";
+import { Cluster, eventually, pause, timeoutSignal } from "./cluster.ts";
 
 const clientCount = scaled(6, 4);
 /** Each restart targets the current leader. */
@@ -24,7 +24,7 @@ afterAll(async () => {
 interface Attempt {
   /** Undefined if there was no response. */
   readonly status: number | undefined;
-  readonly answer: Readonly<Record<string, unknown>>;
+  readonly json: Readonly<Record<string, unknown>>;
   readonly leader: string | null;
 }
 
@@ -50,17 +50,17 @@ class Client {
 
   async run(): Promise<void> {
     const sessionId = `${this.#name}-rolling-restart`;
-    await this.#ask("POST", "/v1/sessions", { sessionId, ttlMs }, 201);
+    await this.#request("POST", "/v1/sessions", { sessionId, ttlMs }, 201);
     let renewedMs = performance.now();
     for (let n = 0; !this.isStopping; n++) {
       const claimId = `${this.#name}-${n}`;
-      await this.#ask("POST", `/v1/locks/${this.#name}:acquire`, { sessionId, claimId }, 200);
-      await this.#ask("DELETE", `/v1/claims/${claimId}`, undefined, 200, sessionId);
+      await this.#request("POST", `/v1/locks/${this.#name}:acquire`, { sessionId, claimId }, 200);
+      await this.#request("DELETE", `/v1/claims/${claimId}`, undefined, 200, sessionId);
       // Pause, because the clients share the machine with the nodes.
       await pause(20);
       if (performance.now() - renewedMs < ttlMs / 3) continue;
       renewedMs = performance.now();
-      await this.#ask("POST", `/v1/sessions/${sessionId}:keepalive`, {}, 200);
+      await this.#request("POST", `/v1/sessions/${sessionId}:keepalive`, {}, 200);
     }
   }
 
@@ -68,10 +68,10 @@ class Client {
    * Retries with the same IDs until it gets a definite response. A redirect is followed immediately and does
    * not count as a failure.
    */
-  async #ask(method: string, path: string, body: object | undefined, wanted: number, session?: string) {
+  async #request(method: string, path: string, body: object | undefined, wanted: number, session?: string) {
     const startMs = performance.now();
     for (;;) {
-      const { status, answer: json, leader } = await this.#attempt(method, path, body, session);
+      const { status, json, leader } = await this.#attempt(method, path, body, session);
       if (status === 307 && leader !== null) {
         this.#url = leader;
         continue;
@@ -101,7 +101,7 @@ class Client {
       const response = await fetch(this.#url + path, {
         method,
         redirect: "manual",
-        signal: timeLimit(10_000),
+        signal: timeoutSignal(10_000),
         headers: {
           ...(body === undefined ? {} : { "content-type": "application/json" }),
           ...(session === undefined ? {} : { "holdfast-session": session }),
@@ -109,10 +109,10 @@ class Client {
         ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       });
       const json = (await response.json()) as Record<string, unknown>;
-      return { status: response.status, answer: json, leader: response.headers.get("holdfast-leader") };
+      return { status: response.status, json, leader: response.headers.get("holdfast-leader") };
     } catch (error) {
       const cause = (error as Error).cause as NodeJS.ErrnoException | undefined;
-      return { status: undefined, answer: { code: cause?.code ?? String(error) }, leader: null };
+      return { status: undefined, json: { code: cause?.code ?? String(error) }, leader: null };
     }
   }
 }

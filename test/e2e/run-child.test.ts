@@ -7,15 +7,15 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
-import { type Ran, temporaryDirectory, until } from "../cli/process.ts";
+import { type CliResult, temporaryDirectory, until } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
 import {
   createTools,
   eventNames,
   eventOf,
   eventsOf,
-  gone,
-  happened,
+  waitForExit,
+  waitForRunEvent,
   isRunning,
   pidsAfter,
   signal,
@@ -24,7 +24,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runShort, runHere: runInProcess, ask: request, lock, hold, name } = tools;
+const { run, runShort, runInProcess, request, lock, hold, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -62,7 +62,7 @@ function witnessOf(run: number): number | undefined {
 }
 
 async function sessionOf(running: ReturnType<typeof run>): Promise<string> {
-  return /^session (\w+)$/m.exec(await running.said("stdout", /^session \w+\n/m))?.[1] ?? "";
+  return /^session (\w+)$/m.exec(await running.waitForOutput("stdout", /^session \w+\n/m))?.[1] ?? "";
 }
 
 /** Closes the run's session from outside. The run finds out on its next keepalive. */
@@ -118,7 +118,7 @@ describe("`holdfast run`", () => {
     const lockName = name();
     const holder = await hold(lockName);
     const running = run([lockName, "--", "touch", marker]);
-    await happened(running, "waiting");
+    await waitForRunEvent(running, "waiting");
 
     running.child.kill("SIGTERM");
 
@@ -140,9 +140,9 @@ describe("`holdfast run`", () => {
       const lockName = name();
       const holder = await hold(lockName);
       const running = run([lockName, "-c", `echo x > ${marker}; exec sleep 1000`]);
-      await happened(running, "waiting");
+      await waitForRunEvent(running, "waiting");
       await holder.release();
-      await happened(running, "acquired");
+      await waitForRunEvent(running, "acquired");
 
       running.child.kill(name_);
 
@@ -164,7 +164,7 @@ describe("`holdfast run`", () => {
 
     for (const one of signals) {
       running.child.kill(`SIG${one}`);
-      await running.said("stdout", new RegExp(`^got ${one}$`, "m"));
+      await running.waitForOutput("stdout", new RegExp(`^got ${one}$`, "m"));
     }
 
     const result = await running.ended;
@@ -182,9 +182,9 @@ describe("`holdfast run`", () => {
     for (let i = 1; i <= 2; i++) {
       await until(() => witnessOf(runPid) !== undefined);
       signalAll(runPid, "SIGTERM");
-      await running.said("stdout", new RegExp(`^got ${i}$`, "m"));
+      await running.waitForOutput("stdout", new RegExp(`^got ${i}$`, "m"));
     }
-    await running.said("stderr", /"signal":"SIGTERM"[^]*"signal":"SIGTERM"/);
+    await running.waitForOutput("stderr", /"signal":"SIGTERM"[^]*"signal":"SIGTERM"/);
     signal(pid, "SIGUSR1");
 
     const result = await running.ended;
@@ -194,7 +194,7 @@ describe("`holdfast run`", () => {
   test("still forwards a signal if only the witness process received it earlier", async () => {
     const running = run([name(), "-c", `trap 'echo got; exit 3' TERM; echo "pids $$"; ${forever}`]);
     await pidsAfter(running, "pids");
-    await happened(running, "started");
+    await waitForRunEvent(running, "started");
     const { pid = 0 } = running.child;
     await until(() => witnessOf(pid) !== undefined);
     signal(witnessOf(pid) ?? 0, "SIGTERM");
@@ -222,7 +222,7 @@ describe("`holdfast run`", () => {
   test("passes SIGTERM to the command, exits with 143 and releases the lock", async () => {
     const lockName = name();
     const running = run([lockName, "--", "sleep", "1000"]);
-    await happened(running, "started");
+    await waitForRunEvent(running, "started");
 
     running.child.kill("SIGTERM");
 
@@ -231,8 +231,8 @@ describe("`holdfast run`", () => {
   });
 
   /** A single run, shared by the next three tests. */
-  let plain: Promise<Ran> | undefined;
-  const plainRun = (): Promise<Ran> => {
+  let plain: Promise<CliResult> | undefined;
+  const plainRun = (): Promise<CliResult> => {
     if (plain !== undefined) return plain;
     const script =
       'printf "%s|" "$@"; echo; cat; cat /proc/self/fdinfo/0 /proc/self/fdinfo/1 /proc/self/fdinfo/2';
@@ -278,7 +278,7 @@ describe("`holdfast run`", () => {
     const [shell = 0, child = 0] = await pidsAfter(running, "pids");
 
     signal(shell, "SIGKILL");
-    await happened(running, "lingering");
+    await waitForRunEvent(running, "lingering");
 
     expect(isRunning(child)).toBe(true);
     expect(await lock(lockName)).toMatchObject({ state: "held" });
@@ -293,7 +293,7 @@ describe("`holdfast run`", () => {
     const lockName = name();
     const running = run([lockName, "-c", 'sleep 1000 & echo "pids $!"; exit 3']);
     const [background = 0] = await pidsAfter(running, "pids");
-    const stderr = await happened(running, "lingering");
+    const stderr = await waitForRunEvent(running, "lingering");
     expect(stderr).toContain('"count":1');
     // Still held although the parent has exited, because the background process may be doing protected work.
     expect(await lock(lockName)).toMatchObject({ state: "held" });
@@ -318,7 +318,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     const running = run([lockName, "-c", `exec 3<&0; python3 -c '${python}' & exit 3`]);
     const [pid = 0] = await pidsAfter(running, "pids");
     await until(() => !isRunning(pid));
-    await happened(running, "lingering");
+    await waitForRunEvent(running, "lingering");
 
     // Long enough for the run to poll the process group.
     await new Promise((resolve) => setTimeout(resolve, 300));
@@ -338,7 +338,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
       `echo "session $HOLDFAST_SESSION"; sleep 1000 & echo "pids $!"; exit 0`,
     ]);
     const [background = 0] = await pidsAfter(running, "pids");
-    await happened(running, "lingering");
+    await waitForRunEvent(running, "lingering");
 
     await loseLock(running);
 
@@ -351,7 +351,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     const sessionId = await tools.session(15_000);
     const environment = { HOLDFAST_SESSION: sessionId };
     const running = run([name(), "-c", 'echo "pids $$"; exec sleep 1000'], { environment });
-    await happened(running, "acquired");
+    await waitForRunEvent(running, "acquired");
 
     await request("DELETE", `/v1/sessions/${sessionId}`);
 
@@ -391,7 +391,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     signal(running.pid, "SIGCONT");
     await until(() => state(pid) !== "T");
     running.child.kill("SIGTERM");
-    await gone(pid);
+    await waitForExit(pid);
     expect((await running.ended).code).not.toBe(0);
   });
 });

@@ -3,14 +3,14 @@
  * processes against a real cluster. See `run-lost.test.ts` for lost claims.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { commandLine, type Ran, start, until } from "../cli/process.ts";
+import { commandLine, type CliResult, start, until } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
 import {
   createTools,
   eventNames,
   eventOf,
   eventsOf,
-  gone,
+  waitForExit,
   isRunning,
   pidsAfter,
   startShortCluster,
@@ -18,7 +18,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runShort, runHere: runInProcess, ask: request, lock, hold, name } = tools;
+const { run, runShort, runInProcess, request, lock, hold, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -61,7 +61,7 @@ describe("`holdfast run` on a lock held by another client", () => {
     const holder = await hold(lockName);
     const endpoints = cluster.urls.join(",");
     const running = start(["run", "-v", lockName, "--endpoint", endpoints, "--", "echo", "ran"]);
-    await running.said(
+    await running.waitForOutput(
       "stderr",
       /^holdfast: waiting for t\S+ at place 1, held by the test \(session \w+\) for /m,
     );
@@ -128,7 +128,7 @@ test("a run passes its claim and a current sequencer to the command in HOLDFAST_
   const [url = ""] = cluster.urls;
   const environment = { HOLDFAST_ENDPOINTS: url.replace("127.0.0.1", "localhost") };
   const running = run([lockName, "-c", "env | grep ^HOLDFAST_; read line"], { environment });
-  const stdout = await running.said("stdout", /^HOLDFAST_SEQUENCER=.*\n/m);
+  const stdout = await running.waitForOutput("stdout", /^HOLDFAST_SEQUENCER=.*\n/m);
   const sequencers = [/^HOLDFAST_SEQUENCER=(.*)$/m.exec(stdout)?.[1]];
   const [{ body: checked }, { holders }] = await Promise.all([
     request("POST", "/v1/sequencers:check", { sequencers }),
@@ -169,7 +169,7 @@ describe("lock modes of `holdfast run`", () => {
   test("a shared lock admits other shared runs and excludes exclusive ones", async () => {
     const lockName = name();
     const reader = run([lockName, "-s", "-c", "echo $HOLDFAST_MODE; read line"]);
-    await reader.said("stdout", /^shared$/m);
+    await reader.waitForOutput("stdout", /^shared$/m);
 
     expect((await runInProcess([lockName, "-s", "-n", "--", "true"])).code).toBe(0);
     expect((await runInProcess([lockName, "-n", "--", "true"])).code).toBe(75);
@@ -182,7 +182,7 @@ describe("lock modes of `holdfast run`", () => {
     const semaphore = name();
     expect((await runInProcess([semaphore, "--permits", "1", "--", "true"])).code).toBe(64);
     const two = run([semaphore, "--permits", "2", "--capacity", "3", "-c", "echo $HOLDFAST_MODE; read line"]);
-    await two.said("stdout", /^semaphore$/m);
+    await two.waitForOutput("stdout", /^semaphore$/m);
 
     expect((await runInProcess([semaphore, "--permits", "1", "-n", "--", "true"])).code).toBe(0);
     expect((await runInProcess([semaphore, "--permits", "2", "-n", "--", "true"])).code).toBe(75);
@@ -224,7 +224,7 @@ describe("a nested run", () => {
   const lockName = name();
   /** Shared by the next two tests: one nested run on a different lock, and one on the outer run's lock. */
   let nested:
-    | Promise<{ readonly ran: Ran; readonly during: unknown; readonly lines: readonly string[] }>
+    | Promise<{ readonly ran: CliResult; readonly during: unknown; readonly lines: readonly string[] }>
     | undefined;
   const runNested = async () => {
     const printIds = (blocker: string) =>
@@ -232,7 +232,7 @@ describe("a nested run", () => {
     const other = commandLine(["run", name(), "-c", printIds("other")]);
     const same = commandLine(["run", "--json", lockName, "-c", printIds("same")]);
     const running = run([lockName, "-c", `${printIds("outer")}; ${other}; ${same}; echo after; read x`]);
-    await running.said("stdout", /^after$/m);
+    await running.waitForOutput("stdout", /^after$/m);
     const during = await lock(lockName);
     running.child.stdin?.end("\n");
     const ran = await running.ended;
@@ -295,7 +295,7 @@ describe("a nested run", () => {
     expect(await lock(lockName)).toMatchObject({ state: "held" });
     running.child.kill("SIGTERM");
 
-    await gone(background);
+    await waitForExit(background);
     await running.ended;
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
@@ -337,7 +337,7 @@ test("a run with --slots passes its own slot numbers to the command", async () =
     "-c",
     `echo "$HOLDFAST_SLOT $HOLDFAST_SLOTS"; ${forever}`,
   ]);
-  await first.said("stdout", /^0 0,1$/m);
+  await first.waitForOutput("stdout", /^0 0,1$/m);
 
   const second = await run([pool, "--slots", "1", "--", "printenv", "HOLDFAST_SLOTS"]).ended;
   const plain = await run([pool, "--permits", "1", "-c", 'echo "none:$HOLDFAST_SLOT"']).ended;
@@ -364,7 +364,7 @@ describe("`holdfast revoke` on a run's lock", () => {
       "-c",
       "trap 'echo stopped; exit 0' TERM; echo began; while :; do sleep 0.05; done",
     ]);
-    await running.said("stdout", /began/);
+    await running.waitForOutput("stdout", /began/);
     const next = run([lockName, "--", "echo", "next"]);
     await until(async () => (await lock(lockName))["queueLength"] === 1);
 
@@ -384,7 +384,7 @@ describe("`holdfast revoke` on a run's lock", () => {
     await request("PUT", `/v1/semaphores/${pool}`, { capacity: 2 });
     const holders = [1, 2].map(() => run([pool, "--permits", "1", "-c", `echo $HOLDFAST_CLAIM; ${forever}`]));
     const [claim = ""] = await Promise.all(
-      holders.map(async (holder) => (await holder.said("stdout", /^\S+$/m)).trim()),
+      holders.map(async (holder) => (await holder.waitForOutput("stdout", /^\S+$/m)).trim()),
     );
 
     const rejected = await revoke(pool);
@@ -409,7 +409,7 @@ describe("a run with several resources (--also)", () => {
       'echo "$HOLDFAST_LOCK $HOLDFAST_MODE" $(echo $HOLDFAST_SEQUENCERS | wc -w); echo "$HOLDFAST_SEQUENCERS" | grep -c "^$HOLDFAST_SEQUENCER "';
 
     const running = run([one, ...more, "-c", `${script}; ${forever}`]);
-    await running.said("stdout", /^1$/m);
+    await running.waitForOutput("stdout", /^1$/m);
     const held = await Promise.all([lock(two), request("GET", `/v1/semaphores/${pool}`)]);
     const rejected = await runInProcess([two, "-n", "--also-shared", one, "--", "true"]);
     running.child.kill("SIGTERM");

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { endAll, type Ran, type Running, type RunOptions, run, start, until } from "../cli/process.ts";
+import { endAll, type CliResult, type RunningProcess, type RunOptions, run, start, until } from "../cli/process.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 
 /** The minimum TTL of this cluster: eight election timeouts. */
@@ -20,7 +20,7 @@ export function startShortCluster(options: Pick<ClusterOptions, "isHere" | "size
   return Cluster.start({ ...options, edit });
 }
 
-export interface Answer {
+export interface HarnessResponse {
   readonly status: number;
   readonly body: Record<string, unknown>;
 }
@@ -33,18 +33,18 @@ export interface RunTools {
    * Starts `holdfast run --json` with the default TTL, because a process may stall for two seconds on a busy
    * machine.
    */
-  run(args: readonly string[], options?: RunOptions): Running;
+  run(args: readonly string[], options?: RunOptions): RunningProcess;
   /**
    * Like `run`, with a short TTL. For tests that wait for the lease to expire, or for a keepalive to report a
    * loss.
    */
-  runShort(args: readonly string[], options?: RunOptions): Running;
+  runShort(args: readonly string[], options?: RunOptions): RunningProcess;
   /**
    * Like `run`, but runs to completion inside the test process. Only for commands that do no I/O and receive
    * no signals.
    */
-  runHere(args: readonly string[], options?: RunOptions): Promise<Ran>;
-  ask(method: string, path: string, body?: unknown, sessionId?: string): Promise<Answer>;
+  runInProcess(args: readonly string[], options?: RunOptions): Promise<CliResult>;
+  request(method: string, path: string, body?: unknown, sessionId?: string): Promise<HarnessResponse>;
   lock(name: string): Promise<Record<string, unknown>>;
   /** Holds a lock until `release` is called or its 60-second session expires. */
   hold(name: string): Promise<{ readonly sessionId: string; release(): Promise<void> }>;
@@ -83,11 +83,11 @@ export function createTools(cluster: () => Cluster): RunTools {
   });
   const prefix = ["run", "--json"];
   return {
-    ask: request,
+    request,
     session,
     run: (args, options) => start([...prefix, ...args], inCluster(options)),
     runShort: (args, options) => start([...prefix, "--ttl", shortTtl, ...args], inCluster(options)),
-    runHere: (args, options) => run([...prefix, ...args], { ...inCluster(options), isHere: true }),
+    runInProcess: (args, options) => run([...prefix, ...args], { ...inCluster(options), isHere: true }),
     lock: async (name) => (await request("GET", `/v1/locks/${name}`)).body,
     hold: async (name) => {
       const sessionId = await session(60_000);
@@ -117,22 +117,22 @@ export function eventsOf(text: string): readonly RunEvent[] {
     .map((line) => JSON.parse(line) as RunEvent);
 }
 
-export function eventNames(result: Ran): readonly string[] {
+export function eventNames(result: CliResult): readonly string[] {
   return eventsOf(result.stderr).map(({ event }) => event);
 }
 
-export function eventOf(result: Ran | Running, name: string): RunEvent | undefined {
+export function eventOf(result: CliResult | RunningProcess, name: string): RunEvent | undefined {
   const text = typeof result.stderr === "string" ? result.stderr : result.stderr();
   return eventsOf(text.slice(0, text.lastIndexOf("\n") + 1)).find(({ event }) => event === name);
 }
 
-export function happened(running: Running, event: string): Promise<string> {
-  return running.said("stderr", new RegExp(`"event":"${event}".*\n`));
+export function waitForRunEvent(running: RunningProcess, event: string): Promise<string> {
+  return running.waitForOutput("stderr", new RegExp(`"event":"${event}".*\n`));
 }
 
 /** Returns the PIDs that the command printed after `word`, and registers them for cleanup. */
-export async function pidsAfter(running: Running, word: string): Promise<readonly number[]> {
-  const text = await running.said("stdout", new RegExp(`^${word} .*\n`, "m"));
+export async function pidsAfter(running: RunningProcess, word: string): Promise<readonly number[]> {
+  const text = await running.waitForOutput("stdout", new RegExp(`^${word} .*\n`, "m"));
   const line = text.split("\n").find((one) => one.startsWith(`${word} `)) ?? "";
   const pids = line.split(" ").slice(1).map(Number);
   for (const pid of pids) strays.add(pid);
@@ -149,7 +149,7 @@ export function isRunning(pid: number): boolean {
   }
 }
 
-export function gone(pid: number): Promise<void> {
+export function waitForExit(pid: number): Promise<void> {
   return until(() => !isRunning(pid));
 }
 

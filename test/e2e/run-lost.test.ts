@@ -9,8 +9,8 @@ import {
   createTools,
   eventNames,
   eventOf,
-  gone,
-  happened,
+  waitForExit,
+  waitForRunEvent,
   isRunning,
   pidsAfter,
   signal,
@@ -19,7 +19,7 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runShort, ask: request, lock, name } = tools;
+const { run, runShort, request, lock, name } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ size: 1 });
@@ -87,7 +87,7 @@ describe("`holdfast run` exits with 90", () => {
     signal(running.pid, "SIGSTOP");
     await until(async () => (await lock(lockName))["state"] === "free");
     running.child.stdin?.end("\n");
-    await gone(pid);
+    await waitForExit(pid);
     signal(running.pid, "SIGCONT");
 
     const result = await running.ended;
@@ -108,7 +108,7 @@ describe("`holdfast run` exits with 90", () => {
     ]);
     const [pid = 0] = await pidsAfter(running, "pids");
     const waiting = run([lockName, "-c", `kill -0 ${pid} && echo together; true`]);
-    await happened(waiting, "waiting");
+    await waitForRunEvent(waiting, "waiting");
     // From here on, the command must exit within the lease plus the lock-delay.
     signal(running.pid, "SIGSTOP");
     await until(async () => (await lock(lockName))["state"] === "delayed");
@@ -124,7 +124,7 @@ describe("`holdfast run` exits with 90", () => {
     const running = runShort([name(), "-c", `echo "pids $$"; ${forever}`]);
     const brief = run([name(), "-c", "echo ready; read line; exit 6"]);
     const [pid = 0] = await pidsAfter(running, "pids");
-    await brief.said("stdout", /ready/);
+    await brief.waitForOutput("stdout", /ready/);
 
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     brief.child.stdin?.end("\n");

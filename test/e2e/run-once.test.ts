@@ -5,13 +5,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { commandLine, type Ran, temporaryDirectory } from "../cli/process.ts";
+import { commandLine, type CliResult, temporaryDirectory } from "../cli/process.ts";
 import { type Cluster, holdfast } from "./cluster.ts";
-import { createTools, eventNames, eventOf, happened, startShortCluster } from "./run-harness.ts";
+import { createTools, eventNames, eventOf, waitForRunEvent, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { runHere: runInProcess, lock, name, ask: request } = tools;
+const { runInProcess, lock, name, request } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -19,8 +19,8 @@ beforeAll(async () => {
 afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
 
-const codesOf = (all: readonly Ran[]) => all.map(({ code }) => code);
-const wasStarted = (ran: Ran): boolean => eventNames(ran).includes("started");
+const codesOf = (all: readonly CliResult[]) => all.map(({ code }) => code);
+const wasStarted = (ran: CliResult): boolean => eventNames(ran).includes("started");
 
 test("--once runs the command until it succeeds for a key, and skips it afterwards", async () => {
   const day = name();
@@ -46,7 +46,7 @@ test("--newer skips versions that are not newer, and reports an older one as sup
 
   expect(codesOf(ran)).toEqual([0, 0, 75, 0, 0]);
   expect(ran.map(wasStarted)).toEqual([true, true, false, false, false]);
-  expect(eventOf(ran[2] as Ran, "failed")).toMatchObject({ code: "superseded" });
+  expect(eventOf(ran[2] as CliResult, "failed")).toMatchObject({ code: "superseded" });
 });
 
 test("a skipped run explains why even without a terminal, unless its --once key is the latest", async () => {
@@ -81,9 +81,9 @@ test.each([
   async (flag, one, two, code) => {
     const [migrate, as] = [name(), name()];
     const first = tools.run([migrate, "--as", as, flag, one, "-c", "read line"]);
-    await happened(first, "started");
+    await waitForRunEvent(first, "started");
     const second = tools.run([migrate, "--as", as, flag, two, "--", "true"]);
-    await happened(second, "waiting");
+    await waitForRunEvent(second, "waiting");
 
     first.child.stdin?.end("\n");
 
@@ -96,7 +96,7 @@ test.each([
 test("a step whose --once guard is revoked exits with 90, and the named holder's next step runs the job", async () => {
   const [migrate, as] = [name(), name()];
   const first = tools.run([migrate, "--as", as, "--once", "v7", "--lock-delay", "0s", "--", "sleep", "1000"]);
-  await happened(first, "started");
+  await waitForRunEvent(first, "started");
   const [guard] = (await lock(`${migrate}%23once`))["holders"] as { claimId: string }[];
 
   await request("POST", `/v1/claims/${guard?.claimId}:revoke`, { reason: "a test" });
@@ -129,7 +129,7 @@ test("a key or note that is not valid UTF-8 is rejected", async () => {
 test("--once does not start the command at the claim limit, until an operator removes notes", async () => {
   const small = await startShortCluster({ isHere: true, size: 1 });
   const cli = (...args: readonly string[]) => holdfast(args, small.urls);
-  const { runHere: runOnSmall, ask: requestOnSmall } = createTools(() => small);
+  const { runInProcess: runOnSmall, request: requestOnSmall } = createTools(() => small);
   const send = (invoice: number) => runOnSmall([`invoice/${invoice}`, "--once", "sent", "--", "true"]);
   try {
     await requestOnSmall("PUT", "/v1/cluster/settings", { claims: 3, claimsPerSession: 3 });
@@ -168,7 +168,7 @@ test("--newer rejects a lock whose note is not a number, and explains how to cle
 test("--once does not record the key if the lock was lost", async () => {
   const lost = name();
   const running = tools.run([lost, "--once", "x", "-c", 'echo "$HOLDFAST_SESSION"; sleep 1000']);
-  const session = (await running.said("stdout", /\n/)).trim();
+  const session = (await running.waitForOutput("stdout", /\n/)).trim();
   const { sessionRef } = (await request("GET", `/v1/sessions/${session}`)).body;
   await request("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });
 
@@ -185,7 +185,7 @@ test("--once does not record the key after a signal, even if the command exits w
     "-c",
     "trap 'exit 0' TERM; echo ready; sleep 1000 & wait",
   ]);
-  await running.said("stdout", /ready/);
+  await running.waitForOutput("stdout", /ready/);
   process.kill(running.pid, "SIGTERM");
   const ran = await running.ended;
 

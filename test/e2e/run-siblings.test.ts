@@ -1,12 +1,12 @@
 /** Sibling runs inside one run, as under `make -j`. Only the hold of an enclosing run covers a command. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { commandLine, type Running, run as runProgram } from "../cli/process.ts";
+import { commandLine, type RunningProcess, run as runProgram } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
-import { createTools, eventNames, eventOf, happened, startShortCluster } from "./run-harness.ts";
+import { createTools, eventNames, eventOf, waitForRunEvent, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, runHere: runInProcess, name, ask: request } = tools;
+const { run, runInProcess, name, request } = tools;
 
 beforeAll(async () => {
   cluster = await startShortCluster({ isHere: true, size: 1 });
@@ -21,7 +21,7 @@ afterAll(() => cluster.destroy());
 async function enter(args: readonly string[], environment: Record<string, string> = {}) {
   const running = run([...args, "-c", "env | grep ^HOLDFAST_; echo entered; read line"], { environment });
   const inside = async (): Promise<{ environment: Record<string, string> }> => {
-    const lines = (await running.said("stdout", /^entered$/m)).split("\n");
+    const lines = (await running.waitForOutput("stdout", /^entered$/m)).split("\n");
     return {
       environment: Object.fromEntries(lines.flatMap((line) => (line.includes("=") ? [line.split("=")] : []))),
     };
@@ -29,7 +29,7 @@ async function enter(args: readonly string[], environment: Record<string, string
   return { running, inside };
 }
 
-async function leave(running: Running): Promise<number | null> {
+async function leave(running: RunningProcess): Promise<number | null> {
   running.child.stdin?.end("\n");
   return (await running.ended).code;
 }
@@ -46,7 +46,7 @@ describe.each([
 
     const skipped = await runInProcess([db, "--if-held", "skip", "--", "true"], outer);
     const second = await enter([db], outer.environment);
-    await happened(second.running, "waiting");
+    await waitForRunEvent(second.running, "waiting");
     expect(await leave(first.running)).toBe(0);
     const inSecond = await second.inside();
     const inner = [
@@ -83,7 +83,7 @@ test("a waiting step is shown the claim of a killed nested run, and can release 
   killed.running.child.kill("SIGKILL");
   killed.running.child.stdin?.end();
   const step = run([db, "--as", as, "--", "true"]);
-  await happened(step, "waiting");
+  await waitForRunEvent(step, "waiting");
 
   const released = await runProgram(["release", claimId], { ...outer, isHere: true });
 
@@ -99,11 +99,11 @@ test("sibling runs with --shared get separate holds, and an exclusive sibling qu
 
   const other = await runInProcess([db, "--shared", "-n", "--", "true"], outer);
   const writer = await enter([db], outer.environment);
-  await happened(writer.running, "waiting");
+  await waitForRunEvent(writer.running, "waiting");
   await leave(reader.running);
 
   expect(eventNames(other)).toEqual(["session", "acquired", "started", "exited", "released"]);
-  await happened(writer.running, "acquired");
+  await waitForRunEvent(writer.running, "acquired");
 });
 
 test("an enclosing run's shared hold does not cover an exclusive request, alone or with --also", async () => {

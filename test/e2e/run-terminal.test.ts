@@ -5,13 +5,13 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { commandLine, type Running, startFile } from "../cli/process.ts";
+import { commandLine, type RunningProcess, startFile } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
-import { createTools, gone, isRunning, pidsAfter, startShortCluster } from "./run-harness.ts";
+import { createTools, waitForExit, isRunning, pidsAfter, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { ask: request, lock, name } = tools;
+const { request, lock, name } = tools;
 
 // Requires util-linux's `script`; the BSD version has different flags.
 const hasScript =
@@ -26,7 +26,7 @@ afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
 
 /** Runs under `script`, whose stdin is the keyboard and whose stdout is the screen. */
-function onTerminal(...args: readonly string[]): Running {
+function onTerminal(...args: readonly string[]): RunningProcess {
   // A loss is detected after at most a third of the TTL.
   const flags = ["-v", "--ttl", "9s", "--endpoint", cluster.urls.join(",")];
   const line = `exec ${commandLine(["run", ...flags, ...args])}`;
@@ -34,8 +34,8 @@ function onTerminal(...args: readonly string[]): Running {
 }
 
 /** Like `pidsAfter`, for terminal output, whose lines end with CRLF. */
-async function numbersAfter(running: Running, word: string): Promise<readonly number[]> {
-  const text = await running.said("stdout", new RegExp(`^${word} .*\r\n`, "m"));
+async function numbersAfter(running: RunningProcess, word: string): Promise<readonly number[]> {
+  const text = await running.waitForOutput("stdout", new RegExp(`^${word} .*\r\n`, "m"));
   return (new RegExp(`^${word} (.*)\r$`, "m").exec(text)?.[1] ?? "").split(" ").map(Number);
 }
 
@@ -58,7 +58,7 @@ describe.skipIf(!hasScript)("`holdfast run` on a terminal", () => {
 
     running.child.stdin?.write("typed\n");
 
-    await running.said("stdout", /read typed/);
+    await running.waitForOutput("stdout", /read typed/);
     expect((await running.ended).code).toBe(0);
   });
 
@@ -69,7 +69,7 @@ describe.skipIf(!hasScript)("`holdfast run` on a terminal", () => {
     const [parent = 0] = await numbersAfter(running, "pids");
 
     running.child.stdin?.write("\x03");
-    await running.said("stdout", /interrupted 1/);
+    await running.waitForOutput("stdout", /interrupted 1/);
     process.kill(parent, "SIGTERM");
 
     const result = await running.ended;
@@ -88,19 +88,19 @@ describe.skipIf(!hasScript)("`holdfast run` on a terminal", () => {
     await request("DELETE", `/v1/sessions/${sessionId}`);
 
     expect((await running.ended).code).toBe(90);
-    await Promise.all(pids.map(gone));
+    await Promise.all(pids.map(waitForExit));
   });
 
   test("keeps the lock while a background process is running", async () => {
     const lockName = name();
     const running = onTerminal(lockName, "-c", 'sleep 1000 & echo "pids $!"; exit 3');
     const [background = 0] = await numbersAfter(running, "pids");
-    await running.said("stdout", /one process of its group still runs/);
+    await running.waitForOutput("stdout", /one process of its group still runs/);
     expect(await lock(lockName)).toMatchObject({ state: "held" });
 
     // The shell starts background processes with SIGINT ignored, so Ctrl-C has no effect.
     running.child.stdin?.write("\x03");
-    await running.said("stdout", new RegExp(`To end it: kill ${background}\\b`));
+    await running.waitForOutput("stdout", new RegExp(`To end it: kill ${background}\\b`));
     process.kill(background, "SIGKILL");
 
     expect((await running.ended).code).toBe(3);

@@ -1,7 +1,7 @@
 /** A watcher sees every lock change exactly once and in order, whatever happens to the nodes. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { createHoldfast, type Holdfast } from "../../src/index.ts";
-import { endAll, type Running, start } from "../cli/process.ts";
+import { endAll, type RunningProcess, start } from "../cli/process.ts";
 import { bodyOf, Cluster, type ClusterNode, eventually, holdfast } from "./cluster.ts";
 
 let cluster: Cluster;
@@ -19,7 +19,7 @@ afterAll(async () => {
   await cluster.destroy();
 });
 
-function watch(endpoints: readonly string[], ...args: readonly string[]): Running {
+function watch(endpoints: readonly string[], ...args: readonly string[]): RunningProcess {
   return start(["watch", ...args], { environment: { HOLDFAST_ENDPOINTS: endpoints.join() } });
 }
 
@@ -28,7 +28,7 @@ const summary = (line: string): string => {
   return `${resources[0].lock} ${reason ?? state}`;
 };
 
-const linesOf = (running: Running): readonly string[] =>
+const linesOf = (running: RunningProcess): readonly string[] =>
   running.stdout().split("\n").slice(0, -1).map(summary);
 
 const revisionNow = async ({ url }: ClusterNode): Promise<number> =>
@@ -102,7 +102,7 @@ describe("watched lock changes", () => {
     expect(linesOf(command)).toEqual(expected);
     expect(command.stderr()).toBe("");
     const alone = watch([lagging.url], "away/", "--since", "0");
-    expect(await alone.said("stderr", /missing/)).toContain("no node remembers them");
+    expect(await alone.waitForOutput("stderr", /missing/)).toContain("no node remembers them");
   });
 });
 
@@ -119,7 +119,7 @@ describe("holdfast watch", () => {
     await first.release();
     await second;
     const command = watch(cluster.urls, "text/", "--since", String(since));
-    const text = await command.said("stdout", /bob after .*released/);
+    const text = await command.waitForOutput("stdout", /bob after .*released/);
 
     const time = /^\d{4}-\d\d-\d\dT[\d:.]+Z text\/a: /;
     expect(
@@ -144,7 +144,7 @@ describe("holdfast watch", () => {
     const lock = await client.lock("back/a");
     await holdfast(["revoke", "back/a", "--in", "5m", "--reason", "hotfix first"], cluster.urls);
     const command = watch(cluster.urls, "back/", "--since", String(since));
-    expect(await command.said("stdout", /taken/)).toMatch(
+    expect(await command.waitForOutput("stdout", /taken/)).toMatch(
       /back\/a: taken back from ann in 5m.*: hotfix first/,
     );
     await lock.release();

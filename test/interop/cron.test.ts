@@ -4,7 +4,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
-import { endAll, type Running, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { endAll, type RunningProcess, startFile, temporaryDirectory, until } from "../cli/process.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { recipeFiles } from "../e2e/recipe-files.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
@@ -58,7 +58,7 @@ afterAll(async () => {
   directory.remove();
 });
 
-function start(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Running {
+function start(args: readonly string[], environment: Readonly<Record<string, string>> = {}): RunningProcess {
   const HOLDFAST_ENDPOINTS = cluster.urls.join();
   return startFile(process.execPath, args, {
     cwd: directory.path,
@@ -67,7 +67,7 @@ function start(args: readonly string[], environment: Readonly<Record<string, str
 }
 
 /** Returns the scheduled times for which any of the instances printed `word`. */
-const firesOf = (word: string, instances: readonly Running[]): readonly string[] =>
+const firesOf = (word: string, instances: readonly RunningProcess[]): readonly string[] =>
   instances.flatMap(({ stdout }) =>
     [...stdout().matchAll(new RegExp(`${word} (\\S+)`, "g"))].map(([, fire = ""]) => fire),
   );
@@ -95,7 +95,7 @@ it("node-cron runs each scheduled job once, even if instances are killed or a cl
 
 it("a node-cron report is written once, by another instance if the first crashes or fails", async () => {
   const dying = start(["reporting.mjs"], { REPORT: "hangs" });
-  await dying.said("stdout", /begins/);
+  await dying.waitForOutput("stdout", /begins/);
   const others = [
     start(["reporting.mjs"], { REPORT: "fails" }),
     start(["reporting.mjs"]),

@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { condaForge, debian, find, type Program } from "./programs.ts";
+import { condaForge, debian, find, type ExternalProgram } from "./programs.ts";
 
 const isAllowed = process.env["CI"] !== undefined && process.getuid?.() === 0;
 
@@ -18,8 +18,8 @@ export function setup(): (() => void) | undefined {
 }
 
 /** Returns the packages that provide the missing programs. */
-function missingOf(packages: Partial<Record<Program, string>>): readonly string[] {
-  const missing = Object.entries(packages).filter(([program]) => find(program as Program) === undefined);
+function missingOf(packages: Partial<Record<ExternalProgram, string>>): readonly string[] {
+  const missing = Object.entries(packages).filter(([program]) => find(program as ExternalProgram) === undefined);
   return missing.flatMap(([, names]) => names.split(" "));
 }
 

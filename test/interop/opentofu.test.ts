@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 
 import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { endAll, type Ran, type Running, run, startFile, until } from "../cli/process.ts";
+import { endAll, type CliResult, type RunningProcess, run, startFile, until } from "../cli/process.ts";
 import { Cluster, statusOf } from "../e2e/cluster.ts";
 import { recipeFiles } from "../e2e/recipe-files.ts";
 import { freePorts } from "../support/ports.ts";
@@ -24,7 +24,7 @@ resource "terraform_data" "slow" {
 let cluster: Cluster;
 let folder: string;
 let port: number;
-let bridge: Running;
+let bridge: RunningProcess;
 
 beforeAll(async () => {
   cluster = await Cluster.start();
@@ -33,7 +33,7 @@ beforeAll(async () => {
 afterAll(() => cluster.destroy());
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(cluster.place, "tofu-"));
+  folder = mkdtempSync(join(cluster.directory, "tofu-"));
   mkdirSync(join(folder, "states"));
   [port = 0] = await freePorts(1);
   await startBridge();
@@ -54,18 +54,18 @@ for (const name of ["tofu", "terraform"] as const) {
 
   describe.skipIf(program === undefined)(name, () => {
     /** Runs the tool in the given user's own working directory. */
-    const start = (user: string, ...args: readonly string[]): Running =>
+    const start = (user: string, ...args: readonly string[]): RunningProcess =>
       startFile(program as string, [...args, "-no-color"], {
         cwd: join(folder, user),
         environment: { CHECKPOINT_DISABLE: "1", TF_CLI_CONFIG_FILE: "/dev/null" },
       });
-    const apply = (user: string, ...args: readonly string[]): Running =>
+    const apply = (user: string, ...args: readonly string[]): RunningProcess =>
       start(user, "apply", "-auto-approve", ...args);
     const began = (): Promise<void> => until(() => existsSync(join(folder, "began")));
     const go = (): void => writeFileSync(join(folder, "go"), "");
     /** Extracts the lock holder's run ID from the output of a rejected run. */
-    const idOf = ({ stderr }: Ran): string => /already locked:\s+ID=(\S+)/.exec(stderr)?.[1] ?? "";
-    const release = (id: string): Promise<Ran> =>
+    const idOf = ({ stderr }: CliResult): string => /already locked:\s+ID=(\S+)/.exec(stderr)?.[1] ?? "";
+    const release = (id: string): Promise<CliResult> =>
       run(["release", "--as", `tofu ${id}`], { environment: access() });
 
     beforeEach(async () => {
@@ -83,7 +83,7 @@ for (const name of ["tofu", "terraform"] as const) {
 
       const rejected = await apply("bob").ended;
       const waiting = apply("bob", "-lock-timeout=10m");
-      await bridge.said("stderr", /(LOCK [^]*){2}/);
+      await bridge.waitForOutput("stderr", /(LOCK [^]*){2}/);
       go();
 
       // Older versions of Terraform show the details of the rejected run, not those of the holder.
@@ -101,7 +101,7 @@ for (const name of ["tofu", "terraform"] as const) {
       go();
 
       const id = idOf(await apply("bob").ended);
-      const unlock = (id: string): Promise<Ran> => start("bob", "force-unlock", "-force", id).ended;
+      const unlock = (id: string): Promise<CliResult> => start("bob", "force-unlock", "-force", id).ended;
       const wrong = await unlock("11111111-2222-3333-4444-555555555555");
       // Terraform does not send the lock ID with `force-unlock`.
       const released = await (name === "tofu" ? unlock(id) : release(id));

@@ -119,14 +119,14 @@ for (const { name, words: args, listens } of servers) {
   it.skipIf(found === undefined)(
     `${name} workers take turns holding a lock and leave it free, even if one crashes`,
     async () => {
-      const folder = mkdtempSync(join(cluster.place, "web-"));
+      const folder = mkdtempSync(join(cluster.directory, "web-"));
       writeFileSync(join(folder, "web.py"), app);
       const environment = {
         HOLDFAST_ENDPOINTS: cluster.urls.join(),
         PYTHONPATH: `${folder}:${join(root, "src/clients/python")}`,
       };
       const server = startFile(found as string, args.split(" "), { environment, cwd: folder });
-      const [, address] = listens.exec(await server.said("stderr", listens)) ?? [];
+      const [, address] = listens.exec(await server.waitForOutput("stderr", listens)) ?? [];
 
       await expect(fetch(`http://${address}/crash`)).rejects.toThrow();
       const responses = await Promise.all(
@@ -152,7 +152,7 @@ const logrotate = find("logrotate");
 it.skipIf(logrotate === undefined)(
   "the audit log recipe neither drops nor duplicates changes when logrotate rotates the file",
   async () => {
-    const folder = mkdtempSync(join(cluster.place, "audit-"));
+    const folder = mkdtempSync(join(cluster.directory, "audit-"));
     const page = readFileSync(join(root, "docs/RECIPES.md"), "utf8");
     const [, recipe = ""] = /```sh\n(# file: audit\.sh\n[^]*?)```/.exec(page) ?? [];
     writeFileSync(join(folder, "audit.sh"), recipe);

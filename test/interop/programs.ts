@@ -20,13 +20,13 @@ export const debian = {
 /** conda-forge packages for programs that Debian lacks, keyed by the file that they provide. */
 export const condaForge = { terraform: "terraform", tofu: "opentofu", traefik: "traefik" } as const;
 
-export type Program = keyof typeof debian | keyof typeof condaForge;
+export type ExternalProgram = keyof typeof debian | keyof typeof condaForge;
 
 /** System directories are not on every user's `PATH`, and jars never are. */
 const extraFolders = ["/usr/sbin", "/sbin", "/usr/share/zookeeper/bin", "/usr/share/java"];
 
 /** Returns the path of a program or jar, or undefined if it is not installed. */
-export function find(program: Program): string | undefined {
+export function find(program: ExternalProgram): string | undefined {
   if (program === "python3") return findPython();
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), ...extraFolders];
   return folders.map((folder) => join(folder, program)).find((path) => existsSync(path));

@@ -32,7 +32,7 @@ const hostOf = (url: string): string => new URL(url).host;
 /** Starts nginx on a free port. `serverBlock` returns the contents of its `server` block. */
 async function startNginx(serverBlock: (upstream: string) => string): Promise<string> {
   const [port = 0] = await freePorts(1);
-  const directory = join(cluster.place, `nginx-${port}`);
+  const directory = join(cluster.directory, `nginx-${port}`);
   mkdirSync(directory);
   const config = join(directory, "nginx.conf");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
@@ -96,7 +96,7 @@ it.skipIf(traefik === undefined || python === undefined)(
     const [node] = single.nodes as readonly [ClusterNode];
     const [port] = await freePorts(1);
     const url = `http://127.0.0.1:${port}`;
-    const config = join(cluster.place, "traefik.yaml");
+    const config = join(cluster.directory, "traefik.yaml");
     writeFileSync(
       config,
       `http:
@@ -119,14 +119,14 @@ it.skipIf(traefik === undefined || python === undefined)(
     const environment = { HOLDFAST_ENDPOINTS: url, PYTHONPATH: join(root, "src/clients/python") };
     const program = startFile(python as string, ["-c", twice], { environment });
     const fence = await holdfast.withLock("clients/library", (lock) => lock.fence);
-    await program.said("stdout", /^\d+\n/);
+    await program.waitForOutput("stdout", /^\d+\n/);
 
     await node.stop();
     const again = holdfast.withLock("clients/library", (lock) => lock.fence);
     program.child.stdin?.end("\n\n");
     // The TypeScript client sends no User-Agent header.
-    await proxy.said("stdout", /" 502 \d+ "-" "Python/);
-    await proxy.said("stdout", /" 502 \d+ "-" "-"/);
+    await proxy.waitForOutput("stdout", /" 502 \d+ "-" "Python/);
+    await proxy.waitForOutput("stdout", /" 502 \d+ "-" "-"/);
     node.start();
 
     expect(await again).toBeGreaterThan(fence);
@@ -142,7 +142,7 @@ it.skipIf(traefik === undefined || python === undefined)(
 
 it.skipIf(haproxy === undefined)("nodes pass HAProxy's Redis health checks and serve Redis clients through it", async () => {
   const ports = await freePorts(3);
-  const config = join(cluster.place, "haproxy.cfg");
+  const config = join(cluster.directory, "haproxy.cfg");
   const servers = cluster.urls
     .map((url, i) => `server n${i + 1} ${hostOf(url)} check inter 200 rise 1`)
     .join("\n  ");
@@ -226,10 +226,10 @@ it.skipIf(promtool === undefined)(
   "promtool accepts the Prometheus configuration in docs/METRICS.md, including the TLS settings",
   async () => {
     const page = readFileSync(join(root, "docs/METRICS.md"), "utf8");
-    const config = join(cluster.place, "prometheus.yml");
+    const config = join(cluster.directory, "prometheus.yml");
     writeFileSync(config, [...page.matchAll(/```yaml\n([^]*?)```/g)].map(([, lines]) => lines).join(""));
-    copyFileSync(join(root, "docs/grafana/alerts.yaml"), join(cluster.place, "alerts.yaml"));
-    for (const file of ["ca.crt", "monitor.token"]) writeFileSync(join(cluster.place, file), "");
+    copyFileSync(join(root, "docs/grafana/alerts.yaml"), join(cluster.directory, "alerts.yaml"));
+    for (const file of ["ca.crt", "monitor.token"]) writeFileSync(join(cluster.directory, file), "");
 
     const { stdout } = await runFile(promtool as string, ["check", "config", "--syntax-only", config]);
 

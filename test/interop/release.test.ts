@@ -9,9 +9,9 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeF
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { endAll, type Ran, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { endAll, type CliResult, startFile, temporaryDirectory, until } from "../cli/process.ts";
 import type { Cluster } from "../e2e/cluster.ts";
-import { copyClone, runsIn } from "../e2e/packed.ts";
+import { copyClone, expectPackageRuns } from "../e2e/packed.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
 import { freeBase } from "../support/ports.ts";
 import { root } from "../support/root.ts";
@@ -90,7 +90,7 @@ describe.skipIf(!canRelease)("a release", () => {
 
     execFileSync("npm", ["install", "--silent", `git+${pathToFileURL(repository)}`], { cwd: folder });
 
-    await runsIn(folder, process.execPath, cluster);
+    await expectPackageRuns(folder, process.execPath, cluster);
   });
 
   it.skipIf(!hasMicromamba).each([
@@ -110,7 +110,7 @@ describe.skipIf(!canRelease)("a release", () => {
     expect(added.code).toBe(0);
     expect(added.stderr.replace(localConfigWarning, "")).toBe("");
     expect(added.stdout).not.toMatch(/warn/i);
-    await runsIn(folder, node, cluster);
+    await expectPackageRuns(folder, node, cluster);
   });
 
   it.each([
@@ -126,7 +126,7 @@ describe.skipIf(!canRelease)("a release", () => {
     execFileSync("npm", ["install", "--silent", file], { cwd: folder });
 
     const program = join(tools, "node_modules/.bin", runtime);
-    await runsIn(folder, program, cluster, run);
+    await expectPackageRuns(folder, program, cluster, run);
     await expectMutualExclusion(folder, program, run);
   });
 
@@ -136,7 +136,7 @@ describe.skipIf(!canRelease)("a release", () => {
    */
   async function expectMutualExclusion(folder: string, runtime: string, args: readonly string[]): Promise<void> {
     const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
-    const start = (file: string): Promise<Ran> =>
+    const start = (file: string): Promise<CliResult> =>
       startFile(runtime, [...args, file], { cwd: folder, environment }).ended;
     copyFileSync(join(root, "docs/examples/first-lock.ts"), join(folder, "close.mts"));
     writeFileSync(join(folder, "turns.mts"), turns);
@@ -191,7 +191,7 @@ describe.skipIf(!canRelease)("a release", () => {
     for (const name of ["sh", "readlink", "echo"]) symlinkSync(`/bin/${name}`, join(bin, name));
     const base = await freeBase();
     const environment = { PATH: bin, HOLDFAST_ENDPOINTS: `http://127.0.0.1:${base}` };
-    const holdfast = (...args: string[]): Promise<Ran> =>
+    const holdfast = (...args: string[]): Promise<CliResult> =>
       startFile(join(bin, "holdfast"), args, { environment }).ended;
 
     startFile(join(bin, "holdfast"), ["dev", "--port", `${base}`, "--data", join(directory, "data")], {

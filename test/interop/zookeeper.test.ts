@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { LockView } from "../../src/api/types.ts";
 import { createHoldfast, type Holdfast } from "../../src/index.ts";
-import { endAll, type Running, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { endAll, type RunningProcess, startFile, temporaryDirectory, until } from "../cli/process.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { root } from "../support/root.ts";
@@ -38,7 +38,7 @@ afterAll(async () => {
   directory.remove();
 });
 
-interface Bridge extends Running {
+interface Bridge extends RunningProcess {
   readonly address: string;
 }
 
@@ -47,7 +47,7 @@ async function startBridge(wanted?: string): Promise<Bridge> {
   const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
   const file = join(root, "docs/bridges/zookeeper.mjs");
   const bridge = startFile(process.execPath, [file, address], { environment });
-  await bridge.said("stdout", /can connect/);
+  await bridge.waitForOutput("stdout", /can connect/);
   return { ...bridge, address };
 }
 
@@ -106,7 +106,7 @@ async function getLock(name: string): Promise<LockView> {
   return (await response.json()) as LockView;
 }
 
-function hold(path: string): Running {
+function hold(path: string): RunningProcess {
   const hosts = bridges.map(({ address }) => address).join();
   return startFile(python as string, ["-c", holder, hosts, path]);
 }
@@ -133,9 +133,9 @@ it.skipIf(!hasCurator)("Curator's recipes behave the same with the bridge as wit
 
 it.skipIf(!python)("a kazoo lock survives a restart of each ZooKeeper bridge, and a leader that hangs and then crashes", async () => {
   const first = hold("/kept");
-  await first.said("stdout", /held/);
+  await first.waitForOutput("stdout", /held/);
   const second = hold("/kept");
-  await second.said("stdout", /CONNECTED/);
+  await second.waitForOutput("stdout", /CONNECTED/);
 
   for (const [i, bridge] of [...bridges].entries()) {
     bridge.child.kill("SIGKILL");
@@ -145,7 +145,7 @@ it.skipIf(!python)("a kazoo lock survives a restart of each ZooKeeper bridge, an
   const leader = await cluster.leaderToKill();
   leader.signal("SIGSTOP");
   first.child.stdin?.end("\n");
-  await second.said("stdout", /held/);
+  await second.waitForOutput("stdout", /held/);
   await leader.kill();
   leader.start();
   await cluster.ready(leader);
@@ -163,7 +163,7 @@ it.skipIf(!python)("Holdfast clients and ZooKeeper clients exclude each other on
   const theirs = hold("/shared/name");
   await until(async () => (await getLock("shared/name")).queueLength === 1);
   await ours.release();
-  await theirs.said("stdout", /held/);
+  await theirs.waitForOutput("stdout", /held/);
 
   expect(await holdfast.tryLock("shared/name")).toBeUndefined();
   const [kazooHolder] = (await getLock("shared/name")).holders;

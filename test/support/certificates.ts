@@ -5,7 +5,7 @@
 import type { NodeCertificates } from "../../src/server/certs/folder.ts";
 import {
   createAuthority,
-  type Issued,
+  type IssuedCertificate,
   issueMember,
   type Validity,
   validFor,
@@ -17,13 +17,13 @@ export const tenDays = validFor(10, now);
 
 export const authority = createAuthority("test", tenDays);
 /** An unrelated CA with the same cluster name. */
-export const stranger = createAuthority("test", tenDays);
+export const foreignCa = createAuthority("test", tenDays);
 
-export function issued(id: string, by: Issued = authority, validity: Validity = tenDays): Issued {
+export function issued(id: string, by: IssuedCertificate = authority, validity: Validity = tenDays): IssuedCertificate {
   return issueMember(by, { clusterName: "test", id, hosts: ["127.0.0.1", "localhost"] }, validity);
 }
 
-export function filesOf({ certificate, key }: Issued, ca = authority.certificate): NodeCertificates {
+export function filesOf({ certificate, key }: IssuedCertificate, ca = authority.certificate): NodeCertificates {
   const pair = { certificate, key, expiresAt: tenDays.to };
   return {
     ca,
@@ -38,19 +38,19 @@ export function filesOf({ certificate, key }: Issued, ca = authority.certificate
 /** A node's certificates, which a test can replace to simulate rotation. */
 export class Files {
   current: NodeCertificates;
-  readonly #users: ((certificates: NodeCertificates) => void)[] = [];
+  readonly #subscribers: ((certificates: NodeCertificates) => void)[] = [];
 
-  constructor(pair: Issued) {
+  constructor(pair: IssuedCertificate) {
     this.current = filesOf(pair);
   }
 
   follow(use: (certificates: NodeCertificates) => void): void {
-    this.#users.push(use);
+    this.#subscribers.push(use);
     use(this.current);
   }
 
   replace(certificates: NodeCertificates): void {
     this.current = certificates;
-    for (const use of this.#users) use(certificates);
+    for (const use of this.#subscribers) use(certificates);
   }
 }

@@ -1,7 +1,7 @@
 /** Prints a one-line summary at the end of a run: `N passed, N failed, N skipped`. */
 import type { Reporter, TestModule } from "vitest/node";
 
-export default class ClosingLine implements Reporter {
+export default class SummaryReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const counts = { passed: 0, failed: 0, skipped: 0 };
     for (const module of modules) {

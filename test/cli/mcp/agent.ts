@@ -9,7 +9,7 @@ import { StdioClientTransport } from "@modelcontextprotocol/sdk/client/stdio.js"
 import { LoggingMessageNotificationSchema } from "@modelcontextprotocol/sdk/types.js";
 import { program } from "../../support/root.ts";
 
-export interface Answer {
+export interface AgentToolResult {
   readonly text: string;
   /** The result's `structuredContent`. */
   readonly fields: Readonly<Record<string, unknown>>;
@@ -20,13 +20,13 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface AgentProgram {
+export interface TestAgent {
   readonly client: Client;
   readonly pid: number;
   /** Log notifications received from the server. */
-  readonly told: readonly string[];
-  call(tool: string, given?: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<Answer>;
-  take(path: string): Promise<Answer>;
+  readonly notifications: readonly string[];
+  call(tool: string, given?: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<AgentToolResult>;
+  take(path: string): Promise<AgentToolResult>;
   /** Closes the server's stdin, as real agents do. */
   close(): Promise<void>;
 }
@@ -38,7 +38,7 @@ export interface AgentOptions {
   readonly words?: readonly string[];
 }
 
-export async function startAgent(options: AgentOptions): Promise<AgentProgram> {
+export async function startAgent(options: AgentOptions): Promise<TestAgent> {
   const { name, folder, endpoints, words = [] } = options;
   const transport = new StdioClientTransport({
     command: process.execPath,
@@ -59,15 +59,15 @@ export async function startAgent(options: AgentOptions): Promise<AgentProgram> {
    */
   let given: unknown;
   let pendingCall: Promise<unknown> = Promise.resolve();
-  const send: AgentProgram["call"] = async (tool, args = {}, more = {}) => {
+  const send: TestAgent["call"] = async (tool, args = {}, more = {}) => {
     const named = given === undefined ? args : { ...args, agent: args["agent"] ?? given };
     const result = await client.callTool({ name: tool, arguments: named }, undefined, more);
     const [{ text }] = result.content as readonly [{ readonly text: string }];
-    const fields = (result.structuredContent ?? {}) as Answer["fields"];
+    const fields = (result.structuredContent ?? {}) as AgentToolResult["fields"];
     given ??= fields["agent"];
     return { text, fields, isError: result.isError === true };
   };
-  const call: AgentProgram["call"] = (...request) => {
+  const call: TestAgent["call"] = (...request) => {
     if (given !== undefined) return send(...request);
     const response = pendingCall.then(() => send(...request));
     pendingCall = response.catch(() => undefined);
@@ -76,7 +76,7 @@ export async function startAgent(options: AgentOptions): Promise<AgentProgram> {
   return {
     client,
     pid: transport.pid ?? 0,
-    told: notifications,
+    notifications,
     call,
     take: (path) => call("take_lock", { path, why: `${name} changes ${path}` }),
     close: () => client.close(),

@@ -9,15 +9,15 @@ import { createHoldfast } from "../../../src/clients/typescript/holdfast.ts";
 import { Cluster, eventually, holdfast } from "../../e2e/cluster.ts";
 import { freePorts } from "../../support/ports.ts";
 import { commandLine, startFile, start as startProgram, temporaryDirectory } from "../process.ts";
-import { type AgentProgram, type Answer, makeClone, startAgent } from "./agent.ts";
+import { type TestAgent, type AgentToolResult, makeClone, startAgent } from "./agent.ts";
 
 const directory = temporaryDirectory();
 const shop = makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git");
 let cluster: Cluster;
 /** All three agents work in the same repository. */
-let ann: AgentProgram;
-let ben: AgentProgram;
-let cy: AgentProgram;
+let ann: TestAgent;
+let ben: TestAgent;
+let cy: TestAgent;
 
 beforeAll(async () => {
   cluster = await Cluster.start({ size: 1, isHere: true });
@@ -43,14 +43,14 @@ const isRejected = { isError: false, fields: { state: "refused" } };
 const isWaiting = { isError: false, fields: { state: "waiting" } };
 
 /** Waits until a lock held by `agent` has `count` waiters. */
-async function untilWaiterCount(agent: AgentProgram, count: number): Promise<void> {
+async function untilWaiterCount(agent: TestAgent, count: number): Promise<void> {
   const check = async (): Promise<boolean> =>
     JSON.stringify((await agent.call("list_locks")).fields["yours"]).includes(`"waiting":${count}`);
   await eventually(check, () => `expected ${count} waiters`);
 }
 
 /** Waits until the agent has received a notification. */
-async function untilNotified({ told }: AgentProgram): Promise<void> {
+async function untilNotified({ notifications: told }: TestAgent): Promise<void> {
   await eventually(
     async () => told.length > 0,
     () => "no notification was received",
@@ -176,9 +176,9 @@ it("agents that share one MCP server are distinguished by their names", async ()
 
 describe("two conversations that share an MCP server and pass no agent name", () => {
   /** Calls the tool directly, without adding the remembered agent name. */
-  async function call(tool: string, given: object = {}): Promise<Answer> {
+  async function call(tool: string, given: object = {}): Promise<AgentToolResult> {
     const result = await ann.client.callTool({ name: tool, arguments: { ...given } });
-    const fields = result.structuredContent as Answer["fields"];
+    const fields = result.structuredContent as AgentToolResult["fields"];
     return { text: String(fields["message"]), fields, isError: result.isError === true };
   }
 
@@ -402,7 +402,7 @@ describe.concurrent("an agent's locks", () => {
     const next = await first.call("take_lock", { path: "README.md", why: "go on" });
 
     const lost = /LOST these locks.*\n- src\/api\/routes\.ts: an operator ended it: "it hangs"/;
-    expect(first.told).toEqual([expect.stringMatching(lost)]);
+    expect(first.notifications).toEqual([expect.stringMatching(lost)]);
     expect(next).toMatchObject({ fields: { state: "yours", lost: ["src/api/routes.ts"] } });
     expect(next.text).toMatch(lost);
     expect((await first.call("list_locks")).text).not.toContain("LOST");
@@ -413,7 +413,7 @@ describe.concurrent("an agent's locks", () => {
 
     expect(await second.call("wait_for_lock", { ...routes, path: "src" })).toMatchObject(isYours);
     await untilNotified(first);
-    expect(first.told).toEqual([expect.stringContaining("- src/api/routes.ts: ")]);
+    expect(first.notifications).toEqual([expect.stringContaining("- src/api/routes.ts: ")]);
   });
 });
 
@@ -433,7 +433,7 @@ describe("the `holdfast mcp` process", () => {
   it("releases all locks immediately when stdin closes", async () => {
     const running = start("--ttl", "1h");
     running.child.stdin?.write(takeRequest(1, "src"));
-    await running.said("stdout", /src is yours/);
+    await running.waitForOutput("stdout", /src is yours/);
 
     running.child.stdin?.end();
 
@@ -449,9 +449,9 @@ describe("the `holdfast mcp` process", () => {
       environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },
       cwd: shop,
     });
-    await parent.said("stderr", /locks of/);
+    await parent.waitForOutput("stderr", /locks of/);
     writeFileSync(fifo, takeRequest(1, "src"));
-    await parent.said("stdout", /src is yours/);
+    await parent.waitForOutput("stdout", /src is yours/);
 
     parent.child.kill("SIGKILL");
 

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { eventIn } from "../../../src/cli/mcp/hook-event.ts";
-import { agreedVersions, namedVersions } from "../../../src/cli/mcp/server.ts";
+import { parseHookEvent } from "../../../src/cli/mcp/hook-event.ts";
+import { negotiatedVersions, perRequestVersions } from "../../../src/cli/mcp/server.ts";
 import { toolList } from "../../../src/cli/mcp/tools.ts";
 import { root } from "../../support/root.ts";
 import { run } from "../process.ts";
@@ -77,7 +77,7 @@ describe.each([
    */
   const handled = (event: string, tool = "", input = {}) =>
     hooks[event]?.some(({ matcher = ".*" }) => new RegExp(`^(?:${matcher})$`).test(tool))
-      ? eventIn(
+      ? parseHookEvent(
           JSON.stringify({ session_id: "s", hook_event_name: event, tool_name: tool, tool_input: input }),
         )
       : undefined;
@@ -141,7 +141,7 @@ it("the documented tool table lists every MCP tool, and the agent instructions m
 });
 
 it("the documented MCP versions match the supported ones", () => {
-  expect(page).toContain(`Versions of the protocol: ${agreedVersions.at(-1)} to ${namedVersions[0]}.`);
+  expect(page).toContain(`Versions of the protocol: ${negotiatedVersions.at(-1)} to ${perRequestVersions[0]}.`);
 });
 
 it("the documented options exist in `holdfast mcp --help`", async () => {

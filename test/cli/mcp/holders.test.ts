@@ -1,13 +1,13 @@
 /** Tests the lookup of other agents' locks against stubbed cluster responses. */
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { Others, type Read } from "../../../src/cli/mcp/holders.ts";
-import { thingsFrom } from "../../../src/cli/mcp/lock-names.ts";
+import { HolderLookup, type ClusterRead } from "../../../src/cli/mcp/holders.ts";
+import { createResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
 import { temporaryDirectory } from "../process.ts";
 import { makeClone } from "./agent.ts";
 
 const directory = temporaryDirectory();
-const resources = thingsFrom({ folder: makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git") });
+const resources = createResourceResolver({ folder: makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git") });
 const holdings = { agent: "", awaited: [], isOwnSession: () => false, isOwn: () => false };
 
 afterAll(() => directory.remove());
@@ -26,7 +26,7 @@ it("finds other agents' locks on a file or its parent folders, across all pages 
     const at = Number(new URLSearchParams(path.replace(/^.*\?/, "")).get("cursor"));
     return { items: held.slice(at, at + 1), ...(at + 1 < held.length ? { cursor: String(at + 1) } : {}) };
   };
-  const others = new Others({ read: read as Read, things: resources, holdings });
+  const others = new HolderLookup({ read: read as ClusterRead, resolver: resources, holdings });
 
   const of = async (...paths: readonly string[]) => (await others.ofFiles(paths)).map(({ what }) => what);
   expect(await of("src/a/b.ts", "other")).toEqual(["src", "src/a", "src/a/b.ts"]);
@@ -40,7 +40,7 @@ it("fails instead of reporting no holders if the token may not read the locks", 
     throw new Error("forbidden");
   };
 
-  await expect(new Others({ read: read as Read, things: resources, holdings }).ofFiles(["a"])).rejects.toThrow(
+  await expect(new HolderLookup({ read: read as ClusterRead, resolver: resources, holdings }).ofFiles(["a"])).rejects.toThrow(
     "forbidden",
   );
 });

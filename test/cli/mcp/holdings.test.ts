@@ -4,13 +4,13 @@
  */
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { Holdings, type Loss } from "../../../src/cli/mcp/holdings.ts";
-import { type Thing, Things } from "../../../src/cli/mcp/lock-names.ts";
+import { Holdings, type LostHolding } from "../../../src/cli/mcp/holdings.ts";
+import { type AgentResource, ResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
 import type { Holdfast } from "../../../src/clients/typescript/holdfast.ts";
 import { createTestCluster, type TestCluster } from "../../../src/testing/cluster.ts";
 import { scaled } from "../../support/scale.ts";
 
-const resources = new Things({ root: "/shop", prefix: "shop", folder: "/shop" });
+const resources = new ResourceResolver({ root: "/shop", prefix: "shop", folder: "/shop" });
 const paths = [".", "a", "a/b", "a/b/c", "a/d"];
 const agentCount = 2;
 
@@ -58,14 +58,14 @@ async function run(cluster: TestCluster, { holdfast, holdings }: Agent, one: Ste
   await taking;
 }
 
-function overlap(one: Thing, other: Thing): boolean {
+function overlap(one: AgentResource, other: AgentResource): boolean {
   return one.lock === other.lock || one.above.includes(other.lock) || other.above.includes(one.lock);
 }
 
 function conflicts(agents: readonly Agent[]): readonly string[] {
   const held = agents.flatMap(({ holdings }, agent) => {
-    holdings.look();
-    return holdings.held.map(({ thing }) => ({ agent, thing }));
+    holdings.detectLosses();
+    return holdings.held.map(({ resource: thing }) => ({ agent, thing }));
   });
   return held.flatMap((one) =>
     held
@@ -78,7 +78,7 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
   const reported: string[] = [];
-  const lost = (losses: readonly Loss[]) => reported.push(...losses.map(({ thing }) => thing.shown));
+  const lost = (losses: readonly LostHolding[]) => reported.push(...losses.map(({ resource: thing }) => thing.shown));
   const holdings = new Holdings(holdfast, { agent: "", lost });
   for (const path of ["a", "b"]) {
     const request = { thing: resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
@@ -88,7 +88,7 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
   // As after a suspend: the lease has expired, but no timer has fired yet.
   cluster.pause(holdfast);
   await cluster.advance(60_000);
-  holdings.look();
+  holdings.detectLosses();
 
   expect(reported).toEqual(["a", "b"]);
   expect(holdings.takeLosses()).toHaveLength(2);
@@ -102,7 +102,7 @@ it.each([
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
   const reported: string[] = [];
-  const lost = (losses: readonly Loss[]) => reported.push(...losses.map(({ reason }) => reason));
+  const lost = (losses: readonly LostHolding[]) => reported.push(...losses.map(({ reason }) => reason));
   const limit = cause === "max-hold" ? { maxHoldMs: 20_000 } : {};
   const holdings = new Holdings(holdfast, { agent: "", lost, ...limit });
   const request = { thing: resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
@@ -127,7 +127,7 @@ it("no two agents hold overlapping paths, and nothing stays locked after all are
           expect(conflicts(agents)).toEqual([]);
         }
         for (const { holdings } of agents) {
-          const all = [...holdings.held.map(({ thing }) => thing), ...holdings.awaited];
+          const all = [...holdings.held.map(({ resource: thing }) => thing), ...holdings.awaited];
           await cluster.until(Promise.all(all.map((thing) => holdings.release(thing).catch(() => {}))));
         }
         // Longer than the lease plus the lock-delay of any lost lock.

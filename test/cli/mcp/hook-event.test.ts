@@ -1,6 +1,6 @@
 /** Parsing of hook events, in the format that each coding agent documents. */
 import { describe, expect, it } from "vitest";
-import { eventIn } from "../../../src/cli/mcp/hook-event.ts";
+import { parseHookEvent } from "../../../src/cli/mcp/hook-event.ts";
 import { agentNameMax } from "../../../src/cli/mcp/messages.ts";
 
 const session = "8f3c";
@@ -73,20 +73,20 @@ describe("an edit hook event", () => {
     ],
     ["VS Code", toolEvent("editFiles", { files: ["a", "b"] }), ["a", "b"]],
   ])("from %s yields the edited paths: %s", (_, text, paths) => {
-    expect(eventIn(text)).toEqual(edit(...paths));
+    expect(parseHookEvent(text)).toEqual(edit(...paths));
   });
 
   it("may have CRLF line endings and a byte order mark", () => {
     const text = JSON.stringify(JSON.parse(toolEvent("Write", { file_path: "a" })), undefined, 2);
 
-    expect(eventIn(`\uFEFF${text.replaceAll("\n", "\r\n")}\r\n`)).toEqual(edit("a"));
+    expect(parseHookEvent(`\uFEFF${text.replaceAll("\n", "\r\n")}\r\n`)).toEqual(edit("a"));
   });
 });
 
 it.each(["mcp__holdfast__take_lock", "mcp_holdfast_wait_for_lock", "MCP:release_lock"])(
   "a call to %s is parsed as a lock event with the agent name",
   (name) => {
-    expect(eventIn(toolEvent(name, { path: "src", agent: "x" }))).toEqual({
+    expect(parseHookEvent(toolEvent(name, { path: "src", agent: "x" }))).toEqual({
       kind: "lock",
       name: session,
       agent: "x",
@@ -96,7 +96,7 @@ it.each(["mcp__holdfast__take_lock", "mcp_holdfast_wait_for_lock", "MCP:release_
 
 describe("hook events with subagents", () => {
   const event = (name: string, more: object) =>
-    eventIn(JSON.stringify({ session_id: session, hook_event_name: name, ...more }));
+    parseHookEvent(JSON.stringify({ session_id: session, hook_event_name: name, ...more }));
   const running = (type: string) => ({ background_tasks: [{ id: "t", type, status: "running" }] });
 
   it.each([
@@ -136,11 +136,11 @@ describe("non-edit hook input", () => {
     toolEvent("Edit", { file_path: "a" }, "PostToolUse"),
     toolEvent("Edit", { file_path: "a" }, "SubagentStop"),
   ])("is parsed as kind other: %s", (text) => {
-    expect(eventIn(text)).toEqual({ kind: "other" });
+    expect(parseHookEvent(text)).toEqual({ kind: "other" });
   });
 
   it.each(["Stop", "SessionEnd", "stop", "sessionEnd", "AfterAgent"])("is parsed as kind end: %s", (name) => {
-    expect(eventIn(JSON.stringify({ session_id: session, hook_event_name: name }))).toEqual({
+    expect(parseHookEvent(JSON.stringify({ session_id: session, hook_event_name: name }))).toEqual({
       kind: "end",
       name: session,
     });
@@ -149,7 +149,7 @@ describe("non-edit hook input", () => {
   it.each(["", "{", "null", "[]", "{}", '{"hook_event_name":"PreToolUse"}', '{"session_id":"a"}'])(
     "is rejected as malformed: %s",
     (text) => {
-      expect(eventIn(text)).toBeUndefined();
+      expect(parseHookEvent(text)).toBeUndefined();
     },
   );
 });

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { type Method, Rpc, RpcError } from "../../../src/cli/mcp/rpc.ts";
+import { type RpcMethod, Rpc, RpcError } from "../../../src/cli/mcp/rpc.ts";
 
 function createRpc() {
   const lines: unknown[] = [];
   const aborted: string[] = [];
   const rpc = new Rpc({
-    methods: new Map<string, Method>([
+    methods: new Map<string, RpcMethod>([
       ["echo", (params) => params],
       [
         "fail",

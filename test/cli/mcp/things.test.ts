@@ -6,9 +6,9 @@ import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { Things, thingsFrom } from "../../../src/cli/mcp/lock-names.ts";
-import { hostBehind } from "../../../src/cli/mcp/remote-host.ts";
-import { addressOf, remoteName, topOf } from "../../../src/cli/mcp/repository.ts";
+import { ResourceResolver, createResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
+import { resolveSshHost } from "../../../src/cli/mcp/remote-host.ts";
+import { repositoryNameOf, remoteName, repositoryRootOf } from "../../../src/cli/mcp/repository.ts";
 import { temporaryDirectory } from "../process.ts";
 import { makeClone } from "./agent.ts";
 
@@ -37,7 +37,7 @@ describe("a repository's name", () => {
   it("is inherited from the source repository for a local clone", () => {
     const clone = makeClone(join(directory.path, "clone"), "../shop");
 
-    expect(addressOf(clone)).toBe("example.com/team/shop");
+    expect(repositoryNameOf(clone)).toBe("example.com/team/shop");
   });
 
   it("is the same in a worktree", () => {
@@ -48,8 +48,8 @@ describe("a repository's name", () => {
     writeFileSync(join(tree, ".git"), `gitdir: ${own}\n`);
     writeFileSync(join(own, "commondir"), "../..\n");
 
-    expect(topOf(tree)).toBe(tree);
-    expect(addressOf(tree)).toBe("example.com/team/shop");
+    expect(repositoryRootOf(tree)).toBe(tree);
+    expect(repositoryNameOf(tree)).toBe("example.com/team/shop");
   });
 
   it("uses the real SSH host name, not a user's alias", () => {
@@ -72,19 +72,19 @@ Host acme git.acme.com
     writeFileSync(join(home, ".ssh/more/one"), "host work.example.com\n  hostname ssh.github.com\n");
 
     for (const host of ["github.com-work", "GitHub.com-home", "work.example.com"])
-      expect(hostBehind(host, home)).toBe("github.com");
-    expect(hostBehind("acme", home)).toBe("git.internal");
+      expect(resolveSshHost(host, home)).toBe("github.com");
+    expect(resolveSshHost("acme", home)).toBe("git.internal");
     // Other users reach these hosts without any SSH configuration.
-    expect(hostBehind("git.acme.com", home)).toBe("git.acme.com");
-    expect(hostBehind("ssh.github.com", home)).toBe("github.com");
-    expect(hostBehind("github.com-work", directory.path)).toBe("github.com-work");
+    expect(resolveSshHost("git.acme.com", home)).toBe("git.acme.com");
+    expect(resolveSshHost("ssh.github.com", home)).toBe("github.com");
+    expect(resolveSshHost("github.com-work", directory.path)).toBe("github.com-work");
   });
 
   it("expands git's insteadOf abbreviations", () => {
     const short = makeClone(join(directory.path, "short"), "ex:team/shop.git");
     appendFileSync(join(short, ".git/config"), '[url "git@example.com:"]\n\tinsteadOf = ex:\n');
 
-    expect(addressOf(short)).toBe("example.com/team/shop");
+    expect(repositoryNameOf(short)).toBe("example.com/team/shop");
   });
 
   it("is the host name and directory if there is no remote", () => {
@@ -94,22 +94,22 @@ Host acme git.acme.com
     const plain = join(directory.path, "plain");
     mkdirSync(plain);
 
-    expect(addressOf(alone)).toBe(`${local}/alone`);
-    expect(addressOf(makeClone(join(directory.path, "of-alone"), alone))).toBe(`${local}/alone`);
-    expect(addressOf(plain)).toBe(`${local}/plain`);
+    expect(repositoryNameOf(alone)).toBe(`${local}/alone`);
+    expect(repositoryNameOf(makeClone(join(directory.path, "of-alone"), alone))).toBe(`${local}/alone`);
+    expect(repositoryNameOf(plain)).toBe(`${local}/plain`);
   });
 
   it("is resolved without looping if two clones are each other's remote", () => {
     const one = makeClone(join(directory.path, "a"), "../b");
     makeClone(join(directory.path, "b"), "../a");
 
-    expect(addressOf(one)).toMatch(/\/[ab]$/);
+    expect(repositoryNameOf(one)).toMatch(/\/[ab]$/);
   });
 });
 
 describe("a file's lock name", () => {
   const from = (folder: string, given?: string) =>
-    thingsFrom({ folder, ...(given === undefined ? {} : { root: given }) });
+    createResourceResolver({ folder, ...(given === undefined ? {} : { root: given }) });
 
   it("is the same wherever in the repository the agent was started", () => {
     const link = join(directory.path, "link-to-root");
@@ -173,7 +173,7 @@ describe("a file's lock name", () => {
 });
 
 describe("the `path` argument", () => {
-  const resources = new Things({ root, prefix: "shop", folder: root });
+  const resources = new ResourceResolver({ root, prefix: "shop", folder: root });
 
   it.each(["src/api", "./src/api/", "src//x/../api", join(root, "src/api")])(
     "%s is normalized and nested under its parent folders",
@@ -187,8 +187,8 @@ describe("the `path` argument", () => {
   );
 
   it("is relative to the agent's working directory if that is inside the repository", () => {
-    const below = new Things({ root, prefix: "shop", folder: join(root, "src") });
-    const elsewhere = new Things({ root, prefix: "shop", folder: "/" });
+    const below = new ResourceResolver({ root, prefix: "shop", folder: join(root, "src") });
+    const elsewhere = new ResourceResolver({ root, prefix: "shop", folder: "/" });
 
     expect(below.atPath("api/new.ts").lock).toBe("shop/src/api/new.ts");
     expect(below.atPath("../README.md").lock).toBe("shop/README.md");
@@ -252,11 +252,11 @@ describe("the `path` argument", () => {
   it("takes the case of the existing file if git's core.ignorecase is set", () => {
     const either = makeClone(join(directory.path, "either"), "git@example.com:team/shop.git");
     const given = "SRC/Api/ROUTES.ts";
-    expect(thingsFrom({ folder: either }).atPath(given).shown).toBe(given);
+    expect(createResourceResolver({ folder: either }).atPath(given).shown).toBe(given);
 
     writeFileSync(join(either, ".git/config"), "[core]\n\tignorecase = true\n");
-    expect(thingsFrom({ folder: either }).atPath(given).shown).toBe("src/api/routes.ts");
-    expect(thingsFrom({ folder: either }).atPath("SRC/New.ts").shown).toBe("src/New.ts");
+    expect(createResourceResolver({ folder: either }).atPath(given).shown).toBe("src/api/routes.ts");
+    expect(createResourceResolver({ folder: either }).atPath("SRC/New.ts").shown).toBe("src/New.ts");
   });
 
   it("may be the whole repository", () => {
@@ -276,7 +276,7 @@ describe("the `path` argument", () => {
 });
 
 describe("the `name` argument", () => {
-  const resources = new Things({ root, prefix: "shop", folder: root });
+  const resources = new ResourceResolver({ root, prefix: "shop", folder: root });
 
   it("is used as the lock name unchanged", () => {
     expect(resources.named("db/migrations")).toEqual({
@@ -291,7 +291,7 @@ describe("the `name` argument", () => {
   });
 
   it("is accepted with a warning if it matches a folder", () => {
-    expect(resources.named("src/api").doubt).toMatch(/does not cover it/);
+    expect(resources.named("src/api").warning).toMatch(/does not cover it/);
   });
 
   it("may look like a version", () => {

@@ -5,28 +5,28 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Running, run, startFile } from "../../cli/process.ts";
+import { type RunningProcess, run, startFile } from "../../cli/process.ts";
 import { Cluster, holdfast } from "../../e2e/cluster.ts";
 import { root } from "../../support/root.ts";
-import { goEnvironment, makeGoProject, whyNoGo } from "./go.ts";
+import { goEnvironment, createGoProject, goSkipReason } from "./go.ts";
 
 let cluster: Cluster;
 
 function go(...args: readonly string[]): Promise<unknown> {
-  return startFile("go", args, { environment: goEnvironment, cwd: join(cluster.place, "go") }).ended;
+  return startFile("go", args, { environment: goEnvironment, cwd: join(cluster.directory, "go") }).ended;
 }
 
-function start(test: string, endpoint: string, environment: Readonly<Record<string, string>> = {}): Running {
+function start(test: string, endpoint: string, environment: Readonly<Record<string, string>> = {}): RunningProcess {
   const args = ["-test.run", `^${test}`, "-test.v", "-test.timeout", "2m"];
   const all = { HOLDFAST_ENDPOINTS: endpoint, ...environment };
-  return startFile(join(cluster.place, "go/program"), args, { environment: all });
+  return startFile(join(cluster.directory, "go/program"), args, { environment: all });
 }
 
 const passed = { code: 0, stdout: expect.stringMatching(/^PASS$/m) };
 
-if (whyNoGo !== undefined) console.warn(`Skipping the Go client tests: ${whyNoGo}`);
+if (goSkipReason !== undefined) console.warn(`Skipping the Go client tests: ${goSkipReason}`);
 
-describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
+describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
   beforeAll(async () => {
     cluster = await Cluster.create();
     await run(["cert", "--config", cluster.configPath]);
@@ -34,8 +34,8 @@ describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
     const security = "security: { tls: tls, plain: true, anonymous: admin }";
     writeFileSync(cluster.configPath, config.replace(/^(# )?security: .*$/m, security));
     for (const node of cluster.nodes) node.start();
-    const folder = join(cluster.place, "go");
-    makeGoProject(folder);
+    const folder = join(cluster.directory, "go");
+    createGoProject(folder);
     copyFileSync(join(root, "test/clients/go/holdfast_test.go"), join(folder, "holdfast/holdfast_test.go"));
     // The first run compiles the standard library.
     expect(await go("test", "-c", "-o", "program", "./holdfast")).toMatchObject({ code: 0 });
@@ -45,7 +45,7 @@ describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
   afterAll(() => cluster.destroy());
 
   it("passes gofmt and go vet", async () => {
-    const format = startFile("gofmt", ["-l", join(cluster.place, "go")]);
+    const format = startFile("gofmt", ["-l", join(cluster.directory, "go")]);
     expect(await format.ended).toMatchObject({ code: 0, stdout: "" });
     expect(await go("vet", "./...")).toMatchObject({ code: 0 });
   });
@@ -58,10 +58,10 @@ describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
 
   it("keeps mutual exclusion between two processes when the leader is killed", async () => {
     const leader = await cluster.leader();
-    const file = { TEST_FILE: join(cluster.place, "turn") };
+    const file = { TEST_FILE: join(cluster.directory, "turn") };
     const both = [1, 2].map(() => start("TestTurns", leader.url, file));
     const turns = (times: number): Promise<unknown> =>
-      Promise.all(both.map((each) => each.said("stdout", new RegExp(`(turn \\d+\\n){${times}}`))));
+      Promise.all(both.map((each) => each.waitForOutput("stdout", new RegExp(`(turn \\d+\\n){${times}}`))));
     await turns(3);
     await leader.kill();
     const before = both.map((each) => each.stdout().match(/turn/g)?.length ?? 0);
@@ -74,19 +74,19 @@ describe.skipIf(whyNoGo !== undefined)("the Go client", () => {
 
   it("reports a lost lock while all nodes are paused, and recovers when they resume", async () => {
     const running = start("TestPausedNodes", cluster.urls.join());
-    await running.said("stdout", /held/);
+    await running.waitForOutput("stdout", /held/);
     for (const node of cluster.nodes) node.signal("SIGSTOP");
-    await running.said("stdout", /told: lock lost: paused: the session was not renewed in time/);
+    await running.waitForOutput("stdout", /told: lock lost: paused: the session was not renewed in time/);
     for (const node of cluster.nodes) node.signal("SIGCONT");
     running.child.stdin?.end();
     expect(await running.ended).toMatchObject(passed);
   });
 
   it("connects over TLS and has the permissions of its token", async () => {
-    const token = join(cluster.place, "app.token");
+    const token = join(cluster.directory, "app.token");
     const created = await holdfast(["token", "set", "app", "acquire:app/", "--to", token], cluster.urls);
     expect(created).toMatchObject({ code: 0 });
-    const access = { HOLDFAST_CA: join(cluster.place, "tls/ca.crt"), HOLDFAST_TOKEN_FILE: token };
+    const access = { HOLDFAST_CA: join(cluster.directory, "tls/ca.crt"), HOLDFAST_TOKEN_FILE: token };
     const endpoints = cluster.urls.join().replaceAll("http:", "https:");
     expect(await start("TestSecured", endpoints, access).ended).toMatchObject(passed);
   });

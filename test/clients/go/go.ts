@@ -16,7 +16,7 @@ export const goEnvironment = {
 };
 
 /** Why the Go client tests must be skipped on this machine, or undefined if they can run. */
-export const whyNoGo = skipReasonOf(spawnSync("go", ["version"], { encoding: "utf8" }).stdout ?? "");
+export const goSkipReason = skipReasonOf(spawnSync("go", ["version"], { encoding: "utf8" }).stdout ?? "");
 
 function skipReasonOf(versionOutput: string): string | undefined {
   const [, version, minor] = /go(1\.(\d+)\S*)/.exec(versionOutput) ?? [];
@@ -25,7 +25,7 @@ function skipReasonOf(versionOutput: string): string | undefined {
 }
 
 /** Creates a Go module in `folder` that contains the client, as described in docs/LANGUAGES.md. */
-export function makeGoProject(folder: string): void {
+export function createGoProject(folder: string): void {
   mkdirSync(join(folder, "holdfast"), { recursive: true });
   copyFileSync(join(root, "src/clients/go/holdfast.go"), join(folder, "holdfast/holdfast.go"));
   writeFileSync(join(folder, "go.mod"), "module nightly\n\ngo 1.21\n");

@@ -18,7 +18,7 @@ export const hasPython = ((): boolean => {
 export class Program {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly ended: Promise<number | null>;
-  text = "";
+  output = "";
 
   constructor(args: readonly string[], environment: Readonly<Record<string, string>>) {
     const pythonEnvironment = { PYTHONPATH: join(root, "src/clients/python"), PYTHONDONTWRITEBYTECODE: "1" };
@@ -28,15 +28,15 @@ export class Program {
     });
     for (const stream of [this.#child.stdout, this.#child.stderr])
       stream.setEncoding("utf8").on("data", (text: string) => {
-        this.text += text;
+        this.output += text;
       });
     this.ended = new Promise((resolve) => this.#child.on("close", resolve));
   }
 
-  async said(expected: string): Promise<void> {
+  async waitForOutput(expected: string): Promise<void> {
     await eventually(
-      () => Promise.resolve(this.text.includes(expected)),
-      () => `the process never printed ${expected}:\n${this.text}`,
+      () => Promise.resolve(this.output.includes(expected)),
+      () => `the process never printed ${expected}:\n${this.output}`,
     );
   }
 

@@ -18,7 +18,7 @@ let cluster: Cluster;
 let library: Holdfast;
 
 function python(code: string, endpoints = cluster.urls): Program {
-  const file = join(cluster.place, `program-${Math.random().toString(36).slice(2)}.py`);
+  const file = join(cluster.directory, `program-${Math.random().toString(36).slice(2)}.py`);
   writeFileSync(file, `from holdfast import *\nimport time, threading\n${code}\n`);
   return new Program([file], { HOLDFAST_ENDPOINTS: endpoints.join() });
 }
@@ -39,8 +39,8 @@ describe.skipIf(!hasPython)("the Python client", () => {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
     });
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(/^held, fence \d+\nreleased\n$/);
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(/^held, fence \d+\nreleased\n$/);
   });
 
   it("respects a lock held by another client, reports the holder and waits for the release", async () => {
@@ -52,11 +52,11 @@ with Holdfast() as h:
             with h.lock("shared/by-both", wait=wait): print("got it")
         except NotAcquired as error: print(error.code, error)
     with h.lock("shared/by-both") as lock: print("waited", lock.fence > ${lock.fence})`);
-    await tried.said("wait-timeout");
+    await tried.waitForOutput("wait-timeout");
     await lock.release();
 
-    expect(await tried.ended, tried.text).toBe(0);
-    expect(tried.text).toBe(
+    expect(await tried.ended, tried.output).toBe(0);
+    expect(tried.output).toBe(
       "locked shared/by-both was not acquired: typescript has it\nwait-timeout shared/by-both was not acquired: typescript has it\nwaited True\n",
     );
   });
@@ -95,8 +95,8 @@ with Holdfast() as h:
     except LockLost as error: print(error)
     with h.permits("py/phones", 2, capacity=3, slots=True) as two, h.permits("py/phones", slots=True) as one: print(two.slots, one.slots)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe(
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe(
       "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator took it back (hotfix)\n[0, 1] [2]\n",
     );
   });
@@ -144,8 +144,8 @@ try: late.write("x")
 except LockLost as error: print(error, late.lost.is_set())
 print("end")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "row 1",
       "row 2",
       "invalid",
@@ -183,8 +183,8 @@ b.release_all()
 waiting.join(20)
 print(ended)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("us\n[0] [1]\n404\n['session-closed']\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("us\n[0] [1]\n404\n['session-closed']\n");
   });
 
   it("opens a new session if the first one ended before the open response arrived", async () => {
@@ -208,8 +208,8 @@ print(ended)`);
     const { port } = proxy.address() as AddressInfo;
     const program = python('with Holdfast().lock("py/late"): print("held")', [`http://127.0.0.1:${port}`]);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect([program.text, isFirst]).toEqual(["held\n", false]);
+    expect(await program.ended, program.output).toBe(0);
+    expect([program.output, isFirst]).toEqual(["held\n", false]);
     proxy.close();
   });
 
@@ -223,8 +223,8 @@ print(ended)`);
     const { port } = proxy.address() as AddressInfo;
     const program = python('with Holdfast().lock("py/proxy"): print("held")', [`http://127.0.0.1:${port}`]);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect([program.text, requestCount > 3]).toEqual(["held\n", true]);
+    expect(await program.ended, program.output).toBe(0);
+    expect([program.output, requestCount > 3]).toEqual(["held\n", true]);
     proxy.close();
   });
 
@@ -240,8 +240,8 @@ if child == 0:
 os.waitpid(child, 0)
 with h.lock("py/child", wait=0): print("free")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("child True\nfree\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("child True\nfree\n");
   });
 
   it("normalizes lock names to NFC and rejects endpoints from two different clusters", async () => {
@@ -256,8 +256,8 @@ except HoldfastError as error: print(error.code, error)`,
         [cluster.urls[0] as string, other.urls[0] as string],
       );
 
-      expect(await program.ended, program.text).toBe(0);
-      expect(program.text).toMatch(
+      expect(await program.ended, program.output).toBe(0);
+      expect(program.output).toMatch(
         /^held\ntwo-clusters the endpoints belong to two clusters, .* and .*: name the/,
       );
     } finally {
@@ -289,8 +289,8 @@ with Holdfast(as_="release 42") as h:
         try: print(type(call()).__name__)
         except LockLost as error: print("lost", "release_all" in str(error))`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "release 42",
       "True",
       "held",
@@ -318,11 +318,11 @@ with Holdfast() as h, h.lock("over a death") as lock:
 print("released")`,
       followers,
     );
-    await program.said("held");
+    await program.waitForOutput("held");
     await leader.kill();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("held\npermits\nreleased\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("held\npermits\nreleased\n");
     leader.start();
     await cluster.ready(leader);
   });
@@ -342,12 +342,12 @@ with Holdfast() as h, h.lock("one named") as lock:
     print("renewed")`,
       [leader.url],
     );
-    await program.said("knows them");
+    await program.waitForOutput("knows them");
     await leader.kill();
     program.stop();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("knows them\nrenewed\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("knows them\nrenewed\n");
     leader.start();
     await cluster.ready(leader);
   });
@@ -362,8 +362,8 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
       cluster.urls.map((url) => url.replace("http://", "")),
     );
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "held",
       "setup redis://127.0.0.1:6379 is no address of a node; one is http://10.0.3.7:7400",
       "setup 127.0.0.1:port is no address of a node; one is http://10.0.3.7:7400",
@@ -385,8 +385,8 @@ for named in ("https://a", "https://a,http://b"):
     nodes._learn()
     print(*nodes.origins)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");
   });
 
   it("keeps waiting under a new session when an operator kills the waiting session", async () => {
@@ -398,15 +398,15 @@ with Holdfast(label="ended") as h:
       const { queue = [] } = (await bodyOf(`${cluster.urls[0]}/v1/locks/py%2Fwanted`)) ?? {};
       return (queue as readonly { sessionRef: string }[])[0]?.sessionRef;
     };
-    const before = await eventually(waiting, () => program.text);
+    const before = await eventually(waiting, () => program.output);
     expect((await command(["session", "kill", before, "--reason", "by a test"], cluster.urls)).code).toBe(0);
     const hasExited = program.ended.then(() => true);
     const isNew = async (): Promise<boolean> => ![before, undefined].includes(await waiting());
-    await Promise.race([hasExited, eventually(isNew, () => program.text)]);
+    await Promise.race([hasExited, eventually(isNew, () => program.output)]);
     await lock.release();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("got it\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("got it\n");
   });
 
   it("reports a lost lock when the session is killed or max_hold elapses", async () => {
@@ -422,18 +422,18 @@ try:
 except LockLost as error: print(error)
 with h.lock("doomed", wait=60): print("a new session has it")
 h.close()`);
-    await program.said("doomed\n");
+    await program.waitForOutput("doomed\n");
     const { holders } = (await (await fetch(`${cluster.urls[0]}/v1/locks/doomed`)).json()) as {
       holders: readonly { sessionRef: string }[];
     };
     const ref = holders[0]?.sessionRef ?? "";
     expect((await command(["session", "kill", ref, "--reason", "by a test"], cluster.urls)).code).toBe(0);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(
       /told True\nlimited is lost: its max_hold is over\ndoomed\ntold True\ndoomed is lost: .*killed/,
     );
-    expect(program.text).toMatch(/a new session has it\n$/);
+    expect(program.output).toMatch(/a new session has it\n$/);
   });
 
   it("measures max_hold from the grant, regardless of the time spent waiting", async () => {
@@ -449,8 +449,8 @@ with Holdfast() as h, h.lock("limited/later", max_hold=1) as lock: print("lost",
     );
     await lock.release();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("lost False\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("lost False\n");
   });
 
   it("fails pending and new acquires after close", async () => {
@@ -470,12 +470,12 @@ waiter.join()
 take("another")`);
     await eventually(
       async () => (await bodyOf(`${cluster.urls[0]}/v1/locks/closing`))?.["queueLength"] === 1,
-      () => `the client is not waiting:\n${program.text}`,
+      () => `the client is not waiting:\n${program.output}`,
     );
     program.stop();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("closed this client was closed\nclosed this client was closed\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("closed this client was closed\nclosed this client was closed\n");
     await held.release();
   });
 
@@ -492,8 +492,8 @@ for failure in (lambda: time.sleep(20), lambda: (_ for _ in ()).throw(http.clien
     h._nodes.ask = ask
 print("threads", threading.active_count() < 9)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("told True\ntold True\nthreads True\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("told True\ntold True\nthreads True\n");
   });
 
   it("keeps a lock in the parent process regardless of how a forked child exits", async () => {
@@ -512,10 +512,10 @@ with Holdfast(label="parent") as h, h.lock("forked") as lock:
         try: Holdfast(label="other").lock("forked", wait=0).__enter__()
         except NotAcquired as error: print(end, error)`);
 
-    expect(await program.ended, program.text).toBe(0);
+    expect(await program.ended, program.output).toBe(0);
     const lostLine =
       "lost forked is lost: it belongs to process PARENT, which took it before this one was forked";
-    const lines = program.text.split("\n");
+    const lines = program.output.split("\n");
     expect(lines.filter((line) => line === lostLine)).toHaveLength(3);
     expect(lines.filter((line) => line.endsWith("forked was not acquired: parent has it"))).toHaveLength(3);
     // The child that leaves its `with` block normally gets LockLost, because it was not protected.
@@ -537,8 +537,8 @@ if __name__ == "__main__":
         lock.check()
     print("kept")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("sessions 4\nkept\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("sessions 4\nkept\n");
   });
 
   it("does not block a child that is forked while another thread is opening the session", async () => {
@@ -563,8 +563,8 @@ forked.set()
 thread.join()
 print("parent")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("child\nparent\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("child\nparent\n");
   });
 
   it("lets eight threads share one lock object, each with its own hold", async () => {
@@ -583,8 +583,8 @@ with Holdfast() as h:
     print("turns", len(set(fences)))
     print(h._nodes.ask("GET", "/v1/locks/by%20eight")[1]["state"])`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("turns 24\nfree\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("turns 24\nfree\n");
   });
 
   it("releases the hold of the exiting `with` block, whichever thread or task it exits on", async () => {
@@ -619,11 +619,11 @@ for name in (None, "py pool"):
             print(dependency.__name__, [hold.slots for hold in holds], step(1, fourth).slots)
             for request in (first, third, fourth): step(1, request)`);
 
-    expect(await program.ended, program.text).toBe(0);
+    expect(await program.ended, program.output).toBe(0);
     const lines = ["plain", "stacked", "awaited", "async_stacked"].map(
       (variant) => `${variant} [[0], [1], [2]] [1]\n`,
     );
-    expect(program.text).toBe(lines.join("").repeat(2));
+    expect(program.output).toBe(lines.join("").repeat(2));
   });
 
   it("does not release a hold that may still be in use when __exit__ is called explicitly", async () => {
@@ -641,8 +641,8 @@ with Holdfast() as h, warnings.catch_warnings(record=True) as warned:
             held(paired, a, b, c)
     print(h._nodes.ask("GET", "/v1/locks/py%2Fexplicit")[1]["state"], [each.category.__name__ for each in warned if each.filename == __file__])`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "[True, False, True, True]",
       "[True, False, True, True]",
       "[True, False, False, False]",
@@ -669,8 +669,8 @@ with Holdfast() as h:
     print(h._nodes.ask("GET", "/v1/locks/py%2Finherited")[1]["state"])
     running.close()`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(/^held$/m);
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(/^held$/m);
   });
 
   it("allows re-entering a lock object inside its own `with` block", async () => {
@@ -686,9 +686,9 @@ with Holdfast() as h:
         try: outer.check()
         except LockLost as error: print(error)`);
 
-    expect(await program.ended, program.text).toBe(0);
+    expect(await program.ended, program.output).toBe(0);
     const both = "inner True\nouter True\nnested is lost: it was released\n";
-    expect(program.text).toBe(`${both}${both}locked\nouter True\nnested alone is lost: it was released\n`);
+    expect(program.output).toBe(`${both}${both}locked\nouter True\nnested alone is lost: it was released\n`);
   });
 
   it("waits in `async with` without blocking the event loop, and cleans up after a canceled task", async () => {
@@ -719,8 +719,8 @@ async def main():
         async with h.lock("async", wait=1): print("free")
 asyncio.run(main())`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("turns 40\ncancelled True 0\nfree\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("turns 40\ncancelled True 0\nfree\n");
   });
 
   it("lets a synchronous `with` in asyncio wait for other clients, but never for another task", async () => {
@@ -735,12 +735,12 @@ async def main():
 with Holdfast(label="me") as h: asyncio.run(main())`);
     await eventually(
       async () => (await bodyOf(`${cluster.urls[0]}/v1/locks/plain/other`))?.["queueLength"] === 1,
-      () => `the client is not waiting:\n${program.text}`,
+      () => `the client is not waiting:\n${program.output}`,
     );
     await held.release();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(
       /^waited\nNoneType None\nNotAcquired plain\/same was not acquired: me has it\. .* use `async with`\n$/,
     );
   });
@@ -759,8 +759,8 @@ for look in (lambda lock: lock.check(), lambda lock: print("told", lock.lost.wai
     h.close()
     h = Holdfast()`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(/^paused is lost: .*\ntold True\npaused is lost: .*\n$/);
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(/^paused is lost: .*\ntold True\npaused is lost: .*\n$/);
   });
 
   it("fails fast on connection errors that a retry cannot fix", async () => {
@@ -781,9 +781,9 @@ for url in ${JSON.stringify(urls)}:
     except HoldfastError as error: print(error.code, error)`,
     );
 
-    expect(await program.ended, program.text).toBe(0);
+    expect(await program.ended, program.output).toBe(0);
     for (const server of [plainHttp, nonHttp]) server.close();
-    expect(program.text.split("\n")).toMatchObject([
+    expect(program.output.split("\n")).toMatchObject([
       expect.stringMatching(/speaks no TLS: write http/),
       expect.stringMatching(/does not speak HTTP/),
       expect.stringMatching(/no node answers \(connection refused\)/),
@@ -801,7 +801,7 @@ except HoldfastError as error: print(error.code, error)`,
     );
 
     expect(await program.ended).toBe(0);
-    expect(program.text).toMatch(
+    expect(program.output).toMatch(
       /^unavailable no node answers \(connection refused\); asked: http:.*ENDPOINTS/,
     );
   });

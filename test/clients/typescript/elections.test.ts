@@ -9,7 +9,7 @@ it("an election observer queries the leader only after the lock has changed", as
   let fence = 0;
   const context: Partial<ElectionContext> = {
     host: machineHost,
-    look: async () => {
+    getLock: async () => {
       requests.push("who leads");
       const holder = { label: `leader ${fence}`, fence, metadata: {} };
       return { holders: [holder] } as unknown as LockView;

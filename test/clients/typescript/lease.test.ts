@@ -9,7 +9,7 @@ import {
   type Lease,
   type LeaseGrant,
   type LeaseInput,
-  standingOf,
+  claimStatusOf,
   stepLease,
   wakeAtMs,
 } from "../../../src/clients/typescript/lease.ts";
@@ -130,14 +130,14 @@ describe("a lease", () => {
     expect(waiting.phase).toBe("healthy");
     expect(wakeAtMs(waiting)).toBe(450);
     expect(inJeopardy.phase).toBe("jeopardy");
-    expect(standingOf(inJeopardy, "c")).toEqual({ kind: "held", phase: "jeopardy", untilMs: 900 });
+    expect(claimStatusOf(inJeopardy, "c")).toEqual({ kind: "held", phase: "jeopardy", untilMs: 900 });
     expect(after(inJeopardy, responded(800)).phase).toBe("healthy");
   });
 
   test("becomes unknown exactly at its deadline", () => {
     expect(after(newLease(), checked(899)).phase).toBe("healthy");
     expect(after(newLease(), checked(900)).phase).toBe("unknown");
-    expect(standingOf(after(newLease(), checked(900)), "c")).toEqual({
+    expect(claimStatusOf(after(newLease(), checked(900)), "c")).toEqual({
       kind: "over",
       over: { kind: "lapsed" },
       knownUntilMs: 900,
@@ -150,9 +150,9 @@ describe("a lease", () => {
     const lapsed = after(newLease(), sent(300), rejected, sent(450), silent, checked(900));
     const renewed = after(newLease(), sent(300), rejected, sent(450), responded(500), checked(9_000));
 
-    expect(standingOf(lapsed, "c")).toMatchObject({ over: { kind: "lapsed", why: rejected.why } });
-    expect(standingOf(renewed, "c")).toMatchObject({ over: { kind: "lapsed" } });
-    expect(standingOf(renewed, "c")).not.toHaveProperty("over.why");
+    expect(claimStatusOf(lapsed, "c")).toMatchObject({ over: { kind: "lapsed", why: rejected.why } });
+    expect(claimStatusOf(renewed, "c")).toMatchObject({ over: { kind: "lapsed" } });
+    expect(claimStatusOf(renewed, "c")).not.toHaveProperty("over.why");
   });
 
   test("that lapsed is not revived by a late response", () => {
@@ -172,7 +172,7 @@ describe("a lease", () => {
     const lease = after(newLease(), sent(300), gone(350));
 
     expect(lease.phase).toBe("lost");
-    expect(standingOf(lease, undefined)).toEqual({
+    expect(claimStatusOf(lease, undefined)).toEqual({
       kind: "over",
       over: { kind: "session-ended", detail: "Gone." },
       knownUntilMs: 900,
@@ -184,19 +184,19 @@ describe("a lease", () => {
     const withEndedClaim = { ended: [{ claimId: "c", reason: "forced", revision: 8 }], revision: 9 };
     const lease = after(newLease(), sent(300), responded(400, withEndedClaim), sent(600), responded(650, withEndedClaim));
 
-    expect(standingOf(lease, "c")).toEqual({
+    expect(claimStatusOf(lease, "c")).toEqual({
       kind: "over",
       over: { kind: "claim-ended", reason: "forced" },
       knownUntilMs: 900,
     });
-    expect(standingOf(lease, "d")).toEqual({ kind: "held", phase: "healthy", untilMs: 1500 });
+    expect(claimStatusOf(lease, "d")).toEqual({ kind: "held", phase: "healthy", untilMs: 1500 });
     expect(lease).toMatchObject({ revision: 9, validUntilMs: 1500 });
   });
 
   test("forgets an ended claim only after a delay, because the claim's grant may still arrive", () => {
     const long = { leaseMs: 900_000, ended: [{ claimId: "c", reason: "max-hold", revision: 8 }] };
     const notified = after(newLease(), sent(300), responded(400, long));
-    const isRemembered = (lease: Lease) => standingOf(lease, "c").kind === "over";
+    const isRemembered = (lease: Lease) => claimStatusOf(lease, "c").kind === "over";
 
     const soon = after(notified, sent(500), responded(600, { leaseMs: 900_000 }));
     const repeated = after(notified, sent(400_000), responded(400_100, long));
@@ -370,7 +370,7 @@ describe("in any history of lease events", () => {
         if (first < 0) return;
         const knownUntilMs = seen[first]?.lease.ended[0]?.knownUntilMs;
         for (const { lease } of seen.slice(first)) {
-          expect(standingOf(lease, "c")).toMatchObject({ kind: "over", knownUntilMs });
+          expect(claimStatusOf(lease, "c")).toMatchObject({ kind: "over", knownUntilMs });
         }
       }),
     );

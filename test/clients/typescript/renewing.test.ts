@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { createElapsedClock } from "../../../src/clients/typescript/elapsed-clock.ts";
 import { type ClientHost, machineHost } from "../../../src/clients/typescript/host.ts";
-import type { HttpAnswer } from "../../../src/clients/typescript/http-types.ts";
+import type { ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import { renewalOver } from "../../../src/clients/typescript/keepalive.ts";
 import { createLeaseKeeper } from "../../../src/clients/typescript/lease-keeper.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
@@ -10,7 +10,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 const grant = { leaseMs: 14_000, ttlMs: 15_000, renewAfterMs: 5000, revision: 1, ended: [] };
-const granted: HttpAnswer = { status: 200, headers: { "holdfast-node": "n1" }, text: JSON.stringify(grant) };
+const granted: ClientHttpResponse = { status: 200, headers: { "holdfast-node": "n1" }, text: JSON.stringify(grant) };
 const endpoints = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"];
 
 /** Returns the phase of a 15 s lease after two minutes, given each node's response time. */

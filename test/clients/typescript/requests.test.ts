@@ -4,8 +4,8 @@ import { failureOf as failureOfRequest } from "../../../src/clients/typescript/c
 import { createConnectedHost } from "../../../src/clients/typescript/connection.ts";
 import { createHoldfastOn } from "../../../src/clients/typescript/holdfast.ts";
 import { type ClientHost, machineHost } from "../../../src/clients/typescript/host.ts";
-import type { HttpAnswer, HttpRequest } from "../../../src/clients/typescript/http-types.ts";
-import { NoAnswer } from "../../../src/clients/typescript/request-failures.ts";
+import type { ClientHttpResponse, ClientHttpRequest } from "../../../src/clients/typescript/http-types.ts";
+import { NoResponse } from "../../../src/clients/typescript/request-failures.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -40,7 +40,7 @@ it("an endpoint that does not speak HTTP is tried only once, and the outcome is 
 it("http:// endpoints of a TLS-only cluster fail fast with a hint to use https://", async () => {
   const detail = "This port speaks TLS: write https://";
   let tried = 0;
-  const exchange = async (): Promise<HttpAnswer> => {
+  const exchange = async (): Promise<ClientHttpResponse> => {
     tried++;
     const headers = { "holdfast-node": "n1" };
     return { status: 426, headers, text: JSON.stringify({ code: "tls-required", detail }) };
@@ -59,7 +59,7 @@ const three = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"]
 const listLocks = { method: "GET", path: "/v1/locks" } as const;
 const refuseConnection = (): Promise<never> =>
   Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED", isSent: false }));
-const ok: HttpAnswer = { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
+const ok: ClientHttpResponse = { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
 
 describe("when every endpoint refuses connections", () => {
   it("each request fails independently and lists the endpoints it tried", async () => {
@@ -81,7 +81,7 @@ describe("when every endpoint refuses connections", () => {
     const host = { ...machineHost, exchange };
     const requests = createRequests({ endpoints: three, timeoutMs: 60_000, refusedRounds: 1, host });
 
-    const failed = expect(requests.request(listLocks)).rejects.toThrow(NoAnswer);
+    const failed = expect(requests.request(listLocks)).rejects.toThrow(NoResponse);
     await vi.advanceTimersByTimeAsync(10_000);
     await failed;
 
@@ -90,10 +90,10 @@ describe("when every endpoint refuses connections", () => {
 
   it("a request with an explicit timeout keeps retrying until that timeout", async () => {
     const startedMs = performance.now();
-    const exchange = async (): Promise<HttpAnswer> =>
+    const exchange = async (): Promise<ClientHttpResponse> =>
       performance.now() - startedMs < 50_000 ? refuseConnection() : ok;
     const host = { ...machineHost, exchange };
-    const requests = createRequests({ endpoints: three, timeoutMs: 60_000, isPatient: true, host });
+    const requests = createRequests({ endpoints: three, timeoutMs: 60_000, usesFullTimeout: true, host });
 
     const response = requests.request(listLocks);
     await vi.advanceTimersByTimeAsync(55_000);
@@ -112,7 +112,7 @@ it.each([
     return { monotonicMs: monotonicMs + busyMs, wallMs };
   };
   const tried: string[] = [];
-  const exchange = (url: string): Promise<HttpAnswer> => {
+  const exchange = (url: string): Promise<ClientHttpResponse> => {
     tried.push(new URL(url).origin);
     busyMs = forMs;
     return tried.length < three.length ? first() : Promise.resolve(ok);
@@ -128,7 +128,7 @@ it.each([
 
 it("a request tries other nodes when a follower redirects it to a dead leader", async () => {
   const tried: string[] = [];
-  const exchange = (url: string): Promise<HttpAnswer> => {
+  const exchange = (url: string): Promise<ClientHttpResponse> => {
     const { origin } = new URL(url);
     tried.push(origin);
     if (origin === three[2]) return refuseConnection();
@@ -151,7 +151,7 @@ it("a request abandons a hung leader after an election, but keeps waiting for a 
   let term = 3;
   let hangingMs = 0;
   const tried: string[] = [];
-  const exchange = async (url: string, { ending }: HttpRequest): Promise<HttpAnswer> => {
+  const exchange = async (url: string, { ending }: ClientHttpRequest): Promise<ClientHttpResponse> => {
     const { origin, pathname } = new URL(url);
     if (pathname === "/v1/cluster")
       return { ...ok, text: JSON.stringify({ term, leader: "n1", members: [] }) };
@@ -182,7 +182,7 @@ it("a request abandons a hung leader after an election, but keeps waiting for a 
 });
 
 /** Resolves after `ms`, or rejects when the request is aborted. */
-function hung(ms: number, ending: HttpRequest["ending"]): Promise<void> {
+function hung(ms: number, ending: ClientHttpRequest["ending"]): Promise<void> {
   return new Promise((resolve, reject) => {
     setTimeout(resolve, ms);
     if (ending !== undefined) ending.end = () => reject(new Error("given up"));
@@ -192,7 +192,7 @@ function hung(ms: number, ending: HttpRequest["ending"]): Promise<void> {
 it("an unconfigured client tries the three local nodes of `npm start`", async () => {
   vi.stubEnv("HOLDFAST_ENDPOINTS", "");
   const tried = new Set<string>();
-  const exchange = (url: string): Promise<HttpAnswer> => {
+  const exchange = (url: string): Promise<ClientHttpResponse> => {
     tried.add(new URL(url).origin);
     return refuseConnection();
   };
@@ -211,7 +211,7 @@ it("an unconfigured client tries the three local nodes of `npm start`", async ()
 
 it("the error for a leaderless cluster reports that a node responded", () => {
   const failure = { kind: "answered", text: "No leader.", code: "no-leader", retryAfterMs: 1 } as const;
-  const error = new NoAnswer(failure, three.slice(0, 1), { isInDoubt: false, wasHeld: false });
+  const error = new NoResponse(failure, three.slice(0, 1), { isInDoubt: false, wasHeld: false });
 
   const { message } = failureOfRequest(error);
 
@@ -222,9 +222,9 @@ it("the error for a leaderless cluster reports that a node responded", () => {
  * Returns the error of a request with a 1 s timeout. Each attempt fails immediately with the code from
  * `codeOf`, or hangs if that is undefined.
  */
-async function failureOf(codeOf: (attempts: number) => string | undefined): Promise<NoAnswer> {
+async function failureOf(codeOf: (attempts: number) => string | undefined): Promise<NoResponse> {
   let attempts = 0;
-  const exchange = ({ ending }: HttpRequest): Promise<HttpAnswer> => {
+  const exchange = ({ ending }: ClientHttpRequest): Promise<ClientHttpResponse> => {
     const code = codeOf(++attempts);
     return new Promise((_, reject) => {
       const fail = (): void => reject(Object.assign(new Error("the connection was reset"), { code }));
@@ -237,7 +237,7 @@ async function failureOf(codeOf: (attempts: number) => string | undefined): Prom
   const failed = requests.request({ method: "GET", path: "/v1/locks" }).catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(1500);
   const error = await failed;
-  if (!(error instanceof NoAnswer)) throw new Error(`expected the request to get no response, but got: ${String(error)}`);
+  if (!(error instanceof NoResponse)) throw new Error(`expected the request to get no response, but got: ${String(error)}`);
   return error;
 }
 
@@ -258,7 +258,7 @@ it("clients with the same endpoint list start at different nodes", () => {
 it("an untrusted certificate fails fast before the first response, and is retried afterward", async () => {
   let tried = 0;
   let isTrusted = false;
-  const exchange = async (): Promise<HttpAnswer> => {
+  const exchange = async (): Promise<ClientHttpResponse> => {
     tried++;
     if (!isTrusted)
       throw Object.assign(new Error("self-signed"), { code: "SELF_SIGNED_CERT_IN_CHAIN", isSent: false });
@@ -285,7 +285,7 @@ describe("the endpoints of a client", () => {
   /** Checks endpoints that respond with the given cluster IDs. An undefined ID refuses the connection. */
   const check = (...ids: readonly (string | undefined)[]): Promise<void> => {
     const endpoints = ids.map((_, i) => `http://127.0.0.1:${i + 1}`);
-    const exchange = async (url: string): Promise<HttpAnswer> => {
+    const exchange = async (url: string): Promise<ClientHttpResponse> => {
       const clusterId = ids[Number(new URL(url).port) - 1];
       if (clusterId === undefined) return refuseConnection();
       const headers = { "holdfast-node": "n1" };

@@ -4,13 +4,13 @@
  * builds with the recording. Human-readable text is excluded.
  */
 import type { Command, Option } from "commander";
-import { errorCatalogue } from "../../../src/api/errors.ts";
+import { errorCatalog } from "../../../src/api/errors.ts";
 import { type Operation, openApiDocument, type Response } from "../../../src/api/openapi.ts";
 import { exitCodes } from "../../../src/cli/exit-codes.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { clusterFileSchema } from "../../../src/server/config/json-schema.ts";
 import { environmentName, fields } from "../../../src/server/config/schema.ts";
-import { catalogue, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalogue.ts";
+import { metricCatalog, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 
 /** The subset of JSON Schema that requests, responses and the cluster file use. */
 export interface Schema {
@@ -57,7 +57,7 @@ export interface Field {
   readonly schema: Schema;
 }
 
-export interface OfferedAnswer {
+export interface OfferedResponse {
   readonly headers: readonly string[];
   /** Absent for a problem response, which has `codes` instead. */
   readonly schema?: Schema;
@@ -71,7 +71,7 @@ export interface OfferedRoute {
   readonly parameters: Readonly<Record<string, Field>>;
   readonly body?: Field;
   /** Responses, keyed by HTTP status. */
-  readonly answers: Readonly<Record<string, OfferedAnswer>>;
+  readonly answers: Readonly<Record<string, OfferedResponse>>;
 }
 
 export interface Offer {
@@ -97,10 +97,10 @@ export function offer(): Offer {
       ([method, one]) => [`${method.toUpperCase()} ${path}`, routeOf(one)] as const,
     ),
   );
-  const metrics = Object.entries<MetricEntry>(catalogue).map(
+  const metrics = Object.entries<MetricEntry>(metricCatalog).map(
     ([name, { kind, labels = [] }]) => [metricPrefix + name, { kind, labels }] as const,
   );
-  const errors = Object.entries(errorCatalogue).map(
+  const errors = Object.entries(errorCatalog).map(
     ([code, { status, retryable }]) => [code, { status, retryable }] as const,
   );
   return {
@@ -174,7 +174,7 @@ function routeOf({ operationId, parameters, requestBody, responses }: Operation)
   };
 }
 
-function responseOf({ headers, content }: Response): OfferedAnswer {
+function responseOf({ headers, content }: Response): OfferedResponse {
   const names = Object.keys(headers);
   const [[type, { schema }] = ["", { schema: {} }]] = Object.entries(content);
   if (type !== "application/problem+json") return { headers: names, schema: stripAnnotations(schema) };

@@ -13,7 +13,7 @@ import { ClusterNode, eventually, statusOf } from "../../e2e/cluster.ts";
 export interface Used {
   /** The server's responses by path, without human-readable text or time-dependent fields. */
   readonly answers: Readonly<Record<string, unknown>>;
-  readonly commands: readonly Said[];
+  readonly commands: readonly RecordedCommand[];
   /**
    * The state hash of the backup. The hashes of the data directory's snapshots are in the output of `doctor`.
    */
@@ -21,7 +21,7 @@ export interface Used {
 }
 
 /** The result of one CLI command. */
-export interface Said {
+export interface RecordedCommand {
   /**
    * The arguments. Placeholders: `{place}` is the working folder, `{url}` the server, and `{sequencer}` the
    * sequencer of a held lock.
@@ -55,7 +55,7 @@ export async function use(folder: string, { paths, commands, ports }: Uses): Pro
   cpSync(folder, directory, { recursive: true });
   cpSync(join(folder, "n1"), join(directory, "stopped"), { recursive: true });
   const url = `http://${http}`;
-  const node = new ClusterNode({ id: "n1", url, place: directory, config });
+  const node = new ClusterNode({ id: "n1", url, directory, config });
   try {
     node.start();
     const isReady = async (): Promise<boolean> => (await statusOf(`${url}/readyz`)) === 200;

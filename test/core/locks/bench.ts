@@ -77,7 +77,7 @@ export class Bench {
   /** By default, holds are packed almost immediately, so tests constantly exercise packing and unpacking. */
   constructor(settings: Partial<Settings> = {}, isBootstrapped = true, table: TableOptions = { idleEntries: 2 }) {
     this.state = createLockState(table);
-    this.term();
+    this.startTerm();
     if (isBootstrapped) {
       this.do({
         kind: "found",
@@ -92,7 +92,7 @@ export class Bench {
    * Applies the no-op entry that starts a term. It repeats the last timestamp, so time that was not logged is
    * lost.
    */
-  term(): void {
+  startTerm(): void {
     this.time = this.state.now;
     this.#apply(undefined);
   }
@@ -114,13 +114,13 @@ export class Bench {
   }
 
   /** Advances cluster time and applies an `advance-time` entry. */
-  pass(ms: number): void {
+  advance(ms: number): void {
     this.time += ms;
     this.do({ kind: "advance-time" });
   }
 
   /** Raises the lock machine to the newest version. */
-  raise(): void {
+  raiseVersion(): void {
     this.do({ kind: "raise-version", version: newestVersion });
   }
 
@@ -166,7 +166,7 @@ export class Bench {
     return session;
   }
 
-  keep(id: string, seen = 0): Outcome {
+  keepAlive(id: string, seen = 0): Outcome {
     return this.do({ kind: "keep-alive", items: [{ sessionId: id, seen }] });
   }
 
@@ -253,7 +253,7 @@ export class Bench {
   }
 
   /** Returns a claim's `state`, plus the reason if it has ended. */
-  how(id: string): string {
+  stateOf(id: string): string {
     const claim = this.claim(id);
     return claim.end === undefined ? claim.state : `ended: ${claim.end.reason}`;
   }

@@ -37,7 +37,7 @@ describe("the outcome does not depend on the sweep budget", () => {
   it("when a waiter releases its claim", () => {
     const [slow, fast] = both((bench) => {
       const outcome = bench.release("w", "c");
-      return `${outcome.kind} ${bench.how("c")} ${bench.claim("c").grant !== undefined}`;
+      return `${outcome.kind} ${bench.stateOf("c")} ${bench.claim("c").grant !== undefined}`;
     });
     expect(slow).toBe(fast);
   });
@@ -45,7 +45,7 @@ describe("the outcome does not depend on the sweep budget", () => {
   it("when a waiter retries its acquire", () => {
     const [slow, fast] = both((bench) => {
       bench.acquire("w", "c", { waitMs: 19_000, owner: "x" });
-      return bench.how("c");
+      return bench.stateOf("c");
     });
     expect(slow).toBe(fast);
   });
@@ -54,7 +54,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     const [slow, fast] = both((bench) => {
       bench.cancel("c");
       for (let i = 0; i < 5; i++) bench.do({ kind: "advance-time" });
-      return bench.how("c");
+      return bench.stateOf("c");
     });
     expect(slow).toBe(fast);
   });
@@ -63,7 +63,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     const [slow, fast] = both((bench) => {
       bench.kill("w");
       for (let i = 0; i < 5; i++) bench.do({ kind: "advance-time" });
-      return `${bench.how("c")} ${JSON.stringify(bench.barriers("a"))} ${bench.claim("c").grant !== undefined}`;
+      return `${bench.stateOf("c")} ${JSON.stringify(bench.barriers("a"))} ${bench.claim("c").grant !== undefined}`;
     });
     expect(slow).toBe(fast);
   });
@@ -90,11 +90,11 @@ describe("the outcome does not depend on the sweep budget", () => {
       bench.time = 4_500;
       bench.acquire("s", "first", { lock: "a", maxHoldMs: 500 });
       bench.acquire("s", "second", { lock: "b", maxHoldMs: 500 });
-      bench.term();
+      bench.startTerm();
       // The hand-back for b is over by now: it ends with the lease that was current when the hold ended.
       bench.time = 6_000;
       bench.acquire("s", "again", { lock: "b" });
-      return bench.how("again");
+      return bench.stateOf("again");
     });
     expect(slow).toBe(fast);
   });
@@ -107,9 +107,9 @@ it("a wait times out if its deadline passes while the sweep is behind", () => {
     bench.open("w", { ttlMs: 20_000, lockDelayMs: 0 });
     bench.acquire("s0", "h");
     bench.acquire("w", "c", { waitMs: 7_000 });
-    bench.pass(6_500);
-    bench.pass(1_000);
-    return bench.how("c");
+    bench.advance(6_500);
+    bench.advance(1_000);
+    return bench.stateOf("c");
   });
   expect([slow, fast]).toEqual(["ended: wait-timeout", "held"]);
 });
@@ -121,7 +121,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
    */
   function usedUp(settings: Partial<Settings> = {}): Bench {
     const bench = new Bench({ sweepBudget: 1, electionTimeoutMaxMs: 500, ...settings });
-    bench.raise();
+    bench.raiseVersion();
     bench.open("first", { ttlMs: 6_000 });
     bench.open("h", { ttlMs: 60_000, lockDelayMs: 0 });
     return bench;
@@ -200,9 +200,9 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     bench.acquire("early", "hold");
     bench.acquire(name, "long", { waitMs: 60_000 });
     bench.acquire(name, "short", { waitMs: 6_500 });
-    bench.pass(6_500);
+    bench.advance(6_500);
 
-    expect([bench.how("long"), bench.how("short")]).toEqual(["held", "ended: wait-timeout"]);
+    expect([bench.stateOf("long"), bench.stateOf("short")]).toEqual(["held", "ended: wait-timeout"]);
   });
 
   it("a session whose grace period ends exactly now is treated as expired", () => {
@@ -210,11 +210,11 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     bench.open("s", { ttlMs: 6_000 });
     bench.acquire("h", "hold");
     bench.acquire("h", "wait", { waitMs: 5_500 });
-    bench.pass(5_000);
-    bench.term();
+    bench.advance(5_000);
+    bench.startTerm();
     // The grace period lasts three election timeouts from the start of the term.
     bench.time = 6_500;
 
-    expect(bench.keep("s")).toMatchObject({ items: [{ kind: "session-ended" }] });
+    expect(bench.keepAlive("s")).toMatchObject({ items: [{ kind: "session-ended" }] });
   });
 });

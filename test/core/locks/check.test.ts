@@ -3,7 +3,7 @@
  * means reject.
  */
 import { describe, expect, it } from "vitest";
-import { checkGrant, type GrantAsked } from "../../../src/core/locks/check.ts";
+import { checkGrant, type GrantIdentity } from "../../../src/core/locks/check.ts";
 import { Bench } from "./bench.ts";
 
 const wait = { waitMs: 60_000 } as const;
@@ -15,7 +15,7 @@ function bench(): Bench {
 }
 
 /** Returns the grant of a claim, as its holder would present it. */
-function grantOf(b: Bench, claimId: string, mode: GrantAsked["mode"] = "exclusive", name = "a"): GrantAsked {
+function grantOf(b: Bench, claimId: string, mode: GrantIdentity["mode"] = "exclusive", name = "a"): GrantIdentity {
   const fence = b.claim(claimId).grant?.fence ?? 0;
   return { clusterId: "test", name, mode, fence, claimId };
 }
@@ -97,7 +97,7 @@ describe("a grant check returns", () => {
       grantOf(b, id, "exclusive", `l${i + 1}`),
     );
     b.release("s", "released");
-    b.pass(1_000);
+    b.advance(1_000);
     b.close("t");
     b.kill("u");
 

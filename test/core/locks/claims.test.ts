@@ -21,7 +21,7 @@ describe("acquire", () => {
     b.acquire("s", "c");
     b.acquire("t", "d");
 
-    expect(b.how("d")).toBe("ended: refused");
+    expect(b.stateOf("d")).toBe("ended: refused");
     expect(b.claim("d").end?.refusal).toMatchObject({
       reason: "held",
       blockedBy: [{ claimId: "c", label: "s" }],
@@ -36,9 +36,9 @@ describe("acquire", () => {
     b.acquire("u", "e", { waitMs: 1_000 });
 
     b.release("s", "c");
-    expect([b.how("d"), b.how("e")]).toEqual(["held", "waiting"]);
+    expect([b.stateOf("d"), b.stateOf("e")]).toEqual(["held", "waiting"]);
     b.release("t", "d");
-    expect(b.how("e")).toBe("held");
+    expect(b.stateOf("e")).toBe("held");
   });
 
   it("grants exactly one waiter in the same entry as the release", () => {
@@ -56,25 +56,25 @@ describe("acquire", () => {
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
     b.acquire("t", "d", { waitMs: 60_000 });
-    b.pass(6_500);
+    b.advance(6_500);
     // The lock has no holder but is in lock-delay; d keeps its queue position.
     b.acquire("u", "e");
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "lock-delay" });
-    b.pass(500);
+    b.advance(500);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("ends a wait at its deadline with a final outcome", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
-    b.pass(1_000);
+    b.advance(1_000);
 
-    expect(b.how("d")).toBe("ended: wait-timeout");
+    expect(b.stateOf("d")).toBe("ended: wait-timeout");
     expect(b.claim("d").end).toMatchObject({ at: 1_000, refusal: { reason: "held" } });
     b.release("s", "c");
-    expect(b.how("d")).toBe("ended: wait-timeout");
+    expect(b.stateOf("d")).toBe("ended: wait-timeout");
   });
 
   it("does not grant an expired wait, even if the release is in the same entry", () => {
@@ -86,7 +86,7 @@ describe("acquire", () => {
 
     b.release("s", "c");
 
-    expect([b.how("d"), b.how("e")]).toEqual(["ended: wait-timeout", "held"]);
+    expect([b.stateOf("d"), b.stateOf("e")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
   it("does not grant the next waiter when a waiter ahead of it expires and the lock is still held", () => {
@@ -95,11 +95,11 @@ describe("acquire", () => {
     b.acquire("s", "c");
     b.acquire("dead", "d", { waitMs: 60_000 });
     b.acquire("t", "e", { waitMs: 60_000 });
-    b.pass(6_000);
+    b.advance(6_000);
 
-    expect([b.how("c"), b.how("d"), b.how("e")]).toEqual(["held", "ended: session-expired", "waiting"]);
+    expect([b.stateOf("c"), b.stateOf("d"), b.stateOf("e")]).toEqual(["held", "ended: session-expired", "waiting"]);
     b.release("s", "c");
-    expect(b.how("e")).toBe("held");
+    expect(b.stateOf("e")).toBe("held");
   });
 
   it("grants nothing to an ended, expired or unknown session (I5, etcd #11456)", () => {
@@ -119,7 +119,7 @@ describe("acquire", () => {
     b.acquire("dead", "y", { lock: "y" });
     b.acquire("t", "second", { lock: "y", waitMs: 60_000 });
     b.acquire("u", "third", { lock: "x", waitMs: 60_000 });
-    b.pass(6_000);
+    b.advance(6_000);
 
     expect(b.claim("second").grant?.fence).toBeLessThan(b.claim("third").grant?.fence ?? 0);
   });
@@ -135,7 +135,7 @@ describe("cascading expiry", () => {
     b.acquire("s", "s2", { lock: "2", waitMs: 60_000 });
     b.acquire("w", "w1", { lock: "1", waitMs: 60_000 });
 
-    b.pass(10_000);
+    b.advance(10_000);
 
     expect(b.state).toMatchObject({ heldCount: 0, waitingCount: 0 });
     expect(b.state.sessions.size).toBe(0);
@@ -154,7 +154,7 @@ describe("regardless of sweep progress", () => {
       b.time += 6_000;
       b.cancel("c", b.claim("c").grant?.fence);
 
-      expect(b.how("c")).toBe("ended: session-expired");
+      expect(b.stateOf("c")).toBe("ended: session-expired");
       expect(b.barriers("a")).toEqual([{ until: 11_000, reason: "lock-delay" }]);
     });
 
@@ -167,7 +167,7 @@ describe("regardless of sweep progress", () => {
       b.time += 6_000;
       b.release("w", "w1");
 
-      expect(b.how("w1")).toBe("ended: wait-timeout");
+      expect(b.stateOf("w1")).toBe("ended: wait-timeout");
       expect(b.acquire("w", "w1", { waitMs: 6_000 })).toMatchObject({ kind: "claim" });
     });
 
@@ -190,9 +190,9 @@ describe("regardless of sweep progress", () => {
     it(`a session that expired in one term is not revived by the next term's grace period (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       for (const id of ["a", "b", "z"]) b.open(id, { ttlMs: 6_000 });
-      b.pass(6_000);
-      b.term();
-      b.pass(0);
+      b.advance(6_000);
+      b.startTerm();
+      b.advance(0);
 
       expect(b.state.sessions.size).toBe(0);
     });
@@ -247,7 +247,7 @@ describe("idempotent claim IDs", () => {
     b.acquire("s", "c");
     b.acquire("t", "d");
     b.acquire("u", "e", { waitMs: 100 });
-    b.pass(100);
+    b.advance(100);
     b.release("s", "c");
 
     expect(b.acquire("t", "d")).toMatchObject({
@@ -311,7 +311,7 @@ describe("release", () => {
     b.acquire("s", "d");
 
     expect(b.release("s", "c")).toMatchObject({ kind: "released", claim: { id: "c" } });
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("by another session is rejected and changes nothing", () => {
@@ -319,14 +319,14 @@ describe("release", () => {
     b.acquire("s", "c");
 
     expect(b.release("t", "c")).toEqual({ kind: "not-holder" });
-    expect(b.how("c")).toBe("held");
+    expect(b.stateOf("c")).toBe("held");
   });
 
   it("of a lost hold reports the loss and its reason, even after the session has ended", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("dead", "c");
-    b.pass(6_000);
+    b.advance(6_000);
 
     expect(b.release("dead", "c")).toMatchObject({ kind: "claim-lost", reason: "session-expired" });
     expect(b.release("dead", "unheard")).toMatchObject({ kind: "session-ended" });
@@ -380,11 +380,11 @@ describe("lock-delay", () => {
       b.open("dead", { ttlMs: 6_000, ...(session === undefined ? {} : { lockDelayMs: session }) });
       b.acquire("dead", "c", claim === undefined ? {} : { lockDelayMs: claim });
       b.acquire("t", "d", { waitMs: 60_000 });
-      b.pass(6_000 + expected - 1);
-      if (expected > 0) expect(b.how("d")).toBe("waiting");
-      b.pass(1);
+      b.advance(6_000 + expected - 1);
+      if (expected > 0) expect(b.stateOf("d")).toBe("waiting");
+      b.advance(1);
 
-      expect(b.how("d")).toBe("held");
+      expect(b.stateOf("d")).toBe("held");
     });
   }
 
@@ -392,10 +392,10 @@ describe("lock-delay", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
-    b.pass(6_900);
+    b.advance(6_900);
     b.acquire("t", "d");
     expect(b.claim("d").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 7_000 });
-    b.pass(100);
+    b.advance(100);
 
     expect(b.acquire("t", "e")).toMatchObject({ claim: { state: "held" } });
   });
@@ -405,7 +405,7 @@ describe("lock-delay", () => {
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
     b.acquire("dead", "w", { waitMs: 60_000 });
-    b.pass(6_000);
+    b.advance(6_000);
     b.release("s", "c");
 
     expect(b.acquire("t", "d")).toMatchObject({ claim: { state: "held" } });
@@ -415,9 +415,9 @@ describe("lock-delay", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
-    b.pass(6_000);
+    b.advance(6_000);
     expect(b.state.resources.size).toBe(1);
-    b.pass(1_000);
+    b.advance(1_000);
 
     expect(b.state.resources.size).toBe(0);
   });
@@ -432,7 +432,7 @@ describe("a cancel proposed by the leader", () => {
     b.cancel("d");
     b.cancel("never");
 
-    expect([b.how("c"), b.how("d")]).toEqual(["held", "ended: cancelled"]);
+    expect([b.stateOf("c"), b.stateOf("d")]).toEqual(["held", "ended: cancelled"]);
   });
 
   it("with a fencing token cleanly releases exactly that grant", () => {
@@ -440,10 +440,10 @@ describe("a cancel proposed by the leader", () => {
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.cancel("c", firstFence);
-    expect(b.how("c")).toBe("held");
+    expect(b.stateOf("c")).toBe("held");
     b.cancel("c", firstFence + 1);
 
-    expect([b.how("c"), b.how("d")]).toEqual(["ended: cancelled", "held"]);
+    expect([b.stateOf("c"), b.stateOf("d")]).toEqual(["ended: cancelled", "held"]);
   });
 });
 
@@ -468,8 +468,8 @@ describe("an acquire fails with a quota error", () => {
     expect(b.acquire("s", "3", { lock: "3" })).toMatchObject({ kind: "quota", limit: "claimsPerSession" });
     b.cancel("2", b.claim("2").grant?.fence);
     expect(b.acquire("s", "3", { lock: "3" })).toMatchObject({ kind: "quota", limit: "claimsPerSession" });
-    b.keep("s");
-    b.keep("s", b.session("s").lastRenewal);
+    b.keepAlive("s");
+    b.keepAlive("s", b.session("s").lastRenewal);
     b.acquire("s", "3", { lock: "3" });
     b.acquire("t", "4", { lock: "4" });
 

@@ -10,7 +10,7 @@ const waits = { waitMs: 60_000 } as const;
 
 function bench(): Bench {
   const b = new Bench();
-  b.raise();
+  b.raiseVersion();
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   return b;
 }
@@ -28,7 +28,7 @@ it("a deadlock rejection lists the wait-for cycle in order, ending with the call
   b.acquire("t", "b then c", { ...waits, lock: "c", owner: "x" });
   b.acquire("u", "c then a", { ...waits, lock: "a", owner: "x" });
 
-  expect([b.how("a then b"), b.how("b then c"), b.how("c then a")]).toEqual([
+  expect([b.stateOf("a then b"), b.stateOf("b then c"), b.stateOf("c then a")]).toEqual([
     "waiting",
     "waiting",
     "ended: refused",
@@ -43,7 +43,7 @@ it("a deadlock rejection lists the wait-for cycle in order, ending with the call
   });
   // No hold was lost, and the other owners can proceed.
   b.release("u", "c");
-  expect(b.how("b then c")).toBe("held");
+  expect(b.stateOf("b then c")).toBe("held");
 });
 
 it("deadlock detection ignores claims without an owner, because only an owner blocks while it waits", () => {
@@ -53,7 +53,7 @@ it("deadlock detection ignores claims without an owner, because only an owner bl
   b.acquire("s", "a then b", { ...waits, lock: "b" });
   b.acquire("t", "b then a", { ...waits, lock: "a", owner: "x" });
 
-  expect(b.how("b then a")).toBe("waiting");
+  expect(b.stateOf("b then a")).toBe("waiting");
 });
 
 it("upgrading a shared lock that two owners hold is rejected as a deadlock", () => {
@@ -73,7 +73,7 @@ it("a semaphore wait is not a deadlock while a holder of enough permits can stil
   b.acquire("s", "p then a", { ...waits, lock: "a", owner: "x" });
   b.acquire("t", "p then a too", { ...waits, lock: "a", owner: "x" });
 
-  expect([b.how("p then a"), b.how("p then a too")]).toEqual(["waiting", "ended: refused"]);
+  expect([b.stateOf("p then a"), b.stateOf("p then a too")]).toEqual(["waiting", "ended: refused"]);
   expect(rejectionOf(b, "p then a too")?.blockedBy).toMatchObject([
     { claimId: "a", name: "a" },
     { claimId: "t has", name: "p" },
@@ -88,7 +88,7 @@ it("a newer claim that is rejected as a deadlock does not supersede the older on
   b.acquire("u", "older", { ...waits, lock: "a", latest: "web" });
   b.acquire("t", "newer", { ...waits, lock: "a", latest: "web", owner: "x" });
 
-  expect([b.how("older"), b.how("newer")]).toEqual(["waiting", "ended: refused"]);
+  expect([b.stateOf("older"), b.stateOf("newer")]).toEqual(["waiting", "ended: refused"]);
 });
 
 it("deadlock detection finds a cycle behind 3,000 waiters of one lock, and rejects none of them", () => {
@@ -100,7 +100,7 @@ it("deadlock detection finds a cycle behind 3,000 waiters of one lock, and rejec
   b.acquire("s", "a then b", { ...waits, lock: "b", owner: "x" });
   b.acquire("t", "b then a", { ...waits, lock: "a", owner: "x" });
 
-  expect([b.how("2999"), b.how("b then a")]).toEqual(["waiting", "ended: refused"]);
+  expect([b.stateOf("2999"), b.stateOf("b then a")]).toEqual(["waiting", "ended: refused"]);
 });
 
 it("deadlock detection is off until the cluster version is raised", () => {
@@ -111,7 +111,7 @@ it("deadlock detection is off until the cluster version is raised", () => {
   b.acquire("s", "a then b", { ...waits, lock: "b", owner: "x" });
   b.acquire("t", "b then a", { ...waits, lock: "a", owner: "x" });
 
-  expect(b.how("b then a")).toBe("waiting");
+  expect(b.stateOf("b then a")).toBe("waiting");
 });
 
 // ---- property tests ----
@@ -191,7 +191,7 @@ function hangs(b: Bench, id: string): boolean {
     isDone = true;
     for (const { id: each } of b.state.claims.values()) if (tryRelease(b, each)) isDone = false;
   }
-  return b.how(id) === "waiting";
+  return b.stateOf(id) === "waiting";
 }
 
 it("a wait is rejected as a deadlock exactly when no sequence of releases could grant it (I7)", () => {
@@ -199,14 +199,14 @@ it("a wait is rejected as a deadlock exactly when no sequence of releases could 
   check(
     fc.property(steps, (all) => {
       const b = new Bench();
-      b.raise();
+      b.raiseVersion();
       setUp(b);
       const rejected = new Set<number>();
       for (const [i, step] of all.entries()) {
         applyStep(b, step, i);
         if (step.kind === "release") continue;
         const isRejected = rejectionOf(b, `${i}`)?.reason === "deadlock";
-        if (!isRejected && b.how(`${i}`) !== "waiting") continue;
+        if (!isRejected && b.stateOf(`${i}`) !== "waiting") continue;
         expect(hangs(unchecked(all.slice(0, i + 1), rejected), `${i}`), `claim ${i}`).toBe(isRejected);
         if (isRejected) {
           rejected.add(i);
@@ -228,7 +228,7 @@ it("no claim waits forever, including those of named holders (I7)", () => {
   check(
     fc.property(steps, fc.infiniteStream(fc.nat(3)), (all, holderIndexes) => {
       const b = new Bench();
-      b.raise();
+      b.raiseVersion();
       for (const id of holders) b.open(id, { ttlMs: 60_000 });
       for (const name of ["p", "q"]) b.semaphore(name, 3);
       for (const [i, step] of all.entries()) {

@@ -3,7 +3,7 @@
  * semaphore and advancing time. After each command, the machine's outcome and visible state must match the
  * naive model, and its invariants must hold.
  */
-import type { ModelAcquire, ModelThing } from "./model.ts";
+import type { ModelAcquire, ModelResource } from "./model.ts";
 import { Pair } from "./pair.ts";
 
 /**
@@ -15,13 +15,13 @@ type Command = (pair: Pair, turn: number) => boolean;
 const sessions = ["s1", "s2"];
 const ttlMs = 5_000;
 
-function lock(name: string, mode: "exclusive" | "shared"): ModelThing {
+function lock(name: string, mode: "exclusive" | "shared"): ModelResource {
   return { name, mode, permits: 1, capacity: undefined, isNumbered: false };
 }
 
-const permit: ModelThing = { name: "pool", mode: "permits", permits: 1, capacity: 1, isNumbered: true };
+const permit: ModelResource = { name: "pool", mode: "permits", permits: 1, capacity: 1, isNumbered: true };
 
-const requests: readonly (readonly ModelThing[])[] = [
+const requests: readonly (readonly ModelResource[])[] = [
   [lock("a", "exclusive")],
   [lock("a", "shared")],
   [lock("b", "exclusive")],
@@ -33,7 +33,7 @@ const requests: readonly (readonly ModelThing[])[] = [
  * Returns an acquire that waits if necessary. A session's claims share one owner, so that deadlocks are
  * detected.
  */
-function acquire(session: string, resources: readonly ModelThing[]): Command {
+function acquire(session: string, resources: readonly ModelResource[]): Command {
   const none = {
     beside: undefined,
     latest: undefined,
@@ -80,7 +80,7 @@ function keepAlive(session: string): Command {
     const seen = pair.model.sessions.find(({ id }) => id === session)?.lastRenewal ?? 0;
     pair.do(
       `keep ${session}`,
-      () => pair.bench.keep(session, seen),
+      () => pair.bench.keepAlive(session, seen),
       () => pair.model.keep(session, seen),
     );
     return true;

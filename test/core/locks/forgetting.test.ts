@@ -10,7 +10,7 @@ function lostAndOld(): Bench {
   const b = new Bench({ rememberedClaimsPerSession: 4, rememberedClaims: 10 });
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
   b.acquire("s", "c", { maxHoldMs: 100, lockDelayMs: 0 });
-  b.pass(200);
+  b.advance(200);
   b.acquire("t", "busy", { lock: "b" });
   for (let i = 0; i < 20; i++) b.acquire("s", `refused${i}`, { lock: "b" });
   return b;
@@ -32,8 +32,8 @@ describe("a lost hold that its session has not acknowledged", () => {
 
   it("becomes the newest remembered claim once acknowledged, and is eventually forgotten", () => {
     const b = lostAndOld();
-    b.keep("s");
-    b.keep("s", b.state.revision);
+    b.keepAlive("s");
+    b.keepAlive("s", b.state.revision);
     expect(Array.from(b.session("s").claims.ended(), ({ id }) => id)).toEqual([
       "refused17",
       "refused18",
@@ -65,14 +65,14 @@ it("barriers left by ended holds count toward the claim limit, so no client can 
       const outcome = b.acquire(id, `c${round}.${i}`, { lock, maxHoldMs: 1, lockDelayMs: 0 });
       if (outcome.kind === "quota") rejected++;
     }
-    b.pass(2);
+    b.advance(2);
     b.close(id);
   }
 
   expect(b.state.barriers.size).toBe(20);
   expect(rejected).toBe(180);
   // Once the barriers expire, there is capacity again.
-  b.pass(86_400_000);
+  b.advance(86_400_000);
   b.open("later");
   expect(b.acquire("later", "c", { lock: "l" })).toMatchObject({ claim: { state: "held" } });
 });
@@ -87,7 +87,7 @@ describe("the availableAt of a semaphore rejection", () => {
     b.acquire("s", "c1", { ...hold, lockDelayMs: 9_000 });
     b.acquire("s", "c2", { ...hold, lockDelayMs: 3_000 });
     b.acquire("s", "c3", { ...hold, lockDelayMs: 6_000 });
-    b.pass(100);
+    b.advance(100);
     const whenFree = (permits: number): unknown => {
       const id = `try${b.state.revision}`;
       b.acquire("t", id, { semaphore: "p", permits });
@@ -96,17 +96,17 @@ describe("the availableAt of a semaphore rejection", () => {
     };
     // All three hand-backs last until the lease that was current when the holds ended.
     expect(whenFree(1)).toEqual(["hand-back", 60_000]);
-    b.keep("s");
-    b.keep("s", b.state.revision);
+    b.keepAlive("s");
+    b.keepAlive("s", b.state.revision);
 
     expect([1, 2, 3].map(whenFree)).toEqual([
       ["lock-delay", 3_100],
       ["lock-delay", 6_100],
       ["lock-delay", 9_100],
     ]);
-    b.pass(3_000);
+    b.advance(3_000);
     b.acquire("t", "one", { semaphore: "p" });
-    expect(b.how("one")).toBe("held");
+    expect(b.stateOf("one")).toBe("held");
     expect(whenFree(1)).toEqual(["lock-delay", 6_100]);
   });
 });

@@ -144,7 +144,7 @@ export function play(
   let fresh = 0;
   const realms: string[] = [];
   if (steps[0]?.kind === "raise") {
-    bench.raise();
+    bench.raiseVersion();
     realms.push(bench.token("few", { sessionsMax: 1, claimsMax: 2 }), bench.token("many"));
   }
   // The last session belongs to a named holder, so it can be reopened repeatedly.
@@ -166,18 +166,18 @@ export function play(
         if (s.logged) bench.do({ kind: "advance-time" });
         break;
       case "term":
-        bench.term();
+        bench.startTerm();
         break;
       case "open":
         outcomes.push(open(s.session).kind);
         break;
       case "keep":
-        outcomes.push(...renewals(bench.keep(idOf(s.session))));
+        outcomes.push(...renewals(bench.keepAlive(idOf(s.session))));
         break;
       case "seen": {
         // Acknowledges the previous renewal response. Ends after that response are reported again.
         const seen = bench.state.sessions.get(idOf(s.session))?.lastRenewal ?? 0;
-        outcomes.push(...renewals(bench.keep(idOf(s.session), seen)));
+        outcomes.push(...renewals(bench.keepAlive(idOf(s.session), seen)));
         break;
       }
       case "kill":
@@ -196,7 +196,7 @@ export function play(
         const isNewest = bench.state.version >= severalVersion;
         const outcome = bench.acquire(idOf(s.session), id, isNewest ? multiResourceOptionsOf(s) : optionsOf(s));
         outcomes.push(
-          outcome.kind === "claim" ? `claim ${bench.how(id)} ${formatRejection(outcome.claim)}` : outcome.kind,
+          outcome.kind === "claim" ? `claim ${bench.stateOf(id)} ${formatRejection(outcome.claim)}` : outcome.kind,
         );
         break;
       }

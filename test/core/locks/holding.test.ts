@@ -13,7 +13,7 @@ function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
 
 /** Renews the session and returns the ended holds that the response reports. */
 function reportedEnds(b: Bench, session: string, seen = 0): unknown {
-  const outcome = b.keep(session, seen);
+  const outcome = b.keepAlive(session, seen);
   return outcome.kind === "keep-alive" && outcome.items[0]?.kind === "renewed"
     ? outcome.items[0].unseenEnds.map(({ id, end }) => [id, end?.reason])
     : outcome;
@@ -30,46 +30,46 @@ describe("min-hold", () => {
         claim: { state: "ended", end: { refusal: { reason: "lock-delay" } } },
       });
     b.acquire("t", "d", { waitMs: 120_000 });
-    b.keep("t");
-    b.pass(15_000);
-    b.keep("t");
-    b.pass(15_000);
-    b.keep("t");
-    b.pass(15_000);
-    b.keep("t");
-    b.pass(14_999);
-    expect(b.how("d")).toBe("waiting");
-    b.pass(1);
-    expect(b.how("d")).toBe("held");
+    b.keepAlive("t");
+    b.advance(15_000);
+    b.keepAlive("t");
+    b.advance(15_000);
+    b.keepAlive("t");
+    b.advance(15_000);
+    b.keepAlive("t");
+    b.advance(14_999);
+    expect(b.stateOf("d")).toBe("waiting");
+    b.advance(1);
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("has no effect after a longer hold, and does not shorten a longer lock-delay", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 3_000 });
-    b.pass(3_000);
+    b.advance(3_000);
     b.release("s", "c");
     expect(b.acquire("t", "d", { minHoldMs: 500, maxHoldMs: 1_000 })).toMatchObject({
       claim: { state: "held" },
     });
-    b.pass(1_000);
+    b.advance(1_000);
     expect(reportedEnds(b, "t")).toEqual([["d", "max-hold"]]);
-    b.keep("t", b.state.revision);
+    b.keepAlive("t", b.state.revision);
     b.acquire("s", "e", wait);
-    b.pass(999);
+    b.advance(999);
 
-    expect(b.how("e")).toBe("waiting");
-    b.pass(1);
-    expect(b.how("e")).toBe("held");
+    expect(b.stateOf("e")).toBe("waiting");
+    b.advance(1);
+    expect(b.stateOf("e")).toBe("held");
   });
 
   it("applies even if the session closes immediately, so a very short job runs only once", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 10_000 });
     b.do({ kind: "close-session", sessionId: "s" });
-    b.pass(9_999);
+    b.advance(9_999);
 
     expect(b.acquire("t", "d")).toMatchObject({ claim: { state: "ended" } });
-    b.pass(1);
+    b.advance(1);
     expect(b.acquire("t", "e")).toMatchObject({ claim: { state: "held" } });
   });
 });
@@ -78,12 +78,12 @@ describe("max-hold", () => {
   it("ends the hold on time, regardless of renewals", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
-    b.pass(2_999);
-    b.keep("s");
-    expect(b.how("c")).toBe("held");
-    b.pass(1);
+    b.advance(2_999);
+    b.keepAlive("s");
+    expect(b.stateOf("c")).toBe("held");
+    b.advance(1);
 
-    expect(b.how("c")).toBe("ended: max-hold");
+    expect(b.stateOf("c")).toBe("ended: max-hold");
     expect(b.claim("c").end?.at).toBe(3_000);
   });
 
@@ -91,13 +91,13 @@ describe("max-hold", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { ...wait, maxHoldMs: 3_000 });
-    b.pass(5_000);
+    b.advance(5_000);
     b.release("s", "c");
-    b.pass(2_999);
-    expect(b.how("d")).toBe("held");
-    b.pass(1);
+    b.advance(2_999);
+    expect(b.stateOf("d")).toBe("held");
+    b.advance(1);
 
-    expect(b.how("d")).toBe("ended: max-hold");
+    expect(b.stateOf("d")).toBe("ended: max-hold");
   });
 
   it("leaves no barrier if the hold is released in time", () => {
@@ -106,8 +106,8 @@ describe("max-hold", () => {
     b.release("s", "c");
 
     expect(b.acquire("t", "d")).toMatchObject({ claim: { state: "held" } });
-    b.pass(3_000);
-    expect(b.how("d")).toBe("held");
+    b.advance(3_000);
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("is reported as the reason for the loss when the hold is released too late", () => {
@@ -135,10 +135,10 @@ describe("max-hold", () => {
     const b = bench({ claimsPerSession: 2 });
     b.acquire("s", "c1", { lock: "l1", maxHoldMs: 1_000 });
     b.acquire("s", "c2", { lock: "l2", maxHoldMs: 1_000 });
-    b.pass(1_000);
+    b.advance(1_000);
     expect(b.acquire("s", "c3", { lock: "l3" })).toMatchObject({ kind: "quota", limit: "claimsPerSession" });
-    b.keep("s");
-    b.keep("s", b.state.revision);
+    b.keepAlive("s");
+    b.keepAlive("s", b.state.revision);
 
     expect(b.acquire("s", "c3", { lock: "l3" })).toMatchObject({ claim: { state: "held" } });
   });
@@ -149,12 +149,12 @@ describe("max-hold", () => {
     b.acquire("dead", "first", { lock: "l1", maxHoldMs: 5_000 });
     b.acquire("dead", "later", { lock: "l2", maxHoldMs: 7_000 });
     b.acquire("dead", "same", { lock: "l3", maxHoldMs: 6_000 });
-    b.pass(60_000);
+    b.advance(60_000);
 
-    expect(b.how("first")).toBe("ended: max-hold");
-    expect(b.how("later")).toBe("ended: session-expired");
+    expect(b.stateOf("first")).toBe("ended: max-hold");
+    expect(b.stateOf("later")).toBe("ended: session-expired");
     // For equal deadlines, the session's is handled first.
-    expect(b.how("same")).toBe("ended: session-expired");
+    expect(b.stateOf("same")).toBe("ended: session-expired");
   });
 });
 
@@ -163,14 +163,14 @@ describe("hand-back", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.acquire("t", "d", wait);
-    b.pass(3_000);
+    b.advance(3_000);
     return b;
   }
 
   it("blocks other claims beyond the lock-delay, and is reported as the rejection reason", () => {
     const b = afterMaxHold();
-    b.pass(5_000);
-    expect(b.how("d")).toBe("waiting");
+    b.advance(5_000);
+    expect(b.stateOf("d")).toBe("waiting");
     expect(b.barriers("a")).toEqual([{ until: 20_000, reason: "hand-back" }]);
     b.acquire("u", "e");
 
@@ -179,55 +179,55 @@ describe("hand-back", () => {
 
   it("ends as soon as the session acknowledges the loss", () => {
     const b = afterMaxHold();
-    b.pass(2_000);
-    b.keep("s");
+    b.advance(2_000);
+    b.keepAlive("s");
     const seen = b.state.revision;
-    expect(b.how("d")).toBe("waiting");
-    b.keep("s", seen);
+    expect(b.stateOf("d")).toBe("waiting");
+    b.keepAlive("s", seen);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("ends with the lease that was current at the loss, even if the session was renewed since", () => {
     const b = afterMaxHold();
-    b.pass(10_000);
-    b.keep("s");
-    b.keep("t");
-    b.pass(6_999);
-    expect(b.how("d")).toBe("waiting");
-    b.pass(1);
+    b.advance(10_000);
+    b.keepAlive("s");
+    b.keepAlive("t");
+    b.advance(6_999);
+    expect(b.stateOf("d")).toBe("waiting");
+    b.advance(1);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("leaves the remaining lock-delay in place when acknowledged early", () => {
     const b = afterMaxHold();
-    b.keep("s");
-    b.keep("s", b.state.revision);
+    b.keepAlive("s");
+    b.keepAlive("s", b.state.revision);
     expect(b.barriers("a")).toEqual([{ until: 4_000, reason: "lock-delay" }]);
-    expect(b.how("d")).toBe("waiting");
-    b.pass(1_000);
+    expect(b.stateOf("d")).toBe("waiting");
+    b.advance(1_000);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("is not ended by a `seen` revision from before the loss", () => {
     const b = bench();
-    b.keep("s");
+    b.keepAlive("s");
     const before = b.state.revision;
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.acquire("t", "d", wait);
-    b.pass(3_000);
-    b.keep("s", before);
+    b.advance(3_000);
+    b.keepAlive("s", before);
 
-    expect(b.how("d")).toBe("waiting");
+    expect(b.stateOf("d")).toBe("waiting");
   });
 
   it("of permits blocks only those permits", () => {
     const b = bench();
     b.semaphore("p", 3);
     b.acquire("s", "c", { semaphore: "p", permits: 2, maxHoldMs: 3_000 });
-    b.pass(3_000);
+    b.advance(3_000);
 
     expect(b.acquire("t", "d", { semaphore: "p" })).toMatchObject({ claim: { state: "held" } });
     b.acquire("t", "e", { semaphore: "p" });
@@ -237,7 +237,7 @@ describe("hand-back", () => {
   it("of a shared hold admits shared claims but not exclusive ones", () => {
     const b = bench();
     b.acquire("s", "c", { mode: "shared", maxHoldMs: 3_000 });
-    b.pass(3_000);
+    b.advance(3_000);
 
     expect(b.acquire("t", "r", { mode: "shared" })).toMatchObject({ claim: { state: "held" } });
     b.release("t", "r");
@@ -248,12 +248,12 @@ describe("hand-back", () => {
   it("continues after its session is closed", () => {
     const b = afterMaxHold();
     b.close("s");
-    b.pass(15_000);
-    expect(b.how("d")).toBe("waiting");
-    b.keep("t");
-    b.pass(2_000);
+    b.advance(15_000);
+    expect(b.stateOf("d")).toBe("waiting");
+    b.keepAlive("t");
+    b.advance(2_000);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 });
 
@@ -263,10 +263,10 @@ describe("killing a session", () => {
     b.acquire("s", "c");
 
     expect(b.kill("s")).toMatchObject({ kind: "session-killed" });
-    expect(b.keep("s")).toMatchObject({
+    expect(b.keepAlive("s")).toMatchObject({
       items: [{ kind: "session-ended", session: { end: { reason: "killed", note: "a test" } } }],
     });
-    expect(b.how("c")).toBe("ended: session-killed");
+    expect(b.stateOf("c")).toBe("ended: session-killed");
     expect(b.release("s", "c")).toMatchObject({ kind: "claim-lost", reason: "session-killed" });
   });
 
@@ -275,12 +275,12 @@ describe("killing a session", () => {
     b.acquire("s", "c");
     b.acquire("t", "d", wait);
     b.kill("s");
-    b.pass(19_000);
-    b.keep("t");
-    expect(b.how("d")).toBe("waiting");
-    b.pass(1_000);
+    b.advance(19_000);
+    b.keepAlive("t");
+    expect(b.stateOf("d")).toBe("waiting");
+    b.advance(1_000);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("removes its waiters from their queues immediately", () => {
@@ -290,7 +290,7 @@ describe("killing a session", () => {
     b.acquire("u", "r", { mode: "shared", ...wait });
     b.kill("t");
 
-    expect([b.how("w"), b.how("r")]).toEqual(["ended: session-killed", "held"]);
+    expect([b.stateOf("w"), b.stateOf("r")]).toEqual(["ended: session-killed", "held"]);
   });
 
   it("is idempotent, and reports a session that already ended otherwise or is unknown", () => {
@@ -312,13 +312,13 @@ describe("killing a session", () => {
     b.acquire("t", "d", wait);
     b.acquire("t", "e", { lock: "b", ...wait });
     b.kill("s");
-    expect([b.barriers("a")[0]?.reason, b.how("e")]).toEqual(["hand-back", "waiting"]);
+    expect([b.barriers("a")[0]?.reason, b.stateOf("e")]).toEqual(["hand-back", "waiting"]);
 
     expect(b.kill("s", true)).toMatchObject({ kind: "session-killed", session: { end: { note: "a test" } } });
 
-    expect([b.barriers("a"), b.how("e")]).toEqual([[{ until: 2_000, reason: "lock-delay" }], "held"]);
-    b.pass(2_000);
-    expect(b.how("d")).toBe("held");
+    expect([b.barriers("a"), b.stateOf("e")]).toEqual([[{ until: 2_000, reason: "lock-delay" }], "held"]);
+    b.advance(2_000);
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("with holderIsGone frees its locks immediately, or returns session-unknown if its claims are forgotten", () => {
@@ -349,12 +349,12 @@ describe("killing a session", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 100, lockDelayMs: 0 });
     b.acquire("t", "d", wait);
-    b.pass(100);
-    expect(b.how("d")).toBe("waiting");
+    b.advance(100);
+    expect(b.stateOf("d")).toBe("waiting");
 
     b.kill("s", true);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("past its deadline ends it as expired, with lock-delay and no hand-back", () => {
@@ -409,7 +409,7 @@ describe("an owner", () => {
     b.acquire("s", "e", { owner: "other", ...wait });
     b.acquire("s", "f", wait);
 
-    expect([b.how("d"), b.how("e"), b.how("f")]).toEqual(["waiting", "waiting", "waiting"]);
+    expect([b.stateOf("d"), b.stateOf("e"), b.stateOf("f")]).toEqual(["waiting", "waiting", "waiting"]);
   });
 
   it("can request a lock again once its hold has expired", () => {
@@ -466,7 +466,7 @@ describe("cluster settings", () => {
       kind: "settings",
       settings: { lockDelayMs: 60_000 },
     });
-    expect(b.how("c")).toBe("held");
+    expect(b.stateOf("c")).toBe("held");
     expect(stateHash(b.state)).not.toBe(before);
   });
 

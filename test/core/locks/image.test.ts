@@ -110,9 +110,9 @@ describe("a state image", () => {
     const { length } = b.log;
     // Expiring s2 uses up the budget. Only the original state still has a deadline for the wait that was
     // granted.
-    b.pass(8_000);
+    b.advance(8_000);
 
-    b.term();
+    b.startTerm();
 
     for (const entry of b.log.slice(length)) apply(second, entry);
     expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(b.state)));

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Source } from "../../../src/core/codec/fields.ts";
 import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/image.ts";
-import type { KeyFate } from "../../../src/core/locks/commands.ts";
+import type { KeyChange } from "../../../src/core/locks/commands.ts";
 import { apply, timeLogIntervalMs } from "../../../src/core/locks/machine.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
@@ -17,12 +17,12 @@ import { check } from "../../support/prop.ts";
 import { scaled } from "../../support/scale.ts";
 import { Bench } from "./bench.ts";
 
-type KeyChangeSpec = Pick<KeyFate, "name" | "fate"> & {
+type KeyChangeSpec = Pick<KeyChange, "name" | "fate"> & {
   readonly value?: string;
-  readonly leaseMs?: KeyFate["leaseMs"];
+  readonly leaseMs?: KeyChange["leaseMs"];
 };
 
-function keyChangeOf(bench: Bench, { name, fate, value, leaseMs }: KeyChangeSpec): KeyFate {
+function keyChangeOf(bench: Bench, { name, fate, value, leaseMs }: KeyChangeSpec): KeyChange {
   const seen = bench.state.resources.get(name)?.revision ?? 0;
   return { name, seen, fate, value: value === undefined ? [] : [["value", value]], leaseMs };
 }
@@ -55,9 +55,9 @@ describe("a Redis key", () => {
     bench.open("s");
     bench.acquire("s", "c", { waitMs: 60_000 });
 
-    bench.pass(4_999);
+    bench.advance(4_999);
     const early = bench.state.claims.get("c")?.state;
-    bench.pass(1);
+    bench.advance(1);
 
     expect([early, bench.state.claims.get("c")?.state]).toEqual(["waiting", "held"]);
     expect(bench.state.claims.size).toBe(before + 1);
@@ -68,12 +68,12 @@ describe("a Redis key", () => {
     const bench = new Bench();
     change(bench, { name: "a", ...taken });
     const first = holdOf(bench, "a")?.grant?.fence ?? 0;
-    bench.pass(4_000);
+    bench.advance(4_000);
     change(bench, { name: "a", fate: "changed", value: "you", leaseMs: 3_000 });
-    bench.pass(2_999);
+    bench.advance(2_999);
     const changed = holdOf(bench, "a");
     change(bench, { name: "a", fate: "changed", value: "you", leaseMs: undefined });
-    bench.pass(1_000_000);
+    bench.advance(1_000_000);
     const lasting = holdOf(bench, "a");
     change(bench, { name: "a", fate: "new", value: "third" });
 
@@ -208,11 +208,11 @@ it("any mix of Redis keys and other claims survives a snapshot and evolves ident
             changed++;
         } else if ("acquire" in each)
           bench.acquire("s", `c${i}`, { lock: each.acquire, waitMs: each.waitMs });
-        else bench.pass(each.pass);
+        else bench.advance(each.pass);
       });
       const copy = copyOf(bench.state);
       expect(stateHash(copy)).toBe(stateHash(bench.state));
-      bench.pass(2_000);
+      bench.advance(2_000);
       apply(copy, bench.log.at(-1) as (typeof bench.log)[number]);
       expect(stateHash(copy)).toBe(stateHash(bench.state));
     }),

@@ -6,7 +6,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { scaled } from "../../support/scale.ts";
-import type { ModelAcquire, ModelThing } from "./model.ts";
+import type { ModelAcquire, ModelResource } from "./model.ts";
 import { Pair } from "./pair.ts";
 
 const named = `as.${"0".repeat(40)}`;
@@ -59,7 +59,7 @@ class Play {
   /** Number of sessions opened in each slot. An ended session is replaced by the next one. */
   readonly #opened = [0, 0, 0, 0];
 
-  take(s: Step): void {
+  applyStep(s: Step): void {
     const { pair } = this;
     const { bench, model } = pair;
     // Usually open a session before using it.
@@ -84,7 +84,7 @@ class Play {
         const seen = at([0, 0, known?.lastRenewal ?? 0, known?.lastRenewal ?? 0, model.revision + 5], s.n);
         return pair.do(
           `keep ${session} ${seen}`,
-          () => bench.keep(session, seen),
+          () => bench.keepAlive(session, seen),
           () => model.keep(session, seen),
         );
       }
@@ -106,7 +106,7 @@ class Play {
       case "acquire":
         return this.#acquire(s, session);
       case "release": {
-        const [by, id] = this.#aim(s, session);
+        const [by, id] = this.#pickClaim(s, session);
         return pair.do(
           `release ${by} ${id}`,
           () => bench.release(by, id),
@@ -114,7 +114,7 @@ class Play {
         );
       }
       case "shrink": {
-        const [by, id] = this.#aim(s, session);
+        const [by, id] = this.#pickClaim(s, session);
         const permits = 1 + (s.m % 3);
         const real = () => bench.shrink(by, id, permits);
         return pair.do(`shrink ${by} ${id} ${permits}`, real, () => model.shrink(by, id, permits));
@@ -124,7 +124,7 @@ class Play {
           ({ state, parts }) => state === "held" && parts[0]?.mode === "exclusive",
         );
         const writer = s.session > 0 ? writers[0] : undefined;
-        const [by, id] = writer === undefined ? this.#aim(s, session) : [writer.session.id, writer.id];
+        const [by, id] = writer === undefined ? this.#pickClaim(s, session) : [writer.session.id, writer.id];
         const known = model.claims.find((claim) => claim.id === id);
         const name = at([undefined, undefined, ...(known?.parts ?? []).map((part) => part.name)], s.n >> 3);
         const seen = at([undefined, known?.changedAt, (known?.changedAt ?? 0) - 1], s.m >> 2);
@@ -159,7 +159,7 @@ class Play {
         return pair.do(`note ${by} ${id} ${JSON.stringify(to)}`, real, () => model.writeNote(by, id, to));
       }
       case "cancel": {
-        const [, id] = this.#aim(s, session);
+        const [, id] = this.#pickClaim(s, session);
         const fence = s.m % 2 === 0 ? undefined : bench.state.claims.get(id)?.grant?.fence;
         return pair.do(
           `cancel ${id} ${fence}`,
@@ -168,7 +168,7 @@ class Play {
         );
       }
       case "revoke": {
-        const [, id] = this.#aim(s, session);
+        const [, id] = this.#pickClaim(s, session);
         const inMs = at([0, 500, 3_000], s.m);
         const isGone = s.n % 3 === 0;
         const real = () => bench.revoke(id, inMs, isGone);
@@ -210,7 +210,7 @@ class Play {
   }
 
   /** Picks a session and claim ID, usually a live claim and its own session. */
-  #aim(s: Step, session: string): readonly [session: string, claim: string] {
+  #pickClaim(s: Step, session: string): readonly [session: string, claim: string] {
     const live = [...this.pair.bench.state.claims.values()].filter(({ state }) => state !== "ended");
     if (s.n % 4 === 0 || live.length === 0) return [session, `c${s.claim}`];
     const claim = at(live, s.claim);
@@ -221,7 +221,7 @@ class Play {
     const { model } = this.pair;
     // A third of the acquires request two or three resources.
     const count = at([1, 1, 1, 1, 2, 3], s.claim >> 3);
-    const resources = new Map<string, ModelThing>();
+    const resources = new Map<string, ModelResource>();
     for (let i = 0; i < count; i++) {
       const name = at(names, s.name + 2 * i + (s.m % 2) * i);
       const isSemaphore = name.startsWith("pool") || (name === "either" && s.m % 2 === 0);
@@ -233,7 +233,7 @@ class Play {
         isNumbered: isSemaphore && (s.n + s.m) % 3 > 0,
       });
     }
-    const [, hold] = this.#aim(s, session);
+    const [, hold] = this.#pickClaim(s, session);
     const request: ModelAcquire = {
       session,
       claim: `c${s.claim}`,
@@ -262,9 +262,9 @@ it.each([1, 2, 3, 4, 5])("the lock machine matches the naive model over random o
   const before = operations;
   const property = fc.property(fc.array(step, { minLength: 250, maxLength: 250 }), (steps) => {
     const play = new Play();
-    for (const s of steps) play.take(s);
+    for (const s of steps) play.applyStep(s);
     operations += play.pair.operations;
-    for (const [kind, times] of play.pair.said) outcomeCounts.set(kind, (outcomeCounts.get(kind) ?? 0) + times);
+    for (const [kind, times] of play.pair.outcomeCounts) outcomeCounts.set(kind, (outcomeCounts.get(kind) ?? 0) + times);
   });
   fc.assert(property, { numRuns: scaled(90), seed });
 

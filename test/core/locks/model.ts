@@ -85,7 +85,7 @@ interface ModelNote {
   isProgress: boolean;
 }
 
-export interface ModelThing {
+export interface ModelResource {
   readonly name: string;
   readonly mode: ModelPart["mode"];
   readonly permits: number;
@@ -96,7 +96,7 @@ export interface ModelThing {
 export interface ModelAcquire {
   readonly session: string;
   readonly claim: string;
-  readonly resources: readonly ModelThing[];
+  readonly resources: readonly ModelResource[];
   readonly beside: string | undefined;
   readonly waitMs: number;
   readonly owner: string | undefined;
@@ -274,7 +274,7 @@ export class Model {
   }
 
   /** Returns true if no holder or barrier conflicts with this request. */
-  #isClear({ name, mode, asked }: ModelPart): boolean {
+  #isAvailable({ name, mode, asked }: ModelPart): boolean {
     if (mode === "permits") return this.free(name) >= asked;
     const others = [...this.holders(name), ...this.barriers].flatMap((one) => partOf(one, name) ?? []);
     return others.every((other) => mode === "shared" && other.mode === "shared");
@@ -283,7 +283,7 @@ export class Model {
   /**
    * Returns true if all requested resources are available and the claim would not wrongly bypass a waiter.
    */
-  #mayGo(c: ModelClaim): boolean {
+  #canGrant(c: ModelClaim): boolean {
     return c.parts.every((part) => {
       const { name, mode } = part;
       const ahead = this.queue(name).filter((other) => other.turn < c.turn);
@@ -293,7 +293,7 @@ export class Model {
         c.isBeside &&
         mode === "shared" &&
         this.holders(name).some((one) => one.session === c.session && one.grantedRevision < c.order);
-      return this.#isClear(part) && (!isPassing || isJoined);
+      return this.#isAvailable(part) && (!isPassing || isJoined);
     });
   }
 
@@ -304,7 +304,7 @@ export class Model {
   #grantAll(): void {
     for (;;) {
       const ready = this.claims
-        .filter((c) => c.state === "waiting" && this.#mayGo(c))
+        .filter((c) => c.state === "waiting" && this.#canGrant(c))
         .sort((a, b) => a.turn - b.turn);
       const due = ready.find((c) => c.waitUntil <= this.now || c.session.expiresAt <= this.now);
       const [oldest] = ready;
@@ -473,7 +473,7 @@ export class Model {
           );
         });
       if (known.parts.length > 0 ? !isSame : known.session !== s) return "claim-conflict";
-      return this.#again(known);
+      return this.#retryOutcome(known);
     }
     const lost = this.claims.filter(({ id }) => s.unseen.some(({ claim }) => claim === id));
     if (isNamedHolder(a.session) && lost.some((c) => a.resources.some(({ name }) => partOf(c, name) !== undefined)))
@@ -532,9 +532,9 @@ export class Model {
       reason: "",
     };
     this.claims.push(claim);
-    if (!this.#mayGo(claim)) {
+    if (!this.#canGrant(claim)) {
       if (a.waitMs === 0) this.#end(claim, "refused", this.now);
-      else if (this.#closesCircle(claim)) this.#end(claim, "deadlock", this.now);
+      else if (this.#isDeadlock(claim)) this.#end(claim, "deadlock", this.now);
       else this.#replaceOlder(claim);
     }
     // Grant what is available before reporting the claim's state.
@@ -546,7 +546,7 @@ export class Model {
    * Returns true if the claim would wait forever even after all other owners release what they can, but not
    * if its own owner released too.
    */
-  #closesCircle(claim: ModelClaim): boolean {
+  #isDeadlock(claim: ModelClaim): boolean {
     if (claim.owner === undefined && !isNamedHolder(claim.session.id)) return false;
     const older = this.#olderOf(claim);
     if (older !== undefined && !isNewer(claim, older)) return false;
@@ -568,7 +568,7 @@ export class Model {
           const waits = this.claims.filter((one) => one.state === "waiting" && blocksRelease(one, c));
           const isKept = waits.length > 0 && (isOwnKept || !blocksRelease(claim, c));
           if (c.state === "held" && !isKept) c.state = "ended";
-          else if (c.state === "waiting" && this.#mayGo(c)) {
+          else if (c.state === "waiting" && this.#canGrant(c)) {
             c.state = "held";
             for (const other of this.#servedBy(c)) other.state = "ended";
           } else continue;
@@ -621,7 +621,7 @@ export class Model {
     return denial;
   }
 
-  #again(c: ModelClaim): string {
+  #retryOutcome(c: ModelClaim): string {
     if (c.denial !== undefined) {
       const [what, id] = c.denial.split(" ");
       if (id === undefined) return c.denial;

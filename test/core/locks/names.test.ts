@@ -11,7 +11,7 @@ const alreadyHeld = (id: string) => ({ kind: "already-held", claim: { id } });
 
 function bench(): Bench {
   const b = new Bench({ lockDelayMs: 0 });
-  b.raise();
+  b.raiseVersion();
   b.open(name, { ttlMs: 60_000, label: "first" });
   return b;
 }
@@ -23,7 +23,7 @@ function ended(b: Bench): Session["end"] {
 it("reopening a named holder's session that has claims only renews it, ignoring the new options", () => {
   const b = bench();
   b.acquire(name, "c");
-  b.pass(30_000);
+  b.advance(30_000);
 
   expect(b.open(name, { ttlMs: 7_000, label: "second" })).toMatchObject({ kind: "session", created: false });
   expect(b.session(name)).toMatchObject({ ttlMs: 60_000, label: "first", expiresAt: 90_000 });
@@ -51,7 +51,7 @@ it("a reopened named holder remembers its old claims, so a delayed duplicate gra
 it("a named holder that lost holds on expiry cannot be reopened until it is closed", () => {
   const b = bench();
   b.acquire(name, "c");
-  b.pass(60_000);
+  b.advance(60_000);
 
   expect([b.open(name).kind, ended(b)]).toMatchObject([
     "session-ended",
@@ -64,7 +64,7 @@ it("a named holder that lost holds on expiry cannot be reopened until it is clos
 it("an expired named holder cannot be reopened if a max-hold loss is still unreported", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
-  b.pass(70_000);
+  b.advance(70_000);
 
   expect([b.open(name).kind, ended(b)?.lost]).toEqual(["session-ended", "untold"]);
 });
@@ -74,7 +74,7 @@ it("closing a named holder ends its hand-backs and unblocks waiters", () => {
   b.open("other", { ttlMs: 90_000 });
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.acquire("other", "next", { waitMs: 80_000 });
-  b.pass(10_000);
+  b.advance(10_000);
   const before = b.claim("next").state;
   b.close(name);
 
@@ -84,10 +84,10 @@ it("closing a named holder ends its hand-backs and unblocks waiters", () => {
 it("an expired named holder can be reopened immediately if it has no unreported loss", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
-  b.pass(10_000);
-  b.keep(name, b.session(name).lastRenewal);
-  b.keep(name, b.session(name).lastRenewal);
-  b.pass(70_000);
+  b.advance(10_000);
+  b.keepAlive(name, b.session(name).lastRenewal);
+  b.keepAlive(name, b.session(name).lastRenewal);
+  b.advance(70_000);
 
   expect([ended(b)?.reason, ended(b)?.lost]).toEqual(["expired", undefined]);
   expect([b.close(name).kind, b.open(name).kind]).toEqual(["session-closed", "session"]);
@@ -96,7 +96,7 @@ it("an expired named holder can be reopened immediately if it has no unreported 
 it("opening a named holder reports a max-hold loss instead of recreating the session", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
-  b.pass(10_000);
+  b.advance(10_000);
 
   expect(b.open(name, { label: "second" })).toMatchObject({
     created: false,
@@ -107,11 +107,11 @@ it("opening a named holder reports a max-hold loss instead of recreating the ses
 it("a named holder can reacquire a lost lock only after acknowledging the loss", () => {
   const b = bench();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
-  b.pass(10_000);
+  b.advance(10_000);
 
   expect(b.acquire(name, "d")).toMatchObject({ kind: "claim-lost", reason: "max-hold", claim: { id: "c" } });
-  b.keep(name, 0);
-  b.keep(name, b.session(name).lastRenewal);
+  b.keepAlive(name, 0);
+  b.keepAlive(name, b.session(name).lastRenewal);
   expect(b.acquire(name, "d")).toMatchObject({ kind: "claim", claim: { state: "held" } });
 });
 
@@ -159,10 +159,10 @@ it("a named holder's clients with distinct owners get separate permits, limited 
   take("c", "run-1");
   take("d", "run-2");
   take("e", "run-3");
-  expect([slotsOf("c"), slotsOf("d"), b.how("e")]).toEqual([[[0]], [[1]], "waiting"]);
+  expect([slotsOf("c"), slotsOf("d"), b.stateOf("e")]).toEqual([[[0]], [[1]], "waiting"]);
   b.release(name, "c");
   b.release(name, "d");
-  expect([b.how("e"), take("all")]).toMatchObject(["held", { claim: { state: "held" } }]);
+  expect([b.stateOf("e"), take("all")]).toMatchObject(["held", { claim: { state: "held" } }]);
   expect(take("f", "run-4")).toMatchObject(alreadyHeld("all"));
 });
 
@@ -190,7 +190,7 @@ it("a named holder's clients queue independently, and the first grant serves all
   b.release("other", "held");
 
   expect(free).toMatchObject({ claim: { state: "held" } });
-  expect(["first", "between", "second"].map((id) => b.how(id))).toEqual([
+  expect(["first", "between", "second"].map((id) => b.stateOf(id))).toEqual([
     "held",
     "waiting",
     "ended: cancelled",
@@ -225,14 +225,14 @@ it("a named holder's owners are limited to one wait in version 5, but not after 
   b.acquire("other", "held");
   b.acquire(name, "first", { ...waits, owner: "x" });
   const before = b.acquire(name, "second", { ...waits, lock: "b", owner: "x" }).kind;
-  b.raise();
+  b.raiseVersion();
 
   expect([before, b.acquire(name, "third", { lock: "b", owner: "x" }).kind]).toEqual([
     "already-waiting",
     "claim",
   ]);
   b.release("other", "held");
-  expect(b.how("first")).toBe("held");
+  expect(b.stateOf("first")).toBe("held");
 });
 
 it("a named holder's session is an ordinary session before version 5", () => {
@@ -247,7 +247,7 @@ it("a named holder's session is an ordinary session before version 5", () => {
 it("a maximum TTL of three weeks is accepted only after the cluster version is raised", () => {
   const weeks = { kind: "set-settings", changes: [["ttlMsMax", 21 * 86_400_000]] } as const;
   const [older, newer] = [new Bench({ ttlMsMax: 86_400_000 }), new Bench({ ttlMsMax: 86_400_000 })];
-  newer.raise();
+  newer.raiseVersion();
 
   expect([older.do(weeks).kind, newer.do(weeks).kind]).toEqual(["settings-refused", "settings"]);
 });

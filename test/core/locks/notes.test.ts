@@ -4,7 +4,7 @@ import { Bench } from "./bench.ts";
 
 function held(): Bench {
   const b = new Bench({ claims: 4, claimsPerSession: 4 });
-  b.raise();
+  b.raiseVersion();
   b.open("s", { lockDelayMs: 0 });
   b.acquire("s", "c");
   return b;
@@ -68,7 +68,7 @@ describe("a note counts toward the claim limit", () => {
 
   it("of the token that wrote it last", () => {
     const b = new Bench();
-    b.raise();
+    b.raiseVersion();
     for (const [id, token] of [
       ["s", "few"],
       ["t", "other"],
@@ -171,7 +171,7 @@ describe("the memory budget for notes", () => {
 
   function tokens(): Bench {
     const b = new Bench();
-    b.raise();
+    b.raiseVersion();
     for (const id of ["one", "two", "three"]) {
       b.open(id, { realm: b.token(id) });
       for (const lock of [`${id}/a`, `${id}/b`]) b.acquire(id, lock, { lock });
@@ -218,7 +218,7 @@ it("the note of a lock with whitespace in its name moves to the trimmed name on 
   b.do({ kind: "raise-version", version: 8 });
   b.note("s", "c", "before");
 
-  b.raise();
+  b.raiseVersion();
   const moved = noteOf(b, "job");
   b.note("s", "c", "after");
 
@@ -230,9 +230,9 @@ it("among waiters with the same `latest`, the highest number wins, regardless of
   const wait = { waitMs: 9_000, latest: "web" };
   b.acquire("s", "two", { ...wait, latestNumber: 2 });
   b.acquire("s", "one", { ...wait, latestNumber: 1 });
-  expect([b.how("two"), b.how("one")]).toEqual(["waiting", "ended: superseded"]);
+  expect([b.stateOf("two"), b.stateOf("one")]).toEqual(["waiting", "ended: superseded"]);
   b.acquire("s", "three", { ...wait, latestNumber: 3 });
-  expect([b.how("two"), b.how("three")]).toEqual(["ended: superseded", "waiting"]);
+  expect([b.stateOf("two"), b.stateOf("three")]).toEqual(["ended: superseded", "waiting"]);
   b.acquire("s", "again", { ...wait, latestNumber: 3 });
-  expect([b.how("three"), b.how("again")]).toEqual(["ended: superseded", "waiting"]);
+  expect([b.stateOf("three"), b.stateOf("again")]).toEqual(["ended: superseded", "waiting"]);
 });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { apply } from "../../../src/core/locks/machine.ts";
-import { closedResources, oldestHolds, oldestWaits, sinceOf } from "../../../src/core/locks/oldest.ts";
+import { delayedResources, oldestHolds, oldestWaits, sinceOf } from "../../../src/core/locks/oldest.ts";
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
 import { type Barrier, type Claim, type Resource, turnOf } from "../../../src/core/locks/records.ts";
 import { check } from "../../support/prop.ts";
@@ -25,10 +25,10 @@ it("the list of resources blocked by a lost hold matches a full scan", () => {
         [...barriers].some((barrier) => barrierEnd(barrier) > state.now && isLost(barrier));
       const expected = [...state.resources.values()].filter(isBlocked).map(({ name }) => name);
 
-      const found = closedResources(state, { count: 100, isWanted: () => true }).map(({ name }) => name);
+      const found = delayedResources(state, { count: 100, isWanted: () => true }).map(({ name }) => name);
 
       expect(found.toSorted()).toEqual(expected.toSorted());
-      expect(closedResources(state, { count: 100, isWanted: () => false })).toEqual([]);
+      expect(delayedResources(state, { count: 100, isWanted: () => false })).toEqual([]);
       compared += found.length;
     }),
     300,

@@ -26,7 +26,7 @@ function packed(locks: number): Bench {
   const b = new Bench({ claimsPerSession: 100_000 }, true, packImmediately);
   for (const id of ["s0", "s1"]) b.open(id, { ttlMs: 60_000 });
   for (let i = 0; i < locks; i++) b.acquire(`s${i % 2}`, `c${i}`, { lock: `l${i}` });
-  for (let i = 0; i < 3; i++) b.pass(1);
+  for (let i = 0; i < 3; i++) b.advance(1);
   expect(packedIn(b.state)).toBe(locks);
   return b;
 }
@@ -65,10 +65,10 @@ describe("a packed hold", () => {
 
     expect(b.release("s1", "c1").kind).toBe("released");
     expect(b.acquire("s0", "w", { lock: "l2", waitMs: 1_000 }).kind).toBe("claim");
-    expect(b.how("w")).toBe("waiting");
+    expect(b.stateOf("w")).toBe("waiting");
     expect(b.state.resources.get("l4")?.holders.first()?.id).toBe("c4");
     expect(b.release("s0", "c2").kind).toBe("released");
-    expect(b.how("w")).toBe("held");
+    expect(b.stateOf("w")).toBe("held");
     expect(b.acquire("s1", "c3", { lock: "other" }).kind).toBe("claim-conflict");
   });
 
@@ -76,14 +76,14 @@ describe("a packed hold", () => {
     const b = new Bench({}, true, packImmediately);
     b.open("s");
     b.acquire("s", "c", { lock: "l", owner: "thread" });
-    b.pass(1);
-    b.pass(1);
+    b.advance(1);
+    b.advance(1);
     expect(packedIn(b.state)).toBe(1);
     expect(b.session("s").owners.size).toBe(0);
 
     expect(b.acquire("s", "again", { lock: "l", owner: "thread" }).kind).toBe("already-held");
     expect(b.acquire("s", "next", { lock: "l", owner: "another" }).kind).toBe("claim");
-    expect(b.how("next")).toBe("ended: refused");
+    expect(b.stateOf("next")).toBe("ended: refused");
   });
 
   it("ends with its session in age order, even if some holds were unpacked", () => {
@@ -105,7 +105,7 @@ describe("a packed hold", () => {
       expect([id, asked[0]?.name, resources[0]?.resource.name]).toEqual([`c${i}`, `l${i}`, `l${i}`]);
     }
     expect(packedIn(b.state)).toBe(666);
-    for (let i = 0; i < 300; i++) b.pass(1);
+    for (let i = 0; i < 300; i++) b.advance(1);
     expect(packedIn(b.state)).toBe(1_000);
   });
 
@@ -117,7 +117,7 @@ describe("a packed hold", () => {
     const before = heapUsed();
     for (let from = 0; from < 24_000; from += 300) {
       for (let i = from; i < from + 300; i++) b.acquire("s", `c${i}`, { lock: nameOf(i) });
-      for (let i = 0; i < 3; i++) b.pass(0);
+      for (let i = 0; i < 3; i++) b.advance(0);
       b.acquire("waits", `w${from}`, { lock: nameOf(from), waitMs: 1_000_000 });
       for (let i = from + 1; i < from + 300; i++) b.release("s", `c${i}`);
       b.log.length = 0;
@@ -138,7 +138,7 @@ describe("a packed hold", () => {
     b.acquire("s", "shared", { lock: "c", mode: "shared" });
     b.acquire("t", "shared too", { lock: "c", mode: "shared" });
     b.acquire("s", "permits", { semaphore: "d", capacity: 2 });
-    for (let i = 0; i < 5; i++) b.pass(1);
+    for (let i = 0; i < 5; i++) b.advance(1);
 
     expect(packedIn(b.state)).toBe(0);
   });

@@ -23,11 +23,11 @@ export class Pair {
   });
   readonly model = new Model({ electionMaxMs, lockDelayMs, fence: firstFence, revision: 3 });
   readonly history: string[] = [];
-  readonly said = new Map<string, number>();
+  readonly outcomeCounts = new Map<string, number>();
   operations = 0;
 
   constructor() {
-    this.bench.raise();
+    this.bench.raiseVersion();
   }
 
   do(what: string, real: () => Outcome, model: () => string): void {
@@ -35,9 +35,9 @@ export class Pair {
     this.history.push(`${this.bench.time} ${what}`);
     const expected = this.model.entry(this.bench.time, model);
     const actual = formatOutcome(real());
-    if (actual !== expected) this.#differ(`expected outcome ${expected}, got ${actual}`);
+    if (actual !== expected) this.#fail(`expected outcome ${expected}, got ${actual}`);
     const [kind = ""] = actual.replace(/^c\d+ (ended (?=deadlock))?/, "").split(" ");
-    this.said.set(kind, (this.said.get(kind) ?? 0) + 1);
+    this.outcomeCounts.set(kind, (this.outcomeCounts.get(kind) ?? 0) + 1);
     this.compare();
   }
 
@@ -52,7 +52,7 @@ export class Pair {
   term(): void {
     this.history.push("term");
     this.model.term();
-    this.bench.term();
+    this.bench.startTerm();
     this.compare();
   }
 
@@ -60,13 +60,13 @@ export class Pair {
     const { state } = this.bench;
     const real = visibleStateOf(state).join("\n");
     const model = visibleStateOfModel(this.model).join("\n");
-    if (real !== model) this.#differ(`visible state differs. Machine:\n${real}\nModel:\n${model}`);
+    if (real !== model) this.#fail(`visible state differs. Machine:\n${real}\nModel:\n${model}`);
     const numbers = [state.fence, state.revision, state.now].join();
     const expected = [this.model.fence, this.model.revision, this.model.now].join();
-    if (numbers !== expected) this.#differ(`expected fence, revision and time ${expected}, got ${numbers}`);
+    if (numbers !== expected) this.#fail(`expected fence, revision and time ${expected}, got ${numbers}`);
   }
 
-  #differ(what: string): never {
+  #fail(what: string): never {
     throw new Error(`${what}\nafter\n${this.history.join("\n")}`);
   }
 }

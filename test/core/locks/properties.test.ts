@@ -63,7 +63,7 @@ it("no claims or resources remain after all sessions have expired", () => {
     fc.property(history, (steps) => {
       const { bench } = play(steps, { tombstoneMs: 1 });
       bench.semaphore("p", undefined);
-      for (let i = 0; i < 100; i++) bench.pass(1_000);
+      for (let i = 0; i < 100; i++) bench.advance(1_000);
       bench.semaphore("p", undefined);
 
       expect(bench.state.sessions.size).toBe(0);

@@ -5,7 +5,7 @@
  */
 import { createHasher, hashHex } from "../../../src/base/hash.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import type { KeyFate, ResourceRequest } from "../../../src/core/locks/commands.ts";
+import type { KeyChange, ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { type Claim, isKey, realmOf } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import {
@@ -82,7 +82,7 @@ class RandomLog {
     if (random.chance(this.#pace)) bench.time += random.pick([0, 100, 500, 1_000, 2_000, 3_000, 6_000]);
     const isQuiet = bench.state.sessions.size < 3 && random.chance(0.5);
     if (isQuiet) bench.do(this.#open(random.pick(this.#sessions)));
-    else if (random.chance(0.04)) bench.term();
+    else if (random.chance(0.04)) bench.startTerm();
     else bench.do(this.#command());
   }
 
@@ -93,10 +93,10 @@ class RandomLog {
     const what = between(0, 99);
     if (what < 40) return this.#acquire();
     if (version >= notesVersion && chance(0.15)) return this.#writeNote();
-    if (what < 50) return { kind: "release", ...this.#ofClaim() };
-    if (what < 54) return { kind: "shrink", ...this.#ofClaim(), permits: between(1, 2) };
+    if (what < 50) return { kind: "release", ...this.#pickClaim() };
+    if (what < 54) return { kind: "shrink", ...this.#pickClaim(), permits: between(1, 2) };
     if (what < 59) {
-      const { claimId } = this.#ofClaim();
+      const { claimId } = this.#pickClaim();
       return {
         kind: "cancel",
         claimId,
@@ -112,7 +112,7 @@ class RandomLog {
       return { kind, sessionRef: refOf(this.#session()), note: "" };
     }
     if (what < 86 && version >= revokeVersion) {
-      const { claimId } = this.#ofClaim();
+      const { claimId } = this.#pickClaim();
       return { kind: "revoke", claimId, inMs: pick([0, 200, 1_000]), note: "", isGone: chance(0.3) };
     }
     if (what < 89) return { kind: "set-semaphore", name: pick(["p", "q", "a"]), capacity: between(0, 4) };
@@ -131,7 +131,7 @@ class RandomLog {
     const holds = this.#claims.filter((id) => claims.get(id)?.resources[0]?.mode === "exclusive");
     const claimId = holds.length > 0 && chance(0.8) ? pick(holds) : undefined;
     const of =
-      claimId === undefined ? this.#ofClaim() : { claimId, sessionId: claims.get(claimId)?.session.id ?? "" };
+      claimId === undefined ? this.#pickClaim() : { claimId, sessionId: claims.get(claimId)?.session.id ?? "" };
     const text = pick(["", "x", "a longer note"]);
     const seen = pick([undefined, revision, revision - 3]);
     const name = pick([undefined, undefined, ...names]);
@@ -156,7 +156,7 @@ class RandomLog {
   }
 
   /** Picks one of the newest claims, usually with its own session. */
-  #ofClaim(): { readonly claimId: string; readonly sessionId: string } {
+  #pickClaim(): { readonly claimId: string; readonly sessionId: string } {
     const { pick, chance } = this.#random;
     const claimId = this.#claims.length === 0 ? "none" : pick(this.#claims.slice(-10));
     const own = this.bench.state.claims.get(claimId)?.session.id;
@@ -191,8 +191,8 @@ class RandomLog {
     const sessionId = this.#session();
     const isNew = chance(0.9);
     const fresh = `${chance(0.4) ? refOf(sessionId) : "c"}_${this.#claims.length + 1}`;
-    const claimId = isNew ? fresh : this.#ofClaim().claimId;
-    const beside = version >= severalVersion && chance(0.25) ? this.#ofClaim().claimId : undefined;
+    const claimId = isNew ? fresh : this.#pickClaim().claimId;
+    const beside = version >= severalVersion && chance(0.25) ? this.#pickClaim().claimId : undefined;
     this.#claims.push(claimId);
     const count = version >= severalVersion && chance(0.4) ? between(1, 3) : 1;
     const isNumbered = version >= slotsVersion && chance(0.3);
@@ -240,10 +240,10 @@ class RandomLog {
   #changeKeys(): Proposal {
     const { pick, between } = this.#random;
     const chosen = new Set(Array.from({ length: between(1, 3) }, () => pick(["a", "b", "c"])));
-    return { kind: "change-keys", keys: [...chosen].map((name) => this.#fateOf(name)) };
+    return { kind: "change-keys", keys: [...chosen].map((name) => this.#keyChangeOf(name)) };
   }
 
-  #fateOf(name: string): KeyFate {
+  #keyChangeOf(name: string): KeyChange {
     const { pick } = this.#random;
     const lock = this.bench.state.resources.get(name);
     const holder: Claim | undefined = lock?.holders.first();

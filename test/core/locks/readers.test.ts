@@ -5,11 +5,11 @@ import { tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
 import { handlers } from "../../../src/server/frontend/handlers/routes/table.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
-import { appFor, type Member, startMember, until } from "../../server/frontend/http/harness.ts";
+import { appFor, type MemberFixture, startMember, until } from "../../server/frontend/http/harness.ts";
 
 const holds = 20;
 const claimId = "c3";
-let member: Member;
+let member: MemberFixture;
 let app: ReturnType<typeof appFor>["app"];
 
 function packed(): number {
@@ -84,9 +84,9 @@ it("a batch get, a sequencer check and request cleanup leave all holds packed", 
     url: "/v1/batch",
     payload: { operations: [{ op: "get", claimId }] },
   });
-  member.node.attend("s", claimId)();
+  member.node.trackRequest("s", claimId)();
   member.node.watchSession("s", () => undefined)();
-  member.node.noteAnswered(claimId);
+  member.node.noteResponded(claimId);
   member.node.abandon(claimId);
 
   expect([checked.statusCode, batch.statusCode]).toEqual([200, 200]);

@@ -1,6 +1,6 @@
 /** The initial state of a cluster that is restored from a backup. */
 import { expect, it } from "vitest";
-import { apply, isFounded } from "../../../src/core/locks/machine.ts";
+import { apply, hasBootstrapped } from "../../../src/core/locks/machine.ts";
 import { checkLockState } from "../../../src/core/locks/packed/invariants.ts";
 import { defaultSettings } from "../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
@@ -34,13 +34,13 @@ it("after a restore, a held lock is granted only after the old lease, with a hig
   const bench = backedUp();
   const before = bench.state.fence;
   prepareRestore(bench.state);
-  bench.term();
+  bench.startTerm();
   bench.open("c");
   const early = bench.acquire("c", "c-1", { lock: "orders" });
   bench.acquire("c", "c-2", { lock: "orders", waitMs: 60_000 });
   for (let i = 0; i < 6; i++) {
-    bench.pass(4_000);
-    bench.keep("c");
+    bench.advance(4_000);
+    bench.keepAlive("c");
   }
 
   expect(early).toMatchObject({ kind: "claim", claim: { state: "ended" } });
@@ -61,13 +61,13 @@ it("two restores of one backup never issue the same fencing token (SEMANTICS §6
   const restoredAt = (seconds: number): Bench["state"] => {
     const { state } = backedUp();
     prepareRestore(state);
-    expect(isFounded(state, `of ${seconds}`)).toBe(false);
+    expect(hasBootstrapped(state, `of ${seconds}`)).toBe(false);
     const { revision, now: time, wallMs } = state;
     const firstFence = seconds * 2 ** 20;
     const settings = { ...defaultSettings, lockDelayMs: 1 };
     const command = { kind: "found", clusterId: `of ${seconds}`, firstFence, settings, wallMs } as const;
     apply(state, { index: revision + 1, time, command });
-    expect(isFounded(state, `of ${seconds}`)).toBe(true);
+    expect(hasBootstrapped(state, `of ${seconds}`)).toBe(true);
     return state;
   };
 

@@ -11,7 +11,7 @@ import { Bench } from "./bench.ts";
 /** Creates sessions `s` and `t`. The holds `c0`, `c1`, … of `s` are revoked, effective in an hour. */
 function revoked(holds: number, note: string): Bench {
   const b = new Bench();
-  b.raise();
+  b.raiseVersion();
   b.checksEach = false;
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
   for (let i = 0; i < holds; i++) {
@@ -48,12 +48,12 @@ it("a renewal lists every pending revoke, but bounds the response size if the re
 it("a named holder learns of a revoke after a restart from a snapshot, even if the claim is forgotten", () => {
   const b = new Bench({ rememberedClaimsPerSession: 1 });
   const name = `as.${"0".repeat(40)}`;
-  b.raise();
+  b.raiseVersion();
   b.open(name, { ttlMs: 60_000 });
   b.acquire(name, "revoked");
   b.revoke("revoked", 0);
-  b.keep(name);
-  b.keep(name, b.session(name).lastRenewal);
+  b.keepAlive(name);
+  b.keepAlive(name, b.session(name).lastRenewal);
   for (const id of ["k1", "k2"]) b.release(name, id);
   expect(b.state.claims.get("revoked")).toBeUndefined();
 

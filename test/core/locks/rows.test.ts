@@ -1,7 +1,7 @@
 /** Packed rows exist to keep records out of the JavaScript object heap. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { type ChainEnds, emptyChain, RowChain, Rows } from "../../../src/core/locks/packed/rows.ts";
+import { type RowListEnds, emptyRowList, RowList, Rows } from "../../../src/core/locks/packed/rows.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
@@ -114,16 +114,16 @@ it("a row chain stays ordered from its oldest row across removals and row moves"
   });
   check(
     fc.property(steps, (steps) => {
-      const rows = new Rows<{ readonly item: number; readonly ends: ChainEnds }>(2);
-      const chain = new RowChain(rows, 0);
-      const all = [emptyChain(), emptyChain()] as const;
+      const rows = new Rows<{ readonly item: number; readonly ends: RowListEnds }>(2);
+      const chain = new RowList(rows, 0);
+      const all = [emptyRowList(), emptyRowList()] as const;
       const model: number[][] = [[], []];
       const indexOf = (item: number): number => {
         for (let index = 1; ; index++) if (rows.record(index).item === item) return index;
       };
       let size = 0;
       steps.forEach((step, item) => {
-        const ends = all[item % 2] as ChainEnds;
+        const ends = all[item % 2] as RowListEnds;
         const items = model[item % 2] as number[];
         if (step === undefined || items.length === 0) {
           rows.push("", "", { item, ends });

@@ -53,7 +53,7 @@ describe("a semaphore", () => {
   it("created explicitly persists until deleted, even while unused", () => {
     const b = bench();
     b.semaphore("p", 1);
-    b.pass(86_400_000);
+    b.advance(86_400_000);
     expect(b.state.resources.get("p")).toBeDefined();
 
     expect(b.semaphore("p", undefined)).toEqual({ kind: "semaphore-deleted", name: "p" });
@@ -127,10 +127,10 @@ describe("permits", () => {
     b.acquire("u", "small", pool);
     b.acquire("u", "try", { semaphore: "p" });
 
-    expect([b.how("big"), b.how("small")]).toEqual(["waiting", "waiting"]);
+    expect([b.stateOf("big"), b.stateOf("small")]).toEqual(["waiting", "waiting"]);
     expect(b.claim("try").end?.refusal).toMatchObject({ reason: "queue-ahead" });
     b.release("s", "c");
-    expect([b.how("big"), b.how("small")]).toEqual(["held", "waiting"]);
+    expect([b.stateOf("big"), b.stateOf("small")]).toEqual(["held", "waiting"]);
   });
 
   it("that are released go to as many waiters as fit, in the same entry", () => {
@@ -140,7 +140,7 @@ describe("permits", () => {
     for (const [i, permits] of [2, 1, 2, 1].entries()) b.acquire("t", `w${i}`, { ...pool, permits });
     b.release("s", "c");
 
-    expect(["w0", "w1", "w2", "w3"].map((id) => b.how(id))).toEqual(["held", "held", "waiting", "waiting"]);
+    expect(["w0", "w1", "w2", "w3"].map((id) => b.stateOf(id))).toEqual(["held", "held", "waiting", "waiting"]);
   });
 
   it("are freed when their session expires", () => {
@@ -149,9 +149,9 @@ describe("permits", () => {
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "c", { ...pool, permits: 2 });
     b.acquire("s", "d", { ...pool, permits: 2 });
-    b.pass(6_000);
+    b.advance(6_000);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
     expect(used(b)).toEqual({ capacity: 2, held: 2, cooling: 0 });
   });
 
@@ -201,7 +201,7 @@ describe("shrinking a claim", () => {
     const b = held();
 
     expect(b.shrink("s", "c", 1)).toMatchObject({ kind: "shrunk" });
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
     expect(used(b)).toEqual({ capacity: 3, held: 3, cooling: 0 });
   });
 
@@ -245,7 +245,7 @@ describe("resizing a semaphore", () => {
     for (let i = 0; i < 3; i++) b.acquire("t", `w${i}`, pool);
     b.semaphore("p", 3);
 
-    expect(["w0", "w1", "w2"].map((id) => b.how(id))).toEqual(["held", "held", "waiting"]);
+    expect(["w0", "w1", "w2"].map((id) => b.stateOf(id))).toEqual(["held", "held", "waiting"]);
   });
 
   it("below its usage revokes nothing, and blocks waiters until enough permits are released", () => {
@@ -258,9 +258,9 @@ describe("resizing a semaphore", () => {
 
     b.release("s", "c0");
     b.release("s", "c1");
-    expect(b.how("d")).toBe("waiting");
+    expect(b.stateOf("d")).toBe("waiting");
     b.release("s", "c2");
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("down ends waits that exceed the new capacity, and grants the waiters behind them", () => {
@@ -271,7 +271,7 @@ describe("resizing a semaphore", () => {
     b.acquire("u", "small", pool);
     b.semaphore("p", 2);
 
-    expect([b.how("big"), b.how("small")]).toEqual(["ended: exceeds-capacity", "held"]);
+    expect([b.stateOf("big"), b.stateOf("small")]).toEqual(["ended: exceeds-capacity", "held"]);
     // A retry of the acquire always gets the same outcome.
     expect(b.acquire("t", "big", { ...pool, permits: 4 })).toMatchObject({
       kind: "claim",
@@ -294,7 +294,7 @@ describe("lock-delay on a semaphore", () => {
     b.semaphore("p", 3);
     b.open("dead", { ttlMs: 6_000, lockDelayMs });
     b.acquire("dead", "c", { ...pool, permits: 2 });
-    b.pass(6_000);
+    b.advance(6_000);
     return b;
   }
 
@@ -310,11 +310,11 @@ describe("lock-delay on a semaphore", () => {
   it("ends on its own, and then waiters are granted", () => {
     const b = lost(2_000);
     b.acquire("s", "d", { ...pool, permits: 3 });
-    b.pass(1_999);
-    expect(b.how("d")).toBe("waiting");
-    b.pass(1);
+    b.advance(1_999);
+    expect(b.stateOf("d")).toBe("waiting");
+    b.advance(1);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
   it("covers only the permits that a shrunk claim kept", () => {
@@ -323,7 +323,7 @@ describe("lock-delay on a semaphore", () => {
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 2_000 });
     b.acquire("dead", "c", { ...pool, permits: 3 });
     b.shrink("dead", "c", 1);
-    b.pass(6_000);
+    b.advance(6_000);
 
     expect(used(b)).toEqual({ capacity: 3, held: 0, cooling: 1 });
   });
@@ -335,7 +335,7 @@ describe("lock-delay on a semaphore", () => {
 
     expect(used(b)).toEqual({ capacity: 3, held: 0, cooling: 2 });
     b.semaphore("p", undefined);
-    b.pass(2_000);
+    b.advance(2_000);
     expect(b.state.resources.get("p")).toBeUndefined();
   });
 

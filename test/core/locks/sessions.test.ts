@@ -64,7 +64,7 @@ describe("opening a session", () => {
   it("with an expired session's ID reports the expiry instead of creating a new session (P5)", () => {
     const bench = new Bench();
     bench.open("s");
-    bench.pass(10_000);
+    bench.advance(10_000);
 
     expect(bench.open("s")).toMatchObject({ kind: "session-ended", session: { end: { reason: "expired" } } });
   });
@@ -82,7 +82,7 @@ describe("keepalives", () => {
     const bench = new Bench();
     bench.open("s");
     bench.time += 4_000;
-    bench.keep("s");
+    bench.keepAlive("s");
 
     expect(bench.session("s").expiresAt).toBe(14_000);
   });
@@ -90,12 +90,12 @@ describe("keepalives", () => {
   it("report when and why a session ended, or that it is unknown", () => {
     const bench = new Bench();
     bench.open("s");
-    bench.pass(10_000);
+    bench.advance(10_000);
 
-    expect(bench.keep("s")).toMatchObject({
+    expect(bench.keepAlive("s")).toMatchObject({
       items: [{ kind: "session-ended", session: { end: { reason: "expired", at: 10_000 } } }],
     });
-    expect(bench.keep("never")).toEqual({ kind: "keep-alive", items: [{ kind: "session-unknown" }] });
+    expect(bench.keepAlive("never")).toEqual({ kind: "keep-alive", items: [{ kind: "session-unknown" }] });
   });
 
   it("batched in one entry each get their own result", () => {
@@ -121,7 +121,7 @@ describe("keepalives", () => {
     bench.open("s");
     bench.time = 10_000;
 
-    expect(bench.keep("s")).toMatchObject({ items: [{ kind: "session-ended" }] });
+    expect(bench.keepAlive("s")).toMatchObject({ items: [{ kind: "session-ended" }] });
   });
 
   it("keep reporting an involuntary end of a hold until it is acknowledged", () => {
@@ -130,12 +130,12 @@ describe("keepalives", () => {
     bench.acquire("s", "c");
     bench.cancel("c", bench.claim("c").grant?.fence);
 
-    expect(bench.keep("s")).toMatchObject({
+    expect(bench.keepAlive("s")).toMatchObject({
       items: [{ unseenEnds: [{ id: "c", end: { reason: "cancelled" } }] }],
     });
-    expect(bench.keep("s")).toMatchObject({ items: [{ unseenEnds: [{ id: "c" }] }] });
+    expect(bench.keepAlive("s")).toMatchObject({ items: [{ unseenEnds: [{ id: "c" }] }] });
     const lastRenewal = bench.session("s").lastRenewal;
-    expect(bench.keep("s", lastRenewal)).toMatchObject({ items: [{ unseenEnds: [] }] });
+    expect(bench.keepAlive("s", lastRenewal)).toMatchObject({ items: [{ unseenEnds: [] }] });
   });
 
   it("with a `seen` beyond the last renewal are rejected and do not renew", () => {
@@ -144,7 +144,7 @@ describe("keepalives", () => {
     const { lastRenewal, expiresAt } = bench.session("s");
     bench.time += 1_000;
 
-    expect(bench.keep("s", lastRenewal + 1)).toMatchObject({ items: [{ kind: "seen-ahead", lastRenewal }] });
+    expect(bench.keepAlive("s", lastRenewal + 1)).toMatchObject({ items: [{ kind: "seen-ahead", lastRenewal }] });
     expect(bench.session("s").expiresAt).toBe(expiresAt);
   });
 });
@@ -153,7 +153,7 @@ describe("a session", () => {
   it("that expires is recorded as ending at its deadline, however late the entry", () => {
     const bench = new Bench();
     bench.open("s");
-    bench.pass(60_000);
+    bench.advance(60_000);
 
     expect(bench.session("s").end).toMatchObject({ reason: "expired", at: 10_000 });
   });
@@ -167,8 +167,8 @@ describe("a session", () => {
 
     bench.close("s");
 
-    expect(bench.how("held")).toBe("ended: session-closed");
-    expect(bench.how("waiting")).toBe("held");
+    expect(bench.stateOf("held")).toBe("ended: session-closed");
+    expect(bench.stateOf("waiting")).toBe("held");
   });
 
   it("can be closed twice, but closing an expired one reports that it ended", () => {
@@ -178,7 +178,7 @@ describe("a session", () => {
     bench.close("s");
 
     expect(bench.close("s")).toMatchObject({ kind: "session-closed" });
-    bench.pass(10_000);
+    bench.advance(10_000);
     expect(bench.close("t")).toMatchObject({ kind: "session-ended" });
   });
 
@@ -186,10 +186,10 @@ describe("a session", () => {
     const bench = new Bench();
     bench.open("s");
     bench.close("s");
-    bench.pass(3_600_000);
-    bench.pass(1);
+    bench.advance(3_600_000);
+    bench.advance(1);
 
-    expect(bench.keep("s")).toMatchObject({ items: [{ kind: "session-unknown" }] });
+    expect(bench.keepAlive("s")).toMatchObject({ items: [{ kind: "session-unknown" }] });
     expect(bench.state.tombstones.size + bench.state.sessionsByRef.size + bench.state.claims.size).toBe(0);
   });
 
@@ -199,7 +199,7 @@ describe("a session", () => {
       bench.open(id);
       bench.close(id);
     }
-    bench.pass(1);
+    bench.advance(1);
 
     expect([...bench.state.tombstones.keys()]).toEqual(["t", "u"]);
   });
@@ -209,9 +209,9 @@ describe("the grace period after a failover (rule 6)", () => {
   it("extends a session to three election timeouts after the start of the new term", () => {
     const bench = new Bench();
     bench.open("s");
-    bench.pass(9_900);
-    bench.term();
-    bench.pass(100);
+    bench.advance(9_900);
+    bench.startTerm();
+    bench.advance(100);
 
     expect(bench.session("s").end).toBeUndefined();
     expect(bench.session("s").expiresAt).toBe(9_900 + 3 * defaultSettings.electionTimeoutMaxMs);
@@ -221,8 +221,8 @@ describe("the grace period after a failover (rule 6)", () => {
     const bench = new Bench();
     bench.open("s");
     for (let i = 0; i < 100 && bench.session("s").end === undefined; i++) {
-      bench.pass(2_000);
-      bench.term();
+      bench.advance(2_000);
+      bench.startTerm();
     }
 
     expect(bench.session("s").end?.at).toBe(20_000);
@@ -231,12 +231,12 @@ describe("the grace period after a failover (rule 6)", () => {
   it("has its budget reset by a keepalive", () => {
     const bench = new Bench();
     bench.open("s");
-    bench.pass(9_900);
-    bench.term();
-    bench.pass(100);
+    bench.advance(9_900);
+    bench.startTerm();
+    bench.advance(100);
     expect(bench.session("s").graceLeftMs).toBeLessThan(10_000);
 
-    bench.keep("s");
+    bench.keepAlive("s");
 
     expect(bench.session("s").graceLeftMs).toBe(10_000);
   });
@@ -244,10 +244,10 @@ describe("the grace period after a failover (rule 6)", () => {
   it("starts with the term's first entry, which records the time and expires nothing", () => {
     const bench = new Bench();
     bench.open("s");
-    bench.pass(5_000);
+    bench.advance(5_000);
     bench.time += 100_000;
 
-    bench.term();
+    bench.startTerm();
 
     expect(bench.session("s").end).toBeUndefined();
     expect(bench.state).toMatchObject({ now: 5_000, termStart: 5_000 });
@@ -257,7 +257,7 @@ describe("the grace period after a failover (rule 6)", () => {
 describe("cluster time", () => {
   it("never goes backward, and entries must be applied in order", () => {
     const bench = new Bench();
-    bench.pass(10);
+    bench.advance(10);
 
     expect(() =>
       apply(bench.state, { index: bench.state.revision + 1, time: 9, command: undefined }),
@@ -298,11 +298,11 @@ describe("cluster time", () => {
     bench.open("late", { ttlMs: 60_000 });
     bench.acquire("late", "second", { waitMs: 60_000 });
     // Both sessions have expired. The first waiter's expired before the holder's, so it must not be granted.
-    bench.pass(26_000);
+    bench.advance(26_000);
 
-    expect(bench.how("first")).toBe("ended: session-expired");
-    expect(bench.how("held")).toBe("ended: session-expired");
-    expect(bench.how("second")).toBe("held");
+    expect(bench.stateOf("first")).toBe("ended: session-expired");
+    expect(bench.stateOf("held")).toBe("ended: session-expired");
+    expect(bench.stateOf("second")).toBe("held");
   });
 });
 
@@ -322,9 +322,9 @@ describe("determinism (rule 7, I12)", () => {
     for (const step of [
       () => bench.acquire("s", "c1", { waitMs: 100 }),
       () => bench.acquire("t", "c2", { waitMs: 100 }),
-      () => bench.pass(50),
+      () => bench.advance(50),
       () => bench.release("s", "c1"),
-      () => bench.pass(10_000),
+      () => bench.advance(10_000),
     ]) {
       step();
       hashes.add(stateHash(bench.state));

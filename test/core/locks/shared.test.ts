@@ -16,7 +16,7 @@ describe("shared mode", () => {
     const b = bench();
     for (const [i, session] of ["s", "t", "u"].entries()) b.acquire(session, `r${i}`, reader);
 
-    expect([b.how("r0"), b.how("r1"), b.how("r2")]).toEqual(["held", "held", "held"]);
+    expect([b.stateOf("r0"), b.stateOf("r1"), b.stateOf("r2")]).toEqual(["held", "held", "held"]);
     expect(new Set(["r0", "r1", "r2"].map((id) => b.claim(id).grant?.fence)).size).toBe(3);
   });
 
@@ -39,13 +39,13 @@ describe("shared mode", () => {
     b.acquire("u", "r2", reader);
     b.acquire("u", "try", { mode: "shared" });
 
-    expect([b.how("w"), b.how("r2")]).toEqual(["waiting", "waiting"]);
+    expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["waiting", "waiting"]);
     expect(b.claim("try").end?.refusal).toMatchObject({
       reason: "queue-ahead",
       blockedBy: [{ claimId: "w" }],
     });
     b.release("s", "r1");
-    expect([b.how("w"), b.how("r2")]).toEqual(["held", "waiting"]);
+    expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["held", "waiting"]);
   });
 
   it("does not starve readers, because all readers ahead of the next writer are granted together", () => {
@@ -59,7 +59,7 @@ describe("shared mode", () => {
 
     const granted = b.changes.filter(({ state }) => state === "held").map(({ claim }) => claim.id);
     expect(granted).toEqual(Array.from({ length: 50 }, (_, i) => `r${i}`));
-    expect([b.how("w2"), b.how("r50")]).toEqual(["waiting", "waiting"]);
+    expect([b.stateOf("w2"), b.stateOf("r50")]).toEqual(["waiting", "waiting"]);
   });
 
   it("grants queued readers immediately when the writer ahead of them times out", () => {
@@ -67,9 +67,9 @@ describe("shared mode", () => {
     b.acquire("s", "r1", reader);
     b.acquire("t", "w", { mode: "exclusive", waitMs: 1_000 });
     b.acquire("u", "r2", reader);
-    b.pass(1_000);
+    b.advance(1_000);
 
-    expect([b.how("w"), b.how("r2")]).toEqual(["ended: wait-timeout", "held"]);
+    expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
   it("grants a waiting writer only after the last reader releases", () => {
@@ -79,9 +79,9 @@ describe("shared mode", () => {
     b.acquire("t", "w", writer);
 
     b.release("s", "r1");
-    expect(b.how("w")).toBe("waiting");
+    expect(b.stateOf("w")).toBe("waiting");
     b.release("u", "r2");
-    expect(b.how("w")).toBe("held");
+    expect(b.stateOf("w")).toBe("held");
   });
 
   it("is part of the request, so reusing a claim ID with another mode is a conflict", () => {
@@ -110,8 +110,8 @@ describe("lock-delay after a lost shared hold", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 2_000 });
     b.acquire("dead", "r", reader);
-    b.pass(6_000);
-    expect(b.how("r")).toBe("ended: session-expired");
+    b.advance(6_000);
+    expect(b.stateOf("r")).toBe("ended: session-expired");
     return b;
   }
 
@@ -132,10 +132,10 @@ describe("lock-delay after a lost shared hold", () => {
     const b = lostReader();
     b.acquire("s", "w", writer);
     b.acquire("t", "r2", reader);
-    expect([b.how("w"), b.how("r2")]).toEqual(["waiting", "waiting"]);
-    b.pass(2_000);
+    expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["waiting", "waiting"]);
+    b.advance(2_000);
 
-    expect([b.how("w"), b.how("r2")]).toEqual(["held", "waiting"]);
+    expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["held", "waiting"]);
   });
 
   it("lasts until the longest delay ends if several readers were lost", () => {
@@ -148,14 +148,14 @@ describe("lock-delay after a lost shared hold", () => {
       b.acquire(id, `r-${id}`, reader);
     }
     b.acquire("s", "w", writer);
-    b.pass(6_000);
+    b.advance(6_000);
     expect(b.barriers("a")).toEqual([
       { until: 9_000, reason: "lock-delay" },
       { until: 7_000, reason: "lock-delay" },
     ]);
-    b.pass(2_900);
-    expect(b.how("w")).toBe("waiting");
-    b.pass(100);
-    expect(b.how("w")).toBe("held");
+    b.advance(2_900);
+    expect(b.stateOf("w")).toBe("waiting");
+    b.advance(100);
+    expect(b.stateOf("w")).toBe("held");
   });
 });

@@ -4,7 +4,7 @@ import { Bench } from "./bench.ts";
 
 function bench(settings = {}): Bench {
   const b = new Bench(settings);
-  b.raise();
+  b.raiseVersion();
   return b;
 }
 
@@ -85,13 +85,13 @@ describe("a token's claims", () => {
     const realm = b.token("ci", { claimsMax: 1 });
     b.open("a", { ttlMs: 60_000, realm });
     b.acquire("a", "short", { lock: "x", maxHoldMs: 1 });
-    b.pass(10);
+    b.advance(10);
     b.close("a");
     b.open("b", { ttlMs: 60_000, realm });
 
     expect(b.barriers("x")).toMatchObject([{ reason: "hand-back" }]);
     expect(b.acquire("b", "next", { lock: "y" })).toMatchObject({ kind: "quota", limit: "claimsMax" });
-    b.pass(60_000);
+    b.advance(60_000);
     b.open("c", { realm });
     expect(b.acquire("c", "next", { lock: "y" })).toMatchObject({ kind: "claim" });
   });
@@ -117,7 +117,7 @@ it("a token's usage record is dropped when it reaches zero, so deleted tokens us
   b.do({ kind: "delete-token", name: "ci" });
   const before = { ...b.state.shares.get(realm) };
   b.kill("a");
-  b.pass(60_000);
+  b.advance(60_000);
 
   expect(before).toMatchObject({ sessions: 1, claims: 1 });
   expect(b.state.shares.size).toBe(0);

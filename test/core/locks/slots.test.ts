@@ -5,7 +5,7 @@ import { Bench } from "./bench.ts";
 
 function bench(capacity: number): Bench {
   const b = new Bench({ lockDelayMs: 1_000 });
-  b.raise();
+  b.raiseVersion();
   b.open("s", { ttlMs: 60_000 });
   b.open("t", { ttlMs: 10_000 });
   b.semaphore("phones", capacity);
@@ -38,11 +38,11 @@ it("a semaphore assigns the lowest free slots, even alongside claims without slo
 it("a lost slot stays unavailable for the lock-delay of its permit", () => {
   const b = bench(2);
   b.acquire("t", "gone", numbered(1));
-  b.pass(10_000);
+  b.advance(10_000);
   b.acquire("s", "first", numbered(1));
   b.acquire("s", "second", numbered(1));
   const before = [slots(b, "first"), slots(b, "second")];
-  b.pass(1_000);
+  b.advance(1_000);
 
   expect(before).toEqual([[1], []]);
   expect(slots(b, "second")).toEqual([0]);

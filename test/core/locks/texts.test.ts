@@ -9,7 +9,7 @@ const metadata = [["url", "http://x"]] as const;
 
 it("textLength counts only the strings of live sessions and claims", () => {
   const b = new Bench();
-  b.raise();
+  b.raiseVersion();
   const lengths = [b.state.textLength];
   const record = (): unknown => lengths.push(b.state.textLength);
   b.open("s", { label: "four" });
@@ -36,7 +36,7 @@ it("textLength counts only the strings of live sessions and claims", () => {
 it("from version 4, an ended claim keeps neither its own metadata nor that of its blockers", () => {
   const keptIn = (isNewest: boolean): readonly unknown[] => {
     const b = new Bench();
-    if (isNewest) b.raise();
+    if (isNewest) b.raiseVersion();
     b.open("s");
     b.acquire("s", "c", { metadata });
     b.acquire("s", "refused", { metadata });

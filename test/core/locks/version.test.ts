@@ -53,7 +53,7 @@ it("a membership change starts a grace period in version 2, but not from version
   const termStartAfter = (version: number): number => {
     const bench = new Bench();
     bench.state.version = version;
-    bench.pass(5_000);
+    bench.advance(5_000);
     const { revision, now } = bench.state;
     apply(bench.state, { index: revision + 1, time: now, command: undefined, isConfiguration: true });
     return bench.state.termStart - now;

@@ -45,7 +45,7 @@ const entries = {
   "a release that grants the oldest waiter": (b) => b.release("t", "holder"),
   "canceling a wait in the middle of the queue": (b) => b.release("s", "w9"),
   "canceling the oldest wait": (b) => b.release("s", "w0"),
-  "a wait timeout": (b) => b.pass(1_000),
+  "a wait timeout": (b) => b.advance(1_000),
   "killing a session": (b) => b.kill("t"),
 } satisfies Readonly<Record<string, (b: Bench, wanted: readonly ResourceRequest[]) => unknown>>;
 
@@ -55,7 +55,7 @@ function readsOf(
   size: number,
 ): number {
   const b = new Bench({ claimsPerSession: 10_000 }, true, { idleEntries: Infinity });
-  b.raise();
+  b.raiseVersion();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000, lockDelayMs: 0 });
   b.checksEach = false;
   const wanted = [...shared, blocked];
@@ -81,7 +81,7 @@ for (const [name, act] of Object.entries(entries))
 
 it("after the first claim with `beside`, later ones do not read the lock's other shared holders", () => {
   const b = new Bench({}, true, { idleEntries: Infinity });
-  b.raise();
+  b.raiseVersion();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
   for (let i = 0; i < 100; i++) b.acquire("t", `r${i}`, { lock: "dir", mode: "shared" });
   b.acquire("s", "first", { lock: "dir", mode: "shared" });
@@ -102,5 +102,5 @@ it("after the first claim with `beside`, later ones do not read the lock's other
 
   b.acquire("s", "third", { lock: "dir", mode: "shared", beside: "first" });
 
-  expect([b.how("second"), b.how("third"), reads]).toEqual(["held", "held", 0]);
+  expect([b.stateOf("second"), b.stateOf("third"), reads]).toEqual(["held", "held", 0]);
 });

@@ -6,7 +6,7 @@ import {
   createConfiguration,
   decodeConfiguration,
   encodeConfiguration,
-  isNamed,
+  isReplica,
   isQuorum,
   isVoter,
   isVoterToStay,
@@ -17,7 +17,7 @@ import {
   replicasWithout,
   votersMax,
   votersWithout,
-  withWish,
+  withTargetVoters,
 } from "../../../src/core/raft/configuration.ts";
 import type { Configuration } from "../../../src/core/raft/types.ts";
 import { membersMax } from "../../../src/server/config/schema.ts";
@@ -29,7 +29,7 @@ const configuration: fc.Arbitrary<Configuration> = fc
   .tuple(half, half, fc.constantFrom("rest", "target", "joint"))
   .map(([voters, others, kind]) => {
     const rest = createConfiguration(voters);
-    return kind === "rest" ? rest : kind === "target" ? withWish(rest, others) : jointOf(rest, others);
+    return kind === "rest" ? rest : kind === "target" ? withTargetVoters(rest, others) : jointOf(rest, others);
   });
 
 /** Yields every subset of `all`. */
@@ -98,9 +98,9 @@ describe("member roles", () => {
         const self = "a@1";
         const voters = members.filter((member) => member !== self && isVoter(one, member));
         expect(votersWithout(one, self)).toStrictEqual(voters);
-        const named = members.filter((member) => member !== self && isNamed(one, member));
+        const named = members.filter((member) => member !== self && isReplica(one, member));
         expect([...replicasWithout(one, self)].sort()).toStrictEqual(named);
-        expect(learnersOf(one)).toStrictEqual(members.filter((m) => isNamed(one, m) && !isVoter(one, m)));
+        expect(learnersOf(one)).toStrictEqual(members.filter((m) => isReplica(one, m) && !isVoter(one, m)));
       }),
     );
   });
@@ -108,7 +108,7 @@ describe("member roles", () => {
   it("only voters in both halves of a joint configuration are eligible for leadership transfer", () => {
     const joint = jointOf(createConfiguration(["a@1", "b@1", "c@1"]), ["b@1", "c@1", "d@1"]);
     expect(members.filter((member) => isVoterToStay(joint, member))).toStrictEqual(["b@1", "c@1"]);
-    const withTarget = withWish(createConfiguration(["a@1", "b@1"]), ["b@1", "d@1"]);
+    const withTarget = withTargetVoters(createConfiguration(["a@1", "b@1"]), ["b@1", "d@1"]);
     expect(members.filter((member) => isVoterToStay(withTarget, member))).toStrictEqual(["a@1", "b@1"]);
   });
 });

@@ -20,7 +20,7 @@ import type {
   TraceEvent,
   WriteJob,
 } from "../../../src/core/raft/types.ts";
-import { whyTooEarly } from "./promises.ts";
+import { durabilityViolationOf } from "./promises.ts";
 
 export interface Packet {
   readonly from: string;
@@ -186,15 +186,15 @@ export class Group {
   drain(id: string): RaftOutput {
     const output = this.raft(id).takeOutput();
     this.at(id).note(output);
-    for (const { to, message } of output.send) this.#leave(id, to, message);
+    for (const { to, message } of output.send) this.#send(id, to, message);
     return output;
   }
 
   /** Puts a message on the wire. Throws if it promises state that is not yet on the sender's disk. */
-  #leave(from: string, to: string, message: Message): void {
+  #send(from: string, to: string, message: Message): void {
     const { entries, boundary, hardState } = this.at(from);
     const lastIndex = entries.at(-1)?.index ?? boundary.index;
-    const violation = whyTooEarly(from, { hardState, lastIndex }, to, message);
+    const violation = durabilityViolationOf(from, { hardState, lastIndex }, to, message);
     if (violation !== undefined) throw new Error(violation);
     this.wire.push({ from, to, message });
   }
@@ -218,7 +218,7 @@ export class Group {
       member.entries = member.entries.filter(({ index }) => index > boundary.index);
     }
     if (job.hardState !== undefined) member.hardState = job.hardState;
-    for (const { to, message } of job.thenSend) this.#leave(id, to, message);
+    for (const { to, message } of job.thenSend) this.#send(id, to, message);
     member.raft.writeDone(job.jobId);
   }
 

@@ -770,7 +770,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     let leads = true;
     for (let i = 1; i <= 400 && leads; i++) {
       const { fetch } = group.at("n4");
-      if (fetch !== undefined) group.raft("n1").snapshotAsked("n4", fetch.last.index, i);
+      if (fetch !== undefined) group.raft("n1").snapshotRequested("n4", fetch.last.index, i);
       group.run(1);
       leads = group.raft("n1").role === "leader";
     }

@@ -5,15 +5,15 @@
 import type { HardState, LogIndex, MemberId, Message } from "../../../src/core/raft/types.ts";
 
 /** The state on a member's disk. */
-export interface Written {
+export interface DurableRaftState {
   readonly hardState: HardState;
   readonly lastIndex: LogIndex;
 }
 
 /** Returns why the message must not be sent yet, or undefined if it may be sent. */
-export function whyTooEarly(
+export function durabilityViolationOf(
   sender: MemberId,
-  { hardState: { currentTerm, votedFor }, lastIndex }: Written,
+  { hardState: { currentTerm, votedFor }, lastIndex }: DurableRaftState,
   to: MemberId,
   message: Message,
 ): string | undefined {

@@ -443,7 +443,7 @@ describe("log compaction", () => {
   it("offers the newest snapshot to a follower that keeps restarting an older, presumably corrupt one", () => {
     const group = overtaken();
     const again = (): number | undefined => {
-      for (const offset of [0, 100, 200]) group.raft("n1").snapshotAsked("n3", 6, offset);
+      for (const offset of [0, 100, 200]) group.raft("n1").snapshotRequested("n3", 6, offset);
       tickLeader(group, 4);
       return group.at("n3").fetch?.last.index;
     };
@@ -460,7 +460,7 @@ describe("log compaction", () => {
     group.takeSnapshot("n1", group.commitIndex("n1"));
     group.settle();
 
-    for (let i = 0; i < 3; i++) group.raft("n1").snapshotAsked("n3", 6, 0);
+    for (let i = 0; i < 3; i++) group.raft("n1").snapshotRequested("n3", 6, 0);
     tickLeader(group, 4);
 
     expect(group.at("n3").fetch?.last.index).toBe(7);
@@ -533,15 +533,15 @@ describe("log compaction", () => {
     group.propose("n1", "d");
     for (let ticks = 0; ticks < 300; ticks++) {
       group.run(1);
-      if (ticks % 100 === 0) group.raft("n1").snapshotAsked("n3", 6, 1_000 + ticks);
+      if (ticks % 100 === 0) group.raft("n1").snapshotRequested("n3", 6, 1_000 + ticks);
     }
     expect(group.leader()).toBe("n1");
     expect(group.raft("n1").currentTerm).toBe(2);
     // Repeated requests for the same part do not count as progress, nor do requests for another snapshot.
     for (let ticks = 0; ticks < 250; ticks++) {
       group.run(1);
-      group.raft("n1").snapshotAsked("n3", 6, 1_200);
-      group.raft("n1").snapshotAsked("n3", 4, 5_000 + ticks);
+      group.raft("n1").snapshotRequested("n3", 6, 1_200);
+      group.raft("n1").snapshotRequested("n3", 4, 5_000 + ticks);
     }
 
     // n1 stepped down. It may have been elected again since.

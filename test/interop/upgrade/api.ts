@@ -26,7 +26,7 @@ export interface Granted {
 
 export class Api {
   readonly #cluster: Cluster;
-  #turn = 0;
+  #nextNode = 0;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -39,7 +39,7 @@ export class Api {
   async send(request: string, body?: object, expected: readonly (number | string)[] = [200]): Promise<Body> {
     const [method = "", path = ""] = request.split(" ");
     const content = body && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
-    const { status, result } = await this.#untilDecided(request, async (url) => {
+    const { status, result } = await this.#retryUntilDecided(request, async (url) => {
       const response = await fetch(url + path, { method, ...content });
       const result = (await response.json()) as Body;
       return response.status === 503 ? undefined : { status: response.status, result };
@@ -50,7 +50,7 @@ export class Api {
 
   /** Sends an idempotent Redis command, and returns the last line of its reply. */
   redis(...args: readonly string[]): Promise<string> {
-    return this.#untilDecided(args.join(" "), async (url) => {
+    return this.#retryUntilDecided(args.join(" "), async (url) => {
       const socket = connect(Number(new URL(url).port), "127.0.0.1").setEncoding("utf8");
       socket.write(`*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`);
       let reply = "";
@@ -63,11 +63,11 @@ export class Api {
     });
   }
 
-  #untilDecided<T>(request: string, attempt: (url: string) => Promise<T | undefined>): Promise<T> {
+  #retryUntilDecided<T>(request: string, attempt: (url: string) => Promise<T | undefined>): Promise<T> {
     const { urls } = this.#cluster;
     let failure: unknown = "the cluster is unavailable";
     const next = (): Promise<T | undefined> =>
-      attempt(urls[this.#turn++ % urls.length] ?? "").catch((error: unknown) => {
+      attempt(urls[this.#nextNode++ % urls.length] ?? "").catch((error: unknown) => {
         failure = error;
         return undefined;
       });

@@ -20,7 +20,7 @@ import { program as currentProgram } from "../../support/root.ts";
 import { Api } from "./api.ts";
 import { moveLeadership, readSnapshot, restartBehindLog, takeSnapshot, versionOf } from "./nodes.ts";
 import { expectSharedJobs } from "./shared-jobs.ts";
-import { createStandingClaims, type StandingClaims } from "./standing-claims.ts";
+import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
 import { Workload } from "./workload.ts";
 
 const seed = Number(process.env["FC_SEED"] ?? 1);
@@ -45,11 +45,11 @@ for (const release of releases.slice(-2))
     let hasNotes = hasJobs;
     const workload = new Workload(api, seed, () => hasNotes);
     onTestFinished(() => workload.stop());
-    const longLived: StandingClaims[] = [];
+    const longLived: LongLivedClaims[] = [];
     /** Makes `leader` the leader, checks that it serves all acknowledged state, and adds more. */
     const serveFrom = async (leader: ClusterNode): Promise<void> => {
       await moveLeadership(cluster, api, leader);
-      longLived.push(await createStandingClaims(api, `standing-${longLived.length}`, hasNotes));
+      longLived.push(await createLongLivedClaims(api, `standing-${longLived.length}`, hasNotes));
       for (const claims of longLived) await claims.verify();
       await workload.progress();
     };

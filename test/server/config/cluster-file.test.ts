@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { defaultSettings, settingNames } from "../../../src/core/locks/settings.ts";
-import { hostNamesOf, isFormOf } from "../../../src/server/config/address.ts";
-import { parseClusterFile, plainText } from "../../../src/server/config/cluster-file.ts";
+import { hostNamesOf, isHostOrAlias } from "../../../src/server/config/address.ts";
+import { parseClusterFile, decodeConfigFile } from "../../../src/server/config/cluster-file.ts";
 import { ConfigError, formatProblem } from "../../../src/server/config/problems.ts";
 import { environmentName, fields, fileSettingNames } from "../../../src/server/config/schema.ts";
 import { defaultNode, defaultTiming } from "../../../src/server/config/types.ts";
@@ -128,7 +128,7 @@ describe("a valid cluster file", () => {
     ["CRLF line endings", (text) => Buffer.from(text.replaceAll("\n", "\r\n"))],
     ["non-breaking spaces", (text) => Buffer.from(text.replaceAll(" ", "\u00a0"))],
   ])("may be saved with %s", (_, bytesOf) => {
-    expect(parse(plainText(bytesOf(base))).config).toEqual(parse(base).config);
+    expect(parse(decodeConfigFile(bytesOf(base))).config).toEqual(parse(base).config);
   });
 
   test("may use empty sections, comments, YAML anchors and JSON syntax", () => {
@@ -519,8 +519,8 @@ test("isFormOf accepts the Kubernetes DNS forms of a host name and rejects other
     ".cluster.local",
   ];
 
-  expect(forms.filter((end) => !isFormOf(pod + end, pod))).toEqual([]);
-  expect(foreign.filter((end) => isFormOf(pod + end, pod))).toEqual([]);
-  expect(isFormOf(`${pod}.shop.svc.cluster.local`, `${pod}.shop.svc`)).toBe(true);
-  expect(isFormOf(".svc", "")).toBe(false);
+  expect(forms.filter((end) => !isHostOrAlias(pod + end, pod))).toEqual([]);
+  expect(foreign.filter((end) => isHostOrAlias(pod + end, pod))).toEqual([]);
+  expect(isHostOrAlias(`${pod}.shop.svc.cluster.local`, `${pod}.shop.svc`)).toBe(true);
+  expect(isHostOrAlias(".svc", "")).toBe(false);
 });

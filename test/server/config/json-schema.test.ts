@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { clusterFileSchema, clusterFileSchemaText } from "../../../src/server/config/json-schema.ts";
+import { clusterFileSchema, formatClusterFileSchema } from "../../../src/server/config/json-schema.ts";
 import { fields } from "../../../src/server/config/schema.ts";
 
 function read(path: string): string {
@@ -45,7 +45,7 @@ function validate(value: unknown, rules: Schema, at = ""): readonly string[] {
 }
 
 test("the published schema matches the generated one (`holdfast config schema > docs/cluster.schema.json`)", () => {
-  expect(JSON.parse(read("docs/cluster.schema.json"))).toEqual(JSON.parse(clusterFileSchemaText()));
+  expect(JSON.parse(read("docs/cluster.schema.json"))).toEqual(JSON.parse(formatClusterFileSchema()));
 });
 
 test("the example cluster file references the JSON schema and conforms to it", () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { formatDuration, parseDuration } from "../../../src/base/duration.ts";
 import { formatAddress } from "../../../src/base/host-port.ts";
 import {
-  boundBy,
+  bindAddressOf,
   canonicalAddress,
   isLoopback,
   isWildcard,
@@ -104,8 +104,8 @@ describe("addresses", () => {
   });
 
   test("binds localhost to 127.0.0.1, regardless of the system's resolver order", () => {
-    expect(boundBy({ host: "LocalHost", port: 1 })).toEqual({ host: "127.0.0.1", port: 1 });
-    for (const host of ["::1", "0.0.0.0", "node-1"]) expect(boundBy({ host, port: 1 }).host).toBe(host);
+    expect(bindAddressOf({ host: "LocalHost", port: 1 })).toEqual({ host: "127.0.0.1", port: 1 });
+    for (const host of ["::1", "0.0.0.0", "node-1"]) expect(bindAddressOf({ host, port: 1 }).host).toBe(host);
   });
 
   test("classifies loopback and wildcard hosts", () => {

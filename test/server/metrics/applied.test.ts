@@ -1,7 +1,7 @@
 /** Tests the metrics derived from applied entries, using the real lock machine's outcomes and changes. */
 import { describe, expect, it } from "vitest";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
-import { AppliedCounts, type Place } from "../../../src/server/metrics/applied.ts";
+import { AppliedCounts, type AppliedEntryId } from "../../../src/server/metrics/applied.ts";
 import { Distribution } from "../../../src/server/metrics/distribution.ts";
 import { Bench } from "../../core/locks/bench.ts";
 
@@ -23,21 +23,21 @@ class CountedMachine {
   run(act: (bench: Bench) => Outcome): Outcome {
     const outcome = act(this.bench);
     const { state, changes } = this.bench;
-    this.counts.noteApplied(this.#place(), outcome, changes, state);
+    this.counts.noteApplied(this.#position(), outcome, changes, state);
     return outcome;
   }
 
   /** Advances time without writing an entry. The next entry carries the new time. */
-  later(ms: number): void {
+  advance(ms: number): void {
     this.bench.time += ms;
   }
 
   tick(ms: number): void {
-    this.later(ms);
+    this.advance(ms);
     this.run((bench) => bench.do({ kind: "advance-time" }));
   }
 
-  #place(): Place {
+  #position(): AppliedEntryId {
     return { index: this.bench.state.revision, term: this.term };
   }
 }
@@ -87,7 +87,7 @@ describe("session metrics", () => {
     counted.run((bench) => bench.open("s"));
     counted.run((bench) => bench.open("s"));
     counted.run((bench) => bench.open("short", { ttlMs: 2_000 }));
-    counted.later(3_000);
+    counted.advance(3_000);
     counted.run((bench) => bench.close("s"));
     counted.run((bench) => bench.close("s"));
     counted.run((bench) => bench.kill("short"));
@@ -107,7 +107,7 @@ describe("claim metrics", () => {
     counted.run((bench) => bench.acquire("u", "tried"));
     counted.run((bench) => bench.acquire("u", "shared", { lock: "b", mode: "shared", maxHoldMs: 3_000 }));
     counted.tick(4_000);
-    counted.later(1_000);
+    counted.advance(1_000);
     counted.run((bench) => bench.release("s", "c1"));
     counted.tick(8_000);
     counted.run((bench) => bench.close("t"));
@@ -128,7 +128,7 @@ describe("claim metrics", () => {
     counted.run((bench) => bench.acquire("s", "c1", two));
     counted.run((bench) => bench.acquire("t", "c2", { ...two, waitMs: 30_000 }));
     counted.run((bench) => bench.shrink("s", "c1", 1));
-    counted.later(3_000);
+    counted.advance(3_000);
 
     const outcome = counted.run((bench) => bench.shrink("t", "c2", 1));
 

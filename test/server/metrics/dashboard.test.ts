@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { createMetrics } from "../../../src/server/metrics/metrics.ts";
-import { validateRequest } from "./promql.ts";
+import { validatePromql } from "./promql.ts";
 
 const root = new URL("../../../", import.meta.url);
 
@@ -23,7 +23,7 @@ describe("the PromQL checker", () => {
       'sum by (code) (rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m]))',
       "holdfast_storage_write_entries_sum / holdfast_storage_write_entries_count",
     ])
-      expect(validateRequest(expr), expr).toEqual([]);
+      expect(validatePromql(expr), expr).toEqual([]);
   });
 
   it("rejects unknown metrics, labels, codes and functions, and sums of replicated counters", () => {
@@ -45,7 +45,7 @@ describe("the PromQL checker", () => {
       ],
       ["1 + 1", "the expression uses no Holdfast metric"],
     ] as const)
-      expect(validateRequest(expr), expr).toContain(error);
+      expect(validatePromql(expr), expr).toContain(error);
   });
 });
 
@@ -107,7 +107,7 @@ describe("docs/grafana/holdfast.json", () => {
       expect(targets.length).toBeGreaterThan(0);
       expect(new Set(targets.map(({ refId }) => refId)).size).toBe(targets.length);
       for (const { expr } of targets) {
-        expect(validateRequest(expr), expr).toEqual([]);
+        expect(validatePromql(expr), expr).toEqual([]);
         // Every series must be filtered to the selected cluster.
         expect(expr.match(/holdfast_\w+/g)?.length).toBe(expr.match(/job="\$job"/g)?.length);
       }
@@ -146,7 +146,7 @@ describe("docs/grafana/alerts.yaml", () => {
   for (const { alert, expr, labels, annotations } of rules) {
     it(`${alert} queries published metrics and has a summary and a valid runbook link`, () => {
       expect(alert).toMatch(/^Holdfast[A-Z]\w+$/);
-      expect(validateRequest(expr), expr).toEqual([]);
+      expect(validatePromql(expr), expr).toEqual([]);
       expect(["critical", "warning", "info"]).toContain(labels.severity);
       expect(annotations.summary).toMatch(/^\{\{ \$labels\.(job|instance) \}\}: .{20,}\.$/);
       const [path = "", anchor = ""] = annotations.runbook.split("#");
@@ -165,7 +165,7 @@ describe("docs/grafana/alerts.yaml", () => {
 
   /** `increase()` misses the event that creates a series, so each series must exist from startup. */
   it("takes rates only of series that a node publishes from startup", async () => {
-    const metrics = createMetrics({ version: "1.2.3", look: () => undefined });
+    const metrics = createMetrics({ version: "1.2.3", readGauges: () => undefined });
     const published = (await metrics.text()).split("\n");
     metrics.close();
     const counted = rules.flatMap(({ expr }) => [

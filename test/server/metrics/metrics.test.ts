@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
-import { catalogue, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalogue.ts";
+import { metricCatalog, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 import { createMetrics, type Gauges, type Metrics } from "../../../src/server/metrics/metrics.ts";
 import { memberOf } from "../frontend/http/harness.ts";
 
@@ -14,7 +14,7 @@ afterEach(() => {
 });
 
 function metricsOf(readGauges: () => Gauges | undefined = () => undefined): Metrics {
-  const metrics = createMetrics({ version: "1.2.3", look: readGauges });
+  const metrics = createMetrics({ version: "1.2.3", readGauges });
   open.push(metrics);
   return metrics;
 }
@@ -70,12 +70,12 @@ async function samplesOf(metrics: Metrics): Promise<ReadonlyMap<string, number>>
 
 /** Returns true for a catalog name or one of a histogram's series. */
 function isPublished(name: string): boolean {
-  const baseName = name.replace(/_(bucket|sum|count)$/, "") as keyof typeof catalogue;
-  return name in catalogue || (catalogue[baseName] as MetricEntry | undefined)?.kind === "histogram";
+  const baseName = name.replace(/_(bucket|sum|count)$/, "") as keyof typeof metricCatalog;
+  return name in metricCatalog || (metricCatalog[baseName] as MetricEntry | undefined)?.kind === "histogram";
 }
 
 describe("the metrics catalog", () => {
-  const entries = Object.entries(catalogue) as [string, MetricEntry][];
+  const entries = Object.entries(metricCatalog) as [string, MetricEntry][];
 
   it("matches the published metrics and their types exactly", async () => {
     const text = await metricsOf().text();
@@ -124,9 +124,9 @@ describe("published metrics", () => {
     const metrics = metricsOf();
     metrics.noteWrite(3, 4);
     metrics.noteWrite(0, 30);
-    metrics.noteAnswer("acquire-lock", 200, 12);
-    metrics.noteAnswer("acquire-lock", 200, 8);
-    metrics.noteAnswer("none", 404, 1);
+    metrics.noteResponse("acquire-lock", 200, 12);
+    metrics.noteResponse("acquire-lock", 200, 8);
+    metrics.noteResponse("none", 404, 1);
     metrics.noteProblem("locked");
     metrics.noteProposal("applied", 7);
     metrics.noteProposal("indeterminate", 900);

@@ -3,7 +3,7 @@
  * words against the functions that we use. It is not a parser, so a syntactically invalid query may pass.
  */
 import { errorCodes } from "../../../src/api/errors.ts";
-import { catalogue, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalogue.ts";
+import { metricCatalog, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 
 /** Labels that Prometheus adds to every scraped series. */
 const scrapeLabels = ["job", "instance"];
@@ -22,7 +22,7 @@ interface KnownMetric {
 }
 
 /** Returns one message per problem in the expression. */
-export function validateRequest(expr: string): readonly string[] {
+export function validatePromql(expr: string): readonly string[] {
   const errors: string[] = [];
   const known: KnownMetric[] = [];
   const rest = expr.replace(/\b(holdfast_\w+)(\{[^}]*\})?/g, (_, series: string, selector = "{}") => {
@@ -65,7 +65,7 @@ function metricOf(series: string): KnownMetric | undefined {
 }
 
 function entryOf(name: string): MetricEntry | undefined {
-  return Object.hasOwn(catalogue, name) ? catalogue[name as keyof typeof catalogue] : undefined;
+  return Object.hasOwn(metricCatalog, name) ? metricCatalog[name as keyof typeof metricCatalog] : undefined;
 }
 
 function validateSelector({ labels }: KnownMetric, series: string, selector: string): readonly string[] {

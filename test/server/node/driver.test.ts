@@ -8,30 +8,30 @@ import type { LockState } from "../../../src/core/locks/records.ts";
 import { chainOf } from "../../../src/core/raft/chain.ts";
 import { createConfiguration, encodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import type { Entry } from "../../../src/core/raft/types.ts";
-import { patienceMs } from "../../../src/server/node/reachability-log.ts";
+import { unreachableAfterMs } from "../../../src/server/node/reachability-log.ts";
 import { makeSnapshot } from "../../../src/server/node/snapshot-maker.ts";
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
-import { Lone, tickMs } from "./harness.ts";
+import { DriverFixture, tickMs } from "./harness.ts";
 
 const three = { founders: ["n1@1", "n2@1", "n3@1"] };
 
 describe("cluster bootstrap", () => {
   it("the first leader proposes the settings once, after its term's no-op entry", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
 
     expect(fixture.kinds()).toEqual(["noop", "found"]);
     expect(fixture.node.staleView().state.fence).toBe(1_700_000_000 * 2 ** 20);
   });
 
   it("commands that arrive earlier wait for the bootstrap entry", () => {
-    const fixture = new Lone();
+    const fixture = new DriverFixture();
     while (fixture.node.status().role !== "leader") {
       fixture.pass(tickMs);
       fixture.isDiskSlow = fixture.node.status().role === "leader";
     }
     const opened = fixture.open("s");
-    fixture.quicken();
+    fixture.resumeDisk();
 
     expect(fixture.kinds()).toEqual(["noop", "found", "open-session"]);
     expect(opened.reply).toMatchObject({ kind: "applied", outcome: { kind: "session" } });
@@ -40,12 +40,12 @@ describe("cluster bootstrap", () => {
 
 describe("a cluster restored from a backup", () => {
   it("bootstraps again before any command, keeping its settings and raising fencing tokens by the clock", () => {
-    const old = new Lone({ settings: { lockDelayMs: 77 } }).lead();
+    const old = new DriverFixture({ settings: { lockDelayMs: 77 } }).lead();
     const state = old.node.staleView().state as LockState;
     Object.assign(state, { clusterId: "the old one", fence: 5 });
     const last = { index: state.revision, term: 1, time: state.now, chain: 1 };
     const configuration = { index: 0, configuration: createConfiguration(["n1@1"]) };
-    const fixture = new Lone({ start: { state, snapshot: last, configuration, damaged: [] } });
+    const fixture = new DriverFixture({ start: { state, snapshot: last, configuration, damaged: [] } });
     while (fixture.node.status().role !== "leader") fixture.pass(tickMs);
 
     const opened = fixture.open("s");
@@ -63,13 +63,13 @@ describe("a cluster restored from a backup", () => {
 
 describe("proposal batching", () => {
   it("proposals that arrive during a write join the next batch and share its timestamp", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.isDiskSlow = true;
     fixture.open("s");
     fixture.settle();
     for (const id of ["t", "u", "v"]) fixture.open(id);
     fixture.pass(200);
-    fixture.quicken();
+    fixture.resumeDisk();
 
     const times = fixture.applied.filter(({ kind }) => kind === "open-session").map(({ entry }) => entry.time);
     const [first = 0, second = 0] = times;
@@ -78,7 +78,7 @@ describe("proposal batching", () => {
   });
 
   it("keepalives are delayed until the next tick at most, and share an entry", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.open("s");
     fixture.open("t");
     fixture.settle();
@@ -96,7 +96,7 @@ describe("proposal batching", () => {
   });
 
   it("frequent renewals share one entry every fifth tick, unless a session has an unreported end", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     for (const id of ["s", "t", "u"]) fixture.open(id);
     fixture.propose({
       kind: "acquire",
@@ -131,7 +131,7 @@ describe("proposal batching", () => {
   });
 
   it("a pending keepalive precedes the command that it is batched with", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.open("s");
     fixture.settle();
     const before = fixture.applied.length;
@@ -145,7 +145,7 @@ describe("proposal batching", () => {
 
 describe("cluster time", () => {
   it("is not logged in an idle cluster", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
 
     fixture.pass(120_000);
 
@@ -153,7 +153,7 @@ describe("cluster time", () => {
   });
 
   it("is logged every quarter TTL while a session lives, and the session expires on time", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.open("s", 8_000);
     fixture.settle();
     fixture.pass(8_100);
@@ -165,7 +165,7 @@ describe("cluster time", () => {
   });
 
   it("advances only two ticks during a long process stall, so no session expires", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.open("s");
     fixture.settle();
     fixture.monotonicMs += 3_600_000;
@@ -178,7 +178,7 @@ describe("cluster time", () => {
 
 describe("driver responses", () => {
   it("a proposal completes when it is applied, not when it is appended", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.isDiskSlow = true;
     const opened = fixture.open("s");
     fixture.settle();
@@ -190,7 +190,7 @@ describe("driver responses", () => {
   });
 
   it("proposals and reads fail with not-leader when there is no leader", () => {
-    const fixture = new Lone(three);
+    const fixture = new DriverFixture(three);
     fixture.pass(500);
     const replies: unknown[] = [];
     fixture.node.read((reply) => replies.push(reply));
@@ -201,7 +201,7 @@ describe("driver responses", () => {
   });
 
   it("on losing leadership, appended proposals are indeterminate and queued ones get not-leader", () => {
-    const fixture = new Lone(three).winAlone();
+    const fixture = new DriverFixture(three).winElection();
     fixture.isDiskSlow = true;
     const appended = fixture.open("s");
     fixture.settle();
@@ -219,7 +219,7 @@ describe("driver responses", () => {
   });
 
   it("a read sees everything applied before it", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.open("s");
     fixture.settle();
     const seen: number[] = [];
@@ -230,7 +230,7 @@ describe("driver responses", () => {
   });
 
   it("a disk error stops the node, notifies the host and completes no request", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.isDiskSlow = true;
     const opened = fixture.open("s");
     fixture.settle();
@@ -243,7 +243,7 @@ describe("driver responses", () => {
 });
 
 /** Simulates a retried acquire that reaches this leader after its connection has closed. */
-function retryAndDisconnect(fixture: Lone): void {
+function retryAndDisconnect(fixture: DriverFixture): void {
   fixture.acquire("s", "c");
   fixture.commit();
   fixture.node.abandon("c");
@@ -254,8 +254,8 @@ function retryAndDisconnect(fixture: Lone): void {
  * Sets up session `s` with the claim `waits` queued behind its own hold. The disconnect grace period is one
  * second.
  */
-function leaderWithWaiter(): Lone {
-  const fixture = new Lone({ settings: { disconnectGraceMs: 1_000 } }).lead();
+function leaderWithWaiter(): DriverFixture {
+  const fixture = new DriverFixture({ settings: { disconnectGraceMs: 1_000 } }).lead();
   fixture.open("s", 600_000);
   fixture.acquire("s", "holder");
   fixture.acquire("s", "waits", 600_000);
@@ -265,7 +265,7 @@ function leaderWithWaiter(): Lone {
 
 describe("client disconnects", () => {
   it("a waiting claim is cancelled only when no other request is attached to it", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.contend();
     const detach = fixture.node.watchClaim("d", () => undefined);
     fixture.node.abandon("d");
@@ -280,7 +280,7 @@ describe("client disconnects", () => {
   });
 
   it("an abandoned grant is not revealed by an already-held or shrink response", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.open("s", 60_000);
     fixture.settle();
     const claim = (claimId: string, semaphore: boolean) => ({
@@ -316,7 +316,7 @@ describe("client disconnects", () => {
   });
 
   it("an undelivered grant is released, and no response reveals it in the meantime", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.contend();
     // d's client disconnects while the release is being written. A retry of d arrives while the cancellation
     // is in flight.
@@ -325,16 +325,16 @@ describe("client disconnects", () => {
     fixture.settle();
     fixture.node.abandon("d");
     const retry = fixture.acquire("s", "d", 6_000);
-    fixture.quicken();
+    fixture.resumeDisk();
 
     expect(fixture.claimState("d")).toBe("ended");
     expect(retry.reply).toMatchObject({ kind: "applied", outcome: { kind: "claim-ended" } });
   });
 
   it("a grant that a response has already reported is kept", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.contend();
-    fixture.node.noteAnswered("c");
+    fixture.node.noteResponded("c");
 
     fixture.node.abandon("c");
     fixture.settle();
@@ -343,34 +343,34 @@ describe("client disconnects", () => {
   });
 
   it("a grant from an earlier term is kept, because another leader may have reported it", () => {
-    const fixture = new Lone(three).winAlone();
+    const fixture = new DriverFixture(three).winElection();
     fixture.open("s", 60_000);
     fixture.acquire("s", "c");
     fixture.commit();
-    fixture.node.noteAnswered("c");
+    fixture.node.noteResponded("c");
     fixture.depose();
-    fixture.winAlone();
+    fixture.winElection();
     retryAndDisconnect(fixture);
 
     expect(fixture.claimState("c")).toBe("held");
   });
 
   it("a grant that was still uncommitted in the log when the leader took over is kept", () => {
-    const fixture = new Lone(three).winAlone();
+    const fixture = new DriverFixture(three).winElection();
     fixture.open("s", 60_000);
     fixture.commit();
     fixture.acquire("s", "c");
     fixture.settle();
     fixture.depose();
     expect(fixture.claimState("c")).toBe(undefined);
-    fixture.winAlone();
+    fixture.winElection();
     retryAndDisconnect(fixture);
 
     expect(fixture.claimState("c")).toBe("held");
   });
 
   it("a retry of an abandoned grant gets claim-ended, however many entries apply in between", () => {
-    const fixture = new Lone({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead();
+    const fixture = new DriverFixture({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead();
     fixture.open("s", 60_000_000);
     fixture.settle();
     fixture.isDiskSlow = true;
@@ -380,7 +380,7 @@ describe("client disconnects", () => {
     // A hold that stays untouched this long is packed, so the response must not read its old record.
     for (let i = 0; i < 12_000; i++)
       fixture.node.propose({ kind: "release", sessionId: "s", claimId: `x${i}` }, () => undefined);
-    fixture.quicken();
+    fixture.resumeDisk();
     fixture.settle();
 
     expect(fixture.claimState("c")).toBe("ended");
@@ -388,15 +388,15 @@ describe("client disconnects", () => {
   });
 
   it("polling one claim does not keep other claims alive", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.open("s", 600_000);
     fixture.acquire("s", "holder");
     for (const id of ["polled", "gone"]) fixture.acquire("s", id, 600_000);
     fixture.settle();
-    for (const id of ["polled", "gone"]) fixture.node.noteAnswered(id);
+    for (const id of ["polled", "gone"]) fixture.node.noteResponded(id);
     for (let i = 0; i < 4; i++) {
       fixture.pass(5_000);
-      fixture.node.noteAnswered("polled");
+      fixture.node.noteResponded("polled");
     }
 
     expect([fixture.claimState("polled"), fixture.claimState("gone")]).toEqual(["waiting", "ended"]);
@@ -404,9 +404,9 @@ describe("client disconnects", () => {
 
   it("a claim is kept while a request for it is in flight, and the grace period starts afterwards", () => {
     const fixture = leaderWithWaiter();
-    fixture.node.noteAnswered("waits");
+    fixture.node.noteResponded("waits");
     fixture.pass(900);
-    const leave = fixture.node.attend("s", "waits");
+    const leave = fixture.node.trackRequest("s", "waits");
     fixture.pass(5_000);
     leave();
     fixture.pass(900);
@@ -419,7 +419,7 @@ describe("client disconnects", () => {
 
   it("a claim abandoned while another request is in flight is cancelled after that request ends", () => {
     const fixture = leaderWithWaiter();
-    const leave = fixture.node.attend("s", "waits");
+    const leave = fixture.node.trackRequest("s", "waits");
     fixture.node.abandon("waits");
     fixture.pass(2_000);
     expect(fixture.claimState("waits")).toBe("waiting");
@@ -432,15 +432,15 @@ describe("client disconnects", () => {
 
   it("a request from another session does not keep a claim alive", () => {
     const fixture = leaderWithWaiter();
-    fixture.node.noteAnswered("waits");
-    fixture.node.attend("stranger", "waits");
+    fixture.node.noteResponded("waits");
+    fixture.node.trackRequest("stranger", "waits");
     fixture.pass(1_200);
 
     expect(fixture.claimState("waits")).toBe("ended");
   });
 
   it("a stream of abandoned acquires does not starve reads", () => {
-    const fixture = new Lone({ queuedProposals: 10_000 }).lead();
+    const fixture = new DriverFixture({ queuedProposals: 10_000 }).lead();
     fixture.open("s", 600_000);
     fixture.settle();
     let readsDone = 0;
@@ -466,20 +466,20 @@ describe("client disconnects", () => {
     }
     expect(readsDone).toBe(1);
 
-    fixture.quicken();
+    fixture.resumeDisk();
     fixture.pass(200);
     expect(fixture.node.staleView().state.heldCount).toBe(0);
   });
 
   it("a waiting claim that is no longer polled is cancelled after the grace period", () => {
-    const fixture = new Lone({ settings: { disconnectGraceMs: 1_000 } }).lead();
+    const fixture = new DriverFixture({ settings: { disconnectGraceMs: 1_000 } }).lead();
     fixture.contend(60_000);
-    fixture.node.noteAnswered("d");
+    fixture.node.noteResponded("d");
     fixture.pass(900);
     const detach = fixture.node.watchClaim("d", () => undefined);
     fixture.pass(2_000);
     detach();
-    fixture.node.noteAnswered("d");
+    fixture.node.noteResponded("d");
     fixture.pass(900);
     expect(fixture.claimState("d")).toBe("waiting");
     fixture.pass(200);
@@ -488,7 +488,7 @@ describe("client disconnects", () => {
   });
 
   it("claim watchers are notified once of a grant, and of the loss of leadership", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.contend();
     const notified: (string | undefined)[] = [];
     fixture.node.watchClaim("d", (claim) => notified.push(claim?.state));
@@ -497,7 +497,7 @@ describe("client disconnects", () => {
     fixture.pass(1_000);
     expect(notified).toEqual(["held"]);
 
-    const deposed = new Lone(three).winAlone();
+    const deposed = new DriverFixture(three).winElection();
     deposed.node.watchClaim("x", (claim) => notified.push(claim?.state));
     deposed.depose();
 
@@ -518,7 +518,7 @@ describe("the lock machine version", () => {
   };
 
   it("rises to the highest version that all members support", () => {
-    const fixture = new Lone({ ...three, knownVersion: 4 }).winAlone();
+    const fixture = new DriverFixture({ ...three, knownVersion: 4 }).winElection();
     const versions: number[] = [];
     for (const peers of [
       [],
@@ -544,7 +544,7 @@ describe("the lock machine version", () => {
   });
 
   it("writes no log entry if no member supports a newer version", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
 
     fixture.pass(5_000);
 
@@ -552,19 +552,19 @@ describe("the lock machine version", () => {
   });
 
   it("stops a node that does not support it before the node applies any entry under it", () => {
-    const newer = new Lone({ knownVersion: 2 }).lead();
+    const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const entries = newer.applied.map(({ entry }) => entry);
     expect(newer.node.staleView().state.version).toBe(2);
 
-    const older = new Lone({ entries });
+    const older = new DriverFixture({ entries });
 
     expect(() => older.lead()).toThrow(NewerVersionError);
     expect(older.node.staleView().state.revision).toBe(entries.length - 1);
   });
 
   it("is ignored by an older member that receives its own removal and the later raise together", () => {
-    const newer = new Lone({ knownVersion: 2 }).lead();
+    const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const log = newer.applied.map(({ entry }) => entry);
     const [before, raise] = [log.slice(0, -1), log.at(-1) as Entry];
@@ -574,7 +574,7 @@ describe("the lock machine version", () => {
     const without = { ...removal, chain: chainOf(last.chain, removal) };
     const later = { ...raise, index: index + 1 };
     const entries = [...before, without, { ...later, chain: chainOf(without.chain, later) }];
-    const older = new Lone(three);
+    const older = new DriverFixture(three);
 
     const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0, leaderCommit: index + 1 };
     const common = { term: raise.term, echo: { round: 0, sentTick: 0 } };
@@ -595,10 +595,10 @@ describe("a connected but silent member", () => {
     knownVersion: 1,
     revision: 0,
   });
-  const states = ({ node }: Lone): readonly string[] => node.status().members.map(({ state }) => state);
+  const states = ({ node }: DriverFixture): readonly string[] => node.status().members.map(({ state }) => state);
 
   it("is reported down by the leader after several seconds without a heartbeat response", () => {
-    const fixture = new Lone(three).winAlone();
+    const fixture = new DriverFixture(three).winElection();
     fixture.peers = [connected("n2", 0), connected("n3", 0)];
     /** Advances time by `ms`. Only the members in `names` respond to heartbeats. */
     const passWith = (ms: number, ...names: readonly string[]): void => {
@@ -612,9 +612,9 @@ describe("a connected but silent member", () => {
     };
     passWith(1_000, "n2@1", "n3@1");
 
-    passWith(patienceMs / 2, "n2@1");
+    passWith(unreachableAfterMs / 2, "n2@1");
     const soon = states(fixture);
-    passWith(patienceMs / 2, "n2@1");
+    passWith(unreachableAfterMs / 2, "n2@1");
     const late = states(fixture);
     passWith(1_000, "n2@1", "n3@1");
 
@@ -626,8 +626,8 @@ describe("a connected but silent member", () => {
   });
 
   it("is reported down by followers after the same time without any message", () => {
-    const follower = new Lone(three);
-    follower.peers = [connected("n2", patienceMs - 1), connected("n3", patienceMs)];
+    const follower = new DriverFixture(three);
+    follower.peers = [connected("n2", unreachableAfterMs - 1), connected("n3", unreachableAfterMs)];
 
     expect(states(follower)).toEqual(["up", "up", "down"]);
   });
@@ -644,7 +644,7 @@ describe("a removed member", () => {
   });
 
   /** Advances one tick, with n2 and n3 responding to every message. */
-  function tickWithResponses(fixture: Lone): void {
+  function tickWithResponses(fixture: DriverFixture): void {
     fixture.pass(tickMs);
     for (const { to, message } of fixture.sent.splice(0)) {
       if (message.kind === "heartbeat")
@@ -657,11 +657,11 @@ describe("a removed member", () => {
   }
 
   it("redirects clients to another member, even if it was removed during a leadership transfer", () => {
-    const fixture = new Lone(three).winAlone();
+    const fixture = new DriverFixture(three).winElection();
     fixture.peers = [up("n2"), up("n3")];
     const { node } = fixture;
     for (let i = 0; i < 20; i++) tickWithResponses(fixture);
-    expect(node.wish(["n2@1", "n3@1"], node.members().index)).toMatchObject({ kind: "accepted" });
+    expect(node.proposeVoters(["n2@1", "n3@1"], node.members().index)).toMatchObject({ kind: "accepted" });
     let handedOver: unknown;
     for (let i = 0; i < 100 && !fixture.isRemoved; i++) {
       const { voters, outgoing } = node.members().configuration;
@@ -677,14 +677,14 @@ describe("a removed member", () => {
 
 describe("a long log", () => {
   it("is applied in bounded chunks, interleaved with ticks and messages", () => {
-    const first = new Lone().lead();
+    const first = new DriverFixture().lead();
     first.open("s", 60_000);
     for (let i = 0; i < 5_000; i++) {
       first.release("s", `c${i}`);
       if (i % 50 === 0) first.settle();
     }
     first.settle();
-    const again = new Lone({ entries: first.applied.map(({ entry }) => entry) });
+    const again = new DriverFixture({ entries: first.applied.map(({ entry }) => entry) });
     const appliedCounts: number[] = [];
     again.eachTurn = () => appliedCounts.push(again.applied.length);
     again.lead();
@@ -709,7 +709,7 @@ describe("a long log", () => {
       source,
       () => undefined,
     );
-    const follower = new Lone({ ...three, snapshotFiles: new MemoryFolder().open({ later: now }) });
+    const follower = new DriverFixture({ ...three, snapshotFiles: new MemoryFolder().open({ later: now }) });
     const common = { term, echo: { round: 0, sentTick: 0 } };
     const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0, leaderCommit: 4_000 };
     const entries = log.slice(0, 4_000);
@@ -734,7 +734,7 @@ describe("a long log", () => {
 
 /** Returns `count` committed entries from a single-member cluster. */
 function logOf(count: number): readonly Entry[] {
-  const fixture = new Lone().lead();
+  const fixture = new DriverFixture().lead();
   fixture.open("s", 60_000);
   while (fixture.applied.length < count) {
     for (let i = 0; i < 50; i++) fixture.release("s", `c${fixture.applied.length}-${i}`);
@@ -748,10 +748,10 @@ describe("a follower's count of missing entries", () => {
   const { term } = log[29] as Entry;
   const common = { term, echo: { round: 0, sentTick: 0 } };
   const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0 };
-  const missing = ({ node }: Lone): number => node.status().missing;
+  const missing = ({ node }: DriverFixture): number => node.status().missing;
 
   it("includes what peers had applied when they connected, even before the leader reports it", () => {
-    const follower = new Lone(three);
+    const follower = new DriverFixture(three);
     const fields = { connected: true, lastContactMs: 0, knownVersion: 1 };
     follower.peers = [{ name: "n2", member: "n2@1", ...fields, revision: 25 }];
 
@@ -766,7 +766,7 @@ describe("a follower's count of missing entries", () => {
   });
 
   it("includes what the leader has committed since, except for a small backlog in flight", () => {
-    const follower = new Lone(three);
+    const follower = new DriverFixture(three);
     const committed = (leaderCommit: number): number => {
       follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit });
       follower.commit();
@@ -777,7 +777,7 @@ describe("a follower's count of missing entries", () => {
   });
 
   it("excludes entries that are committed and still being written", () => {
-    const follower = new Lone(three);
+    const follower = new DriverFixture(three);
 
     follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit: 30 });
 
@@ -785,7 +785,7 @@ describe("a follower's count of missing entries", () => {
   });
 
   it("includes even a small lag once it has lasted for two seconds", () => {
-    const follower = new Lone(three);
+    const follower = new DriverFixture(three);
     const append = { kind: "append", ...common, ...previous, entries: log, leaderCommit: 33 } as const;
     const after = (ms: number): number => {
       for (let passed = 0; passed < ms; passed += tickMs) {
@@ -801,7 +801,7 @@ describe("a follower's count of missing entries", () => {
 
   it("includes everything that an offered snapshot covers", () => {
     const now = (step: () => void): void => step();
-    const follower = new Lone({ ...three, snapshotFiles: new MemoryFolder().open({ later: now }) });
+    const follower = new DriverFixture({ ...three, snapshotFiles: new MemoryFolder().open({ later: now }) });
     const last = { index: 40, term, time: 0, chain: 7 };
 
     follower.node.message("n2@1", { kind: "snapshot-offer", ...common, last });
@@ -818,7 +818,7 @@ describe("a joining member", () => {
   it("takes no snapshot until its log has a configuration, which the snapshot must contain", () => {
     const log = logOf(60);
     const [first, last] = [log[0] as Entry, log[59] as Entry];
-    const joiner = new Lone({ founders: [], snapshotEveryBytes: 500 });
+    const joiner = new DriverFixture({ founders: [], snapshotEveryBytes: 500 });
     const configuration = createConfiguration(["n1@1", "n4@1"]);
     const body = {
       ...last,
@@ -853,7 +853,7 @@ describe("a joining member", () => {
 
 describe("a node's view of the leader", () => {
   it("is not refreshed by a heartbeat from a deposed leader", () => {
-    const fixture = new Lone(three);
+    const fixture = new DriverFixture(three);
     fixture.depose();
     fixture.monotonicMs += 60_000;
     fixture.node.message("n3@1", {
@@ -867,7 +867,7 @@ describe("a node's view of the leader", () => {
   });
 
   it("is cleared when the leader's process has exited", () => {
-    const fixture = new Lone(three);
+    const fixture = new DriverFixture(three);
     fixture.depose();
     expect(fixture.node.status().leader).toBe("n2");
     fixture.node.leaderLost("n2@1");
@@ -876,7 +876,7 @@ describe("a node's view of the leader", () => {
   });
 
   it("accepts a leader that is not yet in the node's own configuration (E16)", () => {
-    const fixture = new Lone(three);
+    const fixture = new DriverFixture(three);
     const echo = { round: 0, sentTick: 0 };
     fixture.node.message("n4@1", { kind: "heartbeat", term: 3, leaderCommit: 0, echo });
     fixture.settle();
@@ -887,7 +887,7 @@ describe("a node's view of the leader", () => {
 
 describe("driver limits", () => {
   it("a command that replicas could not decode is rejected, and the rest of its batch is written", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     fixture.isDiskSlow = true;
     fixture.open("first");
     fixture.settle();
@@ -906,7 +906,7 @@ describe("driver limits", () => {
       cancelOnDisconnect: true,
     });
     const after = fixture.open("t");
-    fixture.quicken();
+    fixture.resumeDisk();
 
     expect(poison.reply).toEqual({ kind: "unwritable" });
     expect([before.reply?.kind, after.reply?.kind]).toEqual(["applied", "applied"]);
@@ -914,7 +914,7 @@ describe("driver limits", () => {
   });
 
   it("a command larger than the peer message limit is never written", () => {
-    const fixture = new Lone().lead();
+    const fixture = new DriverFixture().lead();
     const key = { seen: 0, fate: "new", leaseMs: undefined } as const;
     const keysOf = (count: number) =>
       Array.from({ length: count }, (_, i) => ({
@@ -932,7 +932,7 @@ describe("driver limits", () => {
   });
 
   it("a full proposal queue rejects proposals, which then have no effect", () => {
-    const fixture = new Lone({ queuedProposals: 2 }).lead();
+    const fixture = new DriverFixture({ queuedProposals: 2 }).lead();
     fixture.isDiskSlow = true;
     fixture.open("s");
     fixture.settle();
@@ -940,12 +940,12 @@ describe("driver limits", () => {
     fixture.open("u");
 
     expect(fixture.open("v").reply).toEqual({ kind: "overloaded", reason: "queue" });
-    fixture.quicken();
+    fixture.resumeDisk();
     expect(fixture.sessions()).toBe(3);
   });
 
   it("labels and metadata over the memory budget are rejected, while requests without them succeed", () => {
-    const fixture = new Lone({ texts: 1_000 }).lead();
+    const fixture = new DriverFixture({ textLength: 1_000 }).lead();
     fixture.isDiskSlow = true;
     const session = { kind: "open-session", sessionRef: "", ttlMs: 60_000, lockDelayMs: undefined } as const;
     const openWith = (sessionId: string, length: number) =>
@@ -954,12 +954,12 @@ describe("driver limits", () => {
     const first = openWith("s", 600);
     const second = openWith("t", 600);
     const small = openWith("u", 0);
-    fixture.quicken();
+    fixture.resumeDisk();
     const third = openWith("v", 600);
     fixture.propose({ kind: "close-session", sessionId: "s" });
-    fixture.quicken();
+    fixture.resumeDisk();
     const fourth = openWith("w", 600);
-    fixture.quicken();
+    fixture.resumeDisk();
 
     const kinds = [first, second, small, third, fourth].map(({ reply }) => reply?.kind);
     expect(kinds).toEqual(["applied", "overloaded", "applied", "overloaded", "applied"]);
@@ -967,7 +967,7 @@ describe("driver limits", () => {
   });
 
   it("claims over the memory budget are rejected until other claims end", () => {
-    const fixture = new Lone({ claimBytes: 1_200 }).lead();
+    const fixture = new DriverFixture({ claimBytes: 1_200 }).lead();
     fixture.open("s");
     const first = [fixture.acquire("s", "held"), fixture.acquire("s", "waits", 60_000)];
     fixture.settle();
@@ -983,7 +983,7 @@ describe("driver limits", () => {
   });
 
   it("a full log rejects new claims and sessions but accepts releases, keepalives and time entries", () => {
-    const fixture = new Lone({ logBytes: 1_000 }).lead();
+    const fixture = new DriverFixture({ logBytes: 1_000 }).lead();
     fixture.contend();
     fixture.logBytes = 1_000;
 
@@ -998,7 +998,7 @@ describe("driver limits", () => {
   });
 
   it.each(["kill-session", "kill-gone-session"] as const)("a full log accepts %s", (kind) => {
-    const fixture = new Lone({ logBytes: 1_000 }).lead();
+    const fixture = new DriverFixture({ logBytes: 1_000 }).lead();
     fixture.contend();
     fixture.logBytes = 1_000;
 
@@ -1010,7 +1010,7 @@ describe("driver limits", () => {
   });
 
   it("an exhausted log accepts nothing and pauses cluster time, so no session expires", () => {
-    const fixture = new Lone({ logBytes: 1_000 }).lead();
+    const fixture = new DriverFixture({ logBytes: 1_000 }).lead();
     fixture.contend();
     fixture.logBytes = 1_100;
     const before = fixture.applied.length;
@@ -1033,7 +1033,7 @@ describe("driver limits", () => {
   it("a full log recovers by taking an early snapshot, after a no-op entry if nothing is new", () => {
     const steps: (() => void)[] = [];
     const files = new MemoryFolder().open({ later: (step) => steps.push(step) });
-    const fixture = new Lone({ logBytes: 1_000, snapshotFiles: files }).lead();
+    const fixture = new DriverFixture({ logBytes: 1_000, snapshotFiles: files }).lead();
     fixture.contend();
     fixture.logBytes = 1_100;
     const pass = (ms: number): void => {
@@ -1058,7 +1058,7 @@ describe("driver limits", () => {
   });
 
   it("a burst beyond the uncommitted-entry or per-turn limit is appended in chunks", () => {
-    const fixture = new Lone({ queuedProposals: 10_000, raft: { uncommittedEntriesMax: 50 } }).lead();
+    const fixture = new DriverFixture({ queuedProposals: 10_000, raft: { uncommittedEntriesMax: 50 } }).lead();
     fixture.contend(60_000);
     const boxes = Array.from({ length: 5_000 }, (_, i) =>
       fixture.propose({ kind: "cancel", claimId: `none-${i}`, fence: undefined }),
@@ -1076,8 +1076,8 @@ describe("driver limits", () => {
       const files = folder.open({ later: (step) => steps.push(step) });
       const steps: (() => void)[] = [];
       const initialMembers = ["n1@1", "n2@1", "n3@1"];
-      const fixture = new Lone({ founders: initialMembers, snapshotFiles: files, snapshotEveryBytes: 800, logBytes: 100_000 });
-      fixture.winAlone();
+      const fixture = new DriverFixture({ founders: initialMembers, snapshotFiles: files, snapshotEveryBytes: 800, logBytes: 100_000 });
+      fixture.winElection();
       fixture.logBytes = logBytes;
       fixture.open("s", 60_000);
       for (let i = 0; i < 150; i++) {
@@ -1086,7 +1086,7 @@ describe("driver limits", () => {
         fixture.pass(tickMs);
         // n3 is up and responds, but lacks the beginning of the log.
         for (const { to, message } of fixture.sent.splice(0)) {
-          if (to === "n2@1") fixture.answerForN2(message);
+          if (to === "n2@1") fixture.respondAsN2(message);
           if (to !== "n3@1" || !("echo" in message)) continue;
           const { term, echo } = message;
           fixture.node.message("n3@1", { kind: "heartbeat-response", term, echo });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { EventLog, endsToldMax } from "../../../src/server/node/event-log.ts";
+import { EventLog, endLogsPerSecondMax } from "../../../src/server/node/event-log.ts";
 import type { NodeEvent } from "../../../src/server/node/host.ts";
 import { Bench } from "../../core/locks/bench.ts";
 
@@ -8,7 +8,7 @@ class LogRecorder {
   nowMs = 10_000;
   quietMs: number | undefined;
   readonly log = new EventLog({
-    say: (level, event, fields) => this.lines.push([level, event, fields]),
+    log: (level, event, fields) => this.lines.push([level, event, fields]),
     monotonicMs: () => this.nowMs,
     quietMs: () => this.quietMs,
   });
@@ -80,7 +80,7 @@ describe("logging of involuntarily ended holds", () => {
     bench.acquire("s", "c8", { lock: "x", waitMs: 50_000, owner: "other" });
     const recorder = new LogRecorder();
     expect(recorder.ofEnds(bench)).toEqual([]);
-    bench.pass(30_000);
+    bench.advance(30_000);
     const fields = { session: bench.session("s").ref, label: "nightly", held: 7, waiting: 1, ttlMs: 7_000 };
     const [line, ...others] = recorder.ofEnds(bench);
     expect(line).toEqual(["warn", "session-expired", { ...fields, names: expect.any(Array) }]);
@@ -104,7 +104,7 @@ describe("logging of involuntarily ended holds", () => {
     const bench = new Bench();
     bench.open("s", { ttlMs: 60_000 });
     bench.acquire("s", "c", { lock: "x", maxHoldMs: 2_000 });
-    bench.pass(2_500);
+    bench.advance(2_500);
     const fields = { session: bench.session("s").ref, label: "s", claim: "c", names: ["x"], heldMs: 2_000 };
     expect(new LogRecorder().ofEnds(bench)).toEqual([["warn", "max-hold", fields]]);
   });
@@ -122,12 +122,12 @@ describe("logging of involuntarily ended holds", () => {
   it("is rate-limited per second, and then reports how many lines were dropped", () => {
     const bench = new Bench();
     const recorder = new LogRecorder();
-    for (let i = 0; i <= endsToldMax + 5; i++) {
+    for (let i = 0; i <= endLogsPerSecondMax + 5; i++) {
       bench.open(`s${i}`, { ttlMs: 5_000 });
       bench.acquire(`s${i}`, `c${i}`, { lock: `l${i}` });
     }
-    bench.pass(30_000);
-    expect(recorder.ofEnds(bench)).toHaveLength(endsToldMax);
+    bench.advance(30_000);
+    expect(recorder.ofEnds(bench)).toHaveLength(endLogsPerSecondMax);
     recorder.nowMs += 1_000;
     bench.open("last");
     expect(recorder.ofEnds(bench, bench.kill("last"))).toMatchObject([

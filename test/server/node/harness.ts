@@ -35,7 +35,7 @@ interface DriverFixtureOptions extends Partial<NodeLimits> {
 
 const self = "n1@1";
 
-export class Lone {
+export class DriverFixture {
   readonly node: NodeDriver;
   /** Applied entries, with their command kinds. */
   readonly applied: { readonly entry: Entry; readonly kind: string }[] = [];
@@ -44,7 +44,7 @@ export class Lone {
   monotonicMs = 1_000_000;
   failure: Error | undefined;
   /** The index at which the node's state diverged from a quorum's. */
-  astrayAt: number | undefined;
+  divergedAt: number | undefined;
   isRemoved = false;
   logBytes = 0;
   isDiskSlow = false;
@@ -68,7 +68,7 @@ export class Lone {
     const bytes = (): number => this.logBytes;
     this.node = createTestNode({
       raft: { ...raft, self },
-      founders,
+      initialMembers: founders,
       storage: {
         restored: {
           hardState: {
@@ -112,7 +112,7 @@ export class Lone {
           this.isRemoved = true;
         },
         diverged: (index) => {
-          this.astrayAt = index;
+          this.divergedAt = index;
         },
         storageFailed: (error) => {
           this.failure = error;
@@ -144,7 +144,7 @@ export class Lone {
   }
 
   /** Makes the disk fast again and completes everything that was waiting for it. */
-  quicken(): void {
+  resumeDisk(): void {
     this.isDiskSlow = false;
     this.finishWrite();
     this.settle();
@@ -166,17 +166,17 @@ export class Lone {
   }
 
   /** Makes n1 the serving leader of three members by responding on behalf of n2. */
-  winAlone(): this {
+  winElection(): this {
     for (let i = 0; i < 300 && !this.node.status().isServing; i++) {
       this.pass(tickMs);
-      for (const { to, message } of this.sent.splice(0)) if (to === "n2@1") this.answerForN2(message);
+      for (const { to, message } of this.sent.splice(0)) if (to === "n2@1") this.respondAsN2(message);
       this.settle();
     }
     if (!this.node.status().isServing) throw new Error("the node did not become leader");
     return this;
   }
 
-  answerForN2(message: PeerMessage): void {
+  respondAsN2(message: PeerMessage): void {
     if (!("term" in message)) return;
     const { term } = message;
     if (message.kind === "pre-vote") {
@@ -194,7 +194,7 @@ export class Lone {
   commit(): void {
     for (let i = 0; i < 10; i++) {
       this.settle();
-      for (const { to, message } of this.sent.splice(0)) if (to === "n2@1") this.answerForN2(message);
+      for (const { to, message } of this.sent.splice(0)) if (to === "n2@1") this.respondAsN2(message);
     }
     this.settle();
   }

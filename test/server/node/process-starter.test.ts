@@ -5,7 +5,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { ProcessStarter, type RunEnd } from "../../../src/server/snapshots/process-starter.ts";
+import { ProcessStarter, type ProcessExit } from "../../../src/server/snapshots/process-starter.ts";
 import { isAlive, temporaryDirectory, until } from "../../cli/process.ts";
 
 /** Reports its PID, echoes messages, and exits on request or when the parent disconnects. */
@@ -37,14 +37,14 @@ interface ChildMessage {
 
 interface Watched {
   readonly messages: ChildMessage[];
-  readonly ends: RunEnd[];
+  readonly ends: ProcessExit[];
   pid(): Promise<number>;
 }
 
 function run(starter: ProcessStarter): Watched {
   const messages: ChildMessage[] = [];
-  const ends: RunEnd[] = [];
-  starter.run({ hear: (message) => messages.push(message as ChildMessage), ended: (end) => ends.push(end) });
+  const ends: ProcessExit[] = [];
+  starter.run({ onMessage: (message) => messages.push(message as ChildMessage), ended: (end) => ends.push(end) });
   const pid = async (): Promise<number> => {
     await until(() => messages.length > 0);
     return messages[0]?.pid ?? 0;
@@ -79,8 +79,8 @@ describe.each([
     for (const words of ["first", "second", "third"]) {
       const { messages, ends, pid } = run(one);
       await pid();
-      one.tell({ words });
-      one.tell({ end: 0 });
+      one.send({ words });
+      one.send({ end: 0 });
       await until(() => ends.length > 0);
 
       expect(ends).toEqual([{ isClean: true, why: "0", lastWords: "last words" }]);
@@ -96,7 +96,7 @@ describe.each([
     ] as const) {
       const { ends, pid } = run(one);
       await pid();
-      one.tell({ end });
+      one.send({ end });
       await until(() => ends.length > 0);
       expect(ends).toEqual([{ isClean: false, why, lastWords: "last words" }]);
     }

@@ -9,11 +9,11 @@ it("the round-trip time is the smoothed delay from a heartbeat to its response",
   expect(trips.of("n2@a")).toBeUndefined();
 
   trips.noteSent("n2@a", echo(5), 100);
-  trips.noteAnswered("n2@a", echo(5), 108);
+  trips.noteReply("n2@a", echo(5), 108);
   expect(trips.of("n2@a")).toBe(8);
 
   trips.noteSent("n2@a", echo(10), 200);
-  trips.noteAnswered("n2@a", echo(10), 216);
+  trips.noteReply("n2@a", echo(10), 216);
   expect(trips.of("n2@a")).toBe(9);
   expect(trips.of("n3@a")).toBeUndefined();
 });
@@ -24,17 +24,17 @@ it("round-trip measurement ignores responses to other heartbeats, whether lost o
   trips.noteSent("n2@a", echo(10), 200);
 
   // The heartbeat being measured was lost, so there is no sample.
-  trips.noteAnswered("n2@a", echo(10), 203);
+  trips.noteReply("n2@a", echo(10), 203);
   expect(trips.of("n2@a")).toBeUndefined();
 
   trips.noteSent("n2@a", echo(15, 2), 300);
-  trips.noteAnswered("n2@a", echo(10, 0), 301);
-  trips.noteAnswered("n2@a", echo(15, 1), 302);
+  trips.noteReply("n2@a", echo(10, 0), 301);
+  trips.noteReply("n2@a", echo(15, 1), 302);
   expect(trips.of("n2@a")).toBeUndefined();
-  trips.noteAnswered("n2@a", echo(15, 2), 304);
+  trips.noteReply("n2@a", echo(15, 2), 304);
   expect(trips.of("n2@a")).toBe(4);
   // A duplicate response is ignored.
-  trips.noteAnswered("n2@a", echo(15, 2), 900);
+  trips.noteReply("n2@a", echo(15, 2), 900);
   expect(trips.of("n2@a")).toBe(4);
 });
 
@@ -42,7 +42,7 @@ it("round-trip times of removed members are discarded", () => {
   const trips = new RoundTrips();
   for (const member of ["n2@a", "n3@a"]) {
     trips.noteSent(member, echo(5), 100);
-    trips.noteAnswered(member, echo(5), 101);
+    trips.noteReply(member, echo(5), 101);
   }
 
   trips.keepOnly((member) => member === "n3@a");

@@ -22,7 +22,7 @@ import { loadStart, type StartLoad } from "../../../src/server/node/snapshot-loa
 import {
   createInlineMaker,
   type EntrySource,
-  type MadeSnapshot,
+  type SnapshotJobResult,
   makeSnapshot,
   type SnapshotMaker,
 } from "../../../src/server/node/snapshot-maker.ts";
@@ -31,12 +31,12 @@ import {
   readWhole,
   SnapshotDamage,
   SnapshotReader,
-  type WholeRead,
+  type SnapshotReadResult,
 } from "../../../src/server/node/snapshot-reader.ts";
-import { type OnDemand, type SnapshotEvent, Snapshots } from "../../../src/server/node/snapshots.ts";
+import { type OnDemandResult, type SnapshotEvent, Snapshots } from "../../../src/server/node/snapshots.ts";
 import type { SnapshotFiles, StoredState } from "../../../src/server/storage/contract.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
-import { Lone } from "./harness.ts";
+import { DriverFixture } from "./harness.ts";
 
 const scope = { clusterId: "lone" };
 const configuration = { index: 0, configuration: createConfiguration(["n1@1"]) };
@@ -45,7 +45,7 @@ const configuration = { index: 0, configuration: createConfiguration(["n1@1"]) }
 const { entries, hash } = recorded();
 
 function recorded(): { readonly entries: readonly Entry[]; readonly hash: string } {
-  const fixture = new Lone({ queuedProposals: 1_000 }).lead();
+  const fixture = new DriverFixture({ queuedProposals: 1_000 }).lead();
   fixture.open("s", 60_000);
   for (let i = 0; i < 300; i++) {
     fixture.propose({
@@ -89,11 +89,11 @@ function expectSame(bytes: Uint8Array | undefined, others: Uint8Array | undefine
 class Disk {
   readonly folder = new MemoryFolder();
   steps: (() => void)[] = [];
-  fault: Error | undefined;
+  error: Error | undefined;
 
   open(): SnapshotFiles {
     this.steps = [];
-    return this.folder.open({ later: (step) => this.steps.push(step), fault: () => this.fault });
+    return this.folder.open({ later: (step) => this.steps.push(step), fault: () => this.error });
   }
 
   /** Returns false if no operation was pending. */
@@ -107,8 +107,8 @@ class Disk {
     while (this.step());
   }
 
-  make(base: number, index: number, source: EntrySource = sourceOf(50)): MadeSnapshot | undefined {
-    let result: MadeSnapshot | undefined;
+  make(base: number, index: number, source: EntrySource = sourceOf(50)): SnapshotJobResult | undefined {
+    let result: SnapshotJobResult | undefined;
     makeSnapshot(
       this.open(),
       { base, header: { ...scope, configuration, last: boundaryAt(index) } },
@@ -218,9 +218,9 @@ describe("snapshot creation by log replay", () => {
   });
 
   it("fails on a disk error", () => {
-    disk.fault = new Error("ENOSPC");
+    disk.error = new Error("ENOSPC");
 
-    expect(disk.make(0, 300)).toEqual({ kind: "failed", error: disk.fault });
+    expect(disk.make(0, 300)).toEqual({ kind: "failed", error: disk.error });
     expect(disk.folder.indexes).toEqual([]);
   });
 });
@@ -263,7 +263,7 @@ it("a snapshot file that shrinks while being read is reported as damaged", () =>
   ];
   for (const reads of shrinks) {
     const pendingReads: (() => void)[] = [];
-    const results: WholeRead[] = [];
+    const results: SnapshotReadResult[] = [];
     let next = 0;
     readWhole(
       new SnapshotReader(scope, 300),
@@ -395,7 +395,7 @@ class Member {
         self: "n1@1",
         everyBytes: this.#everyBytes,
         partBytes: snapshotPartBytesMax,
-        patienceTicks: 3,
+        retryTicks: 3,
         host: {
           monotonicMs: () => this.nowMs,
           configurationAt: () => configuration,
@@ -456,7 +456,7 @@ describe("the snapshot manager", () => {
 
   it("takes snapshots on demand, one at a time, and reuses a current one", () => {
     const member = new Member(1 << 20);
-    const responses: (OnDemand | undefined)[] = [];
+    const responses: (OnDemandResult | undefined)[] = [];
     const request = (): void => {
       const at = responses.push(undefined) - 1;
       member.snapshots.makeNow(
@@ -489,7 +489,7 @@ describe("the snapshot manager", () => {
       make: (_order, _entries, done) => queueMicrotask(() => done({ kind: "interrupted", why: "no memory" })),
       close: async () => undefined,
     };
-    const responses: OnDemand[] = [];
+    const responses: OnDemandResult[] = [];
     const [failing, stopping] = [new Member(1 << 20, maker), new Member(1 << 20)];
     for (const member of [failing, stopping]) {
       member.apply(20);
@@ -560,7 +560,7 @@ describe("the snapshot manager", () => {
 
   it("marks the next snapshots as overdue if two intervals' worth of entries arrived during one", () => {
     const orders: (boolean | undefined)[] = [];
-    let end: ((made: MadeSnapshot) => void) | undefined;
+    let end: ((made: SnapshotJobResult) => void) | undefined;
     const maker: SnapshotMaker = {
       make: ({ isLate }, _entries, done) => {
         orders.push(isLate);
@@ -605,10 +605,10 @@ describe("the snapshot manager", () => {
   it("stops the node on a disk error", () => {
     const member = new Member(4_000);
     member.apply(80);
-    member.disk.fault = new Error("EIO");
+    member.disk.error = new Error("EIO");
     member.disk.settle();
 
-    expect(member.failure).toBe(member.disk.fault);
+    expect(member.failure).toBe(member.disk.error);
     expect(member.taken).toEqual([]);
   });
 
@@ -802,10 +802,10 @@ describe("a snapshot transfer", () => {
   });
 
   it("stops the node if the local disk fails", () => {
-    pair.to.disk.fault = new Error("ENOSPC");
+    pair.to.disk.error = new Error("ENOSPC");
     pair.run(5);
 
-    expect(pair.to.failure).toBe(pair.to.disk.fault);
+    expect(pair.to.failure).toBe(pair.to.disk.error);
     expect(pair.to.fetched).toEqual([]);
   });
 

@@ -20,7 +20,7 @@ import { type StorageHarness, storageContract } from "./contract.ts";
 import {
   boundaryOf,
   entriesAfter,
-  foundAt,
+  bootstrapAt,
   hardState,
   mustWrite,
   reopenAt,
@@ -38,7 +38,7 @@ function levelHarness(): StorageHarness {
   const path = (): string => join(temporary.path, `g${generation}`);
   return {
     open: async () => {
-      current = existsSync(path()) ? await reopenAt(path()) : (await foundAt(path())).storage;
+      current = existsSync(path()) ? await reopenAt(path()) : (await bootstrapAt(path())).storage;
       return current;
     },
     crash: async () => {
@@ -63,7 +63,7 @@ describe("a LevelDB storage write that would corrupt the log", () => {
 
   beforeEach(async () => {
     temporary = temporaryDirectory();
-    storage = (await foundAt(join(temporary.path, "data"))).storage;
+    storage = (await bootstrapAt(join(temporary.path, "data"))).storage;
     const entries = entriesAfter(undefined, { count: 3, term: 4 });
     await mustWrite(storage, { hardState: hardState(4, "n1@a"), entries });
   });
@@ -136,7 +136,7 @@ describe("compacted log entries", () => {
 
   test("are deleted incrementally by later writes, across restarts and installs", async () => {
     const all = entriesAfter(undefined, { count: 3_000, term: 1 });
-    let storage = (await foundAt(path())).storage;
+    let storage = (await bootstrapAt(path())).storage;
     await mustWrite(storage, { hardState: hardState(1), entries: all });
     const boundary = boundaryOf(all[2_399]);
     await mustWrite(storage, { snapshot: { boundary, last: boundary, isInstalled: false } });
@@ -158,7 +158,7 @@ describe("compacted log entries", () => {
 
   test("may be corrupt without affecting the log", async () => {
     const all = entriesAfter(undefined, { count: 8, term: 1 });
-    const storage = (await foundAt(path())).storage;
+    const storage = (await bootstrapAt(path())).storage;
     await mustWrite(storage, { hardState: hardState(1), entries: all });
     const boundary = boundaryOf(all[4]);
     await mustWrite(storage, { snapshot: { boundary, last: boundary, isInstalled: false } });
@@ -182,7 +182,7 @@ test.each([
 ])("an unknown key %s marks the store as damaged", async (_where, key) => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
-  await (await foundAt(path)).storage.close();
+  await (await bootstrapAt(path)).storage.close();
   const db = await openDatabase(join(path, "store"), false);
   await db.put(key, Uint8Array.of(1));
   await db.close();
@@ -195,7 +195,7 @@ test.each([
 test("with two corruptions, opening reports the one before the log entries and stops reading", async () => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
-  const { storage } = await foundAt(path);
+  const { storage } = await bootstrapAt(path);
   const entries = entriesAfter(undefined, { count: 2_000, term: 4, dataBytes: 1_000 });
   await mustWrite(storage, { hardState: hardState(4, "n1@a"), entries });
   await storage.close();
@@ -220,7 +220,7 @@ test("with two corruptions, opening reports the one before the log entries and s
 test("corrupt LevelDB bloom filters do not hide any record", async () => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
-  const { storage } = await foundAt(path);
+  const { storage } = await bootstrapAt(path);
   const entries = entriesAfter(undefined, { count: 3, term: 4 });
   await mustWrite(storage, { hardState: hardState(4, "n1@a"), entries });
   await storage.close();

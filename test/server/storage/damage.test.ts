@@ -37,7 +37,7 @@ import {
   boundaryOf,
   entriesAfter,
   expected,
-  foundingOf,
+  bootstrapParamsOf,
   hardState,
   mustWrite,
   reopenAt,
@@ -114,7 +114,7 @@ async function buildHistory(): Promise<void> {
   writeIdentity(closed, identity);
   const opened = await openDataDirectory({ path: closed, expect: expected });
   assert(opened.kind === "new", "expected a new directory");
-  let storage: RaftStorage = (await opened.bind(foundingOf(identity))).storage;
+  let storage: RaftStorage = (await opened.bind(bootstrapParamsOf(identity))).storage;
   let log: readonly Entry[] = [];
   let hard: HardState = hardState(0);
   let boundary = emptyBoundary;

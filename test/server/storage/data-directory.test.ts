@@ -19,7 +19,7 @@ import {
   initDataDirectory,
   type NewDirectory,
   openDataDirectory,
-  refusalFileName,
+  rejectionFileName,
 } from "../../../src/server/storage/data-directory.ts";
 import { type DataDirectoryCode, DataDirectoryError } from "../../../src/server/storage/failure.ts";
 import { foldersFrom } from "../../../src/server/storage/files.ts";
@@ -31,11 +31,11 @@ import {
   clusterId,
   entriesAfter,
   expected,
-  foundAt,
-  foundingOf,
+  bootstrapAt,
+  bootstrapParamsOf,
   hardState,
   mustWrite,
-  ofFormat,
+  withFormat,
   plain,
   reopenAt,
   type TemporaryDirectory,
@@ -75,7 +75,7 @@ async function expectRejection(
 
 /** Creates and closes a bootstrapped directory with some history. */
 async function withHistory(): Promise<void> {
-  const { storage } = await foundAt(path);
+  const { storage } = await bootstrapAt(path);
   await mustWrite(storage, {
     hardState: hardState(1, "n1@a"),
     entries: entriesAfter(undefined, { count: 4, term: 1 }),
@@ -111,7 +111,7 @@ describe("initializing a data directory", () => {
     mkdirSync(path);
     initDataDirectory({ path, ...expected });
     const { storage, snapshotsPath } = await (await openNew()).bind(
-      foundingOf(readIdentity(path) as Identity),
+      bootstrapParamsOf(readIdentity(path) as Identity),
     );
     await openSnapshotFiles(snapshotsPath).close();
     await storage.close();
@@ -165,13 +165,13 @@ describe("bootstrapping a data directory", () => {
   test("binds it to the cluster permanently and starts at step 1", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
-    const founded = await opened.bind(foundingOf(opened.identity));
+    const founded = await opened.bind(bootstrapParamsOf(opened.identity));
 
     expect(founded.storage.step).toBe(1);
     expect(founded.identity).toEqual({
       ...opened.identity,
       state: "founded",
-      ...foundingOf(opened.identity),
+      ...bootstrapParamsOf(opened.identity),
     });
     await founded.storage.close();
     const again = await openDataDirectory({ path, expect: expected });
@@ -182,7 +182,7 @@ describe("bootstrapping a data directory", () => {
   test("starts over after a crash before the identity was written", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
-    const { storage } = await opened.bind(foundingOf(opened.identity));
+    const { storage } = await opened.bind(bootstrapParamsOf(opened.identity));
     await mustWrite(storage, {
       hardState: hardState(9, "n3@c"),
       entries: entriesAfter(undefined, { count: 3, term: 9 }),
@@ -191,7 +191,7 @@ describe("bootstrapping a data directory", () => {
     writeIdentity(path, opened.identity);
 
     const again = await openNew();
-    const founded = await again.bind({ ...foundingOf(again.identity), clusterId: "another" });
+    const founded = await again.bind({ ...bootstrapParamsOf(again.identity), clusterId: "another" });
     await founded.storage.close();
     const final = await reopenAt(path);
 
@@ -207,7 +207,7 @@ describe("bootstrapping a data directory", () => {
     writeFileSync(join(path, "anchor"), "rubble");
 
     const opened = await openNew();
-    const founded = await opened.bind(foundingOf(identity));
+    const founded = await opened.bind(bootstrapParamsOf(identity));
 
     expect(founded.storage.step).toBe(1);
     await founded.storage.close();
@@ -275,7 +275,7 @@ describe("a data directory initialized from a backup", () => {
     expect(opened.identity).toEqual({ ...created, state: "new", seed: sha256 });
     expect(readFileSync(opened.backupPath, "utf8")).toBe("the bytes of a backup");
     expect(statSync(opened.backupPath).mode & 0o777).toBe(0o600);
-    const bound = await opened.bind(foundingOf(opened.identity), last);
+    const bound = await opened.bind(bootstrapParamsOf(opened.identity), last);
     const { storage, identity } = bound;
     expect(storage.restored).toMatchObject({ boundary: last, snapshot: last, entries: [], step: 1 });
     await storage.close();
@@ -291,12 +291,12 @@ describe("a data directory initialized from a backup", () => {
   test("must be bound at the backup's index, which other directories reject", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
-    await expect(opened.bind(foundingOf(opened.identity))).rejects.toThrow("behind a backup");
+    await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow("behind a backup");
     const other = join(temporary.path, "other");
     initDataDirectory({ path: other, ...expected });
     const fresh = await openDataDirectory({ path: other, expect: expected });
     if (fresh.kind !== "new") throw new Error("new");
-    await expect(fresh.bind(foundingOf(fresh.identity), last)).rejects.toThrow("behind a backup");
+    await expect(fresh.bind(bootstrapParamsOf(fresh.identity), last)).rejects.toThrow("behind a backup");
   });
 
   test("cannot be created if the backup file is missing", () => {
@@ -340,7 +340,7 @@ describe("opening a data directory rejects", () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
     await expectRejection("in-use", { exitCode: 73 });
-    const { storage } = await opened.bind(foundingOf(opened.identity));
+    const { storage } = await opened.bind(bootstrapParamsOf(opened.identity));
 
     await expectRejection("in-use", { exitCode: 73 });
 
@@ -352,7 +352,7 @@ describe("opening a data directory rejects", () => {
   });
 
   test("a directory that another process has open", async () => {
-    const { storage } = await foundAt(path);
+    const { storage } = await bootstrapAt(path);
     const script = `
       import { openDataDirectory } from ${JSON.stringify(join(process.cwd(), "dist/server/storage/data-directory.js"))};
       const options = ${JSON.stringify({ path, expect: expected })};
@@ -367,7 +367,7 @@ describe("opening a data directory rejects", () => {
   test("an identity in a newer format", async () => {
     await withHistory();
     const identity = readIdentity(path) as Identity;
-    writeFileSync(join(path, "identity.json"), ofFormat(encodeIdentity(identity), 3));
+    writeFileSync(join(path, "identity.json"), withFormat(encodeIdentity(identity), 3));
 
     await expectRejection("newer-format", { exitCode: 78 });
   });
@@ -383,7 +383,7 @@ describe("opening a data directory rejects", () => {
 
     await expectRejection("newer-format", { exitCode: 78, text: /an entry has format 2, known is 1/ });
 
-    expect(existsSync(join(path, refusalFileName))).toBe(false);
+    expect(existsSync(join(path, rejectionFileName))).toBe(false);
   });
 
   test("a missing or corrupt identity file", async () => {
@@ -426,7 +426,7 @@ describe("opening a data directory rejects", () => {
     rmSync(join(path, "anchor"));
     await expectRejection("lost", { exitCode: 70, text: /refused before/ });
 
-    expect(readFileSync(join(path, refusalFileName), "utf8")).toContain("step 4");
+    expect(readFileSync(join(path, rejectionFileName), "utf8")).toContain("step 4");
   });
 
   test("an anchor with a newer term or vote than the store", async () => {
@@ -439,14 +439,14 @@ describe("opening a data directory rejects", () => {
     for (const change of newer) {
       createAnchorFile(join(path, "anchor"), { ...state, ...change });
       await expectRejection("lost", { exitCode: 70, text: /with the vote/ });
-      rmSync(join(path, refusalFileName));
+      rmSync(join(path, rejectionFileName));
     }
   });
 
   test("a store or anchor copied from another node", async () => {
     await withHistory();
     const other = join(temporary.path, "other");
-    await (await foundAt(other)).storage.close();
+    await (await bootstrapAt(other)).storage.close();
     cpSync(path, join(temporary.path, "copy"), { recursive: true });
     rmSync(join(path, "store"), { recursive: true });
     cpSync(join(other, "store"), join(path, "store"), { recursive: true });

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { present } from "../../../src/base/assert.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import { scaled } from "../../support/scale.ts";
-import { expected, foundAt, reopenAt, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { expected, bootstrapAt, reopenAt, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
 
 const script = join(import.meta.dirname, "fault-child.mjs");
 let temporary: TemporaryDirectory;
@@ -18,7 +18,7 @@ let path: string;
 beforeEach(async () => {
   temporary = temporaryDirectory();
   path = join(temporary.path, "data");
-  await (await foundAt(path)).storage.close();
+  await (await bootstrapAt(path)).storage.close();
 });
 
 afterEach(() => temporary.remove());

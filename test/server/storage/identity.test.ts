@@ -11,7 +11,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "../../../src/server/storage/identity.ts";
-import { ofFormat, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { withFormat, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
 
 const fresh: Identity = {
   format: 1,
@@ -88,16 +88,16 @@ test("every bit flip and truncation of the identity file is detected", () => {
 });
 
 test("a newer identity format with a valid CRC is reported as such, not as damage", () => {
-  expect(() => decodeIdentity(ofFormat(encodeIdentity(fresh), 3))).toThrow(NewerFormatError);
+  expect(() => decodeIdentity(withFormat(encodeIdentity(fresh), 3))).toThrow(NewerFormatError);
 });
 
 test("identities that need format 2 are written in it, and a mismatched format is rejected", () => {
   for (const identity of [joining, joined, removed, seeded]) {
     const bytes = encodeIdentity(identity);
     expect(new TextDecoder().decode(bytes)).toContain('"format": 2');
-    expect(() => decodeIdentity(ofFormat(bytes, 1))).toThrow(DamageError);
+    expect(() => decodeIdentity(withFormat(bytes, 1))).toThrow(DamageError);
   }
-  expect(() => decodeIdentity(ofFormat(encodeIdentity(founded), 2))).toThrow(DamageError);
+  expect(() => decodeIdentity(withFormat(encodeIdentity(founded), 2))).toThrow(DamageError);
 });
 
 test("an identity's backup seed must be a valid hash and is allowed only in the new state", () => {

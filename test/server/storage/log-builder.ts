@@ -94,7 +94,7 @@ export const expected = { clusterName: "test", name: "n1" };
 export const clusterId = "0123456789abcd";
 
 /** Returns bootstrap parameters for a directory of `expected`, with two fictitious other members. */
-export function foundingOf(identity: Identity): {
+export function bootstrapParamsOf(identity: Identity): {
   readonly clusterId: string;
   readonly founders: Readonly<Record<string, string>>;
   readonly since: number;
@@ -107,15 +107,15 @@ export function foundingOf(identity: Identity): {
 }
 
 /** Initializes and bootstraps a directory at `path`, which must be missing or empty. */
-export async function foundAt(path: string): Promise<FoundedDirectory> {
+export async function bootstrapAt(path: string): Promise<FoundedDirectory> {
   initDataDirectory({ path, ...expected });
   const opened = await openDataDirectory({ path, expect: expected });
   if (opened.kind !== "new") throw new Error("expected a new directory");
-  return opened.bind(foundingOf(opened.identity));
+  return opened.bind(bootstrapParamsOf(opened.identity));
 }
 
 /** Rewrites an identity file with another format number and a valid checksum. */
-export function ofFormat(identity: Uint8Array, format: number): Uint8Array {
+export function withFormat(identity: Uint8Array, format: number): Uint8Array {
   const text = new TextDecoder().decode(identity).split(',\n  "crc"')[0] ?? "";
   const body = text.replace(/"format": \d/, `"format": ${format}`);
   const crc = crc32(new TextEncoder().encode(body)).toString(16).padStart(8, "0");

@@ -11,7 +11,7 @@ import { SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { createConfiguration } from "../../../src/core/raft/configuration.ts";
-import { readWhole, SnapshotReader, type WholeRead } from "../../../src/server/node/snapshot-reader.ts";
+import { readWhole, SnapshotReader, type SnapshotReadResult } from "../../../src/server/node/snapshot-reader.ts";
 import type { ReadDone } from "../../../src/server/storage/contract.ts";
 import { openSnapshotFiles } from "../../../src/server/storage/snapshot-files.ts";
 import { Bench } from "../../core/locks/bench.ts";
@@ -68,7 +68,7 @@ it("a large snapshot is read in chunks using only two buffers", async () => {
   await finish(file);
 
   const buffers = new Set<ArrayBufferLike>();
-  const read = await new Promise<WholeRead>((resolve) =>
+  const read = await new Promise<SnapshotReadResult>((resolve) =>
     readWhole(
       new SnapshotReader({ clusterId: "c", checksum: crc32 }, revision),
       (offset, bytesMax, done, memory) => {

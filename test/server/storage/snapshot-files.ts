@@ -3,7 +3,7 @@
  * `open` call acts as a new process on the same directory.
  */
 import { afterEach, describe, expect, it } from "vitest";
-import type { FilePiece, SnapshotFiles, UnfinishedFile } from "../../../src/server/storage/contract.ts";
+import type { FileChunk, SnapshotFiles, UnfinishedFile } from "../../../src/server/storage/contract.ts";
 
 const open: SnapshotFiles[] = [];
 afterEach(async () => {
@@ -29,7 +29,7 @@ export class Files {
     return settled((done) => this.files.keepOnly(from, to, done));
   }
 
-  read(index: number, offset: number, bytesMax: number): Promise<FilePiece | undefined> {
+  read(index: number, offset: number, bytesMax: number): Promise<FileChunk | undefined> {
     return new Promise((resolve, reject) =>
       this.files.read(index, offset, bytesMax, (error, piece) =>
         error === undefined ? resolve(piece) : reject(error),
@@ -66,7 +66,7 @@ export function bytesOf(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-export function textOf(piece: FilePiece | undefined): string | undefined {
+export function textOf(piece: FileChunk | undefined): string | undefined {
   return piece === undefined ? undefined : new TextDecoder().decode(piece.bytes);
 }
 
@@ -124,7 +124,7 @@ export function snapshotFilesContract(name: string, folder: () => { open(): Snap
       const again = await after.create(5, "fetched");
 
       expect(again.bytes).toBe(5);
-      const held = await new Promise<FilePiece | undefined>((resolve) =>
+      const held = await new Promise<FileChunk | undefined>((resolve) =>
         again.read(0, 100, (_error, piece) => resolve(piece)),
       );
       expect(textOf(held)).toBe("half ");

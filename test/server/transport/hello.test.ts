@@ -10,12 +10,12 @@ import {
   type KnownMembers,
 } from "../../../src/server/transport/hello.ts";
 import { MemberMemory } from "../../../src/server/transport/memory.ts";
-import { decodeRefusal, encodeRefusal, makeRefusal } from "../../../src/server/transport/refusal.ts";
-import { RefusalWeight } from "../../../src/server/transport/refusal-policy.ts";
+import { decodeRejection, encodeRejection, createRejection } from "../../../src/server/transport/rejection.ts";
+import { RejectionPolicy } from "../../../src/server/transport/rejection-policy.ts";
 import { scaled } from "../../support/scale.ts";
 import {
   clusterIdA,
-  foundedIdentity,
+  bootstrappedIdentity,
   helloOf,
   incarnationOf,
   joinedIdentity,
@@ -28,12 +28,12 @@ const digest = "1".repeat(64);
 
 const boot = { bootId: "boot-2", step: 5 };
 const bootstrapped = (more: Partial<Hello> = {}): Hello =>
-  helloOf(foundedIdentity("n2", three), { ...boot, ...more });
+  helloOf(bootstrappedIdentity("n2", three), { ...boot, ...more });
 const fresh = (more: Partial<Hello> = {}, digit = "a"): Hello =>
   helloOf(newIdentity("n2", digit), { ...boot, ...more });
 
 const atBootstrapped: HelloContext = {
-  identity: foundedIdentity("n1", three),
+  identity: bootstrappedIdentity("n1", three),
   known: undefined,
   digest,
   version: 1,
@@ -202,7 +202,7 @@ describe("HELLO validation", () => {
       expect(text).toMatch(/holdfast (server|config check|init|cluster|--version)/);
       expect(text).not.toContain("undefined");
       expect(exitCode).toBe(code === "rolled-back" ? 70 : code === "removed" ? 72 : 78);
-      expect(decodeRefusal(encodeRefusal(verdict.refusal))).toEqual(verdict.refusal);
+      expect(decodeRejection(encodeRejection(verdict.refusal))).toEqual(verdict.refusal);
     }
   });
 
@@ -346,7 +346,7 @@ describe("HELLO encoding", () => {
   it("decodes or throws DecodeError for 20,000 fuzzed HELLOs and rejections", () => {
     const good = [
       Uint8Array.from(encodeHello(bootstrapped())),
-      Uint8Array.from(encodeRefusal(makeRefusal("protocol", "x"))),
+      Uint8Array.from(encodeRejection(createRejection("protocol", "x"))),
     ];
     const hostile = fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
@@ -360,7 +360,7 @@ describe("HELLO encoding", () => {
     );
     fc.assert(
       fc.property(hostile, (bytes) => {
-        for (const decode of [decodeHello, decodeRefusal]) {
+        for (const decode of [decodeHello, decodeRejection]) {
           try {
             decode(bytes);
           } catch (error) {
@@ -375,11 +375,11 @@ describe("HELLO encoding", () => {
   it("keeps the message of a rejection with an unknown code from a newer build", () => {
     const bytes = packr.pack(["too-young", "come back later"]);
 
-    expect(decodeRefusal(bytes)).toEqual({ code: "protocol", text: "come back later", exitCode: 78 });
+    expect(decodeRejection(bytes)).toEqual({ code: "protocol", text: "come back later", exitCode: 78 });
   });
 
   it("strips terminal control characters from a rejection message", () => {
-    const { text } = decodeRefusal(encodeRefusal(makeRefusal("protocol", "a\u001b[2Jb\nc")));
+    const { text } = decodeRejection(encodeRejection(createRejection("protocol", "a\u001b[2Jb\nc")));
 
     expect(text).toBe("a [2Jb c");
   });
@@ -388,8 +388,8 @@ describe("HELLO encoding", () => {
 describe("per-member boot tracking", () => {
   it("compares steps only across boots, because HELLOs within a boot may be reordered", () => {
     const memory = new MemberMemory();
-    memory.meet("n2@x", "first", 10);
-    memory.meet("n2@x", "first", 9);
+    memory.record("n2@x", "first", 10);
+    memory.record("n2@x", "first", 9);
 
     expect(memory.stepFloor("n2@x", "first")).toBe(0);
     expect(memory.stepFloor("n2@x", "second")).toBe(10);
@@ -399,15 +399,15 @@ describe("per-member boot tracking", () => {
   it("reports each new boot of a known member once", () => {
     const memory = new MemberMemory();
 
-    const seen = ["a", "a", "b", "a", "b", "c"].map((boot) => memory.meet("n2@x", boot, 1));
+    const seen = ["a", "a", "b", "a", "b", "c"].map((boot) => memory.record("n2@x", boot, 1));
 
     expect(seen).toEqual([false, false, true, false, false, true]);
   });
 
   it("keeps the highest step even after evicting old boots", () => {
     const memory = new MemberMemory();
-    memory.meet("n2@x", "boot", 1000);
-    for (let i = 0; i < 100; i++) memory.meet("n2@x", `boot-${i}`, i);
+    memory.record("n2@x", "boot", 1000);
+    for (let i = 0; i < 100; i++) memory.record("n2@x", `boot-${i}`, i);
 
     expect(memory.stepFloor("n2@x", "last")).toBe(1000);
   });
@@ -417,36 +417,36 @@ describe("a peer's rejection", () => {
   const alone = { isMember: true, others: ["n2"], knowsLeader: false, code: "wrong-cluster" } as const;
 
   it("is final for a new node, or if only the rejected node can be at fault", () => {
-    const weight = new RefusalWeight();
+    const weight = new RejectionPolicy();
 
-    expect(weight.weigh({ ...alone, from: "n2", isMember: false })).toBe("final");
-    expect(weight.weigh({ ...alone, from: "n2", code: "rolled-back", knowsLeader: true })).toBe("final");
-    expect(weight.weigh({ ...alone, from: "n2", code: "duplicate-member", knowsLeader: true })).toBe("final");
+    expect(weight.classify({ ...alone, from: "n2", isMember: false })).toBe("final");
+    expect(weight.classify({ ...alone, from: "n2", code: "rolled-back", knowsLeader: true })).toBe("final");
+    expect(weight.classify({ ...alone, from: "n2", code: "duplicate-member", knowsLeader: true })).toBe("final");
   });
 
   it("is only a warning if it was meant for another incarnation at this address", () => {
-    const weight = new RefusalWeight();
+    const weight = new RejectionPolicy();
 
-    expect(weight.weigh({ ...alone, from: "n2", code: "other-incarnation" })).toBe("warn");
+    expect(weight.classify({ ...alone, from: "n2", code: "other-incarnation" })).toBe("warn");
   });
 
   it("is otherwise final only if a majority of peers agree and no leader is known", () => {
-    const weight = new RefusalWeight();
+    const weight = new RejectionPolicy();
     const soft = { ...alone, others: ["n2", "n3", "n4", "n5"] };
 
-    expect(weight.weigh({ ...soft, from: "n2" })).toBe("warn");
-    expect(weight.weigh({ ...soft, from: "n2" })).toBe("warn");
-    expect(weight.weigh({ ...soft, from: "stranger" })).toBe("warn");
-    expect(weight.weigh({ ...soft, from: "n3", code: "protocol" })).toBe("warn");
-    expect(weight.weigh({ ...soft, from: "n4" })).toBe("warn");
+    expect(weight.classify({ ...soft, from: "n2" })).toBe("warn");
+    expect(weight.classify({ ...soft, from: "n2" })).toBe("warn");
+    expect(weight.classify({ ...soft, from: "stranger" })).toBe("warn");
+    expect(weight.classify({ ...soft, from: "n3", code: "protocol" })).toBe("warn");
+    expect(weight.classify({ ...soft, from: "n4" })).toBe("warn");
     weight.clear("n4");
-    expect(weight.weigh({ ...soft, from: "n5" })).toBe("warn");
-    expect(weight.weigh({ ...soft, from: "n3", knowsLeader: true })).toBe("warn");
-    expect(weight.weigh({ ...soft, from: "n3" })).toBe("final");
+    expect(weight.classify({ ...soft, from: "n5" })).toBe("warn");
+    expect(weight.classify({ ...soft, from: "n3", knowsLeader: true })).toBe("warn");
+    expect(weight.classify({ ...soft, from: "n3" })).toBe("final");
   });
 
   it("from the only other member counts as a majority", () => {
-    expect(new RefusalWeight().weigh({ ...alone, from: "n2" })).toBe("final");
+    expect(new RejectionPolicy().classify({ ...alone, from: "n2" })).toBe("final");
   });
 });
 

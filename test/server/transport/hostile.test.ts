@@ -2,11 +2,11 @@ import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
 import { encodeFrame, framePayloadBytesMax } from "../../../src/core/codec/frame.ts";
-import { founderDigest, type MemberAddress } from "../../../src/server/transport/founding.ts";
+import { bootstrapDigest, type MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import {
   closeAll,
-  foundedIdentity,
+  bootstrappedIdentity,
   freeAddresses,
   heartbeat,
   helloOf,
@@ -28,8 +28,8 @@ const attackers: Socket[] = [];
 beforeEach(async () => {
   members = await freeAddresses(three);
   const timing = { handshakeTimeoutMs: 400, aliveWithinMs: 300 };
-  n1 = await startMember(foundedIdentity("n1", three), members, { timing });
-  n2 = await startMember(foundedIdentity("n2", three), members, { timing });
+  n1 = await startMember(bootstrappedIdentity("n1", three), members, { timing });
+  n2 = await startMember(bootstrappedIdentity("n2", three), members, { timing });
   await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
 });
 
@@ -83,8 +83,8 @@ const frame = (kind: number, body: Uint8Array): Uint8Array => encodeFrame([Uint8
 
 /** A valid HELLO from n3, as sent by an attacker who knows the cluster. */
 const helloOfN3 = (): Uint8Array => {
-  const digest = founderDigest({ clusterName: "test", clusterKey: undefined, members });
-  return frame(1, encodeHello(helloOf(foundedIdentity("n3", three), { digest })));
+  const digest = bootstrapDigest({ clusterName: "test", clusterKey: undefined, members });
+  return frame(1, encodeHello(helloOf(bootstrappedIdentity("n3", three), { digest })));
 };
 
 describe("the peer port closes the connection, logs why and keeps serving after", () => {
@@ -169,7 +169,7 @@ describe("the peer port keeps serving members despite", () => {
     const crowd: Attacker[] = [];
     for (let i = 0; i < 200; i++) crowd.push(await attack());
 
-    const n3 = await startMember(foundedIdentity("n3", three), members);
+    const n3 = await startMember(bootstrappedIdentity("n3", three), members);
     await until(() => isConnected(n3, "n1") && isConnected(n1, "n3"));
 
     await expectServing();
@@ -179,7 +179,7 @@ describe("the peer port keeps serving members despite", () => {
   it("a flood of silent connections, of which only the newest 64 are kept", async () => {
     await n1.transport.close();
     n2.lost.length = 0;
-    n1 = await startMember(foundedIdentity("n1", three), members, {
+    n1 = await startMember(bootstrappedIdentity("n1", three), members, {
       bootId: "second",
       timing: { handshakeTimeoutMs: 1_000_000 },
     });

@@ -6,8 +6,8 @@ import { createServer, type Server, type Socket } from "node:net";
 import type { Identity, Roster } from "../../../src/base/identity.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
 import type { MemberId, Message } from "../../../src/core/raft/types.ts";
-import type { TransportRefusal } from "../../../src/server/transport/contract.ts";
-import type { MemberAddress } from "../../../src/server/transport/founding.ts";
+import type { TransportRejection } from "../../../src/server/transport/contract.ts";
+import type { MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { type Hello, protocolMax, protocolMin } from "../../../src/server/transport/hello.ts";
 import type { TcpTransportOptions } from "../../../src/server/transport/options.ts";
 import { createTcpTransport, type TcpTransport } from "../../../src/server/transport/tcp-transport.ts";
@@ -37,7 +37,7 @@ export const joiningIdentity = (name: string, digit = "b"): Identity => ({
 
 export const clusterIdA = "c".repeat(32);
 
-export const foundedIdentity = (name: string, names: readonly string[], digit = "a"): Identity => ({
+export const bootstrappedIdentity = (name: string, names: readonly string[], digit = "a"): Identity => ({
   ...newIdentity(name, digit),
   state: "founded",
   clusterId: clusterIdA,
@@ -134,7 +134,7 @@ export interface TestMember {
   readonly id: MemberId;
   readonly received: Received[];
   readonly lost: MemberId[];
-  readonly refusals: TransportRefusal[];
+  readonly refusals: TransportRejection[];
   readonly notices: string[];
   /** Forwarded client messages, and the members whose connection closed. */
   readonly ofClients: string[];
@@ -150,7 +150,7 @@ export async function startMember(
 ): Promise<TestMember> {
   const received: Received[] = [];
   const lost: MemberId[] = [];
-  const refusals: TransportRefusal[] = [];
+  const refusals: TransportRejection[] = [];
   const notices: string[] = [];
   const ofClients: string[] = [];
   const cut: MemberId[] = [];

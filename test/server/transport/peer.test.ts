@@ -43,7 +43,7 @@ beforeEach(() => {
       random: () => 1,
     },
   );
-  peer.setPlaces(["h:1"]);
+  peer.setAddresses(["h:1"]);
 });
 
 afterEach(() => {
@@ -166,7 +166,7 @@ describe("detecting a peer's process exit", () => {
 
 describe("a peer with several addresses", () => {
   it("is dialed at each in turn, then at the one that responded", () => {
-    peer.setPlaces(["h:1", "other:2"]);
+    peer.setAddresses(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
     const first = establish(last());
@@ -176,7 +176,7 @@ describe("a peer with several addresses", () => {
   });
 
   it("is reported lost only at its last working address, which is also the one probed", () => {
-    peer.setPlaces(["h:1", "other:2"]);
+    peer.setAddresses(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
     peer.closed(establish(last()));
@@ -195,8 +195,8 @@ describe("a peer with several addresses", () => {
   it("is no longer dialed once it has no address, but keeps its open connection", () => {
     peer.dial();
     establish(last());
-    peer.setPlaces([]);
-    expect(peer.isDialled).toBe(false);
+    peer.setAddresses([]);
+    expect(peer.isDialed).toBe(false);
     expect(peer.outbound).toBeDefined();
     for (const one of peer.connections) peer.closed(one);
     vi.advanceTimersByTime(10_000);

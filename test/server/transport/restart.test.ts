@@ -9,12 +9,12 @@ import { identityMember, type Roster } from "../../../src/base/identity.ts";
 import { loadClusterFile } from "../../../src/server/config/cluster-file.ts";
 import { type Server, type ServerFailure, startServer } from "../../../src/server/server.ts";
 import { initDataDirectory, openDataDirectory } from "../../../src/server/storage/data-directory.ts";
-import { answerLate, forgetLateNames } from "../../support/late-names.ts";
+import { delayLookup, restoreLookup } from "../../support/slow-dns.ts";
 import { hardState, mustWrite, type TemporaryDirectory, temporaryDirectory } from "../storage/log-builder.ts";
 import {
   closeAll,
   clusterIdA,
-  foundedIdentity,
+  bootstrappedIdentity,
   freeAddresses,
   incarnationOf,
   isConnected,
@@ -29,7 +29,7 @@ beforeEach(() => {
 });
 
 afterEach(async () => {
-  forgetLateNames();
+  restoreLookup();
   await closeAll();
   temporary.remove();
 });
@@ -56,7 +56,7 @@ listen: { http: "late.example:${http}" }
 security: { open: true }
 `,
   );
-  const peer = await startMember({ ...foundedIdentity("n1", ["n1"]), founders: initialMembers }, members.slice(0, 2));
+  const peer = await startMember({ ...bootstrappedIdentity("n1", ["n1"]), founders: initialMembers }, members.slice(0, 2));
   const failures: ServerFailure[] = [];
   const start = (): Promise<Server> => {
     const { config } = loadClusterFile(file, { environment: {}, flags: new Map() });
@@ -64,13 +64,13 @@ security: { open: true }
     return startServer({ config, id: "n2", dataPath: path, version: "1", log: () => undefined, fail });
   };
   const isMet = (): boolean => isConnected(peer, "n2") || failures.length > 0;
-  answerLate("late.example", () => Promise.resolve());
+  delayLookup("late.example", () => Promise.resolve());
   const first = await start();
   await until(isMet);
   await first.close();
   await until(() => !isConnected(peer, "n2"));
 
-  answerLate("late.example", () => until(isMet));
+  delayLookup("late.example", () => until(isMet));
   const second = await start();
 
   expect(failures).toEqual([]);

@@ -4,18 +4,18 @@ import { afterEach, describe, expect, it } from "vitest";
 import { createFrameDecoder, encodeFrame } from "../../../src/core/codec/frame.ts";
 import type { TransportMembers } from "../../../src/server/transport/contract.ts";
 import {
-  type Foundation,
-  founderDigest,
+  type ClusterEnrollment,
+  bootstrapDigest,
   type MemberAddress,
-} from "../../../src/server/transport/founding.ts";
+} from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello, type Hello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
 import { createTcpTransport, ListenError } from "../../../src/server/transport/tcp-transport.ts";
-import { answerLate, forgetLateNames } from "../../support/late-names.ts";
+import { delayLookup, restoreLookup } from "../../support/slow-dns.ts";
 import {
   closeAll,
   clusterIdA,
-  foundedIdentity,
+  bootstrappedIdentity,
   freeAddresses,
   heartbeat,
   helloOf,
@@ -33,12 +33,12 @@ import {
 } from "./net.ts";
 
 afterEach(async () => {
-  forgetLateNames();
+  restoreLookup();
   await closeAll();
 });
 
 const names = ["n1", "n2"];
-const founded = (name: string) => foundedIdentity(name, names);
+const founded = (name: string) => bootstrappedIdentity(name, names);
 
 describe("peer messages", () => {
   it("arrive in order, attributed to the authenticated sender", async () => {
@@ -111,7 +111,7 @@ describe("peer messages", () => {
   it("reach a member whose DNS lookup takes longer than the connect timeout", async () => {
     const members = await freeAddresses(names);
     const named = members.map((one) => (one.id === "n2" ? { ...one, host: "late.example" } : one));
-    answerLate("late.example", () => settle(100));
+    delayLookup("late.example", () => settle(100));
     const n1 = await startMember(founded("n1"), named, { timing: { connectTimeoutMs: 20 } });
     const n2 = await startMember(founded("n2"), members);
     await until(() => isConnected(n1, "n2"));
@@ -232,13 +232,13 @@ describe("forwarded client messages", () => {
   it("arrive in order even when large, and both sides are notified when the connection closes", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
-    expect(n1.transport.sendOfClients("n2@" + incarnationOf("n2"), "nobody hears it")).toBe(false);
+    expect(n1.transport.sendProxied("n2@" + incarnationOf("n2"), "nobody hears it")).toBe(false);
     const n2 = await startMember(founded("n2"), members);
     await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
     const messages = ["first", "ü".repeat(300_000), "last"];
 
     expect(n1.transport.takesClients(n2.id)).toBe(true);
-    const isSent = messages.map((text) => n1.transport.sendOfClients(n2.id, text));
+    const isSent = messages.map((text) => n1.transport.sendProxied(n2.id, text));
     await until(() => n2.ofClients.length === 3);
     await n2.transport.close();
 
@@ -254,12 +254,12 @@ it("forwarded client messages cannot crowd Raft messages out of the send queue",
   const n2 = await startMember(founded("n2"), members);
   await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
 
-  const isSent = [1, 2].map(() => n1.transport.sendOfClients(n2.id, "x".repeat(5_000_000)));
+  const isSent = [1, 2].map(() => n1.transport.sendProxied(n2.id, "x".repeat(5_000_000)));
   n1.transport.send(n2.id, heartbeat(1));
   await until(() => n2.received.length === 1);
 
   expect([isSent, n2.ofClients.length]).toEqual([[true, false], 1]);
-  expect(n1.transport.sendOfClients(n2.id, "again")).toBe(true);
+  expect(n1.transport.sendProxied(n2.id, "again")).toBe(true);
 });
 
 describe("a leader is reported lost", () => {
@@ -389,7 +389,7 @@ describe("a leader is not reported lost", () => {
 
   it("when it responds to a probe, or was never connected", async () => {
     const members = await freeAddresses(["n1", "n2", "n3"]);
-    const identity = (name: string) => foundedIdentity(name, ["n1", "n2", "n3"]);
+    const identity = (name: string) => bootstrappedIdentity(name, ["n1", "n2", "n3"]);
     const n1 = await startMember(identity("n1"), members);
     const n2 = await startMember(identity("n2"), members);
     await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
@@ -504,7 +504,7 @@ describe("membership changes over TCP", () => {
     members: members.map((id) => ({ id, places: [] })),
     committed: { index, ids: members },
   });
-  const joined = (member: TestMember, { clusterId, roster: initialMembers, since }: Foundation): void =>
+  const joined = (member: TestMember, { clusterId, roster: initialMembers, since }: ClusterEnrollment): void =>
     member.transport.enterCluster({ ...joiningIdentity("n4"), state: "joined", clusterId, founders: initialMembers, since });
 
   it("a joiner is listed while it waits, binds when it is added, and then exchanges messages", async () => {
@@ -701,7 +701,7 @@ describe("membership changes over TCP", () => {
     await until(() => isConnected(n2, "n1"));
     const address = `127.0.0.1:${spare?.port}`;
     const { committed } = membersAt(3, ids.n1, ids.n2);
-    n1.transport.setMembers({ members: [{ id: ids.n2, places: [address] }], committed });
+    n1.transport.setMembers({ members: [{ id: ids.n2, addresses: [address] }], committed });
 
     await until(() => isConnected(n1, "n2"));
     n1.transport.send(ids.n2, heartbeat(5));
@@ -766,13 +766,13 @@ describe("peer rejections", () => {
     const three = ["n1", "n2", "n3"];
     const members = await freeAddresses(three);
     const other = { clusterId: "d".repeat(32) };
-    const foreign = await startMember({ ...foundedIdentity("n1", three), ...other }, members);
-    await startMember(foundedIdentity("n2", three), members);
+    const foreign = await startMember({ ...bootstrappedIdentity("n1", three), ...other }, members);
+    await startMember(bootstrappedIdentity("n2", three), members);
     await until(() => foreign.notices.some((text) => text.includes("wrong-cluster")));
     await settle();
     const afterOne = [...foreign.refusals];
 
-    await startMember(foundedIdentity("n3", three), members);
+    await startMember(bootstrappedIdentity("n3", three), members);
     await until(() => foreign.refusals.length > 0);
 
     expect(afterOne).toEqual([]);
@@ -845,11 +845,11 @@ function helloAs(
   target: string,
   more: Partial<Hello>,
 ): Uint8Array {
-  const identity = foundedIdentity(
+  const identity = bootstrappedIdentity(
     name,
     members.map(({ id }) => id),
   );
-  const digest = founderDigest({ clusterName: "test", clusterKey: undefined, members });
+  const digest = bootstrapDigest({ clusterName: "test", clusterKey: undefined, members });
   const hello = helloOf(identity, { digest, bootId: "puppet", target, ...more });
   return encodeFrame([Uint8Array.of(1), encodeHello(hello)]);
 }

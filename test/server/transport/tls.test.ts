@@ -7,15 +7,15 @@ import { connect as connectPlain, type Socket } from "node:net";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
 import { issue, issueMember, memberUri, memberUses } from "../../../src/server/certs/issue.ts";
-import type { MemberAddress } from "../../../src/server/transport/founding.ts";
+import type { MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
 import { defaultLimits, type TcpTransportOptions } from "../../../src/server/transport/options.ts";
-import { decodeRefusal } from "../../../src/server/transport/refusal.ts";
-import { authority, dayMs, Files, filesOf, issued, stranger, tenDays } from "../../support/certificates.ts";
+import { decodeRejection } from "../../../src/server/transport/rejection.ts";
+import { authority, dayMs, Files, filesOf, issued, foreignCa, tenDays } from "../../support/certificates.ts";
 import {
   closeAll,
-  foundedIdentity,
+  bootstrappedIdentity,
   freeAddresses,
   helloOf,
   startMember,
@@ -37,7 +37,7 @@ function start(
   }: { files?: Files; isPlain?: boolean } & Partial<TcpTransportOptions> = {},
 ): Promise<TestMember> {
   const tls = { certificates: files, isPlainAllowed: () => isPlain };
-  return startMember(foundedIdentity(id, names), addresses, { tls, ...more });
+  return startMember(bootstrappedIdentity(id, names), addresses, { tls, ...more });
 }
 
 const isConnected = ({ transport }: TestMember): boolean =>
@@ -62,10 +62,10 @@ function firstReply(socket: Socket, name: string): Promise<string> {
   return new Promise((resolve) => {
     const link = new Link(socket, defaultLimits, {
       frame: (kind, body) =>
-        resolve(kind === "refused" ? `${decodeRefusal(body).code}: ${decodeRefusal(body).text}` : kind),
+        resolve(kind === "refused" ? `${decodeRejection(body).code}: ${decodeRejection(body).text}` : kind),
       closed: () => resolve("closed"),
     });
-    link.send("hello", encodeHello(helloOf(foundedIdentity(name, names))));
+    link.send("hello", encodeHello(helloOf(bootstrappedIdentity(name, names))));
   });
 }
 
@@ -90,8 +90,8 @@ describe("members using TLS", () => {
     const n2 = await start("n2", addresses, { files: files.n2 });
     await until(() => isConnected(n1) && isConnected(n2));
 
-    files.n1.replace(filesOf(issued("n1", stranger), stranger.certificate));
-    files.n2.replace(filesOf(issued("n2", stranger), stranger.certificate));
+    files.n1.replace(filesOf(issued("n1", foreignCa), foreignCa.certificate));
+    files.n2.replace(filesOf(issued("n2", foreignCa), foreignCa.certificate));
     await n2.transport.close();
     const again = await start("n2", addresses, { files: files.n2 });
 
@@ -103,7 +103,7 @@ describe("a member that requires TLS rejects", () => {
   const wrong = {
     "a client without a certificate": [{}, /^certificate: it shows no certificate/],
     "a certificate from another CA": [
-      issued("n2", stranger),
+      issued("n2", foreignCa),
       /^certificate: .*not in the ca\.crt of the node that refuses it\. .*may have an old ca\.crt: copy its folder/,
     ],
     "an expired certificate": [
@@ -170,7 +170,7 @@ describe("a member that requires TLS rejects", () => {
   it("a plaintext member, which logs the reason and keeps running", async () => {
     const addresses = await freeAddresses(names);
     const n1 = await start("n1", addresses);
-    const n2 = await startMember(foundedIdentity("n2", names), addresses);
+    const n2 = await startMember(bootstrappedIdentity("n2", names), addresses);
     await until(() => n2.notices.some((text) => text.includes("tls-required")));
 
     expect(n2.notices.join("\n")).toMatch(
@@ -205,7 +205,7 @@ describe("a cluster migrating to TLS", () => {
     const addresses = await freeAddresses(names);
     const quick = { timing: { tickMs: 20 } };
     const n1 = await start("n1", addresses, { isPlain: true, ...quick });
-    const old = await startMember(foundedIdentity("n2", names), addresses, quick);
+    const old = await startMember(bootstrappedIdentity("n2", names), addresses, quick);
     await until(() => isConnected(n1) && isConnected(old));
     const before = n1.transport.peers().find(({ name }) => name === "n2");
     await old.transport.close();

@@ -11,7 +11,7 @@ import type { CleanUps } from "./processes.ts";
 import type { BesideResult, BesideRow, ContendedWorkload, CrowdResult } from "./result.ts";
 import { pause } from "./spec.ts";
 
-export interface WindowOrder {
+export interface WindowRequest {
   readonly workload: "W1a" | ContendedWorkload;
   readonly clients: number;
   /** The capacity of the W3 semaphore. */
@@ -20,7 +20,7 @@ export interface WindowOrder {
   readonly windowMs: number;
 }
 
-export interface LossOrder {
+export interface LeaderLossRequest {
   readonly workload: "W8";
   readonly clients: number;
   readonly ttlMs: number;
@@ -37,16 +37,16 @@ export interface BesideSystem {
    * Rejects if the command reports `error`, sends an invalid response, exits, or overruns the window by more
    * than a minute.
    */
-  measure(request: WindowOrder, round: number): Promise<BesideRow>;
+  measure(request: WindowRequest, round: number): Promise<BesideRow>;
   /** Runs W8. Rejects if the command reports `error`, exits or times out. */
-  loseLeader(request: LossOrder): Promise<Loss>;
+  loseLeader(request: LeaderLossRequest): Promise<LeaderLossResult>;
   stop(): Promise<void>;
 }
 
 /** The windows measured so far for each other system. */
-export type Theirs = ReadonlyMap<BesideSystem, BesideRow[]>;
+export type BesideWindows = ReadonlyMap<BesideSystem, BesideRow[]>;
 
-export function besideResults(theirs: Theirs): readonly BesideResult[] {
+export function besideResults(theirs: BesideWindows): readonly BesideResult[] {
   return [...theirs].map(([{ name, description, version }, windows]) => ({
     name,
     description,
@@ -67,22 +67,22 @@ export async function startBeside({ name, command }: Beside, cleanUps: CleanUps)
     version: stringField(ready, "version"),
     workloads: Array.isArray(ready["workloads"]) ? ready["workloads"] : ["W1a"],
     measure: async (request, round) => {
-      channel.say(request);
+      channel.send(request);
       const response = await channel.next(request.warmupMs + request.windowMs + 60_000);
       const { workload, clients } = request;
       return { ...(workload === "W1a" ? {} : { workload }), ...readBesideRow(response, clients, round) };
     },
     async loseLeader(request) {
-      channel.say(request);
+      channel.send(request);
       const response = await channel.next(300_000);
       const [openedMs, cutOff, halfBackMs, lastBackMs, lost] = lossFields.map((key) => Number(response[key]));
-      return { openedMs, cutOff, halfBackMs, lastBackMs, lost } as Loss;
+      return { openedMs, cutOff, halfBackMs, lastBackMs, lost } as LeaderLossResult;
     },
     stop,
   };
 }
 
-export type Loss = Pick<CrowdResult, (typeof lossFields)[number]>;
+export type LeaderLossResult = Pick<CrowdResult, (typeof lossFields)[number]>;
 const lossFields = ["openedMs", "cutOff", "halfBackMs", "lastBackMs", "lost"] as const;
 
 /** Extracts the known fields from a response. Throws if `pairsPerSecond` is missing or not positive. */
@@ -134,7 +134,7 @@ class JsonLineChannel {
     });
   }
 
-  say(request: WindowOrder | LossOrder): void {
+  send(request: WindowRequest | LeaderLossRequest): void {
     this.#child.stdin?.write(`${JSON.stringify(request)}\n`);
   }
 

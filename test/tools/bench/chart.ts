@@ -3,7 +3,7 @@
  * Pure.
  */
 import type { BenchResult } from "./result.ts";
-import { comparisonsOf, isAlone } from "./summary.ts";
+import { comparisonsOf, isUnreplicated } from "./summary.ts";
 import { figure } from "./tables.ts";
 
 const width = 760;
@@ -18,7 +18,7 @@ const gap = 14;
  */
 export function chartOf(result: BenchResult): string | undefined {
   const groups = comparisonsOf(result)
-    .map(({ title, others }) => ({ title, others: others.filter(({ name }) => !isAlone(name)) }))
+    .map(({ title, others }) => ({ title, others: others.filter(({ name }) => !isUnreplicated(name)) }))
     .filter(({ others }) => others.length > 0);
   if (groups.length === 0) return undefined;
   const names = [...new Set(groups.flatMap(({ others }) => others.map(({ name }) => name)))];

@@ -30,7 +30,7 @@ export class BenchCluster {
   readonly #cluster: Cluster;
   readonly #isProfiled: boolean;
   /** Nodes that are expected to exit. */
-  readonly #mayEnd = new Set<ClusterNode>();
+  readonly #mayExit = new Set<ClusterNode>();
   #fail: (error: Error) => void = () => {};
 
   private constructor(cluster: Cluster, { cleanUps, isProfiled = false }: ClusterOptions) {
@@ -41,7 +41,7 @@ export class BenchCluster {
     });
     this.failure.catch(() => {});
     this.destroy = cleanUps.add(() => {
-      for (const node of this.nodes) this.#mayEnd.add(node);
+      for (const node of this.nodes) this.#mayExit.add(node);
       return cluster.destroy();
     });
   }
@@ -69,7 +69,7 @@ export class BenchCluster {
 
   /** The CA certificate. Available only if TLS is enabled. */
   get authority(): string {
-    return readFileSync(join(this.#cluster.place, "tls/ca.crt"), "utf8");
+    return readFileSync(join(this.#cluster.directory, "tls/ca.crt"), "utf8");
   }
 
   get pids(): readonly number[] {
@@ -79,22 +79,22 @@ export class BenchCluster {
   startNode(node: ClusterNode): void {
     const profile = ["--cpu-prof", `--cpu-prof-dir=${this.#profilesOf(node)}`];
     const program = [...profile, join(root, "test/tools/bench/modules.mjs")];
-    this.#mayEnd.delete(node);
+    this.#mayExit.delete(node);
     node.start(this.#isProfiled ? { program } : {});
     void node.exit.then(({ code, signal }) => {
-      if (this.#mayEnd.has(node)) return;
+      if (this.#mayExit.has(node)) return;
       const cause = signal ?? `exit code ${code}`;
       this.#fail(new Error(`node ${node.id} exited unexpectedly (${cause}); last log lines:\n${node.stderr}`));
     });
   }
 
   kill(node: ClusterNode): Promise<void> {
-    this.#mayEnd.add(node);
+    this.#mayExit.add(node);
     return node.kill();
   }
 
   async stop(node: ClusterNode): Promise<void> {
-    this.#mayEnd.add(node);
+    this.#mayExit.add(node);
     await node.stop();
   }
 
@@ -108,10 +108,10 @@ export class BenchCluster {
   }
 
   /** Removes all other members with `holdfast cluster remove`, as an operator would. */
-  async leaveAlone(node: ClusterNode): Promise<void> {
+  async removeAllExcept(node: ClusterNode): Promise<void> {
     for (const other of this.nodes) {
       if (other === node) continue;
-      this.#mayEnd.add(other);
+      this.#mayExit.add(other);
       await command(["cluster", "remove", other.id, "--endpoint", node.url]);
       await eventually(
         async () => !other.isRunning,
@@ -131,7 +131,7 @@ export class BenchCluster {
   }
 
   #profilesOf({ id }: ClusterNode): string {
-    return join(this.#cluster.place, `profile-${id}`);
+    return join(this.#cluster.directory, `profile-${id}`);
   }
 }
 

@@ -3,10 +3,10 @@
  * fresh cluster. Each round has one window with a connection per client, then one in which all callers share
  * a client.
  */
-import type { Theirs } from "./beside.ts";
+import type { BesideWindows } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";
-import { figuresOf, libraryUrl, oneLine } from "./pairs-runs.ts";
+import { figuresOf, libraryUrl, formatWindow } from "./pairs-runs.ts";
 import type { Progress, Step } from "./progress.ts";
 import type { ContendedRow, ContendedWorkload } from "./result.ts";
 import type { Connections, ContendedSpec } from "./spec.ts";
@@ -50,7 +50,7 @@ export async function runContendedWindows(
   workload: ContendedWorkload,
   plan: ContendedPlan,
   options: ClusterOptions & {
-    readonly theirs: Theirs;
+    readonly theirs: BesideWindows;
     readonly progress: Progress;
   },
 ): Promise<readonly ContendedRow[]> {
@@ -61,7 +61,7 @@ export async function runContendedWindows(
   const cluster = await BenchCluster.start(options);
   const measure = async (connections: Connections, round: number): Promise<ContendedRow> => {
     const row = await measureWindow(cluster, options, { ...plan, workload, connections, round });
-    progress.note(oneLine(row));
+    progress.note(formatWindow(row));
     return row;
   };
   await measure("one", 0);
@@ -76,7 +76,7 @@ export async function runContendedWindows(
       const other = await system.measure({ workload, ...parameters[workload], warmupMs, windowMs }, round);
       own.push(other);
       const ratio = (row.pairsPerSecond / other.pairsPerSecond).toFixed(2);
-      progress.note(`${system.name}: ${oneLine(other)}; ratio ${ratio}`);
+      progress.note(`${system.name}: ${formatWindow(other)}; ratio ${ratio}`);
     }
     progress.begin();
     rows.push(await measure("one", round));

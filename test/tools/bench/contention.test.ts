@@ -13,16 +13,16 @@ const at = (nowMs: number, isCounted = true) => ({ nowMs, isCounted });
 describe("the benchmark's tracker for a contended lock", () => {
   it("measures a hand-off from the release call to the next grant", () => {
     const contention = new Contention(3);
-    for (const client of [0, 1, 2]) contention.asks(client, 0);
-    contention.isGranted(0, 1, at(10, false));
-    contention.releases(20);
-    contention.isGranted(1, 2, at(25));
+    for (const client of [0, 1, 2]) contention.recordRequest(client, 0);
+    contention.recordGrant(0, 1, at(10, false));
+    contention.recordReleaseStart(20);
+    contention.recordGrant(1, 2, at(25));
     // The response to a release may arrive after the next grant.
-    contention.hasReleased(0, at(26));
-    contention.releases(30);
-    contention.hasReleased(1, at(33));
-    contention.asks(1, 34);
-    contention.isGranted(2, 3, at(37));
+    contention.recordReleaseEnd(0, at(26));
+    contention.recordReleaseStart(30);
+    contention.recordReleaseEnd(1, at(33));
+    contention.recordRequest(1, 34);
+    contention.recordGrant(2, 3, at(37));
 
     expect(contention.result(100)).toEqual({
       pairs: 2,
@@ -39,17 +39,17 @@ describe("the benchmark's tracker for a contended lock", () => {
 
   it("throws if two clients hold the lock at the same time", () => {
     const contention = new Contention(2);
-    contention.isGranted(0, 1, at(1));
+    contention.recordGrant(0, 1, at(1));
 
-    expect(() => contention.isGranted(1, 2, at(2))).toThrow("2 holders");
+    expect(() => contention.recordGrant(1, 2, at(2))).toThrow("2 holders");
   });
 
   it("throws if the fencing token does not increase from one holder to the next", () => {
     const contention = new Contention(2);
-    contention.isGranted(0, 7, at(1));
-    contention.releases(2);
+    contention.recordGrant(0, 7, at(1));
+    contention.recordReleaseStart(2);
 
-    expect(() => contention.isGranted(1, 7, at(3))).toThrow("fence 7 after 7");
+    expect(() => contention.recordGrant(1, 7, at(3))).toThrow("fence 7 after 7");
   });
 
   it("throws if no hand-off occurred in the window", () => {
@@ -60,19 +60,19 @@ describe("the benchmark's tracker for a contended lock", () => {
 describe("the benchmark's tracker for a contended semaphore", () => {
   it("throws if there are more holders than permits", () => {
     const contention = new Contention(3, 2);
-    contention.isGranted(0, 2, at(1));
+    contention.recordGrant(0, 2, at(1));
     // Granted before the previous one, but received after it.
-    contention.isGranted(1, 1, at(2));
+    contention.recordGrant(1, 1, at(2));
 
-    expect(() => contention.isGranted(2, 3, at(3))).toThrow("3 holders, but the limit is 2");
+    expect(() => contention.recordGrant(2, 3, at(3))).toThrow("3 holders, but the limit is 2");
   });
 
   it("throws if one client's fencing tokens do not increase", () => {
     const contention = new Contention(1, 2);
-    contention.isGranted(0, 2, at(1));
-    contention.releases(2);
+    contention.recordGrant(0, 2, at(1));
+    contention.recordReleaseStart(2);
 
-    expect(() => contention.isGranted(0, 1, at(3))).toThrow("fence 1 after 2");
+    expect(() => contention.recordGrant(0, 1, at(3))).toThrow("fence 1 after 2");
   });
 });
 

@@ -12,7 +12,7 @@ const stream = Buffer.from(
 function statusesOf(chunks: readonly Buffer[]): readonly (readonly [number, string])[] {
   const parser = new ResponseParser();
   const found = chunks.flatMap((chunk) => parser.push(chunk));
-  expect(parser.isWithin).toBe(false);
+  expect(parser.hasPartialResponse).toBe(false);
   return found.map(({ status, body }) => [status, body] as const);
 }
 
@@ -45,7 +45,7 @@ describe("the benchmark's HTTP response parser", () => {
     const parser = new ResponseParser();
 
     expect(parser.push(Buffer.from("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n1234"))).toEqual([]);
-    expect(parser.isWithin).toBe(true);
+    expect(parser.hasPartialResponse).toBe(true);
     expect(parser.push(Buffer.from("5")).map(({ body }) => body)).toEqual(["12345"]);
   });
 });

@@ -24,11 +24,11 @@ const headEnd = Buffer.from("\r\n\r\n");
 const empty = Buffer.alloc(0);
 
 export class ResponseParser {
-  #held: Buffer = empty;
+  #buffered: Buffer = empty;
 
   /** Consumes a chunk of any size and returns the responses that it completes, in order. */
   push(chunk: Buffer): readonly HttpResponse[] {
-    let bytes = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]);
+    let bytes = this.#buffered.length === 0 ? chunk : Buffer.concat([this.#buffered, chunk]);
     const responses: HttpResponse[] = [];
     for (;;) {
       const end = bytes.indexOf(headEnd);
@@ -46,13 +46,13 @@ export class ResponseParser {
       responses.push({ status, head, body: bytes.toString("utf8", bodyStart, bodyEnd) });
       bytes = bytes.subarray(bodyEnd);
     }
-    this.#held = bytes;
+    this.#buffered = bytes;
     return responses;
   }
 
   /** True if a response has been partially received. */
-  get isWithin(): boolean {
-    return this.#held.length > 0;
+  get hasPartialResponse(): boolean {
+    return this.#buffered.length > 0;
   }
 }
 

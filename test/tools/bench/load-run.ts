@@ -151,15 +151,15 @@ class Meter {
 
   start(): void {
     this.#before = this.#sample();
-    this.#lookAtMemory();
-    this.#timer = setInterval(() => this.#lookAtMemory(), 250);
+    this.#sampleMemory();
+    this.#timer = setInterval(() => this.#sampleMemory(), 250);
   }
 
   end(): void {
     clearInterval(this.#timer);
     if (this.#after !== undefined || this.#before === undefined) return;
     this.#after = this.#sample();
-    this.#lookAtMemory();
+    this.#sampleMemory();
   }
 
   usage(): Usage {
@@ -199,7 +199,7 @@ class Meter {
     };
   }
 
-  #lookAtMemory(): void {
+  #sampleMemory(): void {
     const bytes = sumOf(this.#options.cluster.pids.map(residentBytesOf));
     if (bytes !== undefined) this.#peakRssBytes = Math.max(this.#peakRssBytes ?? 0, bytes);
   }

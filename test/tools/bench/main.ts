@@ -18,7 +18,7 @@ import { breakdownStep, libraryUrl, pairsSteps, runBreakdown, runPairsWindows } 
 import { CleanUps } from "./processes.ts";
 import { Progress } from "./progress.ts";
 import { type BenchResult, type BesideRow, type ContendedRow, resultFormat } from "./result.ts";
-import { checkout, machine, measureDisk } from "./surroundings.ts";
+import { checkout, machine, measureDisk } from "./environment.ts";
 import { sectionsOf } from "./tables.ts";
 import { runWatchWindows, watchSteps } from "./watch-runs.ts";
 import { runYears, yearsSteps } from "./years-runs.ts";

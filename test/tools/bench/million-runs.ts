@@ -12,7 +12,7 @@ import { type LoadRun, runLoad } from "./load-run.ts";
 import type { Progress, Step } from "./progress.ts";
 import type { MillionResult, MillionRound, MillionWindow } from "./result.ts";
 import type { PairsSpec } from "./spec.ts";
-import { forgetSeconds, forgetTurns, worstTurnIn } from "./turns.ts";
+import { delayResetSeconds, resetEventLoopDelay, parseMaxEventLoopDelay } from "./event-loop-delay.ts";
 
 export interface MillionPlan {
   readonly locks: number;
@@ -43,7 +43,7 @@ function windowMs(locks: number): number {
 }
 
 export function millionSteps({ locks, rounds }: MillionPlan): readonly Step[] {
-  const window = forgetSeconds + (warmupMs + windowMs(locks)) / 1_000;
+  const window = delayResetSeconds + (warmupMs + windowMs(locks)) / 1_000;
   const round = locks / 60_000 + 2 * window;
   return [
     { title: `W5, acquiring ${locks} locks`, seconds: locks / 7_000 + locks / 40_000 },
@@ -77,7 +77,7 @@ export async function runMillion(
   const rounds = await runRounds(cluster, plan, { ...options, rounds: plan.rounds, progress });
 
   progress.begin();
-  await cluster.leaveAlone(await cluster.leader());
+  await cluster.removeAllExcept(await cluster.leader());
   const alone = await runRounds(cluster, plan, { ...options, rounds: roundsAlone(plan.rounds), progress });
   await cluster.destroy();
   return { locks: plan.locks, sessions, start, rounds, alone };
@@ -90,7 +90,7 @@ async function runRounds(
 ): Promise<readonly MillionRound[]> {
   const leader = await cluster.leader();
   const window = async (onStart: () => void): Promise<MillionWindow> => {
-    await forgetTurns(() => worstTurnMs(leader));
+    await resetEventLoopDelay(() => worstTurnMs(leader));
     const { pairs } = await runLoad(specFor(leader, plan), { cluster, leader, cleanUps, onStart });
     return { ...figuresOf(pairs), worstTurnMs: await worstTurnMs(leader) };
   };
@@ -197,7 +197,7 @@ async function takeSnapshot(node: ClusterNode): Promise<MillionRound["snapshot"]
 
 async function worstTurnMs(node: ClusterNode): Promise<number> {
   const text = await (await fetch(`http://${node.endpoint}/metrics`)).text();
-  const worst = worstTurnIn(text);
+  const worst = parseMaxEventLoopDelay(text);
   if (worst === undefined) throw new Error(`${node.id} does not report its event loop delay`);
   return worst;
 }

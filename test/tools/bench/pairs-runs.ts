@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { root } from "../../support/root.ts";
-import type { Theirs } from "./beside.ts";
+import type { BesideWindows } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad, type Usage } from "./load-run.ts";
 import { bucketTimes, type CpuProfile, idleBucket } from "./profile.ts";
@@ -55,7 +55,7 @@ export function pairsSteps(plan: PairsPlan, beside: readonly string[]): readonly
 export async function runPairsWindows(
   plan: PairsPlan,
   options: ClusterOptions,
-  { theirs, progress }: { readonly theirs: Theirs; readonly progress: Progress },
+  { theirs, progress }: { readonly theirs: BesideWindows; readonly progress: Progress },
 ): Promise<readonly WindowRow[]> {
   const windows: WindowRow[] = [];
   for (const clients of plan.clients) {
@@ -66,13 +66,13 @@ export async function runPairsWindows(
       progress.begin();
       const row = await measureWindow(cluster, options, { ...plan, clients, via: "net", round });
       windows.push(row);
-      progress.note(oneLine(row));
+      progress.note(formatWindow(row));
       for (const [system, rows] of theirs) {
         progress.begin();
         const { warmupMs, windowMs } = plan;
         const other = await system.measure({ workload: "W1a", clients, warmupMs, windowMs }, round);
         rows.push(other);
-        progress.note(`${oneLine(other)}; ratio ${(row.pairsPerSecond / other.pairsPerSecond).toFixed(2)}`);
+        progress.note(`${formatWindow(other)}; ratio ${(row.pairsPerSecond / other.pairsPerSecond).toFixed(2)}`);
       }
     }
     // The other transports run last, because they write enough to trigger snapshots during later windows.
@@ -81,14 +81,14 @@ export async function runPairsWindows(
         progress.begin();
         const row = await measureWindow(cluster, options, { ...plan, clients, via, round });
         windows.push(row);
-        progress.note(oneLine(row));
+        progress.note(formatWindow(row));
       }
     await cluster.destroy();
   }
   return windows;
 }
 
-export function oneLine(row: {
+export function formatWindow(row: {
   readonly pairsPerSecond: number;
   readonly serverCpuMicrosPerPair?: number;
   readonly pairMs?: { readonly p50: number; readonly p99: number };

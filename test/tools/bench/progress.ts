@@ -27,7 +27,7 @@ export class Progress {
     const seconds = this.#left.reduce((sum, { seconds }) => sum + seconds, 0);
     this.#left = rest;
     const number = this.#count - rest.length;
-    this.#write(`bench ${number}/${this.#count} ${step.title} (about ${durationText(seconds)} left)`);
+    this.#write(`bench ${number}/${this.#count} ${step.title} (about ${formatTimeLeft(seconds)} left)`);
   }
 
   note(text: string): void {
@@ -35,6 +35,6 @@ export class Progress {
   }
 }
 
-export function durationText(seconds: number): string {
+export function formatTimeLeft(seconds: number): string {
   return seconds < 90 ? `${Math.ceil(seconds)} s` : `${Math.round(seconds / 60)} min`;
 }

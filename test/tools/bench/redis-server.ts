@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "../../support/ports.ts";
-import type { WindowOrder } from "./beside.ts";
+import type { WindowRequest } from "./beside.ts";
 import { type LoadEvent, type PairsSpec, pause } from "./spec.ts";
 
 const load = fileURLToPath(new URL("./load/main.js", import.meta.url));
@@ -22,7 +22,7 @@ function send(line: object): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
-async function measure(port: number, { clients, warmupMs, windowMs }: WindowOrder): Promise<object> {
+async function measure(port: number, { clients, warmupMs, windowMs }: WindowRequest): Promise<object> {
   const target = { endpoint: `127.0.0.1:${port}`, library: "", prefix: `window-${++serial}` };
   const spec: PairsSpec = { work: "pairs", via, clients, warmupMs, windowMs, ...target };
   const child = spawn(process.execPath, [load, JSON.stringify(spec)], {
@@ -63,6 +63,6 @@ const version = /v=(\S+)/.exec(spawnSync("redis-server", ["--version"], { encodi
 const connections = via === "redis" ? "a connection for each client" : "one connection for all clients";
 send({ description: `one node, not replicated, append-only file synced always, ${connections}`, version });
 for await (const line of createInterface({ input: process.stdin }))
-  send(await measure(port, JSON.parse(line) as WindowOrder));
+  send(await measure(port, JSON.parse(line) as WindowRequest));
 server.kill();
 rmSync(directory, { recursive: true, force: true });

@@ -1,7 +1,7 @@
 /** Tests which responses the benchmark accepts as valid. An invalid response fails the benchmark. */
 import { describe, expect, it } from "vitest";
-import { requestText } from "./load/connection.ts";
-import { Script } from "./load/requests.ts";
+import { encodeHttpRequest } from "./load/connection.ts";
+import { ClientScript } from "./load/requests.ts";
 
 const held = (claimId: string, fence: number) => ({
   status: 200,
@@ -10,7 +10,7 @@ const held = (claimId: string, fence: number) => ({
 
 describe("a benchmark client's request script", () => {
   it("opens a session, acquires and releases, and accepts valid responses", () => {
-    const script = new Script("bench-1", 3);
+    const script = new ClientScript("bench-1", 3);
 
     const opened = { status: 201, body: JSON.stringify({ sessionId: script.session, renewAfterMs: 9_000 }) };
     expect(script.checkOpened(opened)).toBe(9_000);
@@ -30,7 +30,7 @@ describe("a benchmark client's request script", () => {
   });
 
   it("rejects an acquire response that is not a grant, is for another claim, or has a stale fencing token", () => {
-    const script = new Script("bench-1", 0);
+    const script = new ClientScript("bench-1", 0);
     script.acquire();
     script.checkAcquired(held("bench-1-0-1", 7));
     script.acquire();
@@ -47,7 +47,7 @@ describe("a benchmark client's request script", () => {
   });
 
   it("rejects a release response if the claim was cancelled or expired instead", () => {
-    const script = new Script("bench-1", 0);
+    const script = new ClientScript("bench-1", 0);
     script.acquire();
 
     for (const reason of ["cancelled", "expired"]) {
@@ -60,10 +60,10 @@ describe("a benchmark client's request script", () => {
 it("the load generator serializes requests as valid HTTP/1.1", () => {
   const body = '{"a":1}';
 
-  expect(requestText({ method: "POST", path: "/x", body }, "127.0.0.1:1")).toBe(
+  expect(encodeHttpRequest({ method: "POST", path: "/x", body }, "127.0.0.1:1")).toBe(
     'POST /x HTTP/1.1\r\nHost: 127.0.0.1:1\r\nContent-Type: application/json\r\nContent-Length: 7\r\n\r\n{"a":1}',
   );
-  expect(requestText({ method: "DELETE", path: "/y", session: "s" }, "127.0.0.1:1")).toBe(
+  expect(encodeHttpRequest({ method: "DELETE", path: "/y", session: "s" }, "127.0.0.1:1")).toBe(
     "DELETE /y HTTP/1.1\r\nHost: 127.0.0.1:1\r\nHoldfast-Session: s\r\n\r\n",
   );
 });

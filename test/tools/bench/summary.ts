@@ -20,7 +20,7 @@ interface OwnRow {
 }
 
 /** Returns true for Redis, which is measured as a single node that stores each lock on only one disk. */
-export function isAlone(name: string): boolean {
+export function isUnreplicated(name: string): boolean {
   return name.startsWith("Redis");
 }
 
@@ -107,7 +107,7 @@ export function headlinesOf(result: BenchResult): string | undefined {
     const failover = result.failovers.find(({ fault }) => fault === kind);
     return failover && median(failover.repetitions.map(({ nobodyMs: outageMs }) => outageMs));
   });
-  const replicated = result.beside.filter(({ name }) => !isAlone(name));
+  const replicated = result.beside.filter(({ name }) => !isUnreplicated(name));
   if (many === undefined || killedMs === undefined || stoppedMs === undefined || replicated.length === 0)
     return undefined;
   const rate = median(many.ours.map(({ pairsPerSecond }) => pairsPerSecond));

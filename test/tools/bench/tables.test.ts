@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { readBesideRow } from "./beside.ts";
 import { parseOptions, UsageError } from "./options.ts";
-import { durationText, Progress } from "./progress.ts";
+import { formatTimeLeft, Progress } from "./progress.ts";
 import { type BenchResult, type ContendedRow, resultFormat } from "./result.ts";
 import { summaryOf } from "./summary.ts";
 import { figure, markdownTable, sectionsOf } from "./tables.ts";
@@ -285,5 +285,5 @@ it("benchmark progress shows the current step, the number of steps and the time 
   progress.begin();
 
   expect(lines).toEqual(["bench 1/2 one (about 2 min left)", "bench 2/2 two (about 2 min left)"]);
-  expect(durationText(12.2)).toBe("13 s");
+  expect(formatTimeLeft(12.2)).toBe("13 s");
 });

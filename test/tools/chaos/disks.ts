@@ -17,23 +17,23 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-export interface Ability {
+export interface DiskCapability {
   /** Why the capability is unavailable, or undefined if it is available. */
   readonly missing: string | undefined;
 }
 
-export interface DiskAbilities {
+export interface DiskCapabilities {
   /** Mounting a dedicated file system, needed for full-disk faults. */
-  readonly mount: Ability;
+  readonly mount: DiskCapability;
   /** Shutting down a file system abruptly, needed for power cuts. */
-  readonly cut: Ability;
+  readonly cut: DiskCapability;
 }
 
 const bytes = 256 * 1024 * 1024;
 
 /** Probes both capabilities on a small disk. */
-export function probeDisks(): DiskAbilities {
-  const unsupported = (missing: string): DiskAbilities => ({ mount: { missing }, cut: { missing } });
+export function probeDisks(): DiskCapabilities {
+  const unsupported = (missing: string): DiskCapabilities => ({ mount: { missing }, cut: { missing } });
   if (process.platform !== "linux")
     return unsupported(`loop mounts are supported only on Linux, not on ${process.platform}`);
   if (process.getuid?.() !== 0) return unsupported("mounting requires root");
@@ -140,7 +140,7 @@ export class Disk {
 const orphanExitMsMax = 10_000;
 
 /** Unmounts a disk that a dead run left mounted. Throws if the disk is in use. */
-export function unmountLeft(path: string): void {
+export function unmountStale(path: string): void {
   run("umount", [path]);
 }
 

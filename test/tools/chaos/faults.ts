@@ -6,11 +6,11 @@ import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeF
 import { join } from "node:path";
 import { unreachable } from "../../../src/base/assert.ts";
 import { pause } from "./clock.ts";
-import type { DiskAbilities } from "./disks.ts";
-import { exitText, isRefusal, type Member, type Members } from "./members.ts";
-import { together, type Undo } from "./network.ts";
+import type { DiskCapabilities } from "./disks.ts";
+import { formatExit, isStorageRejection, type Member, type Members } from "./members.ts";
+import { combineUndos, type Undo } from "./network.ts";
 import type { Flow } from "./proxy.ts";
-import { type FaultKind, isLight, type PlannedFault, spareOf } from "./schedule.ts";
+import { type FaultKind, isLight, type PlannedFault, toleratedFailures } from "./schedule.ts";
 
 export type Injection =
   | { readonly kind: "installed"; readonly detail: string; readonly hitLeader?: boolean }
@@ -21,11 +21,11 @@ export type Injection =
 
 export interface FaultContext {
   readonly members: Members;
-  readonly abilities: DiskAbilities;
+  readonly abilities: DiskCapabilities;
   /** The members that an active fault currently affects. */
   readonly taken: Set<string>;
   /** Reports a violation of one of Holdfast's guarantees. */
-  readonly complain: (text: string) => void;
+  readonly reportViolation: (text: string) => void;
   /** Pauses a client process for longer than its TTL. The client attempts a write when resumed. */
   readonly pauseClient: () => Promise<Injection>;
   /** Checked between the steps of a fault. Returns true if the fault should end early. */
@@ -33,7 +33,7 @@ export interface FaultContext {
 }
 
 /** Injects the fault and heals it. The caller must check that all members are ready again. */
-export async function carryOut(fault: PlannedFault, context: FaultContext): Promise<Injection> {
+export async function injectFault(fault: PlannedFault, context: FaultContext): Promise<Injection> {
   const missing = missingFor(fault.kind, context.abilities);
   if (missing !== undefined) return { kind: "skipped", reason: missing };
   if (fault.kind === "client-pause") return context.pauseClient();
@@ -54,7 +54,7 @@ export async function carryOut(fault: PlannedFault, context: FaultContext): Prom
 }
 
 /** Returns why this machine cannot inject the fault, or undefined if it can. */
-export function missingFor(kind: FaultKind, { mount, cut }: DiskAbilities): string | undefined {
+export function missingFor(kind: FaultKind, { mount, cut }: DiskCapabilities): string | undefined {
   if (kind === "disk-full") return mount.missing;
   return kind === "power-cut" ? (mount.missing ?? cut.missing) : undefined;
 }
@@ -63,7 +63,7 @@ const wantsAlwaysLeader: ReadonlySet<FaultKind> = new Set(["leader-from-peers", 
 
 async function victimsOf(fault: PlannedFault, { members, taken }: FaultContext): Promise<readonly Member[]> {
   const needsDisk = fault.kind === "disk-full" || fault.kind === "power-cut";
-  const free = members.left.filter(
+  const free = members.remaining.filter(
     ({ id, isUp, disk }) => isUp && !taken.has(id) && (!needsDisk || disk !== undefined),
   );
   const leader = await members.currentLeader();
@@ -73,8 +73,8 @@ async function victimsOf(fault: PlannedFault, { members, taken }: FaultContext):
   const order = [...new Set([...first, ...preferred, ...free])].filter(
     (one) => one !== undefined && free.includes(one),
   );
-  const unavailable = members.all.length - members.left.length + taken.size;
-  const spare = spareOf(members.all.length) - unavailable;
+  const unavailable = members.all.length - members.remaining.length + taken.size;
+  const spare = toleratedFailures(members.all.length) - unavailable;
   const keepsAllMembers = isLight(fault.kind) || fault.kind === "clients-from-leader";
   const most = fault.isQuorumSafe && !keepsAllMembers ? spare : members.all.length;
   return (order as readonly Member[]).slice(0, Math.min(countOf(fault, members), most));
@@ -92,7 +92,7 @@ function countOf({ kind, victims }: PlannedFault, { all }: Members): number {
       return victims.length;
     case "swapped":
       // Swap two data directories only if the cluster tolerates two failures.
-      return spareOf(all.length) >= 2 ? 2 : 1;
+      return toleratedFailures(all.length) >= 2 ? 2 : 1;
     default:
       return 1;
   }
@@ -114,7 +114,7 @@ async function applyFault(
       return installed(`${victimIds} killed, restarted after ${fault.holdMs} ms`);
     case "terminate": {
       const ended = await Promise.all(victims.map((one) => one.terminate()));
-      if (ended.includes(false)) context.complain(`at least one of ${victimIds} did not exit within 10 s of SIGTERM`);
+      if (ended.includes(false)) context.reportViolation(`at least one of ${victimIds} did not exit within 10 s of SIGTERM`);
       await pause(fault.holdMs);
       for (const one of victims) one.start();
       return installed(`${victimIds} terminated, restarted after ${fault.holdMs} ms`);
@@ -193,7 +193,7 @@ function disturbance(
         groups.slice(i + 1).map((other) => network.split(one, other, passes)),
       );
       return {
-        undo: together(cuts),
+        undo: combineUndos(cuts),
         detail: `${groups.map((group) => group.join("+")).join(" | ")} (${passes})`,
       };
     }
@@ -204,7 +204,7 @@ function disturbance(
         isOut ? network.disturb(victim, id, { passes }) : network.disturb(id, victim, { passes }),
       );
       const direction = isOut ? "cannot send to" : "cannot receive from";
-      return { undo: together(undos), detail: `${victim} ${direction} ${peers.join(", ")} (${passes})` };
+      return { undo: combineUndos(undos), detail: `${victim} ${direction} ${peers.join(", ")} (${passes})` };
     }
     case "bridge": {
       const half = Math.ceil(others.length / 2);
@@ -224,7 +224,7 @@ function disturbance(
     default: {
       const flow = { delayMs: Math.round(10 + a * 70), bytesPerSecond: Math.round(40_000 + b * 400_000) };
       const peers = c < 0.5 ? others : others.slice(0, 1);
-      const undo = together(peers.map((id) => network.disturbBoth(victim, id, flow)));
+      const undo = combineUndos(peers.map((id) => network.disturbBoth(victim, id, flow)));
       const text = `${flow.delayMs} ms and ${Math.round(flow.bytesPerSecond / 1_000)} kB/s`;
       return { undo, detail: `${text} between ${victim} and ${peers.join(", ")}` };
     }
@@ -298,7 +298,7 @@ async function swap(victims: readonly Member[], context: FaultContext): Promise<
   if (b === undefined) {
     const { members } = context;
     const other = members.all[(members.all.indexOf(a) + 1) % members.all.length] as Member;
-    const copy = join(members.place, `${a.id}-has-${other.id}`);
+    const copy = join(members.directory, `${a.id}-has-${other.id}`);
     await a.terminate();
     copyLive(other.node.dataPath, copy);
     await expectStartupFailure(a, { data: copy }, `was started with the directory of ${other.id}`, context);
@@ -332,7 +332,7 @@ async function expectStartupFailure(
   member: Member,
   options: { readonly data?: string },
   what: string,
-  { complain: reportViolation }: FaultContext,
+  { reportViolation }: FaultContext,
 ): Promise<void> {
   member.start(options);
   member.expect(({ code }) => code === 78);
@@ -343,13 +343,13 @@ async function expectStartupFailure(
     );
     await member.kill();
   } else if (exit.code !== 78)
-    reportViolation(`${member.id} ${what} and exited with ${exitText(exit)}; expected 78`);
+    reportViolation(`${member.id} ${what} and exited with ${formatExit(exit)}; expected 78`);
 }
 
 /**
  * Shuts the node down cleanly first, so that the corruption cannot be mistaken for a torn write from a crash.
  */
-async function flip(fault: PlannedFault, member: Member, { complain: reportViolation }: FaultContext): Promise<Injection> {
+async function flip(fault: PlannedFault, member: Member, { reportViolation }: FaultContext): Promise<Injection> {
   const { dataPath } = member.node;
   const kept = `${dataPath}.kept`;
   await member.terminate();
@@ -357,7 +357,7 @@ async function flip(fault: PlannedFault, member: Member, { complain: reportViola
   cpSync(dataPath, kept, { recursive: true });
   const what = flipBytes(dataPath, fault.draws);
   member.start();
-  member.expect(isRefusal);
+  member.expect(isStorageRejection);
   const until = performance.now() + startLimitMs;
   let wasReady = false;
   while (member.isUp && performance.now() < until && !wasReady) {
@@ -377,7 +377,7 @@ async function flip(fault: PlannedFault, member: Member, { complain: reportViola
   renameSync(kept, dataPath);
   member.start();
   return installed(
-    `${member.id} refused to start with ${what} (${exitText(exit)}); restarted from the intact copy`,
+    `${member.id} refused to start with ${what} (${formatExit(exit)}); restarted from the intact copy`,
   );
 }
 
@@ -403,7 +403,7 @@ function flipBytes(path: string, draws: readonly number[]): string {
 
 // ---- disks
 
-async function fillDisk(member: Member, { members, complain: reportViolation }: FaultContext): Promise<Injection> {
+async function fillDisk(member: Member, { members, reportViolation }: FaultContext): Promise<Injection> {
   const { disk } = member;
   if (disk === undefined) return { kind: "indeterminate", reason: `${member.id} has no dedicated disk` };
   member.expect(({ code }) => code === 70);
@@ -422,9 +422,9 @@ async function fillDisk(member: Member, { members, complain: reportViolation }: 
     };
   }
   if (exit.code !== 70)
-    reportViolation(`${member.id} exited with ${exitText(exit)} when its disk was full; expected 70`);
+    reportViolation(`${member.id} exited with ${formatExit(exit)} when its disk was full; expected 70`);
   member.start();
-  return installed(`the disk of ${member.id} was filled; the node exited with ${exitText(exit)} and was restarted`);
+  return installed(`the disk of ${member.id} was filled; the node exited with ${formatExit(exit)} and was restarted`);
 }
 
 async function cutPower(fault: PlannedFault, victims: readonly Member[]): Promise<Injection> {

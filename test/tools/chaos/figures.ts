@@ -24,7 +24,7 @@ export interface Figures {
   readonly seconds: number;
 }
 
-export interface Window {
+export interface FaultWindow {
   readonly from: number;
   readonly to: number;
   readonly isQuorumSafe: boolean;
@@ -34,16 +34,16 @@ export function figuresOf(
   { operations, beliefs, uses }: Pick<History, "operations" | "beliefs" | "uses">,
   known: {
     readonly leaderHits: number;
-    readonly quiet: Window;
-    readonly windows: readonly Window[];
+    readonly quiet: FaultWindow;
+    readonly windows: readonly FaultWindow[];
     readonly recoveryMs: number | undefined;
     readonly tookMs: number;
   },
 ): Figures {
   const { leaderHits, quiet, windows, recoveryMs, tookMs } = known;
   const responseTimes = operations.flatMap(({ answeredAt }) => answeredAt ?? []).sort((a, b) => a - b);
-  const within = ({ from, to }: Window) => responseTimes.filter((at) => at >= from && at < to).length;
-  const lengthOf = (of: readonly Window[]) => of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;
+  const within = ({ from, to }: FaultWindow) => responseTimes.filter((at) => at >= from && at < to).length;
+  const lengthOf = (of: readonly FaultWindow[]) => of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;
   const safe = windows.filter(({ isQuorumSafe }) => isQuorumSafe);
   const completedWithQuorum = safe.reduce((sum, window) => sum + within(window), 0);
   const first = windows[0]?.from ?? quiet.from;

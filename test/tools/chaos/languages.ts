@@ -8,28 +8,28 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { goEnvironment, makeGoProject, whyNoGo } from "../../clients/go/go.ts";
+import { goEnvironment, createGoProject, goSkipReason } from "../../clients/go/go.ts";
 import { hasPython } from "../../clients/python/python-program.ts";
 import { root } from "../../support/root.ts";
-import type { Belief } from "../check/history.ts";
-import type { Grip, Resource } from "../check/resource.ts";
+import type { LeaseInterval } from "../check/history.ts";
+import type { FencedAccess, Resource } from "../check/resource.ts";
 import type { WorkloadReport, WorkloadSpec } from "./messages.ts";
 
-type Held = Omit<Grip, "client">;
+type Held = Omit<FencedAccess, "client">;
 
 interface Line {
   /** `read` is null for a read, and the previously read value for a write. */
   readonly use?: Held & { readonly read: number | null };
-  readonly held?: Held & Pick<Belief, "from" | "to">;
+  readonly held?: Held & Pick<LeaseInterval, "from" | "to">;
 }
 
 const drivers = join(root, "test/tools/chaos/drivers");
 
 export class Languages {
-  readonly #beliefs: Belief[] = [];
+  readonly #holds: LeaseInterval[] = [];
   readonly #complaints: string[] = [];
   readonly #resource: Resource;
-  readonly #place = mkdtempSync(join(tmpdir(), "holdfast-languages-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "holdfast-languages-"));
   readonly #running = new Map<ChildProcess, Promise<void>>();
 
   constructor(resource: Resource) {
@@ -43,12 +43,12 @@ export class Languages {
   ): Promise<void> {
     if (hasPython) this.#run("python", ["python3", join(drivers, "driver.py")], spec);
     else progress("skipping the Python client: `python3` is not on the PATH");
-    if (whyNoGo !== undefined) return progress(`skipping the Go client: ${whyNoGo}`);
-    makeGoProject(this.#place);
-    copyFileSync(join(drivers, "driver.go"), join(this.#place, "main.go"));
+    if (goSkipReason !== undefined) return progress(`skipping the Go client: ${goSkipReason}`);
+    createGoProject(this.#directory);
+    copyFileSync(join(drivers, "driver.go"), join(this.#directory, "main.go"));
     const env = { ...process.env, ...goEnvironment };
-    await promisify(execFile)("go", ["build", "-o", "driver", "."], { cwd: this.#place, env });
-    this.#run("go", [join(this.#place, "driver")], spec);
+    await promisify(execFile)("go", ["build", "-o", "driver", "."], { cwd: this.#directory, env });
+    this.#run("go", [join(this.#directory, "driver")], spec);
   }
 
   #run(
@@ -70,7 +70,7 @@ export class Languages {
       child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
       child.stdin.on("error", () => undefined);
       createInterface({ input: child.stdout }).on("line", (line) => {
-        const response = this.#hear(client, JSON.parse(line) as Line);
+        const response = this.#handleLine(client, JSON.parse(line) as Line);
         if (response !== undefined) child.stdin.write(`${JSON.stringify(response)}\n`);
       });
       const ended = new Promise<void>((resolve) => {
@@ -83,20 +83,20 @@ export class Languages {
     }
   }
 
-  #hear(client: string, { use, held }: Line): object | undefined {
+  #handleLine(client: string, { use, held }: Line): object | undefined {
     if (use !== undefined)
       return { value: this.#resource.use({ ...use, client }, use.read ?? undefined) ?? null };
     if (held === undefined) return undefined;
     const { name, mode, fence, from, to } = held;
     const claimId = `${client} ${fence}`;
     const asked = { name, mode, permits: 1 };
-    this.#beliefs.push({ client, sessionId: client, claimId, asked, fence, from, to });
+    this.#holds.push({ client, sessionId: client, claimId, asked, fence, from, to });
     return undefined;
   }
 
   /** Contains only the holds. The requests of these clients are not recorded. */
   get report(): WorkloadReport {
-    return { operations: [], beliefs: this.#beliefs, abandoned: [], complaints: this.#complaints };
+    return { operations: [], beliefs: this.#holds, abandoned: [], complaints: this.#complaints };
   }
 
   /**
@@ -110,6 +110,6 @@ export class Languages {
     }, limitMs);
     await Promise.all(this.#running.values());
     clearTimeout(timeout);
-    rmSync(this.#place, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 }

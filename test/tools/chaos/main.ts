@@ -10,8 +10,8 @@ import { decodeHistory, encodeHistory, formatFindings } from "../check/format.ts
 import { probeDisks } from "./disks.ts";
 import { missingFor } from "./faults.ts";
 import { type ChaosOptions, help, parseOptions, UsageError } from "./options.ts";
-import { countsOf, type FaultCounts, momentsText, resultText, timelineText } from "./report.ts";
-import { type Left, type RunResult, runCluster } from "./run.ts";
+import { countsOf, type FaultCounts, formatEvents, formatRunResult, formatTimeline } from "./report.ts";
+import { type RunArtifacts, type RunResult, runCluster } from "./run.ts";
 import { shareOfKinds } from "./schedule.ts";
 
 /**
@@ -72,7 +72,7 @@ class ChaosSession {
   readonly #options: ChaosOptions;
   readonly #root: string;
   readonly #open = new Set<() => Promise<void>>();
-  readonly #written: RunSummary[] = [];
+  readonly #summaries: RunSummary[] = [];
   #isStopping = false;
 
   constructor(options: ChaosOptions, root: string) {
@@ -109,7 +109,7 @@ class ChaosSession {
       const share = Math.floor(faults / nodes.length) + (part < faults % nodes.length ? 1 : 0);
       if (share === 0) continue;
       // Remove the artifacts of an earlier run with this seed, so that they are not mixed with this run's.
-      rmSync(this.#placeOf({ seed, nodes: count }), { recursive: true, force: true });
+      rmSync(this.#directoryOf({ seed, nodes: count }), { recursive: true, force: true });
       const result = await runCluster({
         seed,
         nodes: count,
@@ -127,34 +127,34 @@ class ChaosSession {
           this.#write({ seed, nodes: count }, { "history.jsonl": encodeHistory(history) }),
         onCollapse: (artifacts) => {
           if (!this.#isStopping)
-            this.#keepFiles(artifacts, { "timeline.txt": momentsText(artifacts.timeline.moments) });
+            this.#keepFiles(artifacts, { "timeline.txt": formatEvents(artifacts.timeline.events) });
         },
       });
       const isBroken = result.checks.some((check) => !check.isKept);
       const kept =
-        isBroken || isKept ? this.#keepFiles(result, { "timeline.txt": timelineText(result) }) : undefined;
-      if (kept === undefined) rmSync(this.#placeOf(result), { recursive: true, force: true });
+        isBroken || isKept ? this.#keepFiles(result, { "timeline.txt": formatTimeline(result) }) : undefined;
+      if (kept === undefined) rmSync(this.#directoryOf(result), { recursive: true, force: true });
       await result.dispose();
       const { figures, checks, findings } = result;
       const summary = { seed, nodes: count, figures, checks, findings, faults: countsOf(result.done), kept };
-      this.#written.push(summary);
-      process.stdout.write(resultText(summary));
+      this.#summaries.push(summary);
+      process.stdout.write(formatRunResult(summary));
     }
   }
 
-  #placeOf({ seed, nodes }: Pick<Left, "seed" | "nodes">): string {
+  #directoryOf({ seed, nodes }: Pick<RunArtifacts, "seed" | "nodes">): string {
     return join(this.#root, "test/.artifacts/chaos", `seed-${seed}-${nodes}-nodes`);
   }
 
-  #write(run: Pick<Left, "seed" | "nodes">, files: Readonly<Record<string, string>>): void {
-    const directory = this.#placeOf(run);
+  #write(run: Pick<RunArtifacts, "seed" | "nodes">, files: Readonly<Record<string, string>>): void {
+    const directory = this.#directoryOf(run);
     mkdirSync(directory, { recursive: true });
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   }
 
   /** Saves the files and logs next to the history, if one was written. Returns the directory. */
-  #keepFiles(artifacts: Left, files: Readonly<Record<string, string>>): string {
-    const directory = this.#placeOf(artifacts);
+  #keepFiles(artifacts: RunArtifacts, files: Readonly<Record<string, string>>): string {
+    const directory = this.#directoryOf(artifacts);
     this.#write(artifacts, files);
     for (const log of artifacts.logs) if (existsSync(log)) copyFileSync(log, join(directory, basename(log)));
     process.stderr.write(`chaos: artifacts saved in ${directory}\n`);
@@ -167,7 +167,7 @@ class ChaosSession {
    */
   #close(): number {
     const abilities = probeDisks();
-    const checks = this.#written.flatMap((one) => one.checks);
+    const checks = this.#summaries.flatMap((one) => one.checks);
     let passed = checks.filter(({ isKept }) => isKept).length;
     let failed = checks.length - passed;
     let skipped = 0;
@@ -175,7 +175,7 @@ class ChaosSession {
     const { kinds } = this.#options;
     for (const kind of kinds) {
       const missing = missingFor(kind, abilities);
-      const times = this.#written.reduce((sum, { faults }) => sum + faults[kind].installed, 0);
+      const times = this.#summaries.reduce((sum, { faults }) => sum + faults[kind].installed, 0);
       if (missing !== undefined) {
         skipped++;
         process.stdout.write(`skipped: ${kind}: ${missing}\n`);
@@ -185,7 +185,7 @@ class ChaosSession {
         lacking.push(kind);
       }
     }
-    const tried = this.#written.flatMap(({ faults }) => Object.values(faults));
+    const tried = this.#summaries.flatMap(({ faults }) => Object.values(faults));
     const installed = tried.reduce((sum, one) => sum + one.installed, 0);
     const indeterminate = tried.reduce((sum, one) => sum + one.indeterminate, 0);
     const isConclusive = indeterminate <= indeterminateShareMax * (installed + indeterminate);
@@ -199,7 +199,7 @@ class ChaosSession {
     if (json !== undefined) {
       const path = resolve(this.#root, json);
       mkdirSync(dirname(path), { recursive: true });
-      const runs = this.#written.map((one) => ({ ...one, kept: undefined }));
+      const runs = this.#summaries.map((one) => ({ ...one, kept: undefined }));
       writeFileSync(path, `${JSON.stringify({ runs, passed, failed, skipped }, undefined, 2)}\n`);
     }
     process.stdout.write(`${passed} passed, ${failed} failed, ${skipped} skipped\n`);

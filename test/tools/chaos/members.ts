@@ -11,8 +11,8 @@ import { join } from "node:path";
 import type { Prng } from "../../../src/base/prng.ts";
 import { bodyOf, ClusterNode, type Exit, statusOf } from "../../e2e/cluster.ts";
 import { pause } from "./clock.ts";
-import { Disk, unmountLeft } from "./disks.ts";
-import { Network, type Place } from "./network.ts";
+import { Disk, unmountStale } from "./disks.ts";
+import { Network, type MemberPorts } from "./network.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface MembersOptions {
@@ -31,7 +31,7 @@ export interface UnexpectedExit {
   readonly id: string;
   readonly exit: Exit;
   /** The last lines of the member's log. */
-  readonly said: string;
+  readonly logTail: string;
 }
 
 type Expectation = (exit: Exit) => boolean;
@@ -76,14 +76,14 @@ export class Member {
     this.#timeline.add(this.id, `started as process ${this.node.pid}`);
     void this.node.exit.then((exit) => {
       this.#setUp(false);
-      const end = endOf(exit, { isExpected: this.#expected?.(exit) === true, isDamaged: this.isDamaged });
+      const end = classifyExit(exit, { isExpected: this.#expected?.(exit) === true, isDamaged: this.isDamaged });
       if (end === "damage-noticed") this.outBecause = "its directory was corrupted";
       this.#timeline.add(
         this.id,
-        `exited: ${exitText(exit)}${end === "unexpected" ? " (unexpected)" : ""}`,
+        `exited: ${formatExit(exit)}${end === "unexpected" ? " (unexpected)" : ""}`,
       );
       if (end !== "unexpected") return;
-      this.#unexpected.push({ id: this.id, exit, said: this.node.stderr.split("\n").slice(-12).join("\n") });
+      this.#unexpected.push({ id: this.id, exit, logTail: this.node.stderr.split("\n").slice(-12).join("\n") });
     });
   }
 
@@ -122,41 +122,41 @@ export class Member {
  * is then out of the run. An expected exit takes precedence: a power cut, for example, has the same exit
  * code, but the member restarts.
  */
-export function endOf(
+export function classifyExit(
   exit: Exit,
   { isExpected, isDamaged }: { readonly isExpected: boolean; readonly isDamaged: boolean },
 ): "expected" | "damage-noticed" | "unexpected" {
   if (isExpected) return "expected";
-  return isDamaged && isRefusal(exit) ? "damage-noticed" : "unexpected";
+  return isDamaged && isStorageRejection(exit) ? "damage-noticed" : "unexpected";
 }
 
 /**
  * Returns true for untrustworthy storage (70), a directory that is unusable (73) or may not join (78), or an
  * abort in LevelDB.
  */
-export function isRefusal({ code, signal }: Exit): boolean {
+export function isStorageRejection({ code, signal }: Exit): boolean {
   return code === 70 || code === 73 || code === 78 || signal === "SIGABRT";
 }
 
-export function exitText({ code, signal }: Exit): string {
+export function formatExit({ code, signal }: Exit): string {
   return signal === null ? `exit code ${code}` : signal;
 }
 
 export class Members {
-  readonly place: string;
+  readonly directory: string;
   readonly all: readonly Member[];
   readonly network: Network;
   readonly unexpected: UnexpectedExit[];
   readonly #disks: readonly Disk[];
 
   private constructor(parts: {
-    place: string;
+    directory: string;
     all: readonly Member[];
     network: Network;
     disks: readonly Disk[];
     unexpected: UnexpectedExit[];
   }) {
-    this.place = parts.place;
+    this.directory = parts.directory;
     this.all = parts.all;
     this.network = parts.network;
     this.#disks = parts.disks;
@@ -187,7 +187,7 @@ export class Members {
       const node = new ClusterNode({
         id,
         url: `http://127.0.0.1:${httpPort}`,
-        place: directory,
+        directory,
         config: join(directory, `${id}.yaml`),
         data: join(disk?.path ?? directory, `${id}-data`),
         onText: (text) => {
@@ -198,9 +198,9 @@ export class Members {
       network.setUp(id, false);
       return new Member(node, { disk, timeline, setUp: (isUp) => network.setUp(id, isUp), unexpected });
     });
-    const members = new Members({ place: directory, all, network, disks, unexpected });
+    const members = new Members({ directory, all, network, disks, unexpected });
     try {
-      await members.#found(addresses);
+      await members.#bootstrap(addresses);
     } catch (error) {
       await members.destroy();
       throw error;
@@ -208,15 +208,15 @@ export class Members {
     return members;
   }
 
-  async #found(addresses: readonly Place[]): Promise<void> {
-    const direct = ({ peerPort }: Place) => `127.0.0.1:${peerPort}`;
+  async #bootstrap(addresses: readonly MemberPorts[]): Promise<void> {
+    const direct = ({ peerPort }: MemberPorts) => `127.0.0.1:${peerPort}`;
     for (const self of addresses) this.#write(self, addresses, direct);
     for (const { node } of this.all) await node.init();
     for (const member of this.all) member.start();
     await this.leader();
     await Promise.all(this.all.map((member) => member.terminate()));
     for (const self of addresses) {
-      const seen = (other: Place) =>
+      const seen = (other: MemberPorts) =>
         other === self ? direct(self) : this.network.peerAddress(self.id, other.id);
       this.#write(self, addresses, seen);
     }
@@ -224,7 +224,7 @@ export class Members {
     await this.leader();
   }
 
-  #write(self: Place, addresses: readonly Place[], peerOf: (directory: Place) => string): void {
+  #write(self: MemberPorts, addresses: readonly MemberPorts[], peerOf: (directory: MemberPorts) => string): void {
     const file = {
       clusterName: "chaos",
       members: addresses.map((directory) => ({
@@ -240,11 +240,11 @@ export class Members {
       listen: { http: `127.0.0.1:${self.httpPort}`, peer: `127.0.0.1:${self.peerPort}` },
     };
     // JSON is valid YAML.
-    writeFileSync(join(this.place, `${self.id}.yaml`), JSON.stringify(file, undefined, 2));
+    writeFileSync(join(this.directory, `${self.id}.yaml`), JSON.stringify(file, undefined, 2));
   }
 
   /** The members that are still part of the run. */
-  get left(): readonly Member[] {
+  get remaining(): readonly Member[] {
     return this.all.filter(({ outBecause }) => outBecause === undefined);
   }
 
@@ -255,7 +255,7 @@ export class Members {
   /** Returns the member that reports itself as leader in the highest term, or undefined if there is none. */
   async currentLeader(): Promise<Member | undefined> {
     const found = await Promise.all(
-      this.left
+      this.remaining
         .filter(({ isUp }) => isUp)
         .map(async (member) => {
           const view = await bodyOf(`${member.node.url}/v1/cluster`);
@@ -280,7 +280,7 @@ export class Members {
   async unready(limitMs: number): Promise<readonly Member[]> {
     const until = performance.now() + limitMs;
     for (;;) {
-      const { left: remaining } = this;
+      const { remaining } = this;
       const readiness = await Promise.all(remaining.map((member) => member.isReady()));
       const lacking = remaining.filter((_, i) => readiness[i] !== true);
       if (lacking.length === 0 || performance.now() >= until) return lacking;
@@ -304,7 +304,7 @@ export class Members {
     }
     await this.network.close();
     for (const disk of this.#disks) disk.unmount();
-    rmSync(this.place, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
@@ -321,7 +321,7 @@ function sweep(): void {
     try {
       if (isAlive(Number(readFileSync(join(directory, ownerFile), "utf8")))) continue;
       for (const disk of readdirSync(directory).filter((one) => one.endsWith("-disk"))) {
-        unmountLeft(join(directory, disk));
+        unmountStale(join(directory, disk));
       }
       rmSync(directory, { recursive: true, force: true });
     } catch {

@@ -1,10 +1,10 @@
 /** The messages between the controller and its client processes. Types only. */
 
-import type { Grip } from "../check/resource.ts";
+import type { FencedAccess } from "../check/resource.ts";
 import type { Records } from "../check/writer.ts";
 
 /** The cluster that an application connects to, and the workload that it runs. */
-export interface ProgramSpec {
+export interface ApplicationSpec {
   readonly seed: number;
   /** The API URL of each member, as seen by clients. */
   readonly urls: readonly string[];
@@ -17,7 +17,7 @@ export interface ProgramSpec {
   readonly thinkMs: number;
 }
 
-export interface WorkloadSpec extends ProgramSpec {
+export interface WorkloadSpec extends ApplicationSpec {
   /**
    * The names of the applications that this process runs. If empty, it only handles `sleep` and `rival`
    * requests.
@@ -45,9 +45,9 @@ export type ToWorkload =
 export type FromWorkload =
   | { readonly kind: "ready" }
   /** A call to `Resource.use`. */
-  | { readonly kind: "use"; readonly id: number; readonly grip: Grip; readonly read: number | undefined }
+  | { readonly kind: "use"; readonly id: number; readonly grip: FencedAccess; readonly read: number | undefined }
   /** The number of operations completed so far, sent twice per second. */
-  | { readonly kind: "count"; readonly answered: number }
+  | { readonly kind: "count"; readonly completed: number }
   /** The client holds the lock with a valid lease, and pauses itself right after sending this message. */
   | { readonly kind: "asleep"; readonly name: string; readonly fence: number }
   | { readonly kind: "slept"; readonly name: string; readonly outcome: SleepOutcome }
@@ -58,7 +58,7 @@ export type FromWorkload =
 export type SleepOutcome =
   /** The cluster did not grant the lock in time. */
   | { readonly kind: "no-hold" }
-  | { readonly kind: "wrote"; readonly accepted: boolean; readonly believedAfter: boolean };
+  | { readonly kind: "wrote"; readonly accepted: boolean; readonly wasValidAfter: boolean };
 
 export interface WorkloadReport extends Records {
   /** Violations of the API's or the client library's contract. */

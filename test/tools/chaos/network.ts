@@ -5,7 +5,7 @@
  */
 import { createProxy, type Flow, type Proxy, Valve } from "./proxy.ts";
 
-export interface Place {
+export interface MemberPorts {
   readonly id: string;
   /** The ports on which the process listens. */
   readonly peerPort: number;
@@ -24,7 +24,7 @@ export class Network {
     this.#ids = ids;
   }
 
-  static async open(members: readonly Place[]): Promise<Network> {
+  static async open(members: readonly MemberPorts[]): Promise<Network> {
     const network = new Network(members.map(({ id }) => id));
     for (const { id, peerPort, httpPort } of members) {
       for (const other of members) if (other.id !== id) await network.#add(other.id, id, peerPort);
@@ -66,16 +66,16 @@ export class Network {
 
   /** Applies a fault to the traffic from `from` to `to`. The name `clients` stands for all clients. */
   disturb(from: string, to: string, fault: Partial<Flow>): Undo {
-    return this.#valve(from, to).ask(fault);
+    return this.#valve(from, to).apply(fault);
   }
 
   disturbBoth(a: string, b: string, fault: Partial<Flow>): Undo {
-    return together([this.disturb(a, b, fault), this.disturb(b, a, fault)]);
+    return combineUndos([this.disturb(a, b, fault), this.disturb(b, a, fault)]);
   }
 
   /** Partitions the two groups from each other, in both directions. */
   split(one: readonly string[], other: readonly string[], passes: Flow["passes"]): Undo {
-    return together(one.flatMap((a) => other.map((b) => this.disturbBoth(a, b, { passes }))));
+    return combineUndos(one.flatMap((a) => other.map((b) => this.disturbBoth(a, b, { passes }))));
   }
 
   /** Resets all connections between the two members, regardless of which one dialed. */
@@ -96,7 +96,7 @@ export class Network {
   }
 }
 
-export function together(undos: readonly Undo[]): Undo {
+export function combineUndos(undos: readonly Undo[]): Undo {
   return () => {
     for (const undo of undos) undo();
   };

@@ -23,20 +23,20 @@ export async function writeLate(
   let outcome = { kind: "no-hold" } as SleepOutcome;
   const loss = await client.holdfast
     .withLock(name, { waitMs }, async (lock) => {
-      const hold = client.believe(lock, [resource]);
+      const hold = client.trackHold(lock, [resource]);
       const read = await client.use(lock, resource);
       if (read === undefined || !hold.isHeld()) return hold.end();
       await stop(lock.fence);
       // Issue the write first, before any timer or I/O can reveal how much time has passed.
       const writing = client.use(lock, resource, read);
       const wasValidAfter = hold.isHeld();
-      outcome = { kind: "wrote", accepted: (await writing) !== undefined, believedAfter: wasValidAfter };
+      outcome = { kind: "wrote", accepted: (await writing) !== undefined, wasValidAfter };
       hold.end();
     })
     .catch((error: unknown) => error);
   if (loss !== undefined && !(loss instanceof HoldfastError)) throw loss;
   if (outcome.kind === "wrote" && !(loss instanceof LockLostError))
-    options.complain(`${options.name} lost ${name}, but withLock did not report it: ${String(loss)}`);
+    options.reportViolation(`${options.name} lost ${name}, but withLock did not report it: ${String(loss)}`);
   await client.holdfast.close();
   return outcome;
 }
@@ -47,7 +47,7 @@ export async function writeMeanwhile(options: ClientOptions, name: string): Prom
   const resource = lockOf(name);
   const fence = await client.holdfast
     .withLock(name, { waitMs }, async (lock) => {
-      const hold = client.believe(lock, [resource]);
+      const hold = client.trackHold(lock, [resource]);
       const read = await client.use(lock, resource);
       const isWritten =
         hold.isHeld() && read !== undefined && (await client.use(lock, resource, read)) === read;

@@ -93,7 +93,7 @@ it("the chaos proxy forwards data and half-closes in both directions", async () 
 it("the chaos proxy can drop one direction of a connection while the other keeps flowing", async () => {
   const { near, far, up, proxy } = await openProxied();
 
-  up.ask({ passes: "swallow" });
+  up.apply({ passes: "swallow" });
   near.socket.write("lost");
   far.socket.write("heard");
   await until(() => near.read() === "heard");
@@ -107,7 +107,7 @@ it("the chaos proxy can drop one direction of a connection while the other keeps
 it("when a link heals, the chaos proxy resets only the connections that lost data", async () => {
   const [broken, intact] = [await openProxied(), await openProxied()];
 
-  const heals = [broken.up.ask({ passes: "swallow" }), intact.up.ask({ passes: "swallow" })];
+  const heals = [broken.up.apply({ passes: "swallow" }), intact.up.apply({ passes: "swallow" })];
   broken.near.socket.write("lost");
   await pause(50);
   for (const heal of heals) heal();
@@ -121,7 +121,7 @@ it("when a link heals, the chaos proxy resets only the connections that lost dat
 it("the chaos proxy delivers held data complete and in order once the link heals", async () => {
   const { near, far, up } = await openProxied();
 
-  const heal = up.ask({ passes: "hold" });
+  const heal = up.apply({ passes: "hold" });
   for (let i = 0; i < 100; i++) near.socket.write(`${i} `);
   await pause(50);
   expect(far.read()).toBe("");
@@ -134,10 +134,10 @@ it("the chaos proxy delivers held data complete and in order once the link heals
 it("overlapping link faults combine to the worst effect and can be undone one by one", async () => {
   const valve = new Valve();
 
-  const slow = valve.ask({ delayMs: 20, bytesPerSecond: 1_000 });
-  const slower = valve.ask({ delayMs: 30, bytesPerSecond: 5_000 });
-  const held = valve.ask({ passes: "hold" });
-  const lost = valve.ask({ passes: "swallow" });
+  const slow = valve.apply({ delayMs: 20, bytesPerSecond: 1_000 });
+  const slower = valve.apply({ delayMs: 30, bytesPerSecond: 5_000 });
+  const held = valve.apply({ passes: "hold" });
+  const lost = valve.apply({ passes: "swallow" });
   expect(valve.flow).toEqual({ passes: "swallow", delayMs: 50, bytesPerSecond: 1_000 });
 
   lost();
@@ -153,7 +153,7 @@ it("overlapping link faults combine to the worst effect and can be undone one by
 it("the chaos proxy applies latency and a rate limit to one direction only", async () => {
   const { near, far, up } = await openProxied();
 
-  up.ask({ delayMs: 80, bytesPerSecond: 10_000 });
+  up.apply({ delayMs: 80, bytesPerSecond: 10_000 });
   const since = performance.now();
   near.socket.write("x".repeat(1_000));
   far.socket.write("at once");
@@ -167,8 +167,8 @@ it("the chaos proxy applies latency and a rate limit to one direction only", asy
 it("a connection opened through a cut link is not refused, but receives nothing", async () => {
   const { up, down, proxy } = await openProxied();
 
-  up.ask({ passes: "swallow" });
-  down.ask({ passes: "swallow" });
+  up.apply({ passes: "swallow" });
+  down.apply({ passes: "swallow" });
   const late = dial(proxy.address);
   late.socket.write("anybody?");
   await pause(80);
@@ -179,7 +179,7 @@ it("a connection opened through a cut link is not refused, but receives nothing"
 it("a connection reset behind a cut link is not propagated until the link heals", async () => {
   const { near, far, down } = await openProxied();
 
-  const heal = down.ask({ passes: "swallow" });
+  const heal = down.apply({ passes: "swallow" });
   far.socket.resetAndDestroy();
   await pause(80);
   expect(near.isClosed()).toBe(false);
@@ -195,7 +195,7 @@ it("the chaos proxy refuses connections while its target is down, unless the lin
   const refused = dial(proxy.address);
   await until(() => refused.isClosed());
 
-  up.ask({ passes: "swallow" });
+  up.apply({ passes: "swallow" });
   await pause(20);
   const silent = dial(proxy.address);
   await pause(80);
@@ -253,7 +253,7 @@ it("the chaos proxy leaks no socket when it resets a connection whose FIN it has
   // Sockets left by earlier tests in this process.
   const others = sockets();
   const { near, far, up, proxy } = await openProxied();
-  const open = up.ask({ passes: "hold" });
+  const open = up.apply({ passes: "hold" });
   near.socket.end();
   // Let the FIN reach the proxy, which must hold it back.
   await pause(50);

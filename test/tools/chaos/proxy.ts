@@ -22,7 +22,7 @@ export const openFlow: Flow = { passes: "all", delayMs: 0, bytesPerSecond: Numbe
 
 /** One direction of one link. Faults may overlap, and combine to the worst effect. */
 export class Valve {
-  readonly #asked = new Set<Partial<Flow>>();
+  readonly #faults = new Set<Partial<Flow>>();
   readonly #pipes = new Set<() => void>();
   #flow: Flow = openFlow;
 
@@ -31,12 +31,12 @@ export class Valve {
   }
 
   /** Applies a fault. Returns an idempotent function that undoes it. */
-  ask(fault: Partial<Flow>): () => void {
+  apply(fault: Partial<Flow>): () => void {
     const applied = { ...fault };
-    this.#asked.add(applied);
+    this.#faults.add(applied);
     this.#change();
     return () => {
-      if (this.#asked.delete(applied)) this.#change();
+      if (this.#faults.delete(applied)) this.#change();
     };
   }
 
@@ -47,7 +47,7 @@ export class Valve {
   }
 
   #change(): void {
-    const all = [...this.#asked];
+    const all = [...this.#faults];
     const worst = (passes: Flow["passes"]) => all.some((one) => one.passes === passes);
     this.#flow = {
       passes: worst("swallow") ? "swallow" : worst("hold") ? "hold" : "all",
@@ -101,7 +101,7 @@ class TcpProxy implements Proxy {
     // other.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
     this.#server.on("error", () => {});
-    this.#unwatch = options.up.watch(() => this.#listenOrNot());
+    this.#unwatch = options.up.watch(() => this.#updateListening());
   }
 
   get address(): string {
@@ -126,10 +126,10 @@ class TcpProxy implements Proxy {
 
   setTargetUp(isUp: boolean): void {
     this.#isTargetUp = isUp;
-    this.#listenOrNot();
+    this.#updateListening();
   }
 
-  #listenOrNot(): void {
+  #updateListening(): void {
     const shouldListen = !this.#isClosed && (this.#isTargetUp || this.#options.up.flow.passes !== "all");
     if (shouldListen && !this.#server.listening) this.#server.listen(this.#port, "127.0.0.1");
     if (!shouldListen && this.#server.listening) this.#server.close();
@@ -242,7 +242,7 @@ class Pipe {
   readonly #source: Socket;
   readonly #sink: Socket;
   readonly #valve: Valve;
-  readonly #cannotGoOn: () => void;
+  readonly #onDataLoss: () => void;
   readonly #queue: Piece[] = [];
   #queuedBytes = 0;
   /** When the throttled link can send again. */
@@ -256,9 +256,9 @@ class Pipe {
     this.#source = source;
     this.#sink = sink;
     this.#valve = valve;
-    this.#cannotGoOn = onDataLoss;
-    source.on("data", (chunk) => this.#take(chunk));
-    source.on("end", () => this.#take(undefined));
+    this.#onDataLoss = onDataLoss;
+    source.on("data", (chunk) => this.#enqueue(chunk));
+    source.on("end", () => this.#enqueue(undefined));
     sink.on("drain", () => this.#resume());
     source.resume();
   }
@@ -277,7 +277,7 @@ class Pipe {
     this.#pump();
   }
 
-  #take(chunk: Buffer | undefined): void {
+  #enqueue(chunk: Buffer | undefined): void {
     if (this.#isStopped) return;
     const { passes, delayMs, bytesPerSecond } = this.#valve.flow;
     if (passes === "swallow") {
@@ -335,7 +335,7 @@ class Pipe {
       this.#hasHole = true;
     }
     if (passes !== "all") return;
-    if (this.#hasHole) this.#cannotGoOn();
+    if (this.#hasHole) this.#onDataLoss();
     else this.#pump();
   }
 

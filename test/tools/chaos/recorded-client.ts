@@ -6,25 +6,25 @@ import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
 import { createConnectedHost } from "../../../src/clients/typescript/connection.ts";
 import { createHoldfastOn, type Holdfast } from "../../../src/clients/typescript/holdfast.ts";
 import { type ClientHost, machineHost } from "../../../src/clients/typescript/host.ts";
-import type { HttpAnswer, HttpRequest } from "../../../src/clients/typescript/http-types.ts";
-import { NoAnswer } from "../../../src/clients/typescript/request-failures.ts";
+import type { ClientHttpResponse, ClientHttpRequest } from "../../../src/clients/typescript/http-types.ts";
+import { NoResponse } from "../../../src/clients/typescript/request-failures.ts";
 import { createRequests, type Requests } from "../../../src/clients/typescript/requests.ts";
 import type { Lock } from "../../../src/index.ts";
-import type { Told } from "../check/answers.ts";
+import type { HistoryResponse } from "../check/responses.ts";
 import { ExchangeHistory } from "../check/exchange-history.ts";
-import type { Asked } from "../check/history.ts";
-import type { Grip } from "../check/resource.ts";
+import type { ClaimTarget } from "../check/history.ts";
+import type { FencedAccess } from "../check/resource.ts";
 import type { HistoryWriter } from "../check/writer.ts";
 import { nowMs } from "./clock.ts";
-import type { ProgramSpec } from "./messages.ts";
+import type { ApplicationSpec } from "./messages.ts";
 
 export interface ClientOptions {
   readonly name: string;
-  readonly spec: ProgramSpec;
+  readonly spec: ApplicationSpec;
   readonly history: HistoryWriter;
-  readonly complain: (text: string) => void;
+  readonly reportViolation: (text: string) => void;
   /** Calls `Resource.use` on the resource that the locks protect. */
-  readonly use: (grip: Grip, read: number | undefined) => Promise<number | undefined>;
+  readonly use: (grip: FencedAccess, read: number | undefined) => Promise<number | undefined>;
 }
 
 export interface Transport {
@@ -41,7 +41,7 @@ export interface Transport {
 }
 
 /** The application's view of whether a lock that it acquired is still valid. */
-export interface Belief {
+export interface TrackedHold {
   /** Returns true while the library guarantees that the lock is held. */
   isHeld(): boolean;
   /** Must be called before the lock is released. */
@@ -54,12 +54,12 @@ export class RecordedClient {
   readonly #host: ClientHost;
   readonly #exchanges: ExchangeHistory;
   readonly #requests: Requests;
-  readonly #beliefs = new Set<Belief>();
+  readonly #holds = new Set<TrackedHold>();
   #isKilled = false;
 
   constructor(options: ClientOptions, { isConnected, hasThread }: Transport) {
     this.#o = options;
-    const { name, spec, history, complain: reportViolation } = options;
+    const { name, spec, history, reportViolation } = options;
     const broken = (rule: string, detail: string): void => reportViolation(`${name}: ${rule}: ${detail}`);
     this.#exchanges = new ExchangeHistory({ name, history, broken });
     this.#host = isConnected ? createConnectedHost() : machineHost;
@@ -80,12 +80,12 @@ export class RecordedClient {
     this.#requests = createRequests({ endpoints, timeoutMs: 5_000, host: recorded(machineHost) });
   }
 
-  async #exchange(host: ClientHost, url: string, request: HttpRequest): Promise<HttpAnswer> {
+  async #exchange(host: ClientHost, url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
     const { pathname, search } = new URL(url);
     const { method = "GET", body } = request;
     const sent = { method, target: pathname + search, body: body === undefined ? {} : JSON.parse(body) };
     if (this.#isKilled) return new Promise(() => undefined);
-    const recordResponse = this.#exchanges.ask(sent);
+    const recordResponse = this.#exchanges.recordRequest(sent);
     const response = await host.exchange(url, request).catch((error: Error) => error);
     if (this.#isKilled) return new Promise(() => undefined);
     if (response instanceof Error) throw response;
@@ -97,34 +97,34 @@ export class RecordedClient {
    * Sends a plain HTTP request, for reads and operator actions that the library does not offer. Returns an
    * empty object if no node responds.
    */
-  async ask(request: ApiRequest): Promise<Readonly<Record<string, unknown>>> {
+  async request(request: ApiRequest): Promise<Readonly<Record<string, unknown>>> {
     const response = await this.#requests.request(request).catch((error: unknown) => {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
     });
     return { ...response?.body };
   }
 
   /** Starts recording the interval during which the application treats a newly acquired lock as held. */
-  believe(lock: Lock, resources: readonly Asked[]): Belief {
+  trackHold(lock: Lock, resources: readonly ClaimTarget[]): TrackedHold {
     const from = nowMs();
     let until = from + lock.remainingMs();
     const end = (): void => {
-      if (!this.#beliefs.delete(hold)) return;
+      if (!this.#holds.delete(hold)) return;
       const to = Math.min(nowMs(), until);
       const { claimId, fence } = lock;
       const sessionId = this.#exchanges.sessionOf(claimId);
       for (const asked of resources)
-        this.#o.history.believed({ client: this.#o.name, sessionId, claimId, asked, fence, from, to });
+        this.#o.history.addLeaseInterval({ client: this.#o.name, sessionId, claimId, asked, fence, from, to });
     };
     const isHeld = (): boolean => {
       const now = nowMs();
       const leftMs = lock.remainingMs();
       if (leftMs === 0) end();
-      if (this.#beliefs.has(hold)) until = now + leftMs;
-      return this.#beliefs.has(hold);
+      if (this.#holds.has(hold)) until = now + leftMs;
+      return this.#holds.has(hold);
     };
     const hold = { isHeld, end };
-    this.#beliefs.add(hold);
+    this.#holds.add(hold);
     lock.signal.addEventListener("abort", end);
     return hold;
   }
@@ -133,18 +133,18 @@ export class RecordedClient {
    * Reads the resource with the lock's fencing token, or writes the value derived from `read`. Returns
    * undefined if the resource rejects the token.
    */
-  use({ fence }: Lock, resource: Pick<Grip, "name" | "mode">, read?: number): Promise<number | undefined> {
+  use({ fence }: Lock, resource: Pick<FencedAccess, "name" | "mode">, read?: number): Promise<number | undefined> {
     return this.#o.use({ ...resource, fence, client: this.#o.name }, read);
   }
 
   kill(): void {
-    for (const hold of this.#beliefs) hold.end();
+    for (const hold of this.#holds) hold.end();
     this.#exchanges.abandon();
     this.#isKilled = true;
     this.#host.close?.();
   }
 }
 
-function toRecordedResponse({ status, headers, body, ...response }: HttpAnswer): Told {
-  return { status, headers: headers as Told["headers"], body: body ?? JSON.parse(response.text || "{}") };
+function toRecordedResponse({ status, headers, body, ...response }: ClientHttpResponse): HistoryResponse {
+  return { status, headers: headers as HistoryResponse["headers"], body: body ?? JSON.parse(response.text || "{}") };
 }

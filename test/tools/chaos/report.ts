@@ -2,9 +2,9 @@
 import { formatFindings } from "../check/format.ts";
 import type { Operation } from "../check/history.ts";
 import type { Figures } from "./figures.ts";
-import { type Check, type Done, injectionText, type RunResult } from "./run.ts";
+import { type ChaosCheck, type CompletedFault, formatInjection, type RunResult } from "./run.ts";
 import { type FaultKind, faultKinds } from "./schedule.ts";
-import type { Moment } from "./timeline.ts";
+import type { TimelineEvent } from "./timeline.ts";
 
 export interface FaultCount {
   installed: number;
@@ -14,7 +14,7 @@ export interface FaultCount {
 
 export type FaultCounts = Readonly<Record<FaultKind, Readonly<FaultCount>>>;
 
-export function countsOf(done: readonly Done[]): FaultCounts {
+export function countsOf(done: readonly CompletedFault[]): FaultCounts {
   const counts = Object.fromEntries(
     faultKinds.map((kind) => [kind, { installed: 0, skipped: 0, indeterminate: 0 }]),
   ) as Record<FaultKind, FaultCount>;
@@ -22,11 +22,11 @@ export function countsOf(done: readonly Done[]): FaultCounts {
   return counts;
 }
 
-export function resultText(result: {
+export function formatRunResult(result: {
   readonly seed: number;
   readonly nodes: number;
   readonly figures: Figures;
-  readonly checks: readonly Check[];
+  readonly checks: readonly ChaosCheck[];
   readonly faults: FaultCounts;
   readonly kept: string | undefined;
 }): string {
@@ -65,14 +65,14 @@ function sumOf({ installed, skipped, indeterminate }: FaultCount): number {
 }
 
 /** Formats the checks, the faults and then all events in chronological order. */
-export function timelineText({ timeline, history, done, checks, findings }: RunResult): string {
+export function formatTimeline({ timeline, history, done, checks, findings }: RunResult): string {
   const operations = history.operations.flatMap(eventsOf);
-  const holds = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): Moment[] => [
+  const holds = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): TimelineEvent[] => [
     { at: from, who: client, text: `holds ${claimId} (${asked.mode} ${asked.name}, fence ${fence})` },
     { at: to, who: client, text: `no longer holds ${claimId}` },
   ]);
   const uses = history.uses.map(
-    ({ client, name, mode, fence, at, accepted, read, wrote }): Moment => ({
+    ({ client, name, mode, fence, at, accepted, read, wrote }): TimelineEvent => ({
       at,
       who: "resource",
       text: `${accepted ? "accepted" : "REJECTED"} ${mode} ${name} from ${client}, fence ${fence}, ${read} to ${wrote}`,
@@ -81,14 +81,14 @@ export function timelineText({ timeline, history, done, checks, findings }: RunR
   return [
     ...checks.map(({ name, isKept, detail }) => `${isKept ? "ok" : "FAILED"}: ${name}: ${detail}`),
     formatFindings(history, findings),
-    ...done.map(({ fault, injection }) => `fault ${fault.index} ${fault.kind}: ${injectionText(injection)}`),
+    ...done.map(({ fault, injection }) => `fault ${fault.index} ${fault.kind}: ${formatInjection(injection)}`),
     "",
-    momentsText([...timeline.moments, ...operations, ...holds, ...uses]),
+    formatEvents([...timeline.events, ...operations, ...holds, ...uses]),
   ].join("\n");
 }
 
 /** Formats the events in chronological order, with times in seconds since the first. */
-export function momentsText(moments: readonly Moment[]): string {
+export function formatEvents(moments: readonly TimelineEvent[]): string {
   const sorted = moments.toSorted((a, b) => a.at - b.at);
   const start = sorted[0]?.at ?? 0;
   const lines = sorted.map(({ at, who, text }) => {
@@ -98,9 +98,9 @@ export function momentsText(moments: readonly Moment[]): string {
   return lines.join("");
 }
 
-function eventsOf(operation: Operation): readonly Moment[] {
+function eventsOf(operation: Operation): readonly TimelineEvent[] {
   const { id, client, sentAt, answeredAt, revision, answer, ...rest } = operation;
-  const sent: Moment = { at: sentAt, who: client, text: `#${id} ${JSON.stringify(rest)}` };
+  const sent: TimelineEvent = { at: sentAt, who: client, text: `#${id} ${JSON.stringify(rest)}` };
   if (answeredAt === undefined) return [{ ...sent, text: `${sent.text} (no response)` }];
   return [
     sent,

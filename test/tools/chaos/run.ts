@@ -10,15 +10,15 @@ import { checkHistory } from "../check/all.ts";
 import { fencedRule } from "../check/fenced.ts";
 import type { Finding, Healthy, History } from "../check/history.ts";
 import { nowMs, pause } from "./clock.ts";
-import type { DiskAbilities } from "./disks.ts";
-import { carryOut, type FaultContext, type Injection } from "./faults.ts";
-import { type Figures, figuresOf, type Window } from "./figures.ts";
+import type { DiskCapabilities } from "./disks.ts";
+import { injectFault, type FaultContext, type Injection } from "./faults.ts";
+import { type Figures, figuresOf, type FaultWindow } from "./figures.ts";
 import { Languages } from "./languages.ts";
-import { exitText, Members, timing, ttlMs } from "./members.ts";
+import { formatExit, Members, timing, ttlMs } from "./members.ts";
 import type { WorkloadSpec } from "./messages.ts";
 import { createSchedule, type FaultKind, type PlannedFault, type Strike } from "./schedule.ts";
 import { Timeline } from "./timeline.ts";
-import { ChaosWatchers, faultIn, type Heard } from "./watchers.ts";
+import { ChaosWatchers, findDiscrepancy, type WatcherLog } from "./watchers.ts";
 import { controlHistory, fencedName, historyOf, unfencedName, Workers } from "./workers.ts";
 
 export interface RunOptions {
@@ -27,7 +27,7 @@ export interface RunOptions {
   readonly faults: number;
   readonly mustHave: readonly FaultKind[];
   readonly kinds: readonly FaultKind[];
-  readonly abilities: DiskAbilities;
+  readonly abilities: DiskCapabilities;
   readonly progress: (line: string) => void;
   /** Returns true after a signal, when no more faults should be injected. */
   readonly isStopping: () => boolean;
@@ -36,11 +36,11 @@ export interface RunOptions {
   /** Called before the history is checked, so that it is saved even if a checker hangs or throws. */
   readonly onHistory: (history: History) => void;
   /** Called before the run rejects, while its files still exist. */
-  readonly onCollapse: (artifacts: Left) => void;
+  readonly onCollapse: (artifacts: RunArtifacts) => void;
 }
 
 /** The artifacts that are available for debugging, however far the run got. */
-export interface Left {
+export interface RunArtifacts {
   readonly seed: number;
   readonly nodes: number;
   readonly timeline: Timeline;
@@ -48,22 +48,22 @@ export interface Left {
   readonly logs: readonly string[];
 }
 
-export interface Done {
+export interface CompletedFault {
   readonly fault: PlannedFault;
   readonly injection: Injection;
 }
 
-export interface Check {
+export interface ChaosCheck {
   readonly name: string;
   readonly isKept: boolean;
   /** The measured value, or the cause of the failure. */
   readonly detail: string;
 }
 
-export interface RunResult extends Left {
-  readonly done: readonly Done[];
+export interface RunResult extends RunArtifacts {
+  readonly done: readonly CompletedFault[];
   readonly figures: Figures;
-  readonly checks: readonly Check[];
+  readonly checks: readonly ChaosCheck[];
   readonly findings: readonly Finding[];
   readonly history: History;
   /** Tears down the cluster, including its logs. */
@@ -90,7 +90,7 @@ export async function runCluster(options: RunOptions): Promise<RunResult> {
   try {
     return await run.play();
   } catch (error) {
-    options.onCollapse(run.left());
+    options.onCollapse(run.artifacts());
     await run.end();
     throw error;
   }
@@ -99,13 +99,13 @@ export async function runCluster(options: RunOptions): Promise<RunResult> {
 class Run {
   readonly #options: RunOptions;
   readonly #timeline = new Timeline(nowMs);
-  readonly #complaints: string[] = [];
-  readonly #done: Done[] = [];
-  readonly #windows: Window[] = [];
+  readonly #violations: string[] = [];
+  readonly #done: CompletedFault[] = [];
+  readonly #windows: FaultWindow[] = [];
   readonly #healthy: Healthy[] = [];
-  readonly #checks: Check[] = [];
+  readonly #checks: ChaosCheck[] = [];
   readonly #began = nowMs();
-  #aftermathWindow: Window | undefined;
+  #aftermathWindow: FaultWindow | undefined;
   #members: Members | undefined;
   #workers: Workers | undefined;
   #languages: Languages | undefined;
@@ -116,7 +116,7 @@ class Run {
     this.#closed = options.onOpen(() => this.end());
   }
 
-  left(): Left {
+  artifacts(): RunArtifacts {
     const { seed, nodes } = this.#options;
     const logs = this.#members?.all.map(({ node }) => node.logPath) ?? [];
     return { seed, nodes, timeline: this.#timeline, logs };
@@ -144,7 +144,7 @@ class Run {
     this.#workers = workers;
     const languages = new Languages(workers.resource);
     this.#languages = languages;
-    await languages.start(spec, (text) => this.#say(text));
+    await languages.start(spec, (text) => this.#report(text));
     await workers.begin();
     const watchers = new ChaosWatchers(members.urls);
     const control = this.#control(workers);
@@ -164,8 +164,8 @@ class Run {
       drainedMs !== undefined,
       drainedMs === undefined ? `not within ${limit} ms` : `after ${Math.round(drainedMs)} ms`,
     );
-    await this.#lastWords(members);
-    await this.#watched(watchers);
+    await this.#checkEveryMember(members);
+    await this.#checkWatchers(watchers);
     return this.#verdict({ members, workers, languages, spec, quiet, recoveryMs });
   }
 
@@ -174,7 +174,7 @@ class Run {
     this.#timeline.add("chaos", `${isKept ? "ok" : "FAILED"}: ${name}: ${detail}`);
   }
 
-  #say(text: string): void {
+  #report(text: string): void {
     this.#timeline.add("chaos", text);
     this.#options.progress(
       `${this.#options.nodes} nodes, ${((nowMs() - this.#began) / 1_000).toFixed(0)} s: ${text}`,
@@ -199,14 +199,14 @@ class Run {
       `${open.reason}; ${seen[0]?.detail ?? "not detected"}`,
     );
     this.#check("control: with fencing, a stale write is rejected", guarded.staleAccepted === false, guarded.reason);
-    this.#say(`control: unguarded, ${open.reason}; guarded, ${guarded.reason}`);
+    this.#report(`control: unguarded, ${open.reason}; guarded, ${guarded.reason}`);
   }
 
-  async #quietWindow(workers: Workers): Promise<Window> {
+  async #quietWindow(workers: Workers): Promise<FaultWindow> {
     await pause(warmUpMs);
     const from = nowMs();
     do await pause(quietWindowMs);
-    while (workers.answered < floors.operationsBefore && nowMs() - from < quietWindowMsMax);
+    while (workers.completed < floors.operationsBefore && nowMs() - from < quietWindowMsMax);
     const window = { from, to: nowMs(), isQuorumSafe: true };
     this.#healthy.push({ from: window.from, to: window.to });
     return window;
@@ -222,19 +222,19 @@ class Run {
       members,
       abilities: this.#options.abilities,
       taken: new Set(),
-      complain: (text) => this.#complain(text),
-      pauseClient: () => workers.pauseAsFault((text) => this.#complain(text)),
+      reportViolation: (text) => this.#reportViolation(text),
+      pauseClient: () => workers.pauseAsFault((text) => this.#reportViolation(text)),
       isStopping: this.#options.isStopping,
     };
     const from = nowMs();
-    const before = workers.answered;
+    const before = workers.completed;
     await Promise.all(
       faults.map(async (fault, i) => {
         await pause(i * Math.round((fault.draws[7] ?? 0) * 400));
         this.#timeline.add("chaos", `fault ${fault.index} ${fault.kind} begins`);
-        const injection = await carryOut(fault, context);
+        const injection = await injectFault(fault, context);
         this.#done.push({ fault, injection });
-        this.#timeline.add("chaos", `fault ${fault.index} ${fault.kind} ${injectionText(injection)}`);
+        this.#timeline.add("chaos", `fault ${fault.index} ${fault.kind} ${formatInjection(injection)}`);
       }),
     );
     const isQuorumSafe = faults.every((fault) => fault.isQuorumSafe);
@@ -242,7 +242,7 @@ class Run {
     this.#windows.push({ from, to: healedAt, isQuorumSafe });
     const lacking = await members.unready(readyLimitMs);
     for (const member of lacking) {
-      this.#complain(
+      this.#reportViolation(
         `${member.id} is not ready ${readyLimitMs} ms after ${faults.map(({ kind }) => kind).join(" and ")}`,
       );
       if (!member.isUp) member.outBecause = "it exited";
@@ -250,17 +250,17 @@ class Run {
     const seconds = (nowMs() - from) / 1_000;
     const text = this.#done
       .slice(-faults.length)
-      .map(({ fault, injection }) => `${fault.kind}: ${injectionText(injection)}`);
-    const rate = Math.round((workers.answered - before) / seconds);
+      .map(({ fault, injection }) => `${fault.kind}: ${formatInjection(injection)}`);
+    const rate = Math.round((workers.completed - before) / seconds);
     const back = Math.round(nowMs() - healedAt);
-    this.#say(
+    this.#report(
       `${text.join("; ")}${isQuorumSafe ? "" : " [no quorum]"}; ${rate} op/s, all members ready after ${back} ms`,
     );
   }
 
-  #complain(text: string): void {
-    this.#complaints.push(text);
-    this.#say(`FAILED: ${text}`);
+  #reportViolation(text: string): void {
+    this.#violations.push(text);
+    this.#report(`FAILED: ${text}`);
   }
 
   // ---- after the faults
@@ -291,9 +291,9 @@ class Run {
   }
 
   /** Commits a write and reads it back through every member. */
-  async #lastWords(members: Members): Promise<void> {
+  async #checkEveryMember(members: Members): Promise<void> {
     const failures: string[] = [];
-    for (const [i, { id, node }] of members.left.entries()) {
+    for (const [i, { id, node }] of members.remaining.entries()) {
       const sessionId = `last-words-of-${id}-${i}`.padEnd(20, "x");
       const requests = createRequests({ endpoints: [node.url], timeoutMs: 5_000 });
       const send = (request: ApiRequest): Promise<number | undefined> =>
@@ -313,9 +313,9 @@ class Run {
     );
   }
 
-  async #watched(watchers: ChaosWatchers): Promise<void> {
+  async #checkWatchers(watchers: ChaosWatchers): Promise<void> {
     const logs = await watchers.end().catch((error: Error) => error.message);
-    const fault = typeof logs === "string" ? logs : faultIn(logs as [Heard, Heard]);
+    const fault = typeof logs === "string" ? logs : findDiscrepancy(logs as [WatcherLog, WatcherLog]);
     const count = typeof logs === "string" ? 0 : Math.min(...logs.map(({ changes }) => changes.length));
     this.#check(
       "watchers receive every change exactly once and in order",
@@ -329,7 +329,7 @@ class Run {
     readonly workers: Workers;
     readonly languages: Languages;
     readonly spec: Omit<WorkloadSpec, "clients">;
-    readonly quiet: Window;
+    readonly quiet: FaultWindow;
     readonly recoveryMs: number | undefined;
   }): Promise<RunResult> {
     const { members, workers, languages, spec, quiet, recoveryMs } = input;
@@ -338,7 +338,7 @@ class Run {
     await members.stop();
     const history = historyOf({ reports, uses: workers.uses, healthy: this.#healthy, spec });
     this.#options.onHistory(history);
-    this.#say(`checking ${history.operations.length} operations`);
+    this.#report(`checking ${history.operations.length} operations`);
     const findings = checkHistory(history);
     const leaderHits = this.#done.filter(
       ({ injection }) => injection.kind === "installed" && injection.hitLeader === true,
@@ -350,22 +350,22 @@ class Run {
       recoveryMs,
       tookMs: nowMs() - this.#began,
     });
-    this.#gates(figures);
-    this.#afterHealing(history);
+    this.#checkThresholds(figures);
+    this.#checkAfterHealing(history);
     this.#check("no guarantee is violated", findings.length === 0, firstOf(findings));
     this.#check(
       "faults have their expected effects",
-      this.#complaints.length === 0,
-      this.#complaints.join("; ") || "all",
+      this.#violations.length === 0,
+      this.#violations.join("; ") || "all",
     );
     const clientViolations = reports.flatMap(({ complaints }) => complaints);
     for (const text of clientViolations) this.#timeline.add("clients", text);
     this.#check("responses conform to the API", clientViolations.length === 0, clientViolations.slice(0, 5).join("; ") || "all");
     const { unexpected } = members;
-    const exits = unexpected.map(({ id, exit }) => `${id}: ${exitText(exit)}`);
+    const exits = unexpected.map(({ id, exit }) => `${id}: ${formatExit(exit)}`);
     this.#check("no member exits unexpectedly", exits.length === 0, exits.join("; ") || "all");
     return {
-      ...this.left(),
+      ...this.artifacts(),
       done: this.#done,
       figures,
       checks: this.#checks,
@@ -376,7 +376,7 @@ class Run {
   }
 
   /** Checks that every request sent to the healed cluster gets a response. */
-  #afterHealing({ operations, abandoned }: History): void {
+  #checkAfterHealing({ operations, abandoned }: History): void {
     const window = this.#aftermathWindow;
     if (window === undefined) return;
     // Keep-alives are excluded, because they are aborted when their session closes.
@@ -412,7 +412,7 @@ class Run {
     );
   }
 
-  #gates({ operationsBefore, perSecondDuring, safeSeconds, operations, unknown }: Figures): void {
+  #checkThresholds({ operationsBefore, perSecondDuring, safeSeconds, operations, unknown }: Figures): void {
     this.#check(
       `at least ${floors.operationsBefore} operations before the faults`,
       operationsBefore >= floors.operationsBefore,
@@ -453,7 +453,7 @@ function workloadOf(seed: number, urls: readonly string[]): Omit<WorkloadSpec, "
   };
 }
 
-export function injectionText(injection: Injection): string {
+export function formatInjection(injection: Injection): string {
   switch (injection.kind) {
     case "installed":
       return injection.detail;

@@ -5,7 +5,7 @@ import {
   type PlannedFault,
   type Strike,
   shareOfKinds,
-  spareOf,
+  toleratedFailures,
 } from "./schedule.ts";
 
 const ttlMs = 3_200;
@@ -55,10 +55,10 @@ it("quorum-safe faults never take down more members than the cluster tolerates, 
       for (const { faults } of scheduleOf(seed, nodes)) {
         const taking = faults.filter(({ kind, isQuorumSafe }) => isQuorumSafe && !light.includes(kind));
         const taken = taking.reduce((sum, { victims }) => sum + victims.length, 0);
-        expect(taken).toBeLessThanOrEqual(spareOf(nodes));
+        expect(taken).toBeLessThanOrEqual(toleratedFailures(nodes));
         for (const { isQuorumSafe, kind, victims } of faults) {
           const breaks = !isQuorumSafe && kind !== "clients-from-leader";
-          if (breaks) expect(victims.length).toBeGreaterThan(spareOf(nodes));
+          if (breaks) expect(victims.length).toBeGreaterThan(toleratedFailures(nodes));
           if (breaks) expect(faults.length).toBe(1);
         }
       }

@@ -89,7 +89,7 @@ export function isLight(kind: FaultKind): boolean {
 }
 
 /** Returns how many members can fail without losing the quorum. */
-export function spareOf(nodes: number): number {
+export function toleratedFailures(nodes: number): number {
   return Math.floor((nodes - 1) / 2);
 }
 
@@ -107,7 +107,7 @@ const exclusiveKinds: ReadonlySet<FaultKind> = new Set([
 function planFault({ seed, nodes, ttlMs }: ScheduleOptions, kind: FaultKind, index: number): PlannedFault {
   const random = createPrng(seed, `fault ${index} of ${nodes}`);
   const breaksQuorum = canBreakQuorum.has(kind) && random.chance(0.6);
-  const spare = spareOf(nodes);
+  const spare = toleratedFailures(nodes);
   const taken = breaksQuorum ? random.between(spare + 1, nodes) : random.between(1, spare);
   return {
     index,
@@ -168,7 +168,7 @@ function canShare(a: PlannedFault, b: PlannedFault, nodes: number): boolean {
     return a.kind === "client-pause" || b.kind === "client-pause";
   }
   const takenBy = ({ kind, victims }: PlannedFault) => (isLight(kind) ? 0 : victims.length);
-  return takenBy(a) + takenBy(b) <= spareOf(nodes);
+  return takenBy(a) + takenBy(b) <= toleratedFailures(nodes);
 }
 
 function shuffled<T>(items: readonly T[], random: Prng): readonly T[] {

@@ -2,7 +2,7 @@
  * A chronological log of a run: faults, member log lines and the controller's findings. For debugging only;
  * no check depends on it.
  */
-export interface Moment {
+export interface TimelineEvent {
   /** A timestamp on the shared clock. */
   readonly at: number;
   readonly who: string;
@@ -11,14 +11,14 @@ export interface Moment {
 
 export class Timeline {
   readonly #now: () => number;
-  readonly moments: Moment[] = [];
+  readonly events: TimelineEvent[] = [];
 
   constructor(now: () => number) {
     this.#now = now;
   }
 
   add(who: string, text: string): void {
-    this.moments.push({ at: this.#now(), who, text });
+    this.events.push({ at: this.#now(), who, text });
   }
 
   addLines(who: string, text: string): void {

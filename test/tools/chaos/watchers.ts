@@ -6,7 +6,7 @@
 import type { ChangeView, MissedChanges } from "../../../src/index.ts";
 import { createHoldfast } from "../../../src/index.ts";
 
-export interface Heard {
+export interface WatcherLog {
   readonly changes: readonly Pick<ChangeView, "revision" | "claimId" | "state">[];
   /**
    * Ranges of revisions that the cluster reported as no longer retained: greater than `after`, up to and
@@ -17,25 +17,25 @@ export interface Heard {
 
 export class ChaosWatchers {
   readonly #stop = new AbortController();
-  readonly #heard: Promise<Heard>[];
+  readonly #logs: Promise<WatcherLog>[];
 
   constructor(urls: readonly string[]) {
     const rotated = [...urls.slice(1), ...urls.slice(0, 1)];
-    this.#heard = [urls, rotated].map((endpoints) => listen(endpoints, this.#stop.signal));
-    for (const one of this.#heard) one.catch(() => undefined);
+    this.#logs = [urls, rotated].map((endpoints) => listen(endpoints, this.#stop.signal));
+    for (const one of this.#logs) one.catch(() => undefined);
   }
 
   /** Rejects if a watcher failed permanently. */
-  async end(): Promise<readonly Heard[]> {
+  async end(): Promise<readonly WatcherLog[]> {
     this.#stop.abort();
-    return Promise.all(this.#heard);
+    return Promise.all(this.#logs);
   }
 }
 
-async function listen(endpoints: readonly string[], signal: AbortSignal): Promise<Heard> {
+async function listen(endpoints: readonly string[], signal: AbortSignal): Promise<WatcherLog> {
   const holdfast = createHoldfast({ endpoints });
   const changes: ChangeView[] = [];
-  const gaps: Heard["gaps"][number][] = [];
+  const gaps: WatcherLog["gaps"][number][] = [];
   try {
     for await (const change of holdfast.changes("", { since: 0, signal })) {
       if (isMissed(change)) gaps.push({ after: changes.at(-1)?.revision ?? 0, upTo: change.revision });
@@ -54,7 +54,7 @@ function isMissed(change: ChangeView | MissedChanges): change is MissedChanges {
 /**
  * Describes the first discrepancy between two watchers' logs, or returns undefined if they are consistent.
  */
-export function faultIn([one, other]: readonly [Heard, Heard]): string | undefined {
+export function findDiscrepancy([one, other]: readonly [WatcherLog, WatcherLog]): string | undefined {
   const upTo = Math.min(...[one, other].map(({ changes }) => changes.at(-1)?.revision ?? 0));
   const gaps = [...one.gaps, ...other.gaps];
   const [a, b] = [one, other].map(({ changes }) =>

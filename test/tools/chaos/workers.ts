@@ -36,7 +36,7 @@ class Worker {
   readonly name: string;
   readonly child: ChildProcess;
   isBusy = false;
-  answered = 0;
+  completed = 0;
   readonly #waiting = new Set<(message: FromWorkload) => void>();
 
   constructor(name: string, use: (message: MessageOf<"use">) => Extract<ToWorkload, { kind: "used" }>) {
@@ -46,14 +46,14 @@ class Worker {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
     this.child.on("message", (message: FromWorkload) => {
-      if (message.kind === "use") this.say(use(message));
-      if (message.kind === "count") this.answered = message.answered;
+      if (message.kind === "use") this.send(use(message));
+      if (message.kind === "count") this.completed = message.completed;
       for (const waiting of this.#waiting) waiting(message);
     });
     this.child.on("error", () => {});
   }
 
-  say(message: ToWorkload): void {
+  send(message: ToWorkload): void {
     if (this.child.connected) this.child.send(message, () => {});
   }
 
@@ -120,14 +120,14 @@ export class Workers {
         const isPlayer = at < players;
         const clients = isPlayer ? Array.from({ length: clientsEach }, (_, i) => `c${at + 1}-${i + 1}`) : [];
         const ready = worker.next(["ready"], 20_000);
-        worker.say({ kind: "begin", spec: { ...this.#options.spec, clients } });
+        worker.send({ kind: "begin", spec: { ...this.#options.spec, clients } });
         if ((await ready) === undefined) throw new Error(`${worker.name} is not ready`);
       }),
     );
   }
 
-  get answered(): number {
-    return this.#all.reduce((sum, { answered: completed }) => sum + completed, 0);
+  get completed(): number {
+    return this.#all.reduce((sum, { completed }) => sum + completed, 0);
   }
 
   /**
@@ -142,12 +142,12 @@ export class Workers {
     const { timeline, spec } = this.#options;
     try {
       const began = sleeper.next(["asleep", "slept"], 25_000, name);
-      sleeper.say({ kind: "sleep", name, client: `sleeper${number}` });
+      sleeper.send({ kind: "sleep", name, client: `sleeper${number}` });
       if ((await began)?.kind !== "asleep") return { staleAccepted: undefined, reason: "the client did not acquire the lock" };
       const since = nowMs();
       timeline.add("clients", `the holder of ${name} is paused`);
       const rivalled = this.#rival.next(["rivalled"], 30_000, name);
-      this.#rival.say({ kind: "rival", name, client: `rival${number}` });
+      this.#rival.send({ kind: "rival", name, client: `rival${number}` });
       const rival = await rivalled;
       await pause(Math.max(0, since + spec.ttlMs + 100 - nowMs()));
       const woken = sleeper.next(["slept"], 10_000, name);
@@ -157,7 +157,7 @@ export class Workers {
       if (rival?.fence === undefined)
         return { staleAccepted: undefined, reason: "no other client acquired the lock during the pause" };
       if (slept?.outcome.kind !== "wrote") return { staleAccepted: undefined, reason: "the client did not resume" };
-      const { accepted, believedAfter: wasValidAfter } = slept.outcome;
+      const { accepted, wasValidAfter } = slept.outcome;
       const reason = wasValidAfter
         ? "the client still considered its lock valid"
         : `the client's write was ${accepted ? "accepted" : "rejected"}`;
@@ -180,7 +180,7 @@ export class Workers {
   async drain(limitMs: number): Promise<number | undefined> {
     const since = nowMs();
     const drained = this.#players.map((worker) => worker.next(["drained"], limitMs));
-    for (const worker of this.#players) worker.say({ kind: "drain" });
+    for (const worker of this.#players) worker.send({ kind: "drain" });
     const all = await Promise.all(drained);
     return all.includes(undefined) ? undefined : nowMs() - since;
   }
@@ -189,7 +189,7 @@ export class Workers {
     const reports = await Promise.all(
       this.#all.map(async (worker) => {
         const report = worker.next(["report"], 20_000);
-        worker.say({ kind: "report" });
+        worker.send({ kind: "report" });
         return (await report)?.report;
       }),
     );

@@ -3,12 +3,12 @@
  * request. The controller forks it and communicates over IPC, and it exits when the channel closes. It is a
  * separate process so that SIGSTOP pauses only a client.
  */
-import type { Grip } from "../check/resource.ts";
+import type { FencedAccess } from "../check/resource.ts";
 import { HistoryWriter } from "../check/writer.ts";
 import { nowMs, pause } from "./clock.ts";
 import type { FromWorkload, ToWorkload, WorkloadSpec } from "./messages.ts";
 import { writeLate, writeMeanwhile } from "./paused-writer.ts";
-import { Program } from "./program.ts";
+import { ChaosApplication } from "./application.ts";
 import type { ClientOptions } from "./recorded-client.ts";
 
 const history = new HistoryWriter(nowMs);
@@ -17,7 +17,7 @@ const common = new HistoryWriter(nowMs);
 const complaints: string[] = [];
 const pendingUses = new Map<number, (value: number | undefined) => void>();
 let uses = 0;
-let applications: readonly Program[] = [];
+let applications: readonly ChaosApplication[] = [];
 let isDraining = false;
 let running: Promise<unknown> = Promise.resolve();
 let spec: WorkloadSpec | undefined;
@@ -31,7 +31,7 @@ function reportViolation(text: string): void {
 }
 
 /** Forwards the use to the controller, which hosts the resource. */
-function use(grip: Grip, read: number | undefined): Promise<number | undefined> {
+function use(grip: FencedAccess, read: number | undefined): Promise<number | undefined> {
   const id = ++uses;
   return new Promise((resolve) => {
     pendingUses.set(id, resolve);
@@ -63,11 +63,11 @@ async function handleMessage(message: ToWorkload): Promise<void> {
   if (message.kind === "begin") spec = message.spec;
   const known = spec;
   if (known === undefined) return;
-  const optionsOf = (name: string): ClientOptions => ({ name, spec: known, history, complain: reportViolation, use });
+  const optionsOf = (name: string): ClientOptions => ({ name, spec: known, history, reportViolation, use });
   const { clients, commonLocks } = known;
   switch (message.kind) {
     case "begin":
-      applications = clients.map((name) => new Program(optionsOf(name)));
+      applications = clients.map((name) => new ChaosApplication(optionsOf(name)));
       running = Promise.all([
         ...applications.map((application) => application.run()),
         ...clients.slice(0, 1).map((name) => takeCommonLocks(optionsOf(`${name}-common`), commonLocks)),
@@ -100,4 +100,4 @@ process.on("message", (message: ToWorkload) => {
   );
 });
 process.on("disconnect", () => process.exit(0));
-setInterval(() => send({ kind: "count", answered: history.answered }), 500).unref();
+setInterval(() => send({ kind: "count", completed: history.completedCount }), 500).unref();

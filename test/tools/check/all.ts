@@ -1,7 +1,7 @@
 /** The list of history checkers and the names of their rules. */
-import { apart } from "./apart.ts";
+import { splitMultiLockClaims } from "./split-claims.ts";
 import { beliefRule, checkBelief } from "./belief.ts";
-import { checkExactlyOnce, oneEndRule, oneFenceRule, sameClaimRule, unheardRule } from "./exactly-once.ts";
+import { checkExactlyOnce, oneEndRule, oneFenceRule, sameClaimRule, canceledHoldRule } from "./exactly-once.ts";
 import { checkExpiry, earlyRule, lateRule } from "./expiry.ts";
 import { checkFenced, fencedRule, lostUpdateRule } from "./fenced.ts";
 import { checkFifo, fifoRule } from "./fifo.ts";
@@ -18,9 +18,9 @@ import {
   deadSessionRule,
   exclusionRule,
   fenceRule,
-  lookRule,
+  readRule,
   orderRule,
-  refusalRule,
+  rejectionRule,
 } from "./witness.ts";
 
 export interface NamedChecker {
@@ -34,7 +34,7 @@ export const checkers: readonly NamedChecker[] = [
   {
     name: "witness",
     check: checkWitness,
-    rules: [orderRule, exclusionRule, fenceRule, deadSessionRule, lookRule, refusalRule, claimRule],
+    rules: [orderRule, exclusionRule, fenceRule, deadSessionRule, readRule, rejectionRule, claimRule],
   },
   { name: "linearizability", check: checkLinearizability, rules: [linearizabilityRule, budgetRule] },
   { name: "belief", check: checkBelief, rules: [beliefRule] },
@@ -46,7 +46,7 @@ export const checkers: readonly NamedChecker[] = [
   {
     name: "exactly-once",
     check: checkExactlyOnce,
-    rules: [sameClaimRule, oneEndRule, oneFenceRule, unheardRule],
+    rules: [sameClaimRule, oneEndRule, oneFenceRule, canceledHoldRule],
   },
   { name: "expiry", check: checkExpiry, rules: [earlyRule, lateRule] },
   { name: "unattended", check: checkUnattended, rules: [unattendedRule] },
@@ -57,7 +57,7 @@ export const checkers: readonly NamedChecker[] = [
 export function* checkEach(
   history: History,
 ): Generator<{ readonly name: string; readonly findings: readonly Finding[] }> {
-  const splitHistory = apart(history);
+  const splitHistory = splitMultiLockClaims(history);
   for (const { name, check } of checkers) yield { name, findings: check(splitHistory) };
 }
 

@@ -3,8 +3,8 @@
  * the same time, and the permits they consider held never exceed the capacity. Checks the recorded intervals,
  * not how a client computed them.
  */
-import { factsOf, groupBy, isConflict } from "./facts.ts";
-import type { Belief, Checker, Finding, History } from "./history.ts";
+import { historyIndexOf, groupBy, isConflict } from "./history-index.ts";
+import type { LeaseInterval, Checker, Finding, History } from "./history.ts";
 
 export const beliefRule = "I10-belief";
 
@@ -17,10 +17,10 @@ export const checkBelief: Checker = (history) => {
 };
 
 /** Sweeps the intervals in order of start time, dropping those that have ended. */
-function checkName(history: History, name: string, intervals: readonly Belief[]): readonly Finding[] {
+function checkName(history: History, name: string, intervals: readonly LeaseInterval[]): readonly Finding[] {
   const findings: Finding[] = [];
   const capacity = history.capacities.get(name) ?? Infinity;
-  let active: Belief[] = [];
+  let active: LeaseInterval[] = [];
   for (const interval of intervals.toSorted((a, b) => a.from - b.from || a.to - b.to)) {
     active = active.filter(({ to }) => to > interval.from);
     // Two threads that are notified of the same claim share one hold.
@@ -37,19 +37,19 @@ function checkName(history: History, name: string, intervals: readonly Belief[])
 }
 
 /** A client stops counting on the released permits as soon as it sends a shrink request. */
-function permitsAt(history: History, { claimId, asked }: Belief, time: number): number {
-  const shrinks = factsOf(history).claims.get(claimId)?.shrinks ?? [];
+function permitsAt(history: History, { claimId, asked }: LeaseInterval, time: number): number {
+  const shrinks = historyIndexOf(history).claims.get(claimId)?.shrinks ?? [];
   return shrinks.reduce(
     (least, { sentAt, permits }) => (sentAt <= time ? Math.min(least, permits) : least),
     asked.permits,
   );
 }
 
-function distinct(intervals: readonly Belief[]): readonly Belief[] {
+function distinct(intervals: readonly LeaseInterval[]): readonly LeaseInterval[] {
   return [...new Map(intervals.map((interval) => [interval.claimId, interval])).values()];
 }
 
-function finding(name: string, intervals: readonly Belief[], problem: string): Finding {
+function finding(name: string, intervals: readonly LeaseInterval[], problem: string): Finding {
   const holders = intervals.map(
     ({ client, claimId, fence, from, to }) => `${client} holds ${claimId} (fence ${fence}) ${from}…${to}`,
   );

@@ -4,10 +4,10 @@ import { latestExpiryMs } from "./expiry.ts";
 import { formatFindings, formatOperation } from "./format.ts";
 import type {
   Acquire,
-  Belief,
+  LeaseInterval,
   History,
   KeepAlive,
-  LookName,
+  GetResourceOperation,
   Open,
   Operation,
   Release,
@@ -73,7 +73,7 @@ function release(id: number, client: string, revision: number): Release {
   };
 }
 
-function getLock(id: number, revision: number, holders: readonly string[]): LookName {
+function getLock(id: number, revision: number, holders: readonly string[]): GetResourceOperation {
   const shown = holders.map((claimId) => ({ claimId, fence: 2, permits: 1 }));
   const state = holders.length === 0 ? "free" : "held";
   const answer = { kind: "shown", state, holders: shown, queue: [], capacity: undefined } as const;
@@ -157,8 +157,8 @@ describe("history checkers", () => {
 
   it("do not treat adjacent lease intervals as overlapping", () => {
     const asked = { name: "lock", mode: "exclusive", permits: 1 } as const;
-    const first: Belief = { client: "a", sessionId: "a", claimId: "a-1", asked, fence: 1, from: 0, to: 10 };
-    const second: Belief = {
+    const first: LeaseInterval = { client: "a", sessionId: "a", claimId: "a-1", asked, fence: 1, from: 0, to: 10 };
+    const second: LeaseInterval = {
       client: "b",
       sessionId: "b",
       claimId: "b-1",

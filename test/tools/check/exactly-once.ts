@@ -4,17 +4,17 @@
  * claim reported as held is never canceled. Each fencing token belongs to one claim. Conflicts between claims
  * are not checked here.
  */
-import { wholeId } from "./apart.ts";
-import { type ClaimFacts, factsOf, isDecided, type Sighting } from "./facts.ts";
+import { originalClaimId } from "./split-claims.ts";
+import { type ClaimHistory, historyIndexOf, isDecided, type ClaimObservation } from "./history-index.ts";
 import type { Checker, Finding } from "./history.ts";
 
 export const sameClaimRule = "I9-same-claim";
 export const oneEndRule = "I4-one-end";
 export const oneFenceRule = "I3-one-fence";
-export const unheardRule = "L12-given-back-unheard";
+export const canceledHoldRule = "L12-given-back-unheard";
 
 export const checkExactlyOnce: Checker = (history) => {
-  const index = factsOf(history);
+  const index = historyIndexOf(history);
   const findings = [...index.claims.values()].flatMap((claim) => [
     ...disagreements(claim),
     ...stateRegressions(claim),
@@ -24,8 +24,8 @@ export const checkExactlyOnce: Checker = (history) => {
 };
 
 /** Checks the fields that must be identical in every response that includes them. */
-function disagreements(claim: ClaimFacts): readonly Finding[] {
-  const { sightings: observations } = claim;
+function disagreements(claim: ClaimHistory): readonly Finding[] {
+  const { observations } = claim;
   const ended = observations.filter(({ as }) => as === "ended");
   const withReason = ended.filter(({ reason }) => reason !== undefined);
   const isLock = claim.asked?.mode !== "permits";
@@ -41,11 +41,11 @@ function disagreements(claim: ClaimFacts): readonly Finding[] {
 }
 
 function differing(
-  claim: ClaimFacts,
+  claim: ClaimHistory,
   rule: string,
   what: string,
-  observations: readonly Sighting[],
-  of: (observation: Sighting) => string | number | undefined,
+  observations: readonly ClaimObservation[],
+  of: (observation: ClaimObservation) => string | number | undefined,
 ): readonly Finding[] {
   const [first, ...rest] = observations.filter((observation) => of(observation) !== undefined);
   const other = rest.find((observation) => first !== undefined && of(observation) !== of(first));
@@ -54,9 +54,9 @@ function differing(
 }
 
 /** A claim that was rejected or timed out must never have been held. */
-function heldButRejected(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
+function heldButRejected(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const never = ended.find(({ reason }) => reason === "refused" || reason === "wait-timeout");
-  const held = claim.sightings.find(({ wasHeld }) => wasHeld);
+  const held = claim.observations.find(({ wasHeld }) => wasHeld);
   if (never === undefined || held === undefined) return [];
   return [finding(claim, sameClaimRule, `ended as ${never.reason} but was also reported as held`, [never, held])];
 }
@@ -65,24 +65,24 @@ function heldButRejected(claim: ClaimFacts, ended: readonly Sighting[]): readonl
  * The server may cancel a silent client's hold only if no response to an acquire or a read has reported it as
  * held. Being listed as a blocker in another claim's rejection does not count.
  */
-function canceledAfterReported(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
+function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const cancelled = ended.find(({ reason }) => reason === "cancelled");
-  const held = claim.sightings.find(
+  const held = claim.observations.find(
     ({ as, operation }) => as === "held" && operation.answer?.kind !== "refused",
   );
   if (cancelled === undefined || held === undefined) return [];
-  return [finding(claim, unheardRule, "was reported as held and then canceled", [held, cancelled])];
+  return [finding(claim, canceledHoldRule, "was reported as held and then canceled", [held, cancelled])];
 }
 
 /**
  * Claims move from waiting to held to ended. A later request, or a read at a later revision, must never show
  * an earlier state.
  */
-function stateRegressions(claim: ClaimFacts): readonly Finding[] {
+function stateRegressions(claim: ClaimHistory): readonly Finding[] {
   const stage = { waiting: 0, held: 1, ended: 2 };
-  for (const before of claim.sightings) {
+  for (const before of claim.observations) {
     const { answeredAt = Infinity } = before.operation;
-    const after = claim.sightings.find(
+    const after = claim.observations.find(
       ({ as, operation, exactRevision }) =>
         stage[as] < stage[before.as] &&
         (operation.sentAt > answeredAt ||
@@ -95,7 +95,7 @@ function stateRegressions(claim: ClaimFacts): readonly Finding[] {
 }
 
 /** Of acquires that reuse a claim ID with a different session, resource or owner, at most one may succeed. */
-function reusedIds(claim: ClaimFacts): readonly Finding[] {
+function reusedIds(claim: ClaimHistory): readonly Finding[] {
   const shown = claim.acquires.filter(
     (operation) =>
       isDecided(operation) && (operation.answer?.kind === "held" || operation.answer?.kind === "waiting"),
@@ -115,20 +115,20 @@ function reusedIds(claim: ClaimFacts): readonly Finding[] {
   return [{ rule: sameClaimRule, detail, operations: [first.id, other.id] }];
 }
 
-function sharedFences(claims: readonly ClaimFacts[]): readonly Finding[] {
+function sharedFences(claims: readonly ClaimHistory[]): readonly Finding[] {
   const findings: Finding[] = [];
-  const owners = new Map<number, ClaimFacts>();
+  const owners = new Map<number, ClaimHistory>();
   for (const claim of claims) {
     const { fence } = claim;
     if (fence === undefined) continue;
     const other = owners.get(fence);
     // All resources of a multi-lock claim share one fencing token.
-    if (other !== undefined && wholeId(other.claimId) === wholeId(claim.claimId)) continue;
+    if (other !== undefined && originalClaimId(other.claimId) === originalClaimId(claim.claimId)) continue;
     if (other === undefined) {
       owners.set(fence, claim);
       continue;
     }
-    const both = [other, claim].flatMap(({ sightings: observations }) =>
+    const both = [other, claim].flatMap(({ observations }) =>
       observations.filter((one) => one.fence === fence).slice(0, 1),
     );
     findings.push(finding(claim, oneFenceRule, `shares fencing token ${fence} with ${other.claimId}`, both));
@@ -136,7 +136,7 @@ function sharedFences(claims: readonly ClaimFacts[]): readonly Finding[] {
   return findings;
 }
 
-function finding(claim: ClaimFacts, rule: string, what: string, observations: readonly Sighting[]): Finding {
+function finding(claim: ClaimHistory, rule: string, what: string, observations: readonly ClaimObservation[]): Finding {
   return {
     rule,
     detail: `${claim.claimId} (${claim.asked?.name ?? "nothing"}) ${what}`,

@@ -6,24 +6,24 @@
 import { parseSequencer } from "../../../src/api/sequencer.ts";
 import type { HeldClaimView } from "../../../src/api/types.ts";
 import {
-  acquireAnswer,
-  checkAnswer,
-  closeAnswer,
+  parseAcquireResponse,
+  parseCheckResponse,
+  parseCloseResponse,
   isUndecided,
-  keepAliveAnswer,
-  killAnswer,
-  lookClaimAnswer,
-  lookNameAnswer,
-  openAnswer,
-  releaseAnswer,
+  parseKeepAliveResponse,
+  parseKillResponse,
+  parseGetClaimResponse,
+  parseGetResourceResponse,
+  parseOpenResponse,
+  parseReleaseResponse,
   revisionOf,
-  type Told,
-} from "./answers.ts";
-import type { Asked, Gone, Operation } from "./history.ts";
-import type { Calling, HistoryWriter } from "./writer.ts";
+  type HistoryResponse,
+} from "./responses.ts";
+import type { ClaimTarget, SessionEndedResult, Operation } from "./history.ts";
+import type { PendingOperation, HistoryWriter } from "./writer.ts";
 
 type Body = Readonly<Record<string, unknown>>;
-type ResponseHandler = (response: Told) => void;
+type ResponseHandler = (response: HistoryResponse) => void;
 type OperationFields = Parameters<HistoryWriter["call"]>[0];
 
 export interface ExchangeHistoryOptions {
@@ -36,11 +36,11 @@ export interface ExchangeHistoryOptions {
   readonly recorder?: {
     /** Called with the final response for a claim. */
     decided(claimId: string, kind: string): void;
-    toldGone(sessionRef: string, isUnknown: boolean): void;
+    sessionEndReported(sessionRef: string, isUnknown: boolean): void;
   };
 }
 
-export interface Sent {
+export interface SentRequest {
   readonly method: string;
   /** Path and query. */
   readonly target: string;
@@ -58,7 +58,7 @@ interface RequestedResource {
 export class ExchangeHistory {
   readonly #o: ExchangeHistoryOptions;
   /** Operations still waiting for a response, keyed by request. */
-  readonly #calls = new Map<string, Calling>();
+  readonly #calls = new Map<string, PendingOperation>();
   /** Refs of live sessions, keyed by session ID. */
   readonly #sessions = new Map<string, string>();
   readonly #sessionOf = new Map<string, string>();
@@ -90,63 +90,63 @@ export class ExchangeHistory {
   }
 
   /** Records an outgoing request. Returns the callback for its response. */
-  ask({ method, target, body }: Sent): ResponseHandler {
+  recordRequest({ method, target, body }: SentRequest): ResponseHandler {
     const [, kind, id = "", verb = ""] =
       /^\/v1\/(sessions|claims|locks|semaphores|sequencers)(?:\/([^/:?]+))?(?::(\w+))?/.exec(target) ?? [];
     const route = `${method} ${kind}${id === "" ? "" : "/id"}${verb}`;
-    const handle = this.#heardOf(route, decodeURIComponent(id), (body ?? {}) as Body);
+    const handle = this.#handlerFor(route, decodeURIComponent(id), (body ?? {}) as Body);
     return (response) => {
       if (response.status === 500) this.#o.broken("no-500", JSON.stringify(response.body));
       else if (!isUndecided(response)) handle?.(response);
     };
   }
 
-  #heardOf(route: string, id: string, body: Body): ResponseHandler | undefined {
+  #handlerFor(route: string, id: string, body: Body): ResponseHandler | undefined {
     const { name: client, recorder, broken } = this.#o;
     const sessionId = String(body["sessionId"]);
     switch (route) {
       case "POST sessions": {
         const fields = { kind: "open", client, sessionId, ttlMs: Number(body["ttlMs"]) } as const;
-        return this.#call(`open ${sessionId}`, fields, openAnswer, (result) => {
+        return this.#call(`open ${sessionId}`, fields, parseOpenResponse, (result) => {
           if (result.kind === "live") this.#sessions.set(sessionId, result.sessionRef);
         });
       }
       case "POST sessions/idkeepalive": {
         const seen = body["seen"] as number | undefined;
         const fields = { kind: "keepalive", client, sessionId: id, seen } as const;
-        return this.#call(`keepalive ${id} ${seen}`, fields, keepAliveAnswer, (result) => {
+        return this.#call(`keepalive ${id} ${seen}`, fields, parseKeepAliveResponse, (result) => {
           if (result.kind === "denied") broken("renewals-are-taken", result.code);
-          if (result.kind === "gone") this.#gone(id, result);
+          if (result.kind === "gone") this.#handleSessionEnd(id, result);
         });
       }
       case "DELETE sessions/id":
-        return this.#call(`close ${id}`, { kind: "close", client, sessionId: id }, closeAnswer, (result) => {
-          if (result.kind === "gone") this.#gone(id, result);
+        return this.#call(`close ${id}`, { kind: "close", client, sessionId: id }, parseCloseResponse, (result) => {
+          if (result.kind === "gone") this.#handleSessionEnd(id, result);
           this.#sessions.delete(id);
         });
       case "POST sessions/idkill":
-        return this.#call(`kill ${id}`, { kind: "kill", client, sessionRef: id }, killAnswer);
+        return this.#call(`kill ${id}`, { kind: "kill", client, sessionRef: id }, parseKillResponse);
       case "POST claims": {
         const claimId = String(body["claimId"]);
         this.#sessionOf.set(claimId, sessionId);
-        return this.#acquired(
+        return this.#acquireHandler(
           claimId,
-          this.#calling(`acquire ${claimId}`, () => parseAcquireRequest(client, body)),
+          this.#pendingOperation(`acquire ${claimId}`, () => parseAcquireRequest(client, body)),
         );
       }
       case "GET claims/id": {
         const pending = this.#calls.get(`acquire ${id}`);
         if (pending === undefined)
-          return this.#call(`look ${id}`, { kind: "look-claim", client, claimId: id }, lookClaimAnswer);
-        const acquired = this.#acquired(id, pending);
+          return this.#call(`look ${id}`, { kind: "look-claim", client, claimId: id }, parseGetClaimResponse);
+        const acquired = this.#acquireHandler(id, pending);
         return (response) => {
           if (response.status !== 404) acquired(response);
         };
       }
       case "DELETE claims/id": {
         const fields = { kind: "release", client, sessionId, claimId: id } as const;
-        return this.#call(`release ${id}`, fields, releaseAnswer, (result) => {
-          if (result.kind === "gone") this.#gone(sessionId, result);
+        return this.#call(`release ${id}`, fields, parseReleaseResponse, (result) => {
+          if (result.kind === "gone") this.#handleSessionEnd(sessionId, result);
           recorder?.decided(id, "released");
         });
       }
@@ -161,11 +161,11 @@ export class ExchangeHistory {
       }
       case "GET locks/id":
       case "GET semaphores/id":
-        return this.#call(`look ${id}`, { kind: "look-name", client, name: id }, lookNameAnswer);
+        return this.#call(`look ${id}`, { kind: "look-name", client, name: id }, parseGetResourceResponse);
       case "POST sequencerscheck": {
         const [text = ""] = body["sequencers"] as readonly string[];
         const { claimId = "", name = "", fence = 0 } = parseSequencer(text) ?? {};
-        return this.#call(`check ${text}`, { kind: "check", client, claimId, name, fence }, checkAnswer);
+        return this.#call(`check ${text}`, { kind: "check", client, claimId, name, fence }, parseCheckResponse);
       }
       default:
         return undefined;
@@ -173,7 +173,7 @@ export class ExchangeHistory {
   }
 
   /** Returns the pending operation for `key`, creating it if needed. A retry reuses the pending operation. */
-  #calling(key: string, fields: () => OperationFields): Calling {
+  #pendingOperation(key: string, fields: () => OperationFields): PendingOperation {
     const pending = this.#calls.get(key) ?? this.#o.history.call(fields());
     this.#calls.set(key, pending);
     return pending;
@@ -182,40 +182,40 @@ export class ExchangeHistory {
   #call<T extends NonNullable<Operation["answer"]>>(
     key: string,
     fields: OperationFields,
-    read: (response: Told) => T,
+    read: (response: HistoryResponse) => T,
     handle?: (result: T) => void,
   ): ResponseHandler {
-    const pending = this.#calling(key, () => fields);
+    const pending = this.#pendingOperation(key, () => fields);
     return (response) => {
       const result = read(response);
       handle?.(result);
       if (this.#calls.get(key) !== pending) return;
       this.#calls.delete(key);
-      pending.answered(result, revisionOf(response));
+      pending.complete(result, revisionOf(response));
     };
   }
 
-  #gone(sessionId: string, { reason }: Gone): void {
+  #handleSessionEnd(sessionId: string, { reason }: SessionEndedResult): void {
     const ref = this.#sessions.get(sessionId);
     this.#sessions.delete(sessionId);
-    if (ref !== undefined) this.#o.recorder?.toldGone(ref, reason === "unknown");
+    if (ref !== undefined) this.#o.recorder?.sessionEndReported(ref, reason === "unknown");
   }
 
-  #acquired(claimId: string, pending: Calling): ResponseHandler {
+  #acquireHandler(claimId: string, pending: PendingOperation): ResponseHandler {
     const key = `acquire ${claimId}`;
     return (response) => {
       if (this.#calls.get(key) !== pending) return;
-      const result = acquireAnswer(response);
+      const result = parseAcquireResponse(response);
       if (result.kind === "waiting") return pending.queued();
       this.#calls.delete(key);
-      pending.answered(result, revisionOf(response));
+      pending.complete(result, revisionOf(response));
       this.#o.recorder?.decided(claimId, result.kind);
-      if (result.kind === "gone") this.#gone(this.sessionOf(claimId), result);
-      if (result.kind === "held") this.#granted(claimId, response);
+      if (result.kind === "gone") this.#handleSessionEnd(this.sessionOf(claimId), result);
+      if (result.kind === "held") this.#recordGrant(claimId, response);
     };
   }
 
-  #granted(claimId: string, { body }: Told): void {
+  #recordGrant(claimId: string, { body }: HistoryResponse): void {
     const { fence, resources } = body as unknown as HeldClaimView;
     this.#fenceOf.set(claimId, fence);
     for (const one of resources)
@@ -227,11 +227,11 @@ export class ExchangeHistory {
 function parseAcquireRequest(client: string, body: Body): OperationFields {
   const resources = (body["resources"] ?? [body]) as readonly [RequestedResource, ...RequestedResource[]];
   const [asked, ...also] = resources.map(
-    ({ lock, mode = "exclusive", semaphore, permits = 1 }): Asked =>
+    ({ lock, mode = "exclusive", semaphore, permits = 1 }): ClaimTarget =>
       semaphore === undefined
         ? { name: String(lock), mode, permits: 1 }
         : { name: semaphore, mode: "permits", permits },
-  ) as [Asked, ...Asked[]];
+  ) as [ClaimTarget, ...ClaimTarget[]];
   return {
     kind: "acquire",
     client,

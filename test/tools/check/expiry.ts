@@ -5,14 +5,14 @@
  * period. Sessions that may still be renewed, and periods in which the cluster was not continuously healthy,
  * are not checked for lateness.
  */
-import { type ClaimFacts, earliestExpiry, factsOf, type SessionFacts } from "./facts.ts";
+import { type ClaimHistory, earliestExpiry, historyIndexOf, type SessionHistory } from "./history-index.ts";
 import type { Acquire, Checker, Finding, History, Operation } from "./history.ts";
 
 export const earlyRule = "L9-never-early";
 export const lateRule = "L10-never-late";
 
 export const checkExpiry: Checker = (history) => {
-  const { sessions } = factsOf(history);
+  const { sessions } = historyIndexOf(history);
   return [
     ...[...sessions.values()].flatMap((session) => sessionEndedEarly(history, session)),
     ...claimsEndedEarly(history),
@@ -30,7 +30,7 @@ export function latestExpiryMs(ttlMs: number, drift: number): number {
   return (2.75 * ttlMs) / (1 - drift) + 2_000;
 }
 
-function sessionEndedEarly({ drift }: History, session: SessionFacts): readonly Finding[] {
+function sessionEndedEarly({ drift }: History, session: SessionHistory): readonly Finding[] {
   const earliest = earliestExpiry(session, drift);
   return session.ends
     .filter(({ reason, answeredAt }) => reason === "expired" && answeredAt < earliest)
@@ -40,8 +40,8 @@ function sessionEndedEarly({ drift }: History, session: SessionFacts): readonly 
 /** The end reason of a claim may reveal the expiry before any response about the session does. */
 function claimsEndedEarly(history: History): readonly Finding[] {
   const { drift } = history;
-  const { claims, sessions } = factsOf(history);
-  return [...claims.values()].flatMap(({ sessionId, sightings: observations }) => {
+  const { claims, sessions } = historyIndexOf(history);
+  return [...claims.values()].flatMap(({ sessionId, observations }) => {
     const session = sessionId === undefined ? undefined : sessions.get(sessionId);
     if (session === undefined) return [];
     const earliest = earliestExpiry(session, drift);
@@ -54,7 +54,7 @@ function claimsEndedEarly(history: History): readonly Finding[] {
 }
 
 function earlyFinding(
-  { sessionId, renewals }: SessionFacts,
+  { sessionId, renewals }: SessionHistory,
   earliest: number,
   { operation, answeredAt }: { readonly operation: Operation; readonly answeredAt: number },
 ): Finding {
@@ -67,7 +67,7 @@ function earlyFinding(
 }
 
 function shownLate(history: History): readonly Finding[] {
-  const { sessions, claims } = factsOf(history);
+  const { sessions, claims } = historyIndexOf(history);
   const bounds = new Map<string, number>();
   for (const { sessionId, at } of history.abandoned) {
     const session = sessions.get(sessionId);
@@ -91,7 +91,7 @@ function shownLate(history: History): readonly Finding[] {
  */
 function latestEnd(
   { healthy, drift }: History,
-  { renewals, opens }: SessionFacts,
+  { renewals, opens }: SessionHistory,
   abandonedAt: number,
 ): number {
   const ttls = [...renewals.map(({ ttlMs }) => ttlMs), ...opens.map(({ ttlMs }) => ttlMs)];
@@ -128,10 +128,10 @@ function claimsShownLive(history: History, operation: Operation): readonly strin
 }
 
 function isFirstAcquire(history: History, { claimId, id }: Acquire): boolean {
-  return factsOf(history).claims.get(claimId)?.acquires[0]?.id === id;
+  return historyIndexOf(history).claims.get(claimId)?.acquires[0]?.id === id;
 }
 
-function lateFinding({ claimId, sessionId }: ClaimFacts, bound: number, { id, sentAt }: Operation): Finding {
+function lateFinding({ claimId, sessionId }: ClaimHistory, bound: number, { id, sentAt }: Operation): Finding {
   const detail = `${claimId} of ${sessionId} is live in a response to a request sent at ${sentAt}, but its session must have expired by ${bound}`;
   return { rule: lateRule, detail, operations: [id] };
 }

@@ -4,7 +4,7 @@
  * log, in order. Permit holders are unordered, so their accesses are ignored. A rejection is never a
  * violation.
  */
-import { groupBy } from "./facts.ts";
+import { groupBy } from "./history-index.ts";
 import type { Checker, Finding, Use } from "./history.ts";
 
 export const fencedRule = "I11-fenced";

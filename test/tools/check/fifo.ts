@@ -3,25 +3,25 @@
  * before another claim was sent must be granted first. Does not order claims whose requests overlapped, or
  * two shared claims, which are granted in one batch.
  */
-import { type ClaimFacts, earliestEnd, endOf, factsOf, firstSent } from "./facts.ts";
+import { type ClaimHistory, earliestEnd, endOf, historyIndexOf, firstSent } from "./history-index.ts";
 import type { Checker, Finding, History, Mode } from "./history.ts";
 import { wasNeverHeld } from "./intervals.ts";
 
 export const fifoRule = "I6-fifo";
 
 export const checkFifo: Checker = (history) => {
-  const index = factsOf(history);
+  const index = historyIndexOf(history);
   return index.names.flatMap((name) => checkName(history, index.claimsOf(name)));
 };
 
 interface Granted {
-  readonly claim: ClaimFacts;
+  readonly claim: ClaimHistory;
   readonly mode: Mode;
   readonly fence: number;
   readonly sentAt: number;
 }
 
-function checkName(history: History, claims: readonly ClaimFacts[]): readonly Finding[] {
+function checkName(history: History, claims: readonly ClaimHistory[]): readonly Finding[] {
   const granted = claims.flatMap((claim): readonly Granted[] => {
     const { asked, fence } = claim;
     if (asked === undefined || fence === undefined) return [];
@@ -43,7 +43,7 @@ function checkName(history: History, claims: readonly ClaimFacts[]): readonly Fi
   return findings;
 }
 
-function queuedAtOf({ acquires }: ClaimFacts): number | undefined {
+function queuedAtOf({ acquires }: ClaimHistory): number | undefined {
   const times = acquires.flatMap(({ queuedAt }) => (queuedAt === undefined ? [] : [queuedAt]));
   return times.length === 0 ? undefined : Math.min(...times);
 }
@@ -77,13 +77,13 @@ function earliestFences(bySendTime: readonly Granted[]): (after: number, mode: M
 /** Returns true if a waiter that was never granted must still have been queued when `other` was granted. */
 function isOvertakenWithoutGrant(
   history: History,
-  waiter: ClaimFacts,
+  waiter: ClaimHistory,
   { queuedAt, other }: { readonly queuedAt: number; readonly other: Granted },
 ): boolean {
   if (other.claim === waiter || other.sentAt <= queuedAt) return false;
   if (other.mode === "shared" && waiter.asked?.mode === "shared") return false;
   const heldAt = heldBy(other.claim);
-  const isSeenLater = waiter.sightings.some(
+  const isSeenLater = waiter.observations.some(
     ({ as, operation }) => as === "waiting" && operation.sentAt > heldAt,
   );
   // With no observed grant, the waiter may still have been granted in order without its client finding out.
@@ -93,10 +93,10 @@ function isOvertakenWithoutGrant(
 }
 
 /** Returns the latest time at which the claim can have been granted. */
-function heldBy(claim: ClaimFacts): number {
+function heldBy(claim: ClaimHistory): number {
   const known = heldTimes.get(claim);
   if (known !== undefined) return known;
-  const time = claim.sightings.reduce(
+  const time = claim.observations.reduce(
     (first, { wasHeld, operation: { answeredAt = Infinity } }) =>
       wasHeld ? Math.min(first, answeredAt) : first,
     Infinity,
@@ -106,9 +106,9 @@ function heldBy(claim: ClaimFacts): number {
 }
 
 /** Cached, because `heldBy` is called for every pair of a waiter and a granted claim. */
-const heldTimes = new WeakMap<ClaimFacts, number>();
+const heldTimes = new WeakMap<ClaimHistory, number>();
 
-function finding(waiter: ClaimFacts, { claim, fence }: Granted): Finding {
+function finding(waiter: ClaimHistory, { claim, fence }: Granted): Finding {
   const detail = `${claim.claimId} (fence ${fence}) overtook ${waiter.claimId}, which was already waiting for ${waiter.asked?.name}`;
   const operations = [...waiter.acquires.slice(0, 1), ...claim.acquires.slice(0, 1)].map(({ id }) => id);
   return { rule: fifoRule, detail, operations };

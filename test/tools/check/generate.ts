@@ -3,10 +3,10 @@
  * responses, retry, disconnect, pause and crash. There is no cluster, and no code is shared with the
  * checkers.
  */
-import type { Acquire, Asked, Belief, History, Mode, Operation, Use } from "./history.ts";
-import { type Answer, type Bug, lockDelayMs, Service, ttlMs } from "./service.ts";
+import type { Acquire, ClaimTarget, LeaseInterval, History, Mode, Operation, Use } from "./history.ts";
+import { type OperationResponse, type Bug, lockDelayMs, Service, ttlMs } from "./service.ts";
 
-export interface Recipe {
+export interface HistoryRecipe {
   readonly seed: number;
   readonly clients: number;
   /** Clients start no new work after this many operations. */
@@ -17,7 +17,7 @@ export interface Recipe {
   readonly bug?: Bug;
 }
 
-export function generateHistory(recipe: Recipe): History {
+export function generateHistory(recipe: HistoryRecipe): History {
   return new World(recipe).run();
 }
 
@@ -41,12 +41,12 @@ type OperationInput = Without<Operation, "id" | "client" | "sentAt" | "answeredA
 interface Request {
   operation: Operation;
   isOver: boolean;
-  readonly done: (response: Answer | undefined) => void;
+  readonly done: (response: OperationResponse | undefined) => void;
 }
 
 interface Holding {
   readonly claimId: string;
-  readonly asked: Asked;
+  readonly asked: ClaimTarget;
   readonly fence: number;
   readonly from: number;
   readonly until: number;
@@ -70,14 +70,14 @@ interface Timer {
 
 class World {
   readonly #random: () => number;
-  readonly #recipe: Recipe;
+  readonly #recipe: HistoryRecipe;
   readonly #capacities: ReadonlyMap<string, number> = new Map([
     ["pool/a", 2],
     ["pool/b", 3],
   ]);
   readonly #service: Service;
   readonly #operations = new Map<number, Operation>();
-  readonly #beliefs: Belief[] = [];
+  readonly #leaseIntervals: LeaseInterval[] = [];
   readonly #uses: Use[] = [];
   readonly #abandoned: { readonly sessionId: string; readonly at: number }[] = [];
   readonly #marks = new Map<string, { exclusive: number; shared: number; value: number }>();
@@ -87,7 +87,7 @@ class World {
   readonly #sequencers: { readonly claimId: string; readonly name: string; readonly fence: number }[] = [];
   readonly #rate: number;
   readonly #outage: { readonly from: number; readonly to: number } | undefined;
-  readonly #lossShare: number;
+  readonly #lossRate: number;
   readonly #timers: Timer[] = [];
   #now = 0;
   #order = 0;
@@ -95,21 +95,21 @@ class World {
   #sessions = 0;
   #lastClaim = 0;
 
-  constructor(recipe: Recipe) {
+  constructor(recipe: HistoryRecipe) {
     this.#recipe = recipe;
     this.#random = createRandom(recipe.seed);
     this.#service = new Service(this.#capacities, recipe.bug);
     this.#rate = 0.94 + 0.06 * this.#random();
-    this.#lossShare = 0.25 * this.#random();
+    this.#lossRate = 0.25 * this.#random();
     const from = 1_000 + this.#int(20_000);
     this.#outage = this.#chance(0.3) ? { from, to: from + this.#int(9_000) } : undefined;
   }
 
   run(): History {
     for (let i = 0; i < this.#recipe.clients; i++)
-      this.#later(this.#int(500), () => this.#begin(`client-${i}`));
-    this.#later(300, () => this.#tick());
-    this.#later(this.#int(700), () => this.#observe());
+      this.#schedule(this.#int(500), () => this.#begin(`client-${i}`));
+    this.#schedule(300, () => this.#tick());
+    this.#schedule(this.#int(700), () => this.#observe());
     const end = 400_000;
     for (let next = this.#timers.pop(); next !== undefined && next.at < end; next = this.#timers.pop()) {
       this.#now = next.at;
@@ -120,7 +120,7 @@ class World {
     const { from = until, to = until } = this.#outage ?? {};
     return {
       operations: [...this.#operations.values()],
-      beliefs: this.#beliefs,
+      beliefs: this.#leaseIntervals,
       uses: this.#uses,
       abandoned: this.#abandoned,
       unattended: [],
@@ -148,7 +148,7 @@ class World {
   }
 
   /** Schedules `run`. Timers are sorted in descending order, so the next one is last. */
-  #later(delay: number, run: () => void): void {
+  #schedule(delay: number, run: () => void): void {
     const timer = { at: this.#now + delay, order: ++this.#order, run };
     let low = 0;
     let high = this.#timers.length;
@@ -173,15 +173,15 @@ class World {
   /** Advances cluster time periodically while anything depends on it. */
   #tick(): void {
     if (!this.#isDown) {
-      this.#service.pass(this.#clusterTime);
-      this.#tellChanges();
+      this.#service.advanceTime(this.#clusterTime);
+      this.#notifyWaiters();
     }
-    if (!this.#isClosing || !this.#service.isIdle) this.#later(200 + this.#int(800), () => this.#tick());
+    if (!this.#isClosing || !this.#service.isIdle) this.#schedule(200 + this.#int(800), () => this.#tick());
   }
 
   // ---- requests ----
 
-  #send(client: string, input: OperationInput, done: (response: Answer | undefined) => void = () => undefined): Request {
+  #send(client: string, input: OperationInput, done: (response: OperationResponse | undefined) => void = () => undefined): Request {
     const common = {
       id: ++this.#lastId,
       client,
@@ -199,8 +199,8 @@ class World {
   #try(request: Request, tries: number): void {
     if (request.isOver) return;
     if (tries > 6 || (tries > 0 && this.#chance(0.1))) return this.#giveUp(request);
-    if (!this.#chance(this.#lossShare)) this.#later(1 + this.#int(40), () => this.#serve(request));
-    this.#later(350 + this.#int(300), () => this.#try(request, tries + 1));
+    if (!this.#chance(this.#lossRate)) this.#schedule(1 + this.#int(40), () => this.#serve(request));
+    this.#schedule(350 + this.#int(300), () => this.#try(request, tries + 1));
   }
 
   /** Abandons a request that got no response. */
@@ -210,7 +210,7 @@ class World {
     const { operation } = request;
     if (operation.kind === "acquire") {
       this.#operations.set(operation.id, { ...operation, leftAt: operation.sentAt });
-      this.#later(this.#int(1_500), () => this.#cancel(operation.claimId));
+      this.#schedule(this.#int(1_500), () => this.#cancel(operation.claimId));
     }
     request.done(undefined);
   }
@@ -218,33 +218,33 @@ class World {
   #cancel(claimId: string): void {
     if (this.#isDown || this.#chance(0.3)) return;
     this.#service.cancel(claimId, this.#clusterTime);
-    this.#tellChanges();
+    this.#notifyWaiters();
   }
 
   readonly #waiting = new Set<Request>();
 
   #serve(request: Request): void {
     if (this.#isDown) return;
-    const response = this.#service.ask(request.operation, this.#clusterTime);
+    const response = this.#service.handle(request.operation, this.#clusterTime);
     // Either hold the response until the claim stops waiting, or respond now so that the client polls again.
     if (response.kind === "waiting" && request.operation.kind === "acquire" && this.#chance(0.7))
       this.#waiting.add(request);
     else {
       this.#waiting.delete(request);
-      this.#answer(request, response);
+      this.#respond(request, response);
     }
-    this.#tellChanges();
+    this.#notifyWaiters();
   }
 
-  #answer(request: Request, response: Answer): void {
+  #respond(request: Request, response: OperationResponse): void {
     const { revision } = this.#service;
-    if (this.#chance(this.#lossShare)) return;
-    this.#later(1 + this.#int(40), () => this.#receive(request, { response, revision }));
+    if (this.#chance(this.#lossRate)) return;
+    this.#schedule(1 + this.#int(40), () => this.#receive(request, { response, revision }));
   }
 
   #receive(
     request: Request,
-    { response, revision }: { readonly response: Answer; readonly revision: number },
+    { response, revision }: { readonly response: OperationResponse; readonly revision: number },
   ): void {
     if (request.isOver) return;
     const { operation } = request;
@@ -264,12 +264,12 @@ class World {
   }
 
   /** Responds to pending acquires whose claims have stopped waiting. */
-  #tellChanges(): void {
+  #notifyWaiters(): void {
     for (const request of this.#waiting) {
       const { operation } = request;
       if (operation.kind !== "acquire" || this.#service.isWaiting(operation.claimId)) continue;
       this.#waiting.delete(request);
-      if (!request.isOver) this.#answer(request, this.#service.ask(operation, this.#clusterTime));
+      if (!request.isOver) this.#respond(request, this.#service.handle(operation, this.#clusterTime));
     }
   }
 
@@ -289,7 +289,7 @@ class World {
     this.#send(client, { kind: "open", sessionId: session.id, ttlMs }, (response) => {
       if (response?.kind !== "live") {
         if (response === undefined) this.#abandoned.push({ sessionId: session.id, at: this.#now });
-        this.#later(this.#int(500), () => this.#begin(client));
+        this.#schedule(this.#int(500), () => this.#begin(client));
         return;
       }
       session.ref = response.sessionRef;
@@ -297,9 +297,9 @@ class World {
       session.leaseUntil = sentAt + response.leaseMs;
       this.#open.push({ client, session });
       this.#watchLease(client, session);
-      this.#later(1_500 + this.#int(500), () => this.#renew(client, session));
+      this.#schedule(1_500 + this.#int(500), () => this.#renew(client, session));
       for (let i = 0; i < 1 + this.#int(2); i++)
-        this.#later(this.#int(300), () => this.#work(client, session));
+        this.#schedule(this.#int(300), () => this.#work(client, session));
     });
   }
 
@@ -307,18 +307,18 @@ class World {
   #watchLease(client: string, session: Session): void {
     if (session.isOver) return;
     if (this.#now < session.leaseUntil) {
-      this.#later(session.leaseUntil - this.#now, () => this.#watchLease(client, session));
+      this.#schedule(session.leaseUntil - this.#now, () => this.#watchLease(client, session));
       return;
     }
-    this.#over(client, session);
+    this.#abandonSession(client, session);
   }
 
-  #over(client: string, session: Session): void {
+  #abandonSession(client: string, session: Session): void {
     if (session.isOver) return;
     session.isOver = true;
     this.#stopAll(client, session, this.#now);
     this.#abandoned.push({ sessionId: session.id, at: this.#now });
-    this.#later(this.#int(2_000), () => this.#begin(client));
+    this.#schedule(this.#int(2_000), () => this.#begin(client));
   }
 
   #stopAll(client: string, session: Session, to: number): void {
@@ -335,7 +335,7 @@ class World {
     session.holdings.delete(claimId);
     const { asked, fence, from, until } = holding;
     const end = Math.min(to, until, session.leaseUntil);
-    this.#beliefs.push({
+    this.#leaseIntervals.push({
       client,
       sessionId: session.id,
       claimId,
@@ -359,16 +359,16 @@ class World {
     } as const;
     this.#send(client, input, (response) => {
       if (session.isOver) return;
-      if (response?.kind === "gone") return this.#over(client, session);
+      if (response?.kind === "gone") return this.#abandonSession(client, session);
       if (response?.kind === "renewed") {
-        if (this.#now >= session.leaseUntil) return this.#over(client, session);
+        if (this.#now >= session.leaseUntil) return this.#abandonSession(client, session);
         for (const { claimId } of response.ended) this.#stop(client, session, { claimId, to: this.#now });
         session.leaseUntil = Math.max(session.leaseUntil, sentAt + response.leaseMs);
         session.seen = [...this.#operations.values()].findLast(
           (one) => one.kind === "keepalive" && one.sessionId === session.id && one.revision !== undefined,
         )?.revision;
       }
-      this.#later(1_000 + this.#int(1_000), () => this.#renew(client, session));
+      this.#schedule(1_000 + this.#int(1_000), () => this.#renew(client, session));
     });
   }
 
@@ -376,11 +376,11 @@ class World {
    * Either abandons the session, or pauses the client so that it finds the session expired when it resumes.
    */
   #crash(client: string, session: Session): void {
-    if (this.#isClosing || this.#chance(0.5)) return this.#over(client, session);
+    if (this.#isClosing || this.#chance(0.5)) return this.#abandonSession(client, session);
     session.isOver = true;
     const held = [...session.holdings.keys()];
     this.#stopAll(client, session, this.#now);
-    this.#later(5_500 + this.#int(3_000), () => {
+    this.#schedule(5_500 + this.#int(3_000), () => {
       this.#send(client, { kind: "keepalive", sessionId: session.id, seen: undefined });
       for (const claimId of held) this.#send(client, { kind: "release", sessionId: session.id, claimId });
       this.#begin(client);
@@ -389,7 +389,7 @@ class World {
 
   #work(client: string, session: Session): void {
     if (session.isOver || this.#isClosing) return;
-    const asked = this.#wish();
+    const asked = this.#randomTarget();
     const claimId = `claim-${++this.#lastClaim}`;
     this.#claimIds.push(claimId);
     const waitMs = this.#chance(0.4) ? 0 : this.#int(6_000);
@@ -418,14 +418,14 @@ class World {
         this.#release(client, session, claimId);
       else this.#pause(client, session);
     });
-    if (waitMs > 0 && this.#chance(0.1)) this.#later(this.#int(3_000), () => this.#giveUp(request));
+    if (waitMs > 0 && this.#chance(0.1)) this.#schedule(this.#int(3_000), () => this.#giveUp(request));
   }
 
   #pause(client: string, session: Session): void {
-    this.#later(this.#int(1_200), () => this.#work(client, session));
+    this.#schedule(this.#int(1_200), () => this.#work(client, session));
   }
 
-  #wish(): Asked {
+  #randomTarget(): ClaimTarget {
     const names = ["a", "b"].slice(0, this.#recipe.clients > 4 ? 2 : 1);
     const isOneLock = this.#recipe.isOneLock === true;
     const name = isOneLock ? "a" : (this.#pick(names) ?? "a");
@@ -443,18 +443,18 @@ class World {
     const { claimId, asked } = holding;
     const holdMs = this.#int(1_500);
     // A paused client may access the resource after its lease has lapsed. Fencing must handle that.
-    this.#later(this.#int(holdMs + 1), () => this.#use(client, holding));
-    if (this.#chance(0.2)) this.#later(this.#int(9_000), () => this.#use(client, holding));
+    this.#schedule(this.#int(holdMs + 1), () => this.#use(client, holding));
+    if (this.#chance(0.2)) this.#schedule(this.#int(9_000), () => this.#use(client, holding));
     this.#sequencers.push({ claimId, name: asked.name, fence: holding.fence });
     if (asked.permits > 1 && this.#chance(0.5)) {
       const input = { kind: "shrink", sessionId: session.id, claimId, permits: 1 } as const;
-      this.#later(this.#int(holdMs + 1), () => {
+      this.#schedule(this.#int(holdMs + 1), () => {
         if (!session.isOver) this.#send(client, input);
       });
     }
     // Some clients never release, and leave the hold to session expiry or `maxHoldMs`.
     if (this.#chance(0.1)) this.#pause(client, session);
-    else this.#later(holdMs, () => this.#release(client, session, claimId));
+    else this.#schedule(holdMs, () => this.#release(client, session, claimId));
   }
 
   #release(client: string, session: Session, claimId: string): void {
@@ -470,7 +470,7 @@ class World {
     session.isOver = true;
     this.#stopAll(client, session, this.#now);
     this.#send(client, { kind: "close", sessionId: session.id });
-    this.#later(this.#int(1_000), () => this.#begin(client));
+    this.#schedule(this.#int(1_000), () => this.#begin(client));
   }
 
   /** Checks the fencing token and accesses the resource atomically (SEMANTICS §6). */
@@ -501,12 +501,12 @@ class World {
     else if (roll < 0.75 && claimId !== undefined) this.#send("observer", { kind: "look-claim", claimId });
     else if (roll < 0.9 && sequencer !== undefined) this.#send("observer", { kind: "check", ...sequencer });
     else if (roll < 0.93 && ref !== undefined) this.#send("operator", { kind: "kill", sessionRef: ref });
-    else this.#askAgain();
-    this.#later(this.#int(1_000), () => this.#observe());
+    else this.#resendAcquire();
+    this.#schedule(this.#int(1_000), () => this.#observe());
   }
 
   /** Resends a completed acquire, which must return the same claim. */
-  #askAgain(): void {
+  #resendAcquire(): void {
     const completed = [...this.#operations.values()].filter(
       (one): one is Acquire => one.kind === "acquire" && one.answer !== undefined,
     );

@@ -10,7 +10,7 @@
 export type Mode = "exclusive" | "shared" | "permits";
 
 /** One resource of a claim. Invariant: `permits` is 1 unless the mode is `permits`. */
-export interface Asked {
+export interface ClaimTarget {
   readonly name: string;
   readonly mode: Mode;
   readonly permits: number;
@@ -38,7 +38,7 @@ interface OperationBase {
 /**
  * The session has ended, with the reason and revision. `unknown` is a 404: the server has no record of it.
  */
-export interface Gone {
+export interface SessionEndedResult {
   readonly kind: "gone";
   readonly reason: "expired" | "closed" | "killed" | "unknown";
   readonly endRevision: number | undefined;
@@ -57,7 +57,7 @@ export interface Open extends OperationBase {
   readonly ttlMs: number;
   readonly answer:
     | { readonly kind: "live"; readonly sessionRef: string; readonly ttlMs: number; readonly leaseMs: number }
-    | Gone
+    | SessionEndedResult
     | Denied
     | undefined;
 }
@@ -78,7 +78,7 @@ export interface KeepAlive extends OperationBase {
           readonly revision: number;
         }[];
       }
-    | Gone
+    | SessionEndedResult
     | Denied
     | undefined;
 }
@@ -87,18 +87,18 @@ export interface KeepAlive extends OperationBase {
 export interface Close extends OperationBase {
   readonly kind: "close";
   readonly sessionId: string;
-  readonly answer: { readonly kind: "closed"; readonly endRevision: number } | Gone | Denied | undefined;
+  readonly answer: { readonly kind: "closed"; readonly endRevision: number } | SessionEndedResult | Denied | undefined;
 }
 
 /** An operator or another client kills a session. */
 export interface Kill extends OperationBase {
   readonly kind: "kill";
   readonly sessionRef: string;
-  readonly answer: { readonly kind: "killed"; readonly endRevision: number } | Gone | Denied | undefined;
+  readonly answer: { readonly kind: "killed"; readonly endRevision: number } | SessionEndedResult | Denied | undefined;
 }
 
 /** The state of a claim in a response. */
-export type Shown =
+export type ObservedClaim =
   | {
       readonly kind: "held";
       readonly fence: number;
@@ -123,9 +123,9 @@ export interface Acquire extends OperationBase {
   readonly kind: "acquire";
   readonly sessionId: string;
   readonly claimId: string;
-  readonly asked: Asked;
+  readonly asked: ClaimTarget;
   /** Additional resources with different names, granted atomically with the first. Never empty. */
-  readonly also?: readonly Asked[];
+  readonly also?: readonly ClaimTarget[];
   /** The semaphore's capacity, if the request specifies one. */
   readonly capacity: number | undefined;
   readonly waitMs: number;
@@ -139,7 +139,7 @@ export interface Acquire extends OperationBase {
    */
   readonly leftAt: number | undefined;
   readonly answer:
-    | Shown
+    | ObservedClaim
     /**
      * A 423, either immediate (`locked`) or after waiting (`wait-timeout`). `blockedBy` lists the blocking
      * claim IDs.
@@ -152,7 +152,7 @@ export interface Acquire extends OperationBase {
         /** The unavailable resource of a multi-lock claim, if the response names it. */
         readonly name?: string | undefined;
       }
-    | Gone
+    | SessionEndedResult
     | Denied
     | undefined;
 }
@@ -165,7 +165,7 @@ export interface Release extends OperationBase {
   readonly answer:
     | { readonly kind: "ended"; readonly reason: string; readonly claimRevision: number }
     | { readonly kind: "lost"; readonly reason: string; readonly claimRevision: number }
-    | Gone
+    | SessionEndedResult
     | Denied
     | undefined;
 }
@@ -176,18 +176,18 @@ export interface Shrink extends OperationBase {
   readonly claimId: string;
   /** The number of permits to keep. */
   readonly permits: number;
-  readonly answer: Shown | Gone | Denied | undefined;
+  readonly answer: ObservedClaim | SessionEndedResult | Denied | undefined;
 }
 
 /** A GET request for a claim. */
-export interface LookClaim extends OperationBase {
+export interface GetClaimOperation extends OperationBase {
   readonly kind: "look-claim";
   readonly claimId: string;
-  readonly answer: Shown | Denied | undefined;
+  readonly answer: ObservedClaim | Denied | undefined;
 }
 
 /** A linearizable GET of a lock or semaphore. `holders` is complete; `queue` lists only the first waiters. */
-export interface LookName extends OperationBase {
+export interface GetResourceOperation extends OperationBase {
   readonly kind: "look-name";
   readonly name: string;
   readonly answer:
@@ -223,19 +223,19 @@ export type Operation =
   | Acquire
   | Release
   | Shrink
-  | LookClaim
-  | LookName
+  | GetClaimOperation
+  | GetResourceOperation
   | Check;
 
 /**
  * The interval in which a client considered a hold valid (SEMANTICS, "Belief"). `to` is exclusive, and
  * infinite if the hold was still valid when the run ended.
  */
-export interface Belief {
+export interface LeaseInterval {
   readonly client: string;
   readonly sessionId: string;
   readonly claimId: string;
-  readonly asked: Asked;
+  readonly asked: ClaimTarget;
   readonly fence: number;
   readonly from: number;
   readonly to: number;
@@ -266,7 +266,7 @@ export interface Abandoned {
 }
 
 /** A waiting claim that its client never polled again, although the session stayed live. */
-export interface Unattended {
+export interface UnpolledClaim {
   readonly claimId: string;
   readonly at: number;
   /** The maximum time that the server may keep the claim queued (`disconnectGraceMs`). */
@@ -309,10 +309,10 @@ export interface JobCall {
 
 export interface History {
   readonly operations: readonly Operation[];
-  readonly beliefs: readonly Belief[];
+  readonly beliefs: readonly LeaseInterval[];
   readonly uses: readonly Use[];
   readonly abandoned: readonly Abandoned[];
-  readonly unattended: readonly Unattended[];
+  readonly unattended: readonly UnpolledClaim[];
   readonly healthy: readonly Healthy[];
   /** Present only if clients use notes. Each note value is written at most once. */
   readonly notes?: readonly NoteRecord[];

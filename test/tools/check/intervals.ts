@@ -2,11 +2,11 @@
  * Represents holds as revision intervals, as far as responses prove them: from the grant to the known end, or
  * to the last revision at which the hold is known to be live. Computes lower and upper bounds only.
  */
-import { type ClaimFacts, factsOf, type SessionFacts, type Sighting } from "./facts.ts";
+import { type ClaimHistory, historyIndexOf, type SessionHistory, type ClaimObservation } from "./history-index.ts";
 import type { History, KeepAlive, Shrink } from "./history.ts";
 
 export interface Interval {
-  readonly claim: ClaimFacts;
+  readonly claim: ClaimHistory;
   /** True if some response shows that the claim was held. */
   readonly wasHeld: boolean;
   /** Lower bound on the grant's revision. */
@@ -31,7 +31,7 @@ const known = new WeakMap<History, ReadonlyMap<string, Interval>>();
 export function intervalsOf(history: History): ReadonlyMap<string, Interval> {
   const found = known.get(history);
   if (found !== undefined) return found;
-  const { claims } = factsOf(history);
+  const { claims } = historyIndexOf(history);
   const intervals = new Map([...claims].map(([claimId, claim]) => [claimId, intervalOf(history, claim)]));
   known.set(history, intervals);
   return intervals;
@@ -46,7 +46,7 @@ export function intervalsIn(history: History, name: string): readonly Interval[]
   const found = names.get(name);
   if (found !== undefined) return found;
   const intervals = intervalsOf(history);
-  const claims = factsOf(history).claimsOf(name);
+  const claims = historyIndexOf(history).claimsOf(name);
   const list = claims.flatMap(({ claimId }) => intervals.get(claimId) ?? []);
   names.set(name, list);
   return list;
@@ -66,7 +66,7 @@ export function mayBeHeldWithin(
 }
 
 /** Returns true if a response shows that the claim ended without being granted. */
-export function wasNeverHeld({ sightings: observations }: ClaimFacts): boolean {
+export function wasNeverHeld({ observations }: ClaimHistory): boolean {
   if (observations.some(({ wasHeld }) => wasHeld)) return false;
   return observations.some(({ as, reason, operation }) => {
     if (as !== "ended") return false;
@@ -81,7 +81,7 @@ export function wasNeverHeld({ sightings: observations }: ClaimFacts): boolean {
  * released or may have released.
  */
 export function keptAt(
-  claim: ClaimFacts,
+  claim: ClaimHistory,
   revision: number,
 ): { readonly least: number; readonly most: number } {
   const requested = claim.asked?.permits ?? 1;
@@ -103,9 +103,9 @@ function shrinkRevision({ answer }: Shrink): number | undefined {
   return answer?.kind === "held" ? answer.claimRevision : undefined;
 }
 
-function intervalOf(history: History, claim: ClaimFacts): Interval {
-  const { sightings: observations, sessionId, acquires } = claim;
-  const index = factsOf(history);
+function intervalOf(history: History, claim: ClaimHistory): Interval {
+  const { observations, sessionId, acquires } = claim;
+  const index = historyIndexOf(history);
   const session = sessionId === undefined ? undefined : index.sessions.get(sessionId);
   const held = observations.filter(({ as }) => as === "held");
   const end = observations.find(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined);
@@ -143,11 +143,11 @@ function intervalOf(history: History, claim: ClaimFacts): Interval {
  * Returns the revision by which this observation proves the grant. One entry can both grant a claim and end
  * it.
  */
-function grantedBy({ wasHeld, claimRevision, exactRevision, operation }: Sighting): number {
+function grantedBy({ wasHeld, claimRevision, exactRevision, operation }: ClaimObservation): number {
   return wasHeld ? (claimRevision ?? exactRevision ?? operation.revision ?? Infinity) : Infinity;
 }
 
-function lastWaiting(observations: readonly Sighting[]): number {
+function lastWaiting(observations: readonly ClaimObservation[]): number {
   return observations.reduce(
     (last, { as, exactRevision }) => (as === "waiting" ? Math.max(last, exactRevision ?? -1) : last),
     -1,
@@ -159,10 +159,10 @@ function lastWaiting(observations: readonly Sighting[]): number {
  * that ended other than by the session's own request. If it omits this hold and no release was sent, the hold
  * was live at the renewal's revision, which is higher than any revision returned before the renewal was sent.
  */
-function provenByRenewals(history: History, claim: ClaimFacts, { keepAlives, closes }: SessionFacts): number {
-  const index = factsOf(history);
+function provenByRenewals(history: History, claim: ClaimHistory, { keepAlives, closes }: SessionHistory): number {
+  const index = historyIndexOf(history);
   const heldAt = Math.min(
-    ...claim.sightings.map(({ as, operation }) =>
+    ...claim.observations.map(({ as, operation }) =>
       as === "held" ? (operation.answeredAt ?? Infinity) : Infinity,
     ),
   );
@@ -181,7 +181,7 @@ function provenByRenewals(history: History, claim: ClaimFacts, { keepAlives, clo
  * Returns true if every `seen` value sent so far is the revision of a recorded response that did not list the
  * claim.
  */
-function isSeenBacked({ sentAt }: KeepAlive, { claimId }: ClaimFacts, all: readonly KeepAlive[]): boolean {
+function isSeenBacked({ sentAt }: KeepAlive, { claimId }: ClaimHistory, all: readonly KeepAlive[]): boolean {
   const seen = all
     .filter((one) => one.sentAt <= sentAt)
     .flatMap(({ seen }) => (seen === undefined ? [] : [seen]));

@@ -2,12 +2,12 @@ import { describe, expect, it } from "vitest";
 import { scaled } from "../../support/scale.ts";
 import { checkHistory } from "./all.ts";
 import { formatFinding } from "./format.ts";
-import { createRandom, generateHistory, type Recipe } from "./generate.ts";
+import { createRandom, generateHistory, type HistoryRecipe } from "./generate.ts";
 import { budgetRule, linearizabilityRule } from "./linearizability.ts";
 import { type Mutation, mutations } from "./mutate.ts";
 
 /** History sizes that the checkers must decide within their work budget, whether valid or not. */
-const sizes: readonly Omit<Recipe, "seed">[] = [
+const sizes: readonly Omit<HistoryRecipe, "seed">[] = [
   { clients: 200, operations: scaled(3_000, 600), isOneLock: true },
   { clients: 15, operations: 1_000, isOneLock: true },
   { clients: 200, operations: scaled(3_000, 600) },

@@ -5,10 +5,10 @@
  * are separate steps, bounded by their earliest possible time and the first response that reports them
  * (SEMANTICS §1 rules 2 and 9, §2, §3).
  */
-import { type ClaimFacts, earliestEnd, endOf, factsOf, firstSent, holdersInTheWay } from "./facts.ts";
-import type { Acquire, Asked, Checker, Finding, History, Operation } from "./history.ts";
+import { type ClaimHistory, earliestEnd, endOf, historyIndexOf, firstSent, blockingHolders } from "./history-index.ts";
+import type { Acquire, ClaimTarget, Checker, Finding, History, Operation } from "./history.ts";
 import { wasNeverHeld } from "./intervals.ts";
-import { type Searched, type Step, search } from "./search.ts";
+import { type LinearizationResult, type Step, search } from "./search.ts";
 
 export const linearizabilityRule = "L5-linearizability";
 /** The search ran out of budget, which counts as a failure. */
@@ -18,7 +18,7 @@ export const budgetRule = "linearizability-budget";
 export const workMax = 30_000_000;
 
 export const checkLinearizability: Checker = (history) =>
-  factsOf(history).names.flatMap((name) => checkName(history, name));
+  historyIndexOf(history).names.flatMap((name) => checkName(history, name));
 
 function checkName(history: History, name: string): readonly Finding[] {
   const { steps, operationsOf } = stepsOf(history, name);
@@ -28,7 +28,7 @@ function checkName(history: History, name: string): readonly Finding[] {
 
 function findings(
   name: string,
-  result: Searched,
+  result: LinearizationResult,
   operationsOf: ReadonlyMap<Step, readonly number[]>,
 ): readonly Finding[] {
   switch (result.kind) {
@@ -64,7 +64,7 @@ export function stepsOf(history: History, name: string): Steps {
       operations.map(({ id }) => id),
     );
   };
-  const index = factsOf(history);
+  const index = historyIndexOf(history);
   for (const claim of index.claimsOf(name)) {
     for (const [step, from] of claimSteps(history, claim)) add(step, from);
   }
@@ -75,8 +75,8 @@ export function stepsOf(history: History, name: string): Steps {
 type Derived = readonly [step: Step, from: readonly Operation[]];
 
 /** Returns the claim's grant and end steps, if it may have been granted. */
-function claimSteps(history: History, claim: ClaimFacts): readonly Derived[] {
-  const { claimId, asked, acquires, fence, sightings: observations } = claim;
+function claimSteps(history: History, claim: ClaimHistory): readonly Derived[] {
+  const { claimId, asked, acquires, fence, observations } = claim;
   if (asked === undefined || wasNeverHeld(claim)) return [];
   const from = firstSent(acquires);
   const least = claim.shrinks.reduce((fewest, { permits }) => Math.min(fewest, permits), asked.permits);
@@ -113,17 +113,17 @@ const definite = new Set([
 ]);
 
 /** Returns true unless every acquire of the claim was definitely rejected. */
-function mayHaveHappened({ acquires }: ClaimFacts): boolean {
+function mayHaveHappened({ acquires }: ClaimHistory): boolean {
   return acquires.some(({ answer }) => answer?.kind !== "denied" || !definite.has(answer.code));
 }
 
-function endedBy({ sightings: observations }: ClaimFacts): readonly number[] {
+function endedBy({ observations }: ClaimHistory): readonly number[] {
   return observations.flatMap(({ as, operation }) => (as === "ended" ? [operation.answeredAt ?? Infinity] : []));
 }
 
 /** Returns when the claim's session was first reported as ended, which also ends the claim. */
-function sessionEndedBy(history: History, { sessionId }: ClaimFacts): number {
-  const session = factsOf(history).sessions.get(sessionId ?? "");
+function sessionEndedBy(history: History, { sessionId }: ClaimHistory): number {
+  const session = historyIndexOf(history).sessions.get(sessionId ?? "");
   // An `unknown` response may predate the opening of the session.
   const ends = session?.ends.filter(({ reason }) => reason !== "unknown") ?? [];
   return Math.min(Infinity, ...ends.map(({ answeredAt }) => answeredAt));
@@ -156,7 +156,7 @@ function readStep(history: History, name: string, operation: Operation): Step | 
 }
 
 function isClaimOn(history: History, claimId: string, name: string): boolean {
-  return factsOf(history).claims.get(claimId)?.asked?.name === name;
+  return historyIndexOf(history).claims.get(claimId)?.asked?.name === name;
 }
 
 /**
@@ -165,10 +165,10 @@ function isClaimOn(history: History, claimId: string, name: string): boolean {
  */
 function rejectionStep(history: History, operation: Acquire): Step | undefined {
   const { claimId, asked, answer, answeredAt = Infinity } = operation;
-  const holders = holdersInTheWay(operation);
+  const holders = blockingHolders(operation);
   if (answer?.kind !== "refused" || answer.code !== "locked") return undefined;
   if (answer.reason !== "held" && answer.reason !== "capacity") return undefined;
-  const acquires = factsOf(history).claims.get(claimId)?.acquires ?? [];
+  const acquires = historyIndexOf(history).claims.get(claimId)?.acquires ?? [];
   return {
     kind: "refused",
     claimId,
@@ -179,8 +179,8 @@ function rejectionStep(history: History, operation: Acquire): Step | undefined {
   };
 }
 
-function demandOf({ mode, permits }: Asked): {
-  readonly mode: Asked["mode"];
+function demandOf({ mode, permits }: ClaimTarget): {
+  readonly mode: ClaimTarget["mode"];
   readonly permits: number;
   readonly least: number;
 } {

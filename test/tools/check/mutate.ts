@@ -4,16 +4,16 @@
  */
 
 import { latestExpiryMs } from "./expiry.ts";
-import { type ClaimFacts, earliestEnd, endOf, factsOf } from "./facts.ts";
+import { type ClaimHistory, earliestEnd, endOf, historyIndexOf } from "./history-index.ts";
 import type {
   Acquire,
-  Asked,
-  Belief,
+  ClaimTarget,
+  LeaseInterval,
   History,
-  LookClaim,
-  LookName,
+  GetClaimOperation,
+  GetResourceOperation,
   Operation,
-  Shown,
+  ObservedClaim,
   Use,
 } from "./history.ts";
 import { noteRule } from "./notes.ts";
@@ -25,7 +25,7 @@ export interface Mutation {
   /** Every mutated history violates at least one of these rules. */
   readonly rules: readonly string[];
   /** A checker that is the only one to detect this mutation in at least some histories. */
-  readonly alone?: string;
+  readonly soleDetector?: string;
   readonly mutate: (history: History, random: () => number) => History | undefined;
 }
 
@@ -45,38 +45,38 @@ export const mutations: readonly Mutation[] = [
   {
     name: "a grant while another holder's lease is valid",
     rules: ["L5-linearizability"],
-    alone: "linearizability",
+    soleDetector: "linearizability",
     mutate: takeOver,
   },
   { name: "a holder listed after its release", rules: ["I4-one-end", "witness-look"], mutate: showReleased },
   { name: "a holder missing from a read", rules: ["witness-look"], mutate: hideHolder },
-  { name: "a stale response", rules: ["witness-order"], alone: "witness", mutate: stale },
+  { name: "a stale response", rules: ["witness-order"], soleDetector: "witness", mutate: stale },
   { name: "a rejection for a free lock", rules: ["witness-refusal"], mutate: rejectFreeLock },
   { name: "more permits granted than requested", rules: ["I2-over-release"], mutate: addPermit },
-  { name: "a shrink that keeps too many permits", rules: ["I2-over-release"], alone: "permits", mutate: growByShrink },
-  { name: "an overtaken waiter", rules: ["I6-fifo"], alone: "fifo", mutate: overtake },
+  { name: "a shrink that keeps too many permits", rules: ["I2-over-release"], soleDetector: "permits", mutate: growByShrink },
+  { name: "an overtaken waiter", rules: ["I6-fifo"], soleDetector: "fifo", mutate: overtake },
   {
     name: "a claim that is granted twice",
     rules: ["I9-same-claim"],
-    alone: "exactly-once",
+    soleDetector: "exactly-once",
     mutate: grantTwice,
   },
   { name: "an ended claim that is held again", rules: ["I4-one-end"], mutate: revive },
-  { name: "a claim with two end reasons", rules: ["I4-one-end"], alone: "exactly-once", mutate: endTwice },
-  { name: "a client-side lease that lasts too long", rules: ["I10-belief"], alone: "belief", mutate: extendLease },
-  { name: "an accepted stale write", rules: ["I11-fenced"], alone: "fenced", mutate: acceptStale },
-  { name: "a lost update", rules: ["I11-lost-update"], alone: "fenced", mutate: loseUpdate },
-  { name: "a lost note", rules: [noteRule], alone: "notes", mutate: loseNote },
-  { name: "a recorded job that runs again", rules: [rerunRule], alone: "once", mutate: rerunJob },
-  { name: "a session that expires early", rules: ["L9-never-early"], alone: "expiry", mutate: expireEarly },
-  { name: "an abandoned session that keeps its lock", rules: ["L10-never-late"], alone: "expiry", mutate: holdForever },
-  { name: "an unpolled waiter that stays queued", rules: [unattendedRule], alone: "unattended", mutate: waitForever },
+  { name: "a claim with two end reasons", rules: ["I4-one-end"], soleDetector: "exactly-once", mutate: endTwice },
+  { name: "a client-side lease that lasts too long", rules: ["I10-belief"], soleDetector: "belief", mutate: extendLease },
+  { name: "an accepted stale write", rules: ["I11-fenced"], soleDetector: "fenced", mutate: acceptStale },
+  { name: "a lost update", rules: ["I11-lost-update"], soleDetector: "fenced", mutate: loseUpdate },
+  { name: "a lost note", rules: [noteRule], soleDetector: "notes", mutate: loseNote },
+  { name: "a recorded job that runs again", rules: [rerunRule], soleDetector: "once", mutate: rerunJob },
+  { name: "a session that expires early", rules: ["L9-never-early"], soleDetector: "expiry", mutate: expireEarly },
+  { name: "an abandoned session that keeps its lock", rules: ["L10-never-late"], soleDetector: "expiry", mutate: holdForever },
+  { name: "an unpolled waiter that stays queued", rules: [unattendedRule], soleDetector: "unattended", mutate: waitForever },
   { name: "a hold canceled after it was reported", rules: ["L12-given-back-unheard"], mutate: cancelReportedHold },
-  { name: "a session renewed after it ended", rules: ["truth-gone"], alone: "truth", mutate: liveAgain },
+  { name: "a session renewed after it ended", rules: ["truth-gone"], soleDetector: "truth", mutate: liveAgain },
   { name: "a known session reported as unknown", rules: ["truth-gone"], mutate: forget },
   { name: "a grant to an ended session", rules: ["I5-dead-session"], mutate: grantToDead },
   { name: "a grant during lock-delay", rules: ["I8-lock-delay"], mutate: skipDelay },
-  { name: "an internal error", rules: ["truth-code"], alone: "truth", mutate: fail },
+  { name: "an internal error", rules: ["truth-code"], soleDetector: "truth", mutate: fail },
   { name: "a clean release reported as lost", rules: ["truth-lost"], mutate: reportLost },
   { name: "a claim that ends without a cause", rules: ["truth-cause"], mutate: endWithoutCause },
 ];
@@ -116,19 +116,19 @@ function shownEnded(
   });
 }
 
-function claimsIn(history: History): readonly ClaimFacts[] {
-  return [...factsOf(history).claims.values()];
+function claimsIn(history: History): readonly ClaimHistory[] {
+  return [...historyIndexOf(history).claims.values()];
 }
 
 function isHeld(
   operation: Operation,
-): operation is Acquire & { readonly answer: Extract<Shown, { kind: "held" }> } {
+): operation is Acquire & { readonly answer: Extract<ObservedClaim, { kind: "held" }> } {
   return operation.kind === "acquire" && operation.answer?.kind === "held";
 }
 
 function heldAcquires(
   history: History,
-): readonly (Acquire & { readonly answer: Extract<Shown, { kind: "held" }> })[] {
+): readonly (Acquire & { readonly answer: Extract<ObservedClaim, { kind: "held" }> })[] {
   const seen = new Set<string>();
   return history.operations.filter(isHeld).filter(({ claimId }) => seen.size < seen.add(claimId).size);
 }
@@ -164,7 +164,7 @@ function prefix(history: History, time: number): History {
   return { ...history, operations, beliefs: [], uses: [], abandoned: [], unattended: [] };
 }
 
-function acquireOf(asked: Asked, overrides: Partial<Acquire>): Bare<Acquire> {
+function acquireOf(asked: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquire> {
   return {
     kind: "acquire",
     client: "intruder",
@@ -212,7 +212,7 @@ function intrude(history: History, random: () => number, prefixed: string): Hist
       (one) => one.kind === "release" && one.claimId === acquire.claimId && one.answer?.kind === "ended",
     );
     const { answeredAt = Infinity, asked, answer, claimId } = acquire;
-    const isShrunk = (factsOf(history).claims.get(claimId)?.shrinks.length ?? 0) > 0;
+    const isShrunk = (historyIndexOf(history).claims.get(claimId)?.shrinks.length ?? 0) > 0;
     if (release?.kind !== "release" || release.answer?.kind !== "ended" || isShrunk) return [];
     const hasGap =
       release.sentAt - answeredAt > 10 && release.answer.claimRevision > answer.claimRevision + 1;
@@ -244,7 +244,7 @@ function takeOver(history: History, random: () => number): History | undefined {
   if (victim?.asked.mode !== "exclusive") return undefined;
   const time = victim.answeredAt ?? 0;
   const until = prefix(history, time);
-  const claim = factsOf(until).claims.get(victim.claimId);
+  const claim = historyIndexOf(until).claims.get(victim.claimId);
   if (claim === undefined || endOf(claim) !== undefined || earliestEnd(until, claim) <= time + 20)
     return undefined;
   const { revision, fence } = highest(until);
@@ -260,9 +260,9 @@ function takeOver(history: History, random: () => number): History | undefined {
   );
 }
 
-function resourceReads(history: History): readonly (LookName & { readonly answer: { readonly kind: "shown" } })[] {
+function resourceReads(history: History): readonly (GetResourceOperation & { readonly answer: { readonly kind: "shown" } })[] {
   return history.operations.filter(
-    (one): one is LookName & { readonly answer: Extract<LookName["answer"], { kind: "shown" }> } =>
+    (one): one is GetResourceOperation & { readonly answer: Extract<GetResourceOperation["answer"], { kind: "shown" }> } =>
       one.kind === "look-name" && one.answer?.kind === "shown",
   );
 }
@@ -270,9 +270,9 @@ function resourceReads(history: History): readonly (LookName & { readonly answer
 function showReleased(history: History, random: () => number): History | undefined {
   const read = pick(resourceReads(history), random);
   if (read?.answer?.kind !== "shown") return undefined;
-  const claim = factsOf(history)
+  const claim = historyIndexOf(history)
     .claimsOf(read.name)
-    .find(({ claimId, fence, sightings: observations }) => {
+    .find(({ claimId, fence, observations }) => {
       const hasEnded = observations.some(({ reason, operation }) => {
         return reason === "released" && (operation.answeredAt ?? Infinity) < read.sentAt;
       });
@@ -290,7 +290,7 @@ function hideHolder(history: History, random: () => number): History | undefined
   if (read?.answer?.kind !== "shown") return undefined;
   const { answer, revision = 0 } = read;
   const hidden = answer.holders.find(({ claimId }) => {
-    const { sightings: observations = [] } = factsOf(history).claims.get(claimId) ?? {};
+    const { observations = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
     const isGranted = observations.some(
       ({ as, claimRevision }) => as === "held" && (claimRevision ?? Infinity) <= revision,
     );
@@ -311,7 +311,7 @@ function stale(history: History, random: () => number): History | undefined {
     ({ kind, answer }) => kind === "keepalive" && answer?.kind === "renewed",
   );
   const read = pick(reads, random);
-  const floor = read === undefined ? 0 : factsOf(history).floorBefore(read.sentAt);
+  const floor = read === undefined ? 0 : historyIndexOf(history).floorBefore(read.sentAt);
   if (read?.kind !== "keepalive" || read.answer?.kind !== "renewed" || floor < 12) return undefined;
   if (read.answer.ended.length > 0) return undefined;
   return replaced(history, { ...read, revision: floor - 1 });
@@ -361,7 +361,7 @@ function overtake(history: History, random: () => number): History | undefined {
   if (first === undefined) return undefined;
   const later = heldAcquires(history).filter(({ asked, answer, claimId }) => {
     const isShared = asked.mode === "shared" && first.asked.mode === "shared";
-    const { acquires = [] } = factsOf(history).claims.get(claimId) ?? {};
+    const { acquires = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
     return (
       asked.name === first.asked.name &&
       !isShared &&
@@ -370,7 +370,7 @@ function overtake(history: History, random: () => number): History | undefined {
     );
   });
   const waiter = pick(later, random);
-  if (waiter === undefined || factsOf(history).claims.get(first.claimId)?.acquires[0]?.id !== first.id)
+  if (waiter === undefined || historyIndexOf(history).claims.get(first.claimId)?.acquires[0]?.id !== first.id)
     return undefined;
   return replaced(history, {
     ...waiter,
@@ -394,7 +394,7 @@ function grantTwice(history: History, random: () => number): History | undefined
 }
 
 function revive(history: History, random: () => number): History | undefined {
-  const ended = claimsIn(history).filter(({ fence, sightings: observations }) => {
+  const ended = claimsIn(history).filter(({ fence, observations }) => {
     return (
       fence !== undefined &&
       observations.some(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined)
@@ -420,15 +420,15 @@ function endTwice(history: History, random: () => number): History | undefined {
   if (release?.kind !== "release" || release.answer?.kind !== "ended" || release.answer.reason !== "released")
     return undefined;
   const { claimId, answeredAt = 0, revision = 0, answer } = release;
-  const fence = factsOf(history).claims.get(claimId)?.fence;
+  const fence = historyIndexOf(history).claims.get(claimId)?.fence;
   if (fence === undefined) return undefined;
-  const read: Bare<LookClaim> = {
+  const read: Bare<GetClaimOperation> = {
     kind: "look-claim",
     client: "observer",
     claimId,
     sentAt: answeredAt + 1,
     answeredAt: answeredAt + 2,
-    revision: Math.max(revision, factsOf(history).floorBefore(answeredAt + 1)),
+    revision: Math.max(revision, historyIndexOf(history).floorBefore(answeredAt + 1)),
     answer: { kind: "ended", reason: "cancelled", fence, claimRevision: answer.claimRevision },
   };
   return added(history, read);
@@ -448,7 +448,7 @@ function extendLease(history: History, random: () => number): History | undefine
   return { ...history, beliefs: beliefs.map((one) => (one === pair.first ? longer : one)) };
 }
 
-function isNext(first: Belief, other: Belief): boolean {
+function isNext(first: LeaseInterval, other: LeaseInterval): boolean {
   const isExclusive = first.asked.mode === "exclusive" || other.asked.mode === "exclusive";
   return (
     first.asked.name === other.asked.name &&
@@ -507,7 +507,7 @@ function withUse(history: History, use: Use, changed: Use): History {
 // ------------------------------------------------------------------------------------------------------
 
 function expireEarly(history: History, random: () => number): History | undefined {
-  const renewals = [...factsOf(history).sessions.values()].flatMap((session) => session.renewals);
+  const renewals = [...historyIndexOf(history).sessions.values()].flatMap((session) => session.renewals);
   const renewal = pick(renewals, random);
   if (renewal === undefined) return undefined;
   const time = renewal.answeredAt;
@@ -532,13 +532,13 @@ function holdForever(history: History, random: () => number): History | undefine
   const time = acquire.answeredAt ?? 0;
   const until = prefix(history, time);
   const { sessionId, claimId, answer } = acquire;
-  const session = factsOf(until).sessions.get(sessionId);
+  const session = historyIndexOf(until).sessions.get(sessionId);
   const ttlMs = Math.max(...(session?.renewals.map((renewal) => renewal.ttlMs) ?? []));
   if (ttlMs === -Infinity) return undefined;
-  const claim = factsOf(until).claims.get(claimId);
+  const claim = historyIndexOf(until).claims.get(claimId);
   if (claim === undefined || endOf(claim) !== undefined) return undefined;
   const late = time + latestExpiryMs(ttlMs, history.drift) + 1;
-  const read: Bare<LookClaim> = {
+  const read: Bare<GetClaimOperation> = {
     kind: "look-claim",
     client: "observer",
     claimId,
@@ -556,11 +556,11 @@ function holdForever(history: History, random: () => number): History | undefine
  */
 function waitForever(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
-  const renewal = acquire && factsOf(history).sessions.get(acquire.sessionId)?.renewals[0];
+  const renewal = acquire && historyIndexOf(history).sessions.get(acquire.sessionId)?.renewals[0];
   if (acquire === undefined || renewal === undefined) return undefined;
   const { time, revision } = highest(history);
   const late = time + latestCancelMs(1_000, history.drift) + 1;
-  const read: Bare<LookClaim> = {
+  const read: Bare<GetClaimOperation> = {
     kind: "look-claim",
     client: "observer",
     claimId: "claim-intruder",
@@ -581,7 +581,7 @@ function cancelReportedHold(history: History, random: () => number): History | u
 }
 
 function liveAgain(history: History, random: () => number): History | undefined {
-  const sessions = [...factsOf(history).sessions.values()];
+  const sessions = [...historyIndexOf(history).sessions.values()];
   const endedSession = pick(
     sessions.filter(({ ends }) => ends.some(({ reason }) => reason !== "unknown")),
     random,
@@ -602,7 +602,7 @@ function liveAgain(history: History, random: () => number): History | undefined 
 
 function forget(history: History, random: () => number): History | undefined {
   const { revision, time } = highest(history);
-  const sessions = [...factsOf(history).sessions.values()].filter(({ renewals }) => renewals.length > 0);
+  const sessions = [...historyIndexOf(history).sessions.values()].filter(({ renewals }) => renewals.length > 0);
   const session = pick(sessions, random);
   if (session === undefined) return undefined;
   return added(history, {
@@ -617,7 +617,7 @@ function forget(history: History, random: () => number): History | undefined {
 }
 
 function grantToDead(history: History, random: () => number): History | undefined {
-  const sessions = [...factsOf(history).sessions.values()];
+  const sessions = [...historyIndexOf(history).sessions.values()];
   const dead = pick(
     sessions.filter(({ ends }) => ends.some(({ endRevision }) => endRevision !== undefined)),
     random,

@@ -38,7 +38,7 @@ function withSwappedResponses(history: History, random: () => number): History {
 
 describe("history checkers on mutated histories", () => {
   for (const mutation of mutations) {
-    const { name, rules, alone: soleDetector } = mutation;
+    const { name, rules, soleDetector } = mutation;
 
     it(`report ${name} as ${rules.join(" or ")}`, () => {
       const seenBy = new Set<string>();
@@ -79,7 +79,7 @@ describe("history checkers on mutated histories", () => {
 
   it("each detect at least one mutation that no other checker detects", () => {
     expect(mutations.length * wanted).toBeGreaterThan(scaled(1_000));
-    const soleDetectors = new Set(mutations.flatMap(({ alone: soleDetector }) => (soleDetector === undefined ? [] : [soleDetector])));
+    const soleDetectors = new Set(mutations.flatMap(({ soleDetector }) => (soleDetector === undefined ? [] : [soleDetector])));
     expect(checkers.map((checker) => checker.name).filter((name) => !soleDetectors.has(name))).toStrictEqual([]);
   });
 });

@@ -3,7 +3,7 @@
  * is lost and none is written after its hold has ended. If the outcome of a write is unknown, both values are
  * allowed until a grant reveals one.
  */
-import { groupBy } from "./facts.ts";
+import { groupBy } from "./history-index.ts";
 import type { Checker, Finding, NoteRecord } from "./history.ts";
 
 export const noteRule = "notes";

@@ -4,7 +4,7 @@
  * again. Assumes that no lock sees more keys than it remembers, and that each lock is used either for keys or
  * for numbers.
  */
-import { groupBy } from "./facts.ts";
+import { groupBy } from "./history-index.ts";
 import type { Checker, Finding, JobCall } from "./history.ts";
 
 export const rerunRule = "once-rerun";

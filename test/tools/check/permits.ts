@@ -3,8 +3,8 @@
  * holds more than it requested or regains permits, and released permits never reappear. Counts only what
  * responses prove.
  */
-import { type ClaimFacts, factsOf, type Sighting } from "./facts.ts";
-import type { Checker, Finding, History, LookName } from "./history.ts";
+import { type ClaimHistory, historyIndexOf, type ClaimObservation } from "./history-index.ts";
+import type { Checker, Finding, History, GetResourceOperation } from "./history.ts";
 import { type Interval, intervalsOf, isHeldAt, keptAt } from "./intervals.ts";
 
 export const permitsRule = "I2-permits";
@@ -15,13 +15,13 @@ export const checkPermits: Checker = (history) => [
   ...history.operations.flatMap((operation) =>
     operation.kind === "look-name" ? shownSum(history, operation) : [],
   ),
-  ...[...factsOf(history).claims.values()].flatMap(growth),
+  ...[...historyIndexOf(history).claims.values()].flatMap(growth),
 ];
 
 /** Checks at each grant that its permits, plus all those definitely held, fit the capacity. */
 function sums(history: History, name: string, capacity: number): readonly Finding[] {
   const intervals = intervalsOf(history);
-  const held = factsOf(history)
+  const held = historyIndexOf(history)
     .claimsOf(name)
     .flatMap(({ claimId }) => {
       const interval = intervals.get(claimId);
@@ -48,11 +48,11 @@ function sums(history: History, name: string, capacity: number): readonly Findin
   return findings;
 }
 
-function idsOf({ acquires }: ClaimFacts): readonly number[] {
+function idsOf({ acquires }: ClaimHistory): readonly number[] {
   return acquires.slice(0, 1).map(({ id }) => id);
 }
 
-function shownSum({ capacities }: History, { id, name, answer, revision }: LookName): readonly Finding[] {
+function shownSum({ capacities }: History, { id, name, answer, revision }: GetResourceOperation): readonly Finding[] {
   const capacity = capacities.get(name);
   if (capacity === undefined || answer?.kind !== "shown") return [];
   const findings: Finding[] = [];
@@ -72,10 +72,10 @@ function shownSum({ capacities }: History, { id, name, answer, revision }: LookN
  * Checks that a claim's permits never exceed the request or increase, and that later requests see a completed
  * shrink.
  */
-function growth(claim: ClaimFacts): readonly Finding[] {
+function growth(claim: ClaimHistory): readonly Finding[] {
   const { asked, claimId } = claim;
   if (asked === undefined) return [];
-  const shown = claim.sightings.filter(({ permits }) => permits !== undefined);
+  const shown = claim.observations.filter(({ permits }) => permits !== undefined);
   const findings: Finding[] = [];
   for (const observation of shown) {
     const { permits = 0, operation } = observation;
@@ -93,7 +93,7 @@ function growth(claim: ClaimFacts): readonly Finding[] {
   return findings;
 }
 
-function isBefore(a: Sighting, b: Sighting): boolean {
+function isBefore(a: ClaimObservation, b: ClaimObservation): boolean {
   if ((a.operation.answeredAt ?? Infinity) < b.operation.sentAt) return true;
   return a.exactRevision !== undefined && b.exactRevision !== undefined && a.exactRevision < b.exactRevision;
 }

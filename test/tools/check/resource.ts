@@ -11,7 +11,7 @@ interface Counter {
   sharedMark: number;
 }
 
-export interface Grip {
+export interface FencedAccess {
   readonly client: string;
   readonly name: string;
   readonly mode: Exclude<Mode, "permits">;
@@ -41,14 +41,14 @@ export class Resource {
     return known;
   }
 
-  #isNewEnough({ mode, fence, name }: Grip): boolean {
+  #isNewEnough({ mode, fence, name }: FencedAccess): boolean {
     if (!this.#isFenced(name)) return true;
     const { exclusiveMark, sharedMark } = this.#counter(name);
     return fence >= (mode === "exclusive" ? Math.max(exclusiveMark, sharedMark) : exclusiveMark);
   }
 
   /** Checks the fencing token and updates the mark atomically. Returns false if the token is stale. */
-  #admit(access: Grip): boolean {
+  #admit(access: FencedAccess): boolean {
     if (!this.#isNewEnough(access)) return false;
     const { mode, fence, name } = access;
     const counter = this.#counter(name);
@@ -58,7 +58,7 @@ export class Resource {
   }
 
   /** Returns the counter's value, or undefined if the fencing token is stale. */
-  read(access: Grip): number | undefined {
+  read(access: FencedAccess): number | undefined {
     return this.#admit(access) ? this.#counter(access.name).value : undefined;
   }
 
@@ -66,7 +66,7 @@ export class Resource {
    * Atomically transfers `amount` from the first counter to the second, given the values read earlier.
    * Returns false if the transfer was rejected.
    */
-  move(accesses: readonly [Grip, Grip], read: readonly [number, number], amount: number): boolean {
+  move(accesses: readonly [FencedAccess, FencedAccess], read: readonly [number, number], amount: number): boolean {
     const accepted = accesses.every((access) => this.#isNewEnough(access));
     const changes = [-amount, amount] as const;
     for (const [i, access] of accesses.entries()) {
@@ -95,13 +95,13 @@ export class Resource {
    * Entry point for remote clients: reads if `read` is undefined, otherwise writes the successor of `read`.
    * Returns the value read, or undefined if the access was rejected.
    */
-  use(access: Grip, read: number | undefined): number | undefined {
+  use(access: FencedAccess, read: number | undefined): number | undefined {
     if (read === undefined) return this.read(access);
     return this.write(access, read) ? read : undefined;
   }
 
   /** Writes the successor of the value that was read. Returns false if the write was rejected. */
-  write(access: Grip, read: number): boolean {
+  write(access: FencedAccess, read: number): boolean {
     const { client, name, mode, fence } = access;
     const accepted = this.#admit(access);
     const isWrite = mode === "exclusive";

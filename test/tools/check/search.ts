@@ -6,10 +6,10 @@
  * budget counts as a failure.
  */
 import { unreachable } from "../../../src/base/assert.ts";
-import { groupBy } from "./facts.ts";
+import { groupBy } from "./history-index.ts";
 import type { Mode } from "./history.ts";
 
-export interface Want {
+export interface StepDemand {
   readonly mode: Mode;
   /** Upper and lower bounds on the permits held. They differ if the claim may have been shrunk. */
   readonly permits: number;
@@ -34,7 +34,7 @@ export type Step =
   | (TimeRange & {
       readonly kind: "grant";
       readonly claimId: string;
-      readonly want: Want;
+      readonly want: StepDemand;
       readonly fence: number | undefined;
       readonly isCertain: boolean;
     })
@@ -47,11 +47,11 @@ export type Step =
   | (TimeRange & {
       readonly kind: "refused";
       readonly claimId: string;
-      readonly want: Want;
+      readonly want: StepDemand;
       readonly holders: readonly string[];
     });
 
-export type Searched =
+export type LinearizationResult =
   | { readonly kind: "linearizable"; readonly work: number }
   /** `at` is the first step that cannot be linearized. `holders` comes from one of the states before it. */
   | { readonly kind: "refuted"; readonly at: Step; readonly holders: readonly string[] }
@@ -79,7 +79,7 @@ export interface Limits {
   readonly workMax: number;
 }
 
-export function search(steps: readonly Step[], limits: Limits): Searched {
+export function search(steps: readonly Step[], limits: Limits): LinearizationResult {
   return new Search(steps, limits).run();
 }
 
@@ -113,7 +113,7 @@ class Search {
     this.#configurations = [{ holders: [], taken: new Set(), lastFence: 0, unread: [] }];
   }
 
-  run(): Searched {
+  run(): LinearizationResult {
     for (const { step, isEnd } of eventsOf(this.#steps)) {
       const before = this.#configurations;
       try {
@@ -226,11 +226,11 @@ class Search {
     const goals: Step[] = [target];
     for (const read of configuration.unread) if (read !== target) goals.push(read);
     const moves: Configuration[] = [];
-    for (const goal of goals) moves.push(...this.#towards(configuration, goal));
+    for (const goal of goals) moves.push(...this.#toward(configuration, goal));
     return [...moves, ...this.#explaining(configuration)];
   }
 
-  #towards(configuration: Configuration, goal: Step): readonly Configuration[] {
+  #toward(configuration: Configuration, goal: Step): readonly Configuration[] {
     const { holders } = configuration;
     switch (goal.kind) {
       case "grant":
@@ -292,7 +292,7 @@ class Search {
     const explain = (before: Configuration): void => {
       const { unread, taken } = before;
       if (!unread.some((read) => read.kind === "refused" && !this.#isExplained(read))) return;
-      for (const grant of this.#unheard(taken)) {
+      for (const grant of this.#unobservedGrants(taken)) {
         for (const next of this.#granted(before, grant)) {
           const key = this.#keyOf(next);
           if (visited.has(key)) continue;
@@ -317,7 +317,7 @@ class Search {
    * Returns one unobserved grant per equivalence class. Grants whose ends are pending differ only in how long
    * they can last, so the one that must end first suffices: another can replace it afterward.
    */
-  #unheard(taken: ReadonlySet<Grant>): readonly Grant[] {
+  #unobservedGrants(taken: ReadonlySet<Grant>): readonly Grant[] {
     this.#spend(this.#grants.size);
     const kinds = new Map<string, Grant>();
     for (const grant of this.#grants) {
@@ -333,7 +333,7 @@ class Search {
   }
 
   #granted(configuration: Configuration, grant: Grant): readonly Configuration[] {
-    return this.#madeRoom(configuration, grant).map((freed) => {
+    return this.#freeCapacity(configuration, grant).map((freed) => {
       const fence = grant.fence ?? freed.lastFence;
       const holders = [...freed.holders, grant];
       return this.#read({ ...freed, holders, taken: new Set([...freed.taken, grant]), lastFence: fence });
@@ -341,8 +341,8 @@ class Search {
   }
 
   /** Returns the state after each minimal set of ends that lets the grant fit. */
-  #madeRoom(configuration: Configuration, grant: Grant): readonly Configuration[] {
-    if (this.#isRoom(configuration.holders, grant.want)) return [configuration];
+  #freeCapacity(configuration: Configuration, grant: Grant): readonly Configuration[] {
+    if (this.#hasCapacity(configuration.holders, grant.want)) return [configuration];
     const blockers =
       grant.want.mode === "shared"
         ? configuration.holders.filter(({ want }) => want.mode === "exclusive")
@@ -352,14 +352,14 @@ class Search {
       for (const holder of blockers) freed = freed === undefined ? undefined : this.#ended(freed, holder)[0];
       return freed === undefined ? [] : [freed];
     }
-    return this.#madeRoomForPermits(configuration, grant);
+    return this.#freePermits(configuration, grant);
   }
 
   /**
    * Many sets of holders can free enough permits. States that differ only in the order of their ends are
    * explored once, unless they matched different reads along the way.
    */
-  #madeRoomForPermits(configuration: Configuration, grant: Grant): readonly Configuration[] {
+  #freePermits(configuration: Configuration, grant: Grant): readonly Configuration[] {
     const freedStates: Configuration[] = [];
     const seen = new Set<string>();
     const tight = [configuration];
@@ -369,13 +369,13 @@ class Search {
         const key = this.#keyOf(ended);
         if (seen.has(key)) continue;
         seen.add(key);
-        (this.#isRoom(ended.holders, grant.want) ? freedStates : tight).push(ended);
+        (this.#hasCapacity(ended.holders, grant.want) ? freedStates : tight).push(ended);
       }
     }
     return freedStates;
   }
 
-  #isRoom(holders: readonly Grant[], want: Want): boolean {
+  #hasCapacity(holders: readonly Grant[], want: StepDemand): boolean {
     if (want.mode === "exclusive") return holders.length === 0;
     if (want.mode === "shared") return holders.every((holder) => holder.want.mode !== "exclusive");
     const held = holders.reduce((sum, holder) => sum + holder.want.least, 0);
@@ -420,8 +420,8 @@ class Search {
   }
 
   /** Uses each holder's upper bound on permits, so that only a definitely unjustified rejection fails. */
-  #isFree(holders: readonly Grant[], want: Want): boolean {
-    if (want.mode !== "permits") return this.#isRoom(holders, want);
+  #isFree(holders: readonly Grant[], want: StepDemand): boolean {
+    if (want.mode !== "permits") return this.#hasCapacity(holders, want);
     const held = holders.reduce((sum, holder) => sum + holder.want.permits, 0);
     return held + want.permits <= this.#limits.capacity;
   }

@@ -7,7 +7,7 @@ import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import type { Claim, Session } from "../../../src/core/locks/records.ts";
 import { Bench } from "../../core/locks/bench.ts";
-import type { Acquire, Gone, LookName, Operation, Shown } from "./history.ts";
+import type { Acquire, SessionEndedResult, GetResourceOperation, Operation, ObservedClaim } from "./history.ts";
 
 export type Bug =
   | "readers do not exclude writers"
@@ -22,7 +22,7 @@ export type Bug =
   | "ended sessions are granted locks"
   | "every other try-lock is rejected";
 
-export type Answer = NonNullable<Operation["answer"]>;
+export type OperationResponse = NonNullable<Operation["answer"]>;
 
 export const ttlMs = 6_000;
 export const lockDelayMs = 800;
@@ -39,9 +39,9 @@ export class Service {
   readonly #capacities: ReadonlyMap<string, number>;
   readonly #bug: Bug | undefined;
   /** Claims that a response has reported as held. */
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
   /** Maps a client's claim ID to its ID in the machine, for claims that a bug has resubmitted. */
-  readonly #anew = new Map<string, string>();
+  readonly #resubmitted = new Map<string, string>();
 
   constructor(capacities: ReadonlyMap<string, number>, bug: Bug | undefined) {
     this.#capacities = capacities;
@@ -65,7 +65,7 @@ export class Service {
   }
 
   /** Advances cluster time. */
-  pass(now: number): void {
+  advanceTime(now: number): void {
     this.#machine.time = now;
     this.#machine.do({ kind: "advance-time" });
   }
@@ -74,24 +74,24 @@ export class Service {
   cancel(claimId: string, now: number): void {
     this.#machine.time = now;
     const claim = this.#claim(claimId);
-    if (claim !== undefined && !this.#told.has(claimId)) this.#machine.cancel(claim.id, claim.grant?.fence);
+    if (claim !== undefined && !this.#reported.has(claimId)) this.#machine.cancel(claim.id, claim.grant?.fence);
   }
 
-  ask(operation: Operation, now: number): Answer {
+  handle(operation: Operation, now: number): OperationResponse {
     const machine = this.#machine;
     machine.time = now;
     switch (operation.kind) {
       case "open":
-        return this.#answer(machine.open(operation.sessionId, this.#terms));
+        return this.#toResponse(machine.open(operation.sessionId, this.#terms));
       case "keepalive":
-        return this.#answer(machine.keep(operation.sessionId, operation.seen));
+        return this.#toResponse(machine.keepAlive(operation.sessionId, operation.seen));
       case "close":
-        this.#passOn(machine.state.sessions.get(operation.sessionId));
-        return this.#answer(machine.close(operation.sessionId));
+        this.#transferWaiters(machine.state.sessions.get(operation.sessionId));
+        return this.#toResponse(machine.close(operation.sessionId));
       case "kill": {
         const { sessionRef } = operation;
-        this.#passOn(machine.state.sessionsByRef.get(sessionRef));
-        return this.#answer(machine.do({ kind: "kill-session", sessionRef, note: "" }));
+        this.#transferWaiters(machine.state.sessionsByRef.get(sessionRef));
+        return this.#toResponse(machine.do({ kind: "kill-session", sessionRef, note: "" }));
       }
       case "acquire":
         return this.#acquire(operation);
@@ -101,21 +101,21 @@ export class Service {
         if (isReader && this.#bug === "shared holds are not released")
           return { kind: "ended", reason: "released", claimRevision: this.revision };
         const outcome = machine.release(operation.sessionId, this.#idOf(operation.claimId));
-        if (outcome.kind !== "released" && outcome.kind !== "claim-lost") return this.#answer(outcome);
+        if (outcome.kind !== "released" && outcome.kind !== "claim-lost") return this.#toResponse(outcome);
         const { end, revision: claimRevision } = outcome.claim;
         const fields = { reason: end?.reason ?? "", claimRevision };
         return outcome.kind === "released" ? { kind: "ended", ...fields } : { kind: "lost", ...fields };
       }
       case "shrink":
-        return this.#answer(
+        return this.#toResponse(
           machine.shrink(operation.sessionId, this.#idOf(operation.claimId), operation.permits),
         );
       case "look-claim": {
         const claim = this.#claim(operation.claimId);
-        return claim === undefined ? { kind: "denied", code: "not-found" } : this.#shown(claim);
+        return claim === undefined ? { kind: "denied", code: "not-found" } : this.#observe(claim);
       }
       case "look-name":
-        return this.#look(operation.name);
+        return this.#getResource(operation.name);
       case "check": {
         const claim = this.#claim(operation.claimId);
         const isCurrent = claim?.state === "held" && this.#fence(claim) === operation.fence;
@@ -133,14 +133,14 @@ export class Service {
   }
 
   #idOf(claimId: string): string {
-    return this.#anew.get(claimId) ?? claimId;
+    return this.#resubmitted.get(claimId) ?? claimId;
   }
 
   #claim(claimId: string): Claim | undefined {
     return this.#machine.state.claims.get(this.#idOf(claimId));
   }
 
-  #acquire({ sessionId, claimId, asked, waitMs, maxHoldMs }: Acquire): Answer {
+  #acquire({ sessionId, claimId, asked, waitMs, maxHoldMs }: Acquire): OperationResponse {
     const { name, mode, permits } = asked;
     const isSeparateLock = mode === "shared" && this.#bug === "readers do not exclude writers";
     const wanted: ResourceRequest =
@@ -150,28 +150,28 @@ export class Service {
     const isRejected = this.#bug === "every other try-lock is rejected" && this.revision % 2 === 0;
     if (waitMs === 0 && isRejected) return { kind: "refused", code: "locked", reason: "held", blockedBy: [] };
     if (this.#bug === "ended claims are forgotten" && this.#claim(claimId)?.state === "ended")
-      this.#anew.set(claimId, `${this.#idOf(claimId)}'`);
+      this.#resubmitted.set(claimId, `${this.#idOf(claimId)}'`);
     const terms = { resources: [wanted], waitMs, ...(maxHoldMs && { maxHoldMs }) };
-    const response = this.#answer(this.#machine.acquire(sessionId, this.#idOf(claimId), terms));
+    const response = this.#toResponse(this.#machine.acquire(sessionId, this.#idOf(claimId), terms));
     if (this.#bug === "waiters are granted in LIFO order" && response.kind === "waiting") {
       const queue = Array.from(this.#machine.state.resources.get(wanted.name)?.queue ?? []);
-      for (const other of queue) if (clientClaimIdOf(other) !== claimId) this.#askAnew(other, other.session.id);
+      for (const other of queue) if (clientClaimIdOf(other) !== claimId) this.#resubmit(other, other.session.id);
     }
     return response;
   }
 
   /** Moves a waiting claim to the back of its queue, or to another session. */
-  #askAnew({ id, session, asked, waitDeadline = 0, terms: { maxHoldMs } }: Claim, sessionId: string): void {
+  #resubmit({ id, session, asked, waitDeadline = 0, terms: { maxHoldMs } }: Claim, sessionId: string): void {
     const waitMs = waitDeadline - this.#machine.time;
     this.#machine.release(session.id, id);
     this.#machine.acquire(sessionId, `${id}'`, { resources: asked, waitMs, ...(maxHoldMs && { maxHoldMs }) });
-    this.#anew.set(clientClaimIdOf({ id }), `${id}'`);
+    this.#resubmitted.set(clientClaimIdOf({ id }), `${id}'`);
   }
 
-  #passOn(dying: Session | undefined): void {
+  #transferWaiters(dying: Session | undefined): void {
     if (this.#bug !== "ended sessions are granted locks") return;
     for (const claim of dying?.claims.busy() ?? [])
-      if (claim.state === "waiting") this.#askAnew(claim, ghost);
+      if (claim.state === "waiting") this.#resubmit(claim, ghost);
   }
 
   #fence({ asked, grant }: Pick<Claim, "asked" | "grant">): number | undefined {
@@ -179,7 +179,7 @@ export class Service {
     return grant === undefined ? undefined : grant.fence - (isDuplicate ? 1 : 0);
   }
 
-  #shown(claim: Claim): Shown {
+  #observe(claim: Claim): ObservedClaim {
     const { state, revision: claimRevision, end } = claim;
     const fence = this.#fence(claim);
     if (state === "waiting") return { kind: "waiting" };
@@ -189,11 +189,11 @@ export class Service {
 
   #held(claim: Claim): { readonly fence: number; readonly permits: number } {
     const [claimed] = claim.resources;
-    this.#told.add(clientClaimIdOf(claim));
+    this.#reported.add(clientClaimIdOf(claim));
     return { fence: this.#fence(claim) ?? 0, permits: claimed?.mode === "permits" ? claimed.kept : 1 };
   }
 
-  #look(name: string): NonNullable<LookName["answer"]> {
+  #getResource(name: string): NonNullable<GetResourceOperation["answer"]> {
     const { holders = [], queue = [], barriers } = this.#machine.state.resources.get(name) ?? {};
     const held = [...holders];
     return {
@@ -205,7 +205,7 @@ export class Service {
     };
   }
 
-  #answer(outcome: Outcome): Answer {
+  #toResponse(outcome: Outcome): OperationResponse {
     switch (outcome.kind) {
       case "session":
         return { kind: "live", sessionRef: outcome.session.ref, ttlMs, leaseMs: ttlMs - marginMs };
@@ -220,7 +220,7 @@ export class Service {
       case "keep-alive": {
         const [item] = outcome.items;
         if (item === undefined || item.kind === "seen-ahead") return { kind: "denied", code: "invalid" };
-        if (item.kind !== "renewed") return this.#answer(item);
+        if (item.kind !== "renewed") return this.#toResponse(item);
         const ended = item.unseenEnds.map((claim) => ({
           claimId: clientClaimIdOf(claim),
           reason: claim.end?.reason ?? "",
@@ -230,7 +230,7 @@ export class Service {
       }
       case "claim": {
         const { end } = outcome.claim;
-        if (end === undefined) return this.#shown(outcome.claim);
+        if (end === undefined) return this.#observe(outcome.claim);
         return {
           kind: "refused",
           code: end.reason === "wait-timeout" ? "wait-timeout" : "locked",
@@ -239,7 +239,7 @@ export class Service {
         };
       }
       case "shrunk":
-        return this.#shown(outcome.claim);
+        return this.#observe(outcome.claim);
       case "claim-unknown":
         return { kind: "denied", code: "not-found" };
       case "not-shrinkable":
@@ -259,6 +259,6 @@ function isShared(wanted: ResourceRequest): boolean {
   return wanted.kind === "lock" && wanted.mode === "shared";
 }
 
-function sessionEndedResult(session: Session | undefined): Gone {
+function sessionEndedResult(session: Session | undefined): SessionEndedResult {
   return { kind: "gone", reason: session?.end?.reason ?? "unknown", endRevision: session?.end?.revision };
 }

@@ -4,14 +4,14 @@
  * and requests, never revisions.
  */
 import {
-  type ClaimFacts,
+  type ClaimHistory,
   earliestEnd,
   endOf,
-  factsOf,
+  historyIndexOf,
   firstSent,
   isConflict,
-  type SessionFacts,
-} from "./facts.ts";
+  type SessionHistory,
+} from "./history-index.ts";
 import type { Acquire, Checker, Finding, History, Operation, Release } from "./history.ts";
 
 export const goneRule = "truth-gone";
@@ -21,7 +21,7 @@ export const codeRule = "truth-code";
 export const delayRule = "I8-lock-delay";
 
 export const checkTruth: Checker = (history) => {
-  const { sessions, claims, names } = factsOf(history);
+  const { sessions, claims, names } = historyIndexOf(history);
   return [
     ...[...sessions.values()].flatMap((session) => [
       ...resurrections(history, session),
@@ -29,7 +29,7 @@ export const checkTruth: Checker = (history) => {
     ]),
     ...[...claims.values()].flatMap((claim) => [...causeless(history, claim), ...releases(claim)]),
     ...history.operations.flatMap((operation) => codes(history, operation)),
-    ...names.flatMap((name) => delays(history, factsOf(history).claimsOf(name))),
+    ...names.flatMap((name) => delays(history, historyIndexOf(history).claimsOf(name))),
   ];
 };
 
@@ -42,7 +42,7 @@ const tombstoneMs = 3_600_000;
 // ------------------------------------------------------------------------------------------------------
 
 /** Detects a session that was reported as ended and then as live in response to a later request. */
-function resurrections({ drift }: History, session: SessionFacts): readonly Finding[] {
+function resurrections({ drift }: History, session: SessionHistory): readonly Finding[] {
   const end = session.ends.find(({ reason }) => reason !== "unknown");
   if (end === undefined) return [];
   const again = session.renewals.find(({ sentAt, answeredAt }) => {
@@ -61,7 +61,7 @@ function resurrections({ drift }: History, session: SessionFacts): readonly Find
   return [...findings, ...endsWithoutCause(session)];
 }
 
-function endsWithoutCause(session: SessionFacts): readonly Finding[] {
+function endsWithoutCause(session: SessionHistory): readonly Finding[] {
   const causes = { closed: firstSent(session.closes), killed: firstSent(session.kills) };
   return session.ends.flatMap(({ reason, answeredAt, operation }): readonly Finding[] => {
     if (reason !== "closed" && reason !== "killed") return [];
@@ -72,7 +72,7 @@ function endsWithoutCause(session: SessionFacts): readonly Finding[] {
 }
 
 /** Detects a session reported as unknown while the server must still remember it. */
-function forgotten({ drift }: History, session: SessionFacts): readonly Finding[] {
+function forgotten({ drift }: History, session: SessionHistory): readonly Finding[] {
   return session.ends.flatMap(({ reason, operation, answeredAt }): readonly Finding[] => {
     if (reason !== "unknown") return [];
     const lived = session.renewals.find((renewal) => {
@@ -91,7 +91,7 @@ function forgotten({ drift }: History, session: SessionFacts): readonly Finding[
 const clusterResolutionMs = 1;
 
 /** Checks that every end was caused by a request or a deadline, and did not happen too early. */
-function causeless(history: History, claim: ClaimFacts): readonly Finding[] {
+function causeless(history: History, claim: ClaimHistory): readonly Finding[] {
   if (claim.acquires.length === 0) return [];
   const checkedReasons = new Set([
     "released",
@@ -101,7 +101,7 @@ function causeless(history: History, claim: ClaimFacts): readonly Finding[] {
     "max-hold",
     "wait-timeout",
   ]);
-  return claim.sightings.flatMap(({ as, reason, operation }): readonly Finding[] => {
+  return claim.observations.flatMap(({ as, reason, operation }): readonly Finding[] => {
     if (as !== "ended" || reason === undefined || !checkedReasons.has(reason)) return [];
     const earliest = earliestEnd(history, claim, reason);
     const { answeredAt = Infinity } = operation;
@@ -119,8 +119,8 @@ const lostReasons = new Set(["session-expired", "session-killed", "max-hold", "r
  * A release tells the caller whether its work may have run unprotected: the result is "lost" if and only if
  * the hold ended uncleanly.
  */
-function releases(claim: ClaimFacts): readonly Finding[] {
-  const wasHeld = claim.sightings.some(({ as, fence }) => as === "held" || fence !== undefined);
+function releases(claim: ClaimHistory): readonly Finding[] {
+  const wasHeld = claim.observations.some(({ as, fence }) => as === "held" || fence !== undefined);
   return claim.releases.flatMap((release): readonly Finding[] => {
     const { answer } = release;
     if (answer?.kind === "lost" && !lostReasons.has(answer.reason)) return [wrongReleaseResult(release, answer.reason)];
@@ -184,7 +184,7 @@ function whyImpossible(history: History, operation: Operation, code: string): st
   if (operation.kind === "acquire") return whyImpossibleForAcquire(history, operation, code);
   if (code !== "not-holder" || (operation.kind !== "release" && operation.kind !== "shrink"))
     return undefined;
-  const acquires = factsOf(history).claims.get(operation.claimId)?.acquires ?? [];
+  const acquires = historyIndexOf(history).claims.get(operation.claimId)?.acquires ?? [];
   const isOwn = acquires.length > 0 && acquires.every(({ sessionId }) => sessionId === operation.sessionId);
   return isOwn ? "only this session requested the claim" : undefined;
 }
@@ -221,7 +221,7 @@ function whyImpossibleForAcquire(history: History, acquire: Acquire, code: strin
         ? "the request does not specify a different capacity"
         : undefined;
     case "claim-conflict": {
-      const { claims } = factsOf(history);
+      const { claims } = historyIndexOf(history);
       const others = claims.get(claimId)?.acquires ?? [];
       const count = history.operations.filter(
         (other) => other.kind === "acquire" && other.sessionId === sessionId,
@@ -232,7 +232,7 @@ function whyImpossibleForAcquire(history: History, acquire: Acquire, code: strin
         : undefined;
     }
     case "claim-ended": {
-      const { releases = [], acquires = [] } = factsOf(history).claims.get(claimId) ?? {};
+      const { releases = [], acquires = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
       const isLeft = acquires.some(({ leftAt }) => leftAt !== undefined);
       return releases.length === 0 && !isLeft ? "the claim was never released or abandoned" : undefined;
     }
@@ -259,7 +259,7 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
  * possible end with the first response that reports the next grant. Applies to locks only: while lost permits
  * are cooling, others may be free.
  */
-function delays(history: History, claims: readonly ClaimFacts[]): readonly Finding[] {
+function delays(history: History, claims: readonly ClaimHistory[]): readonly Finding[] {
   const granted = claims.filter(({ fence, asked }) => fence !== undefined && asked?.mode !== "permits");
   const lost = granted.filter((claim) => lostReasons.has(endOf(claim)?.reason ?? ""));
   return lost.flatMap((claim) => {
@@ -268,7 +268,7 @@ function delays(history: History, claims: readonly ClaimFacts[]): readonly Findi
       const isLater = (next.fence ?? 0) > (claim.fence ?? Infinity);
       if (!isLater || claim.asked === undefined || next.asked === undefined) return [];
       if (!isConflict(claim.asked, next.asked)) return [];
-      const shown = next.sightings.find(
+      const shown = next.observations.find(
         ({ wasHeld, operation }) => wasHeld && (operation.answeredAt ?? Infinity) < freeAt,
       );
       if (shown === undefined) return [];
@@ -282,11 +282,11 @@ function delays(history: History, claims: readonly ClaimFacts[]): readonly Findi
  * The lock-delay starts when the hold ends. After a kill or a max-hold, the lease must also have expired or
  * the end been acknowledged.
  */
-function earliestFree(history: History, claim: ClaimFacts): number {
+function earliestFree(history: History, claim: ClaimHistory): number {
   const reason = endOf(claim)?.reason;
   const delayed = earliestEnd(history, claim, reason) + history.lockDelayMs * (1 - history.drift);
   if (reason !== "session-killed") return delayed;
-  const session = factsOf(history).sessions.get(claim.sessionId ?? "");
+  const session = historyIndexOf(history).sessions.get(claim.sessionId ?? "");
   const leases = session?.renewals ?? [];
   const lease = Math.max(
     ...leases.map(({ sentAt, ttlMs }) => sentAt + ttlMs * (1 - history.drift)),

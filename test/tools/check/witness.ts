@@ -5,16 +5,16 @@
  * violates one of the two, so the server need not be trusted. Responses without a meaningful revision are
  * ignored.
  */
-import { type ClaimFacts, factsOf, isConflict, isDecided, type Sighting } from "./facts.ts";
-import type { Acquire, Checker, Finding, History, LookName, Operation } from "./history.ts";
+import { type ClaimHistory, historyIndexOf, isConflict, isDecided, type ClaimObservation } from "./history-index.ts";
+import type { Acquire, Checker, Finding, History, GetResourceOperation, Operation } from "./history.ts";
 import { type Interval, intervalsIn, intervalsOf, isHeldAt, keptAt, mayBeHeldWithin } from "./intervals.ts";
 
 export const orderRule = "witness-order";
 export const exclusionRule = "I1-exclusion";
 export const fenceRule = "I3-fences";
 export const deadSessionRule = "I5-dead-session";
-export const lookRule = "witness-look";
-export const refusalRule = "witness-refusal";
+export const readRule = "witness-look";
+export const rejectionRule = "witness-refusal";
 export const claimRule = "witness-claim";
 
 export const checkWitness: Checker = (history) => {
@@ -24,7 +24,7 @@ export const checkWitness: Checker = (history) => {
     ...intervals.flatMap((interval) => ownEntries(history, interval)),
     ...intervals.flatMap((interval) => contradictions(history, interval)),
     ...fences(intervals),
-    ...factsOf(history).names.flatMap((name) => overlaps(history, name)),
+    ...historyIndexOf(history).names.flatMap((name) => overlaps(history, name)),
     ...history.operations.flatMap((operation) => reads(history, operation)),
     ...history.operations.flatMap((operation) => rejections(history, operation)),
   ];
@@ -35,7 +35,7 @@ export const checkWitness: Checker = (history) => {
 
 /** Checks that no response has a lower revision than one received before its request was sent. */
 function realTime(history: History): readonly Finding[] {
-  const { floorBefore } = factsOf(history);
+  const { floorBefore } = historyIndexOf(history);
   return history.operations.filter(isDecided).flatMap((operation): readonly Finding[] => {
     const { id, kind, client, sentAt, revision = 0 } = operation;
     const floor = floorBefore(sentAt);
@@ -53,14 +53,14 @@ function realTime(history: History): readonly Finding[] {
  * own response's revision.
  */
 function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): readonly Finding[] {
-  const { floorBefore } = factsOf(history);
+  const { floorBefore } = historyIndexOf(history);
   const findings: Finding[] = [];
   const [first] = claim.acquires;
   if (first !== undefined && grantFrom === grantTo && grantTo <= floorBefore(first.sentAt)) {
     const detail = `${claim.claimId} was granted at revision ${grantTo}, before it was requested`;
     findings.push({ rule: orderRule, detail, operations: [first.id] });
   }
-  const released = claim.sightings.find(
+  const released = claim.observations.find(
     ({ reason, claimRevision }) => reason === "released" && claimRevision !== undefined,
   );
   const [release] = claim.releases;
@@ -69,7 +69,7 @@ function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): 
     const detail = `${claim.claimId} was released at revision ${endedAt}, before the release was requested`;
     findings.push({ rule: orderRule, detail, operations: [release.id] });
   }
-  for (const { operation, claimRevision } of claim.sightings) {
+  for (const { operation, claimRevision } of claim.observations) {
     if (claimRevision === undefined || operation.revision === undefined) continue;
     if (claimRevision <= operation.revision) continue;
     const detail = `${claim.claimId} has revision ${claimRevision} in a response at revision ${operation.revision}`;
@@ -88,7 +88,7 @@ function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): 
 function contradictions(history: History, interval: Interval): readonly Finding[] {
   const { claim, grantFrom, grantTo, endTo, provenTo, wasHeld } = interval;
   const findings: Finding[] = [];
-  const session = factsOf(history).sessions.get(claim.sessionId ?? "");
+  const session = historyIndexOf(history).sessions.get(claim.sessionId ?? "");
   const sessionEnd = session?.ends.find(({ endRevision }) => endRevision !== undefined);
   if (wasHeld && grantFrom > (sessionEnd?.endRevision ?? Infinity)) {
     const detail = `${claim.claimId} was granted at revision ${grantFrom}, but its session ended at ${sessionEnd?.endRevision}`;
@@ -99,10 +99,10 @@ function contradictions(history: History, interval: Interval): readonly Finding[
     findings.push({
       rule: claimRule,
       detail,
-      operations: claim.sightings.map(({ operation }) => operation.id),
+      operations: claim.observations.map(({ operation }) => operation.id),
     });
   }
-  for (const observation of claim.sightings) {
+  for (const observation of claim.observations) {
     const mismatch = stateMismatch(interval, observation);
     if (mismatch === undefined) continue;
     const detail = `${claim.claimId} (granted at ${grantTo}, ended at ${endTo}) ${mismatch}`;
@@ -112,7 +112,7 @@ function contradictions(history: History, interval: Interval): readonly Finding[
 }
 
 /** Checks that a read reports the claim's state at exactly the read's revision. */
-function stateMismatch(interval: Interval, { as, exactRevision, claimRevision }: Sighting): string | undefined {
+function stateMismatch(interval: Interval, { as, exactRevision, claimRevision }: ClaimObservation): string | undefined {
   if (exactRevision === undefined) return undefined;
   const { grantFrom, grantTo, endTo } = interval;
   if (as === "held" && exactRevision < grantFrom) return `is reported as held at ${exactRevision}`;
@@ -123,7 +123,7 @@ function stateMismatch(interval: Interval, { as, exactRevision, claimRevision }:
   return undefined;
 }
 
-function idsOf({ acquires }: ClaimFacts): readonly number[] {
+function idsOf({ acquires }: ClaimHistory): readonly number[] {
   return acquires.slice(0, 1).map(({ id }) => id);
 }
 
@@ -209,15 +209,15 @@ function reads(history: History, operation: Operation): readonly Finding[] {
   if (!isDenied && !isWrong) return [];
   const status = answer.kind === "checked" ? answer.status : "not-found";
   const detail = `${interval.claim.claimId} is held at revision ${revision}, but ${operation.kind} returned ${status}`;
-  return [{ rule: lookRule, detail, operations: [operation.id] }];
+  return [{ rule: readRule, detail, operations: [operation.id] }];
 }
 
 /** Checks that a read lists every claim that must be held at its revision, and none that cannot be. */
-function checkResourceRead(history: History, read: LookName, revision: number): readonly Finding[] {
+function checkResourceRead(history: History, read: GetResourceOperation, revision: number): readonly Finding[] {
   const { answer, name, id } = read;
   if (answer?.kind !== "shown") return [];
   const problems: string[] = [];
-  const { claims } = factsOf(history);
+  const { claims } = historyIndexOf(history);
   const shown = new Set(answer.holders.map(({ claimId }) => claimId));
   for (const interval of intervalsIn(history, name)) {
     const { claimId } = interval.claim;
@@ -247,7 +247,7 @@ function checkResourceRead(history: History, read: LookName, revision: number): 
     problems.push(`is ${answer.state} with ${answer.holders.length} holders`);
   }
   return problems.map((problem) => ({
-    rule: lookRule,
+    rule: readRule,
     detail: `${name} at ${revision} ${problem}`,
     operations: [id],
   }));
@@ -261,9 +261,9 @@ function checkResourceRead(history: History, read: LookName, revision: number): 
 function rejections(history: History, operation: Operation): readonly Finding[] {
   if (operation.kind !== "acquire" || operation.answer?.kind !== "refused") return [];
   const { answer, claimId, asked, revision, id, answeredAt = Infinity } = operation;
-  const first = factsOf(history).claims.get(claimId)?.acquires[0];
+  const first = historyIndexOf(history).claims.get(claimId)?.acquires[0];
   if (answer.code !== "locked" || revision === undefined || first === undefined) return [];
-  const window = { from: factsOf(history).floorBefore(first.sentAt), to: revision };
+  const window = { from: historyIndexOf(history).floorBefore(first.sentAt), to: revision };
   // A claim sent after the response arrived cannot have been a blocker.
   const others = intervalsIn(history, asked.name).filter(
     ({ claim, sentAt }) => claim.claimId !== claimId && sentAt < answeredAt,
@@ -281,7 +281,7 @@ function rejections(history: History, operation: Operation): readonly Finding[] 
   }
   return problems.map((problem) => {
     const detail = `${claimId} was rejected for ${asked.name} between revisions ${window.from} and ${window.to}: ${problem}`;
-    return { rule: refusalRule, detail, operations: [id] };
+    return { rule: rejectionRule, detail, operations: [id] };
   });
 }
 

@@ -1,35 +1,35 @@
 /** Records clients' requests, responses and lease intervals in the history format. Performs no checks. */
 import type {
   Abandoned,
-  Belief,
+  LeaseInterval,
   Healthy,
   History,
   JobCall,
   NoteRecord,
   Operation,
-  Unattended,
+  UnpolledClaim,
   Use,
 } from "./history.ts";
 
 type OperationFields<T> = T extends Operation ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer"> : never;
 
 /** An abandoned waiting claim, which is polled only incidentally by reads that cover it. */
-export interface Neglect {
+export interface UnpolledClaimHandle {
   /** Marks the claim as polled until `ended` is called. */
   begun(): void;
   ended(): void;
 }
 
 /** Handle for an in-flight operation. */
-export interface Calling {
+export interface PendingOperation {
   /** Records the final response. Not called if none arrives. */
-  answered(response: Operation["answer"], revision: number | undefined): void;
+  complete(response: Operation["answer"], revision: number | undefined): void;
   /** Records that the first "waiting" response has just arrived. */
   queued(): void;
   /** Records the earliest time at which the client disconnected or stopped polling. */
   left(at: number): void;
   /** Records that a live client abandoned this waiting claim. The server may keep it queued for `graceMs`. */
-  unattended(claimId: string, graceMs: number): Neglect;
+  unpolled(claimId: string, graceMs: number): UnpolledClaimHandle;
 }
 
 /** Adds to the record of a call of `once`. */
@@ -40,15 +40,15 @@ export type Records = Pick<History, "operations" | "beliefs" | "abandoned" | "no
 export class HistoryWriter {
   readonly #now: () => number;
   readonly #operations: Operation[] = [];
-  readonly #beliefs: Belief[] = [];
+  readonly #leaseIntervals: LeaseInterval[] = [];
   readonly #uses: Use[] = [];
   readonly #abandoned: Abandoned[] = [];
-  readonly #unattended: Unattended[] = [];
+  readonly #unattended: UnpolledClaim[] = [];
   readonly #healthy: Healthy[] = [];
   readonly #notes: NoteRecord[] = [];
   readonly #jobs: JobCall[] = [];
   /** The number of operations that have received a response. */
-  answered = 0;
+  completedCount = 0;
 
   constructor(now: () => number) {
     this.#now = now;
@@ -58,7 +58,7 @@ export class HistoryWriter {
     return this.#operations;
   }
 
-  call(fields: OperationFields<Operation>): Calling {
+  call(fields: OperationFields<Operation>): PendingOperation {
     const at = this.#operations.length;
     const sentAt = this.#now();
     // Mutates in place: there are thousands of operations, and they are read only at the end.
@@ -72,8 +72,8 @@ export class HistoryWriter {
       answer: undefined,
     } as Operation);
     return {
-      answered: (response, revision) => {
-        this.answered++;
+      complete: (response, revision) => {
+        this.completedCount++;
         change({ answer: response, revision, answeredAt: this.#now() });
       },
       queued: () => {
@@ -85,7 +85,7 @@ export class HistoryWriter {
         const operation = this.#operations[at] as Operation;
         if (operation.kind === "acquire" && operation.leftAt === undefined) change({ leftAt: time });
       },
-      unattended: (claimId, graceMs) => {
+      unpolled: (claimId, graceMs) => {
         const index = this.#unattended.length;
         const since = (time: number): void => void (this.#unattended[index] = { claimId, at: time, graceMs });
         since(this.#now());
@@ -94,8 +94,8 @@ export class HistoryWriter {
     };
   }
 
-  believed(interval: Belief): void {
-    if (interval.to > interval.from) this.#beliefs.push(interval);
+  addLeaseInterval(interval: LeaseInterval): void {
+    if (interval.to > interval.from) this.#leaseIntervals.push(interval);
   }
 
   used(use: Use): void {
@@ -130,7 +130,7 @@ export class HistoryWriter {
   get records(): Records {
     return {
       operations: this.#operations,
-      beliefs: this.#beliefs,
+      beliefs: this.#leaseIntervals,
       abandoned: this.#abandoned,
       notes: this.#notes,
     };
@@ -151,7 +151,7 @@ export class HistoryWriter {
     };
     return {
       operations: this.#operations.map(named),
-      beliefs: this.#beliefs.map(named),
+      beliefs: this.#leaseIntervals.map(named),
       uses: this.#uses,
       abandoned: this.#abandoned,
       unattended: this.#unattended,

@@ -7,10 +7,10 @@ import { chainOf, chainStart, emptyBoundary } from "../../../src/core/raft/chain
 import { createConfiguration, noMembers } from "../../../src/core/raft/configuration.ts";
 import type { Entry, MemberId, Message, Term } from "../../../src/core/raft/types.ts";
 import { boot, copy, type Disk, type Member, raftOf } from "./core.ts";
-import { canWait, type Input, inputsOf, type Manner, mannersOf, type Post, stayLoyal } from "./inputs.ts";
+import { canWait, type Input, inputsOf, type InputVariant, inputVariantsOf, type Post, stickToLeader } from "./inputs.ts";
 import { type KnownMember, Members, type Step } from "./member.ts";
-import { Memories } from "./promises.ts";
-import { Purses, Queues } from "./queues.ts";
+import { InvariantStates } from "./invariants.ts";
+import { RemainingBudgets, Queues } from "./queues.ts";
 import { type Budget, costs, type Scope } from "./scope.ts";
 
 export type Row = Int32Array;
@@ -32,14 +32,14 @@ interface Permutation {
 export class Cluster {
   readonly scope: Scope;
   readonly members: Members;
-  readonly #manners: readonly Manner[];
-  readonly #memories = new Memories();
+  readonly #variants: readonly InputVariant[];
+  readonly #invariantStates = new InvariantStates();
   readonly #queues = new Queues();
-  readonly #purses = new Purses();
+  readonly #budgets = new RemainingBudgets();
   readonly #permutations: readonly Permutation[];
   readonly #count: number;
-  readonly #memoryAt: number;
-  readonly #purseAt: number;
+  readonly #invariantStateAt: number;
+  readonly #budgetAt: number;
   readonly width: number;
   readonly #best: Row;
   readonly #other: Row;
@@ -47,11 +47,11 @@ export class Cluster {
   constructor(scope: Scope) {
     this.scope = scope;
     this.members = new Members(scope);
-    this.#manners = mannersOf(scope);
+    this.#variants = inputVariantsOf(scope);
     this.#count = scope.ids.length;
-    this.#memoryAt = this.#count ** 2;
-    this.#purseAt = this.#memoryAt + 1;
-    this.width = this.#purseAt + 1;
+    this.#invariantStateAt = this.#count ** 2;
+    this.#budgetAt = this.#invariantStateAt + 1;
+    this.width = this.#budgetAt + 1;
     this.#best = new Int32Array(this.width);
     this.#other = new Int32Array(this.width);
     this.#permutations = scope.isSymmetric ? this.#allPermutations() : [];
@@ -73,50 +73,50 @@ export class Cluster {
 
   successors(row: Row, visit: Visit, withText = false): void {
     const next = new Int32Array(this.width);
-    this.#happen(row, next, visit, withText);
-    this.#arrive(row, next, visit, withText);
+    this.#visitLocalEvents(row, next, visit, withText);
+    this.#visitDeliveries(row, next, visit, withText);
   }
 
   /** Applies a member's step to `next`, which already has the other changes, and visits the result. */
   #apply(next: Row, who: number, step: Step, visit: Visit, text: string): void {
-    if (step.fault !== undefined) return visit(next, step.fault, text);
+    if (step.violation !== undefined) return visit(next, step.violation, text);
     next[who] = step.next;
     for (const { to, message } of step.posts) {
       const at = this.#linkAt(who, to);
       next[at] = this.#queues.with(next[at] as number, message);
     }
-    if (step.news !== undefined) {
+    if (step.effects !== undefined) {
       const diskOf = (id: MemberId): Disk => this.#knownAt(next, this.scope.ids.indexOf(id)).member.disk;
-      const invariantState = this.#memories.after(next[this.#memoryAt] as number, step.news, diskOf);
+      const invariantState = this.#invariantStates.after(next[this.#invariantStateAt] as number, step.effects, diskOf);
       if (typeof invariantState === "string") return visit(next, invariantState, text);
-      next[this.#memoryAt] = invariantState;
+      next[this.#invariantStateAt] = invariantState;
     }
     visit(next, undefined, text);
   }
 
   /** Visits the successors caused by local events, as opposed to message deliveries. */
-  #happen(row: Row, next: Row, visit: Visit, withText: boolean): void {
-    const budgetId = row[this.#purseAt] as number;
-    const left = this.#purses.leftIn(budgetId);
+  #visitLocalEvents(row: Row, next: Row, visit: Visit, withText: boolean): void {
+    const budgetId = row[this.#budgetAt] as number;
+    const left = this.#budgets.leftIn(budgetId);
     for (const [who, id] of this.scope.ids.entries()) {
       const known = this.#knownAt(row, who);
       known.inputs ??= inputsOf(known.member, this.scope);
       for (const possible of known.inputs) {
-        const input = this.#asked(possible, row);
+        const input = this.#withReadFloor(possible, row);
         const { event, cost, detail } = input;
         if (cost !== undefined && left[cost] === 0) continue;
-        for (const variant of this.#manners) {
-          if (variant.isLoyal || (variant.isHeld && canWait[event] === undefined) || !isAffordable(variant, left))
+        for (const variant of this.#variants) {
+          if (variant.isSticky || (variant.isHeld && canWait[event] === undefined) || !isAffordable(variant, left))
             continue;
           if (variant.cost === "slow" && known.member.job !== undefined && event !== "write") continue;
           const key = `${event}${detail && ` ${detail}`}${variant.text}`;
           const step = this.#stepOf(row, who, key, input, variant);
-          if (this.#isNothingSlow(variant, step)) continue;
-          const paid = this.#purses.spend(this.#purses.spend(budgetId, cost), variant.cost);
+          if (this.#lacksSlowWrite(variant, step)) continue;
+          const paid = this.#budgets.spend(this.#budgets.spend(budgetId, cost), variant.cost);
           // After a crash, messages to and from the member are either delayed or lost.
           for (const isLost of event === "crash" ? [true, false] : [false]) {
             next.set(row);
-            next[this.#purseAt] = paid;
+            next[this.#budgetAt] = paid;
             if (isLost) this.#lose(next, who);
             const text = withText ? `${id}: ${key}${isLost ? ", and all its messages are lost" : ""}` : "";
             this.#apply(next, who, step, visit, text);
@@ -127,13 +127,13 @@ export class Cluster {
   }
 
   /** Tags a read with the current number of committed entries, all of which it must observe. */
-  #asked(input: Input, row: Row): Input {
+  #withReadFloor(input: Input, row: Row): Input {
     if (input.event !== "read") return input;
-    const { committed } = this.#memories.at(row[this.#memoryAt] as number);
+    const { committed } = this.#invariantStates.at(row[this.#invariantStateAt] as number);
     return { ...input, detail: String(committed.length) };
   }
 
-  #stepOf(row: Row, who: number, key: string, { event, detail }: Input, variant: Manner): Step {
+  #stepOf(row: Row, who: number, key: string, { event, detail }: Input, variant: InputVariant): Step {
     const { steps } = this.#knownAt(row, who);
     let step = steps.get(key);
     if (step === undefined) {
@@ -149,10 +149,10 @@ export class Cluster {
       if (other !== who) row[this.#linkAt(who, other)] = row[this.#linkAt(other, who)] = this.#queues.empty;
   }
 
-  #arrive(row: Row, next: Row, visit: Visit, withText: boolean): void {
+  #visitDeliveries(row: Row, next: Row, visit: Visit, withText: boolean): void {
     const { ids } = this.scope;
-    const budgetId = row[this.#purseAt] as number;
-    const left = this.#purses.leftIn(budgetId);
+    const budgetId = row[this.#budgetAt] as number;
+    const left = this.#budgets.leftIn(budgetId);
     for (let from = 0; from < this.#count; from++)
       for (let to = 0; to < this.#count; to++) {
         if (from === to) continue;
@@ -165,47 +165,47 @@ export class Cluster {
             : "";
         for (const [position, message] of list.entries()) {
           if (position > 0 && left.overtakes === 0) break;
-          const paid = this.#purses.spend(budgetId, position > 0 ? "overtakes" : undefined);
-          for (const variant of this.#manners) {
+          const paid = this.#budgets.spend(budgetId, position > 0 ? "overtakes" : undefined);
+          for (const variant of this.#variants) {
             if (!isAffordable(variant, left)) continue;
             const step = this.#received(row[to] as number, from, message, variant);
-            if (step === undefined || this.#isNothingSlow(variant, step)) continue;
+            if (step === undefined || this.#lacksSlowWrite(variant, step)) continue;
             next.set(row);
             next[at] = this.#queues.without(queue, position);
-            next[this.#purseAt] = this.#purses.spend(paid, variant.cost);
+            next[this.#budgetAt] = this.#budgets.spend(paid, variant.cost);
             this.#apply(next, to, step, visit, withText ? describe(message) + variant.text : "");
           }
         }
         if (left.losses === 0 || list.length === 0) continue;
         next.set(row);
         next[at] = this.#queues.without(queue, 0);
-        next[this.#purseAt] = this.#purses.spend(budgetId, "losses");
+        next[this.#budgetAt] = this.#budgets.spend(budgetId, "losses");
         visit(next, undefined, describe(list[0], "lost: "));
       }
   }
 
   /** Returns true if the variant calls for a slow write but the step starts no write. */
-  #isNothingSlow({ cost }: Manner, step: Step): boolean {
-    if (cost !== "slow" || step.fault !== undefined) return false;
+  #lacksSlowWrite({ cost }: InputVariant, step: Step): boolean {
+    if (cost !== "slow" || step.violation !== undefined) return false;
     return this.members.known.at(step.next).member.job === undefined;
   }
 
   /** Returns the step for a message delivery, or undefined if this variant is redundant. */
-  #received(number: number, from: number, message: number, variant: Manner): Step | undefined {
+  #received(number: number, from: number, message: number, variant: InputVariant): Step | undefined {
     const { member, steps } = this.members.known.at(number);
     const content = this.members.messages.at(message);
     const { kind } = content;
     if (variant.cost === "slow" && member.job !== undefined) return undefined;
-    if (variant.isLoyal) {
+    if (variant.isSticky) {
       if (kind !== "pre-vote" && kind !== "vote") return undefined;
       // A member without a leader rejects only requests that carry a lost-leader hint.
       if (member.core.leader === undefined && content.hint === undefined) return undefined;
     }
-    const key = (message * this.#count + from) * this.#manners.length + variant.number;
+    const key = (message * this.#count + from) * this.#variants.length + variant.number;
     let step = steps.get(key);
     if (step === undefined) {
       const receive = (receiver: Member): void => {
-        if (variant.isLoyal) stayLoyal(receiver);
+        if (variant.isSticky) stickToLeader(receiver);
         const { currentTerm, votedFor, role } = receiver.core;
         raftOf(receiver).message(this.scope.ids[from] as string, content);
         const { core: after } = receiver;
@@ -215,7 +215,7 @@ export class Cluster {
           throw new Error("a pre-vote request changed the receiver's state (Raft §9.6)");
       };
       step = member.isGone
-        ? { next: number, posts: [], news: undefined }
+        ? { next: number, posts: [], effects: undefined }
         : this.members.run(number, receive, variant);
       steps.set(key, step);
     }
@@ -250,7 +250,7 @@ export class Cluster {
     for (let p = 1; p < this.#permutations.length; p++) {
       const { sources, links } = this.#permutations[p] as Permutation;
       let order = 0;
-      for (let i = 0; i < this.#memoryAt && order <= 0; i++) {
+      for (let i = 0; i < this.#invariantStateAt && order <= 0; i++) {
         const value =
           i < this.#count
             ? this.#renamed(row[sources[i] as number] as number, p)
@@ -258,7 +258,7 @@ export class Cluster {
         other[i] = value;
         if (order === 0) order = value - (best[i] as number);
       }
-      if (order < 0) best.set(other.subarray(0, this.#memoryAt));
+      if (order < 0) best.set(other.subarray(0, this.#invariantStateAt));
     }
     return best;
   }
@@ -266,12 +266,12 @@ export class Cluster {
   // ---- initial state ----
 
   first(): Row {
-    const row = this.#founded();
-    return this.scope.isLed ? this.#led(row) : row;
+    const row = this.#bootstrap();
+    return this.scope.isLed ? this.#electFirstLeader(row) : row;
   }
 
-  #founded(): Row {
-    const { ids, founders: initialMembers, logs: terms, compacted: count, budget } = this.scope;
+  #bootstrap(): Row {
+    const { ids, initialMembers, logs: terms, compacted: count, budget } = this.scope;
     const logs = terms.map(logOf);
     const currentTerm = Math.max(0, ...terms.flat());
     const compacted = logs[0]?.slice(0, count) ?? [];
@@ -299,19 +299,19 @@ export class Cluster {
       row[i] = this.members.add({ id, core: boot(id, disk), disk, ...idle });
     }
     const committed = compacted.map(({ chain, term }) => [chain, term] as const);
-    row[this.#memoryAt] = this.#memories.of({ led: [], committed });
-    row[this.#purseAt] = this.#purses.of(budget);
+    row[this.#invariantStateAt] = this.#invariantStates.of({ led: [], committed });
+    row[this.#budgetAt] = this.#budgets.of(budget);
     return row;
   }
 
   /**
    * Runs the cluster until the first member is the leader and its first entry is committed on all members.
    */
-  #led(initial: Row): Row {
+  #electFirstLeader(initial: Row): Row {
     let row = initial;
     const take = (event?: string): boolean => {
       let chosen: Row | undefined;
-      row[this.#purseAt] = this.#purses.of(
+      row[this.#budgetAt] = this.#budgets.of(
         Object.fromEntries(costs.map((name) => [name, event === undefined ? 0 : 1])) as unknown as Budget,
       );
       const choose: Visit = (next, violation, text) => {
@@ -326,12 +326,12 @@ export class Cluster {
       take(event);
       while (take());
     }
-    row[this.#purseAt] = this.#purses.of(this.scope.budget);
+    row[this.#budgetAt] = this.#budgets.of(this.scope.budget);
     return row;
   }
 }
 
-function isAffordable({ cost }: Manner, left: Budget): boolean {
+function isAffordable({ cost }: InputVariant, left: Budget): boolean {
   return cost === undefined || left[cost] > 0;
 }
 

@@ -99,7 +99,7 @@ export function entriesIn(list: EntryList): readonly Entry[] {
 }
 
 /** Serializes all mutable state of a member. New fields of the core are included automatically. */
-export function textOf(member: Member): string {
+export function serializeMember(member: Member): string {
   return JSON.stringify(member, (key, value: unknown) => {
     if (key === "config" || key === "prng") return undefined;
     if (typeof value !== "object" || value === null) return value;
@@ -114,7 +114,7 @@ export function textOf(member: Member): string {
  * Normalizes state that cannot affect behavior: timestamps, job IDs, and counters that are never read within
  * this budget.
  */
-export function settle(member: Member, { budget }: Scope): void {
+export function normalizeMember(member: Member, { budget }: Scope): void {
   const { core: state } = member;
   const normalizeTick = (tick: number): number => (tick < 0 ? -1 : now);
   state.ticks = now;

@@ -9,7 +9,7 @@ import { root } from "../../support/root.ts";
 import { applyMutant } from "../sim/mutants.ts";
 import { Cluster, type Row } from "./cluster.ts";
 import { scopeOf } from "./scope.ts";
-import { nightly, planted, usual } from "./scopes.ts";
+import { nightlyScopes, seededRaftBugs, defaultScopes } from "./scopes.ts";
 import { search } from "./search.ts";
 
 it.each([
@@ -77,9 +77,9 @@ it("a search that hits its state limit is reported as incomplete", () => {
 });
 
 it("all explorer scopes parse, and all seeded bugs still apply to the Raft core", () => {
-  for (const text of [...usual, ...nightly, ...planted.map(({ scope }) => scope)])
+  for (const text of [...defaultScopes, ...nightlyScopes, ...seededRaftBugs.map(({ scope }) => scope)])
     expect(scopeOf(text).ids.length).toBeGreaterThan(1);
-  for (const bug of planted)
+  for (const bug of seededRaftBugs)
     applyMutant(
       bug,
       (file) => readFileSync(join(root, file), "utf8"),

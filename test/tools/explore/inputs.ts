@@ -1,7 +1,7 @@
 /**
  * The local events that can happen to a member, as opposed to messages, and how each is fed to the Raft core.
  */
-import { isNamed, votersWithout } from "../../../src/core/raft/configuration.ts";
+import { isReplica, votersWithout } from "../../../src/core/raft/configuration.ts";
 import type { Raft } from "../../../src/core/raft/raft.ts";
 import type { Leadership } from "../../../src/core/raft/state.ts";
 import type { Entry, LogIndex, MemberId, Message } from "../../../src/core/raft/types.ts";
@@ -52,7 +52,7 @@ const write: ApplyEvent = (member, { post, snapshots }) => {
  * Makes the member reject attempts to replace its leader until time advances, as if it had just heard from
  * the leader or just started.
  */
-export function stayLoyal({ core: state }: Member): void {
+export function stickToLeader({ core: state }: Member): void {
   if (state.leader === undefined) state.ticks = 0;
   else state.heardLeaderTick = now;
 }
@@ -110,7 +110,7 @@ const take = {
    */
   respond: (member, { detail }) => {
     const { lostLeader } = member.core;
-    if (detail === "heard") stayLoyal(member);
+    if (detail === "heard") stickToLeader(member);
     if (lostLeader !== undefined) member.core.lostLeader = { ...lostLeader, sinceTick: now + 1 };
     tick(member);
   },
@@ -147,7 +147,7 @@ export interface Input {
 /** Returns the local events that are enabled for this member. */
 export function inputsOf(
   { id, core: state, job, fetch, isGone, isHeld }: Member,
-  { ids, founders: initialMembers, wishes: targetConfigurations }: Scope,
+  { ids, initialMembers, targetConfigurations }: Scope,
 ): readonly Input[] {
   const inputs: Input[] = [];
   const enable = (event: EventName, cost?: Cost, detail = ""): void => void inputs.push({ event, cost, detail });
@@ -170,7 +170,7 @@ export function inputsOf(
     // Hosts add only nodes that are waiting to join, never a removed one
     // (src/server/node/membership-plan.ts).
     const mayBeNamed = (one: MemberId): boolean =>
-      !initialMembers.includes(one) || isNamed(state.configuration, one);
+      !initialMembers.includes(one) || isReplica(state.configuration, one);
     for (const target of targetConfigurations) if (target.every(mayBeNamed)) enable("change", "changes", target.join("+"));
     if (state.leading.transfer !== undefined || state.leading.departing.size > 0) enable("giveUp");
   }
@@ -186,8 +186,8 @@ export function inputsOf(
  * inputs can come first (src/server/node/driver.ts). `isSticky`: the member rejects attempts to replace its
  * leader. `isQuick`: a write that starts now completes immediately.
  */
-export interface Manner {
-  readonly isLoyal: boolean;
+export interface InputVariant {
+  readonly isSticky: boolean;
   readonly isHeld: boolean;
   readonly isQuick: boolean;
   readonly cost: Cost | undefined;
@@ -195,8 +195,8 @@ export interface Manner {
   readonly number: number;
 }
 
-export function mannersOf({ budget, isDiskSlow }: Scope): readonly Manner[] {
-  const variants: Manner[] = [];
+export function inputVariantsOf({ budget, isDiskSlow }: Scope): readonly InputVariant[] {
+  const variants: InputVariant[] = [];
   for (const isSticky of [false, true])
     for (const isHeld of budget.batches > 0 ? [false, true] : [false])
       for (const isQuick of isDiskSlow ? [false] : [true, false]) {
@@ -207,7 +207,7 @@ export function mannersOf({ budget, isDiskSlow }: Scope): readonly Manner[] {
           isHeld ? ", with its output deferred" : "",
           cost === "slow" ? ", with a slow write" : "",
         ].join("");
-        variants.push({ isLoyal: isSticky, isHeld, isQuick, cost, text, number: variants.length });
+        variants.push({ isSticky, isHeld, isQuick, cost, text, number: variants.length });
       }
   return variants;
 }

@@ -13,20 +13,20 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { copyWithBug } from "../sim/patched.ts";
 import { scopeOf } from "./scope.ts";
-import { nightly, type Planted, planted, usual } from "./scopes.ts";
-import { type Found, search } from "./search.ts";
+import { nightlyScopes, type SeededRaftBug, seededRaftBugs, defaultScopes } from "./scopes.ts";
+import { type ExplorationResult, search } from "./search.ts";
 
 const outDir = "test/.artifacts/explore";
 const main = "test/tools/explore/main.js";
 
 interface Task {
   readonly scope: string;
-  readonly fault?: Planted;
+  readonly fault?: SeededRaftBug;
 }
 
 /** Compiles the explorer against a core with the given bug. Returns the path of its entry point. */
-async function build(fault: Planted): Promise<string> {
-  const copy = join(outDir, "faults", String(planted.indexOf(fault)));
+async function build(fault: SeededRaftBug): Promise<string> {
+  const copy = join(outDir, "faults", String(seededRaftBugs.indexOf(fault)));
   copyWithBug(copy, fault);
   // The patched code may not type-check.
   const args = ["-p", join(copy, "test/tools/explore/tsconfig.json"), "--noCheck"];
@@ -43,7 +43,7 @@ function run(args: readonly string[]): Promise<{ readonly code: number | null; r
 }
 
 /** Runs each task in its own process, to use all CPU cores. */
-async function find({ scope, fault }: Task): Promise<Found & { readonly seconds: number }> {
+async function find({ scope, fault }: Task): Promise<ExplorationResult & { readonly seconds: number }> {
   const program = fault === undefined ? join(outDir, main) : await build(fault);
   const { code, text } = await run([
     program,
@@ -77,7 +77,7 @@ function formatTrace(trace: readonly string[]): string {
  * Formats a trace as a transcript. Running `npx vitest run test/core/raft/transcript.test.ts` with `UPDATE=1`
  * adds the output of the unmodified core.
  */
-function transcriptOf({ name, scope }: Planted, { what, way }: NonNullable<Found["fault"]>): string {
+function transcriptOf({ name, scope }: SeededRaftBug, { what, way }: NonNullable<ExplorationResult["fault"]>): string {
   return [`# Trace that exposes a seeded bug, replayed on the correct core: ${name}.`, `# ${what}`, `explore ${scope}`, ...way].join(
     "\n",
   );
@@ -103,17 +103,17 @@ if (flags.has("--json")) {
   const { user, system } = process.cpuUsage();
   process.stdout.write(JSON.stringify({ ...found, seconds: (user + system) / 1e6 }));
 } else if (flags.has("--fault")) {
-  const fault = planted.find(({ name }) => name === rest);
+  const fault = seededRaftBugs.find(({ name }) => name === rest);
   if (fault === undefined)
-    throw new Error(`unknown seeded bug "${rest}", expected one of: ${planted.map(({ name }) => name).join("; ")}`);
+    throw new Error(`unknown seeded bug "${rest}", expected one of: ${seededRaftBugs.map(({ name }) => name).join("; ")}`);
   const { fault: violation } = await find({ scope: fault.scope, fault });
   if (violation === undefined) throw new Error(`${fault.name}: the explorer did not find this bug`);
   if (flags.has("--transcript")) console.log(transcriptOf(fault, violation));
   else console.log(`${formatTrace(violation.way)}\n      ${violation.what}`);
 } else if (rest !== "") await exploreAll([{ scope: rest }]);
-else if (flags.has("--nightly")) await exploreAll(nightly.map((scope) => ({ scope })));
+else if (flags.has("--nightly")) await exploreAll(nightlyScopes.map((scope) => ({ scope })));
 else
   await exploreAll([
-    ...usual.map((scope) => ({ scope })),
-    ...planted.map((fault) => ({ scope: fault.scope, fault })),
+    ...defaultScopes.map((scope) => ({ scope })),
+    ...seededRaftBugs.map((fault) => ({ scope: fault.scope, fault })),
   ]);

@@ -5,9 +5,9 @@
 import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";
 import type { Configuration, LogIndex, Message, Term } from "../../../src/core/raft/types.ts";
-import { whyTooEarly } from "../../core/raft/promises.ts";
-import { copy, entriesIn, type Member, raftOf, type SnapshotConfigurations, settle, textOf } from "./core.ts";
-import { events, type Input, type Manner, type Post } from "./inputs.ts";
+import { durabilityViolationOf } from "../../core/raft/promises.ts";
+import { copy, entriesIn, type Member, raftOf, type SnapshotConfigurations, normalizeMember, serializeMember } from "./core.ts";
+import { events, type Input, type InputVariant, type Post } from "./inputs.ts";
 import { Numbering } from "./numbering.ts";
 import type { Scope } from "./scope.ts";
 
@@ -15,7 +15,7 @@ import type { Scope } from "./scope.ts";
  * The effects of a step that the cluster-wide invariants need: a newly elected leader, and newly committed
  * entries.
  */
-export interface News {
+export interface StepEffects {
   readonly isElected: boolean;
   readonly isLeader: boolean;
   readonly term: Term;
@@ -23,17 +23,17 @@ export interface News {
   readonly committed: readonly (readonly [index: LogIndex, chain: number])[];
   readonly configurations: readonly Configuration[];
   /** Cache from the invariant checker's state before these effects to its state afterward. */
-  readonly memories: Map<number, number | string>;
+  readonly invariantStates: Map<number, number | string>;
 }
 
 /** The effects of a step that are visible to the rest of the cluster. */
 export type Step =
-  | { readonly fault: string }
+  | { readonly violation: string }
   | {
-      readonly fault?: undefined;
+      readonly violation?: undefined;
       readonly next: number;
       readonly posts: readonly { readonly to: number; readonly message: number }[];
-      readonly news: News | undefined;
+      readonly effects: StepEffects | undefined;
     };
 
 export interface KnownMember {
@@ -56,7 +56,7 @@ export class Members {
   }
 
   numberOf(member: Member): number {
-    return this.known.of(textOf(member), () => ({
+    return this.known.of(serializeMember(member), () => ({
       member,
       inputs: undefined,
       steps: new Map(),
@@ -66,7 +66,7 @@ export class Members {
 
   /** Normalizes and interns the member, which must not be mutated afterward. */
   add(member: Member): number {
-    settle(member, this.#scope);
+    normalizeMember(member, this.#scope);
     return this.numberOf(member);
   }
 
@@ -74,7 +74,7 @@ export class Members {
   run(
     number: number,
     input: (member: Member, post: Post) => void,
-    { isHeld, isQuick }: Pick<Manner, "isHeld" | "isQuick">,
+    { isHeld, isQuick }: Pick<InputVariant, "isHeld" | "isQuick">,
   ): Step {
     const before = this.known.at(number).member;
     const member = copy(before);
@@ -82,7 +82,7 @@ export class Members {
     const post: Post = (to, message) => {
       const { hardState, entries, boundary } = member.disk;
       const lastIndex = entries.at(-1)?.index ?? boundary.index;
-      const violation = whyTooEarly(member.id, { hardState, lastIndex }, to, message);
+      const violation = durabilityViolationOf(member.id, { hardState, lastIndex }, to, message);
       if (violation !== undefined) throw new Error(violation);
       const text = JSON.stringify(message, (_, value) => value?.chain ?? value);
       posts.push({ to: this.#scope.ids.indexOf(to), message: this.messages.of(text, () => message) });
@@ -91,15 +91,15 @@ export class Members {
       input(member, post);
       member.isHeld = isHeld;
       const isWriting = member.job !== undefined;
-      if (!isHeld) carryOut(member, post);
+      if (!isHeld) processOutput(member, post);
       while (isQuick && !isWriting && member.job !== undefined) {
         this.take("write", member, post);
-        carryOut(member, post);
+        processOutput(member, post);
       }
       checkConfigurations(member.core);
-      return { next: this.add(member), posts, news: effectsOf(before.core, member.core) };
+      return { next: this.add(member), posts, effects: effectsOf(before.core, member.core) };
     } catch (error) {
-      return { fault: (error as Error).message };
+      return { violation: (error as Error).message };
     }
   }
 
@@ -109,7 +109,7 @@ export class Members {
 }
 
 /** Takes the core's output as the host would: sends messages, and starts a write or a snapshot fetch. */
-export function carryOut(member: Member, post: Post): void {
+export function processOutput(member: Member, post: Post): void {
   const raft = raftOf(member);
   const output = raft.takeOutput();
   for (const { to, message } of output.send) post(to, message);
@@ -142,7 +142,7 @@ export function chainAt({ boundary, entries }: RaftState["log"], index: LogIndex
   return index === boundary.index ? boundary.chain : entries.at(index - boundary.index - 1)?.chain;
 }
 
-function effectsOf(before: RaftState, after: RaftState): News | undefined {
+function effectsOf(before: RaftState, after: RaftState): StepEffects | undefined {
   const { role, currentTerm: term, commitIndex, log, configuration } = after;
   const isElected = role === "leader" && (before.role !== "leader" || before.currentTerm < term);
   if (!isElected && commitIndex <= before.commitIndex) return undefined;
@@ -157,6 +157,6 @@ function effectsOf(before: RaftState, after: RaftState): News | undefined {
     log,
     committed,
     configurations: [before.configuration, configuration],
-    memories: new Map(),
+    invariantStates: new Map(),
   };
 }

@@ -42,7 +42,7 @@ interface RemainingBudget {
 }
 
 /** The remaining budgets, interned. */
-export class Purses {
+export class RemainingBudgets {
   readonly #all = new Numbering<RemainingBudget>();
 
   of(left: Budget): number {

@@ -4,13 +4,13 @@
  * leader.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import { isJoint, isNamed, isQuorum } from "../../../src/core/raft/configuration.ts";
+import { isJoint, isReplica, isQuorum } from "../../../src/core/raft/configuration.ts";
 import { isUpToDate, lastIndex, lastTerm } from "../../../src/core/raft/log.ts";
 import type { MemberId, Message } from "../../../src/core/raft/types.ts";
 import type { Cluster, Row } from "./cluster.ts";
 import { copy, type Member, raftOf } from "./core.ts";
 import type { Post } from "./inputs.ts";
-import { carryOut } from "./member.ts";
+import { processOutput } from "./member.ts";
 
 /** The cluster must recover within this many ticks. An election timeout is 15 to 29 ticks. */
 const recoveryTicks = 300;
@@ -63,10 +63,10 @@ function whyNotWith(failure: LastingFailure, cluster: Cluster, row: Row): string
   let wire: { readonly from: MemberId; readonly to: MemberId; readonly message: Message }[] = [];
   const work = (member: Member): void => {
     const post: Post = (to, message) => void wire.push({ from: member.id, to, message });
-    carryOut(member, post);
+    processOutput(member, post);
     while (member.job !== undefined || member.fetch !== undefined) {
       cluster.members.take(member.job === undefined ? "fetched" : "write", member, post);
-      carryOut(member, post);
+      processOutput(member, post);
     }
     if (member.isGone) alive = alive.filter((one) => one !== member);
   };
@@ -126,7 +126,7 @@ function clusterStatusOf(
   // A removed member that was partitioned learns of its removal from the transport, not from the core.
   const isBelow = (other: Member, { id, core: state }: Member): boolean =>
     other.core.currentTerm <= state.currentTerm ||
-    !isNamed(state.configuration, other.id) ||
+    !isReplica(state.configuration, other.id) ||
     isCut(failure, id, other.id);
   const leader = alive.find(
     (one) => one.core.role === "leader" && alive.every((other) => isBelow(other, one)),
@@ -140,7 +140,7 @@ function clusterStatusOf(
     return { term, why: "the membership change does not finish" };
   const behind = alive.find(
     ({ id, core: state }) =>
-      isNamed(configuration, id) && state.commitIndex < commitIndex && !isCut(failure, leader.id, id),
+      isReplica(configuration, id) && state.commitIndex < commitIndex && !isCut(failure, leader.id, id),
   );
   return { term, why: behind && `${behind.id} does not catch up` };
 }

@@ -35,9 +35,9 @@ export interface Scope {
   readonly isDiskSlow: boolean;
   readonly ids: readonly MemberId[];
   /** The initial members. The other nodes wait to join. */
-  readonly founders: readonly MemberId[];
+  readonly initialMembers: readonly MemberId[];
   /** The member lists that a membership change may target. */
-  readonly wishes: readonly (readonly MemberId[])[];
+  readonly targetConfigurations: readonly (readonly MemberId[])[];
   /** The terms of each member's initial log entries. */
   readonly logs: readonly (readonly number[])[];
   /**
@@ -74,8 +74,8 @@ export function scopeOf(text: string): Scope {
     budget,
     isDiskSlow: !given.has("slow"),
     ids,
-    founders: ids.slice(0, members),
-    wishes: (given.get("wishes") ?? without).split(",").map((list) => list.split("+")),
+    initialMembers: ids.slice(0, members),
+    targetConfigurations: (given.get("wishes") ?? without).split(",").map((list) => list.split("+")),
     logs: ids.map((_, i) => (given.get("logs")?.split("/")[i] ?? "").split(".").filter(Boolean).map(Number)),
     compacted: numberOf("compacted"),
     isLed: numberOf("led") === 1,

@@ -12,7 +12,7 @@ const change = "led changes=1 wishes=n1+n2,n2+n3,n2";
 const join = "members=2 joiners=1 led changes=1 heartbeats=1 wishes=n1+n2+n3,n1+n3,n2+n3";
 
 /** The default scopes, explored on every change in about a minute. */
-export const usual: readonly string[] = [
+export const defaultScopes: readonly string[] = [
   "timeouts=2 proposals=1",
   "timeouts=1 proposals=1 heartbeats=1 crashes=1",
   "timeouts=2 crashes=1 slow=0",
@@ -31,7 +31,7 @@ export const usual: readonly string[] = [
 ];
 
 /** The scopes for `npm run explore -- --nightly`. */
-export const nightly: readonly string[] = [
+export const nightlyScopes: readonly string[] = [
   "timeouts=2 proposals=1 heartbeats=1 crashes=1 slow=0",
   "timeouts=2 proposals=1 reads=1 slow=0",
   "led timeouts=1 hints=2 slow=1",
@@ -50,13 +50,13 @@ export const nightly: readonly string[] = [
 ];
 
 /** A bug that is seeded into a copy of the core, and a scope that exposes it. */
-export interface Planted extends Pick<Mutant, "name" | "file" | "changes" | "also"> {
+export interface SeededRaftBug extends Pick<Mutant, "name" | "file" | "changes" | "also"> {
   readonly scope: string;
   /** The bug breaks liveness but no safety invariant. */
   readonly isStuck?: true;
 }
 
-export const planted: readonly Planted[] = [
+export const seededRaftBugs: readonly SeededRaftBug[] = [
   {
     name: "votes twice",
     file: "src/core/raft/election.ts",

@@ -6,7 +6,7 @@ import { Cluster, type Row } from "./cluster.ts";
 import { whyNotRecovered } from "./recovery.ts";
 import type { Scope } from "./scope.ts";
 
-export interface Found {
+export interface ExplorationResult {
   readonly states: number;
   readonly steps: number;
   readonly depth: number;
@@ -96,7 +96,7 @@ function longer(numbers: Int32Array): Int32Array {
   return grown;
 }
 
-export function search(scope: Scope, { statesMax = 30e6, recoveries = 50 }: SearchOptions = {}): Found {
+export function search(scope: Scope, { statesMax = 30e6, recoveries = 50 }: SearchOptions = {}): ExplorationResult {
   const cluster = new Cluster(scope);
   const rows = new Rows(cluster.width);
   const first = cluster.first();

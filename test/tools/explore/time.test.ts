@@ -9,8 +9,8 @@ import type { Envelope, MemberId, Message } from "../../../src/core/raft/types.t
 import { scaled } from "../../support/scale.ts";
 import { Cluster } from "./cluster.ts";
 import { copy, type Member, now, raftOf } from "./core.ts";
-import { type EventName, inputsOf, type Post, stayLoyal } from "./inputs.ts";
-import { carryOut } from "./member.ts";
+import { type EventName, inputsOf, type Post, stickToLeader } from "./inputs.ts";
+import { processOutput } from "./member.ts";
 import { scopeOf } from "./scope.ts";
 
 type ApplyEvent = (member: Member, post: Post) => void;
@@ -47,7 +47,7 @@ function withoutAges(member: Member, prng: Prng): number {
 
 function explored(member: number, take: ApplyEvent): Result {
   const step = members.run(member, take, { isHeld: false, isQuick: false });
-  if (step.fault !== undefined) throw new Error(step.fault);
+  if (step.violation !== undefined) throw new Error(step.violation);
   const posts = step.posts.map(({ to, message }) => formatMessage(scope.ids[to], members.messages.at(message)));
   return [step.next, posts];
 }
@@ -80,7 +80,7 @@ function event(name: EventName): TimedEvent {
 function arrival(from: MemberId, message: Message): TimedEvent {
   const receive = (isSticky: boolean): ApplyEvent => {
     return (member) => {
-      if (isSticky) stayLoyal(member);
+      if (isSticky) stickToLeader(member);
       raftOf(member).message(from, sentNow(message));
     };
   };
@@ -127,7 +127,7 @@ function runCluster(seed: number): { readonly happened: readonly string[]; reado
       if (!random.chance(loss)) wire.push({ from: member.id, to, message });
     };
     take(member, post);
-    carryOut(member, post);
+    processOutput(member, post);
     const after = withoutAges(member, still);
     happened.push(name);
     if (![...known(before)].some(([next, sent]) => next === after && inQueues(sent) === inQueues(posts)))

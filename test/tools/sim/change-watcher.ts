@@ -5,7 +5,7 @@
  */
 import type { ChangesView } from "../../../src/api/types.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import { toldIn } from "../../../src/clients/typescript/changes.ts";
+import { orderedChanges } from "../../../src/clients/typescript/changes.ts";
 import { type ClaimChange, isKey } from "../../../src/core/locks/records.ts";
 import type { SimMember } from "./member.ts";
 import { type Recorder, Violation } from "./recorder.ts";
@@ -29,7 +29,7 @@ export class ChangeWatcher {
   readonly #happened: { readonly revision: number; readonly what: string }[] = [];
   #appliedUpTo = 0;
   #since = 0;
-  #asked = 0;
+  #pollCount = 0;
 
   constructor(options: ChangeWatcherOptions) {
     this.#o = options;
@@ -52,19 +52,19 @@ export class ChangeWatcher {
     }
   }
 
-  ask(): void {
+  poll(): void {
     const { members, scheduler } = this.#o;
-    const number = ++this.#asked;
+    const number = ++this.#pollCount;
     const pollMs = this.#random.pick([0, 100, 2_000]);
     const target = `/v1/changes?since=${this.#since}&pollMs=${pollMs}`;
     const next = (pauseMs: number): void =>
       scheduler.after(pauseMs, () => {
-        if (this.#asked === number) this.ask();
+        if (this.#pollCount === number) this.poll();
       });
-    this.#random.pick(members).look(target, operatorToken, ({ status, body }) => {
+    this.#random.pick(members).passiveGet(target, operatorToken, ({ status, body }) => {
       // Runs in a separate event, so that a violation is not thrown through the member.
       scheduler.after(0, () => {
-        if (this.#asked !== number) return;
+        if (this.#pollCount !== number) return;
         if (status === 200) this.#check(body as unknown as ChangesView);
         next(this.#random.between(1, 500));
       });
@@ -75,7 +75,7 @@ export class ChangeWatcher {
   #check({ changes, revoked = [], notes = [], revision, forgotten = false }: ChangesView): void {
     const { recorder } = this.#o;
     const since = forgotten
-      ? (toldIn({ changes, revoked, notes })[0]?.revision ?? revision + 1) - 1
+      ? (orderedChanges({ changes, revoked, notes })[0]?.revision ?? revision + 1) - 1
       : this.#since;
     const reported = [...changes, ...revoked, ...notes].map(
       (one) => `${one.revision} ${one.claimId} ${one.state}`,

@@ -4,12 +4,12 @@
  * to the caller.
  */
 import type { Prng } from "../../../src/base/prng.ts";
-import type { HttpAnswer, HttpRequestSent, SimMember } from "./member.ts";
+import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import type { ClientProcess, Wait } from "./process.ts";
 import type { Recorder } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { SimToken, TokenBook } from "./token-book.ts";
+import type { SimToken, TokenModel } from "./token-model.ts";
 
 export interface ClientHttpOptions {
   readonly name: string;
@@ -27,14 +27,14 @@ export interface ClientHttpOptions {
   /** Returns the client's current token. */
   readonly token?: () => SimToken | undefined;
   /** Knows which requests must be rejected. If absent, none must be. */
-  readonly book?: TokenBook | undefined;
+  readonly tokenModel?: TokenModel | undefined;
 }
 
 interface Attempt {
   readonly member: SimMember;
   /** Closes the client's end of the connection. */
   close(): void;
-  finish(response: HttpAnswer | undefined): void;
+  finish(response: SimHttpResponse | undefined): void;
 }
 
 export class ClientHttp {
@@ -58,7 +58,7 @@ export class ClientHttp {
     request: HttpRequestSent,
     limitMs: number,
     goesTo?: (member: SimMember) => void,
-  ): Wait<HttpAnswer | undefined> {
+  ): Wait<SimHttpResponse | undefined> {
     return (resume) => {
       const { members, random, network, process, recorder, name } = this.#o;
       const member = members.find((each) => each.name === this.#leader) ?? random.pick(members);
@@ -66,7 +66,7 @@ export class ClientHttp {
       const headers =
         token === undefined ? request.headers : { ...request.headers, "holdfast-token": token.secret };
       const sent = { ...request, headers };
-      const verify = this.#o.book?.expect(token?.secret, sent);
+      const verify = this.#o.tokenModel?.expect(token?.secret, sent);
       if (token === this.#o.token?.()) goesTo?.(member);
       const life = process.life;
       let close: (() => void) | undefined;
@@ -86,7 +86,7 @@ export class ClientHttp {
       this.#attempts.add(attempt);
       network.carry(name, member.name, () => {
         close = member.request(sent, (response) => {
-          recorder.answered(response);
+          recorder.responded(response);
           network.carry(member.name, name, () => process.run(life, () => attempt.finish(response)));
         });
         // The member is down: its host refuses the connection, if it is reachable.
@@ -129,7 +129,7 @@ export class ClientHttp {
     });
   }
 
-  #noteLeader(response: HttpAnswer | undefined, member: SimMember): void {
+  #noteLeader(response: SimHttpResponse | undefined, member: SimMember): void {
     if (response === undefined || response.status === 503) this.#leader = undefined;
     else if (response.status === 307) this.#leader = response.headers["holdfast-leader"]?.replace("http://", "");
     else this.#leader = member.name;

@@ -18,30 +18,30 @@ import {
   wakeAtMs,
 } from "../../../src/clients/typescript/lease.ts";
 import {
-  acquireAnswer,
-  checkAnswer,
-  closeAnswer,
+  parseAcquireResponse,
+  parseCheckResponse,
+  parseCloseResponse,
   isUndecided,
-  keepAliveAnswer,
-  killAnswer,
-  lookClaimAnswer,
-  lookNameAnswer,
-  openAnswer,
-  releaseAnswer,
+  parseKeepAliveResponse,
+  parseKillResponse,
+  parseGetClaimResponse,
+  parseGetResourceResponse,
+  parseOpenResponse,
+  parseReleaseResponse,
   revisionOf,
-  shrinkAnswer,
-} from "../check/answers.ts";
-import type { Asked } from "../check/history.ts";
-import type { Grip, Resource } from "../check/resource.ts";
-import type { Calling, HistoryWriter, Neglect } from "../check/writer.ts";
+  parseShrinkResponse,
+} from "../check/responses.ts";
+import type { ClaimTarget } from "../check/history.ts";
+import type { FencedAccess, Resource } from "../check/resource.ts";
+import type { PendingOperation, HistoryWriter, UnpolledClaimHandle } from "../check/writer.ts";
 import { ClientHttp, post } from "./client-http.ts";
-import type { HttpAnswer, HttpRequestSent, SimMember } from "./member.ts";
+import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
-import type { Believer, Holding, Recorder } from "./recorder.ts";
+import type { LeaseHolder, Holding, Recorder } from "./recorder.ts";
 import { Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { SimToken, TokenBook } from "./token-book.ts";
+import type { SimToken, TokenModel } from "./token-model.ts";
 
 export interface ClientOptions {
   readonly name: string;
@@ -68,7 +68,7 @@ export interface ClientOptions {
   /** True if healthy members respond within seconds. */
   readonly isPrompt: boolean;
   /** Returns true if the member must respond to every request from now on. */
-  readonly isWell: (member: SimMember) => boolean;
+  readonly isHealthy: (member: SimMember) => boolean;
   readonly cancelOnDisconnect: boolean;
   readonly threads: number;
   /** Until this time, the client acquires and releases as fast as it can. */
@@ -81,7 +81,7 @@ export interface ClientOptions {
   readonly several: number;
   readonly ownIds: boolean;
   readonly token: () => SimToken | undefined;
-  readonly book: TokenBook | undefined;
+  readonly tokenModel: TokenModel | undefined;
 }
 
 interface Session {
@@ -97,12 +97,12 @@ interface Session {
   left: (() => void) | undefined;
   readonly holds: Hold[];
   /** Waiting claims that the session's threads abandoned, keyed by ID. */
-  readonly neglected: Map<string, Neglect>;
+  readonly unpolled: Map<string, UnpolledClaimHandle>;
 }
 
-interface ClaimRequest extends Asked {
+interface ClaimRequest extends ClaimTarget {
   /** Additional resources. */
-  readonly also: readonly Asked[];
+  readonly also: readonly ClaimTarget[];
   readonly claimId: string;
   readonly waitMs: number;
   readonly maxHoldMs: number | undefined;
@@ -117,7 +117,7 @@ interface Hold extends Holding {
   /** When the hold began, in true time. */
   readonly from: number;
   /** The true time of the last clock reading at which the hold was still valid. */
-  believedAt: number;
+  validAt: number;
   /** The max-hold deadline, in the client's elapsed time. */
   readonly untilMs: number;
   isOver: boolean;
@@ -133,13 +133,13 @@ interface OldSequencer {
 /** The timeout for one attempt. */
 const attemptMs = 1_500;
 
-export class SimClient implements Believer {
+export class SimClient implements LeaseHolder {
   readonly #o: ClientOptions;
   readonly #process: ClientProcess;
   readonly #http: ClientHttp;
   readonly #pending = new Set<string>();
   /** Acquires that are waiting for a response. */
-  readonly #acquiring = new Set<Calling>();
+  readonly #acquiring = new Set<PendingOperation>();
   #elapsed: Elapsed;
   /** The true time of the last clock reading. */
   #readAt = 0;
@@ -149,11 +149,11 @@ export class SimClient implements Believer {
   #session: Session | undefined;
   #sequencers: OldSequencer[] = [];
   #isStopping = false;
-  #isLookingOn = false;
+  #isReadHeavy = false;
 
   constructor(options: ClientOptions) {
     this.#o = options;
-    const { name, random, scheduler, network, recorder, members, strays, rates, token, book: tokenModel } = options;
+    const { name, random, scheduler, network, recorder, members, strays, rates, token, tokenModel } = options;
     this.#process = new ClientProcess(scheduler, rates);
     this.#http = new ClientHttp({
       name,
@@ -165,7 +165,7 @@ export class SimClient implements Believer {
       members,
       strays,
       token,
-      book: tokenModel,
+      tokenModel,
     });
     this.#elapsed = beginElapsed(this.#process.sample());
   }
@@ -200,7 +200,7 @@ export class SimClient implements Believer {
     const { elapsedMs } = this.#elapsed;
     this.#readAt = this.#o.scheduler.now;
     for (const hold of this.#session?.holds ?? []) {
-      if (elapsedMs < deadlineOf(hold)) hold.believedAt = this.#o.scheduler.now;
+      if (elapsedMs < deadlineOf(hold)) hold.validAt = this.#o.scheduler.now;
     }
     return elapsedMs;
   }
@@ -236,12 +236,12 @@ export class SimClient implements Believer {
     return !session.isOver && !isOver(this.#step(session, { kind: "checked", nowMs: this.#now() }));
   }
 
-  #believe(hold: Hold): void {
+  #beginHold(hold: Hold): void {
     const { name, also, claimId } = hold.wanted;
     hold.session.holds.push(hold);
     for (const each of [name, ...also.map((one) => one.name)]) {
       this.#o.recorder.note(this.name, `believes ${each} ${claimId} fence=${hold.fence}`);
-      this.#o.recorder.believes(this, each);
+      this.#o.recorder.holdBegan(this, each);
     }
   }
 
@@ -249,21 +249,21 @@ export class SimClient implements Believer {
    * Stops using the hold and records its lease interval, which may have ended earlier without the client
    * noticing.
    */
-  #stopBelieving(hold: Hold): void {
+  #endHold(hold: Hold): void {
     if (hold.isOver) return;
     hold.isOver = true;
     const { session, wanted, fence, from } = hold;
     session.holds.splice(session.holds.indexOf(hold), 1);
     const trueNow = this.#o.scheduler.now;
     const lateMs = Math.max(0, this.#peek() - deadlineOf(hold));
-    const to = Math.max(hold.believedAt, trueNow - lateMs / this.#process.fastestRate);
+    const to = Math.max(hold.validAt, trueNow - lateMs / this.#process.fastestRate);
     const { claimId } = wanted;
     for (const target of resourcesOf(wanted))
-      this.#o.history.believed({ client: this.name, sessionId: session.id, claimId, asked: target, fence, from, to });
+      this.#o.history.addLeaseInterval({ client: this.name, sessionId: session.id, claimId, asked: target, fence, from, to });
   }
 
-  #stopBelievingAll({ holds }: Session): void {
-    for (let hold = holds[0]; hold !== undefined; hold = holds[0]) this.#stopBelieving(hold);
+  #endAllHolds({ holds }: Session): void {
+    for (let hold = holds[0]; hold !== undefined; hold = holds[0]) this.#endHold(hold);
   }
 
   // ---- the process
@@ -279,7 +279,7 @@ export class SimClient implements Believer {
     recorder.note(this.name, "crashes");
     const session = this.#session;
     if (session !== undefined) {
-      this.#stopBelievingAll(session);
+      this.#endAllHolds(session);
       history.abandoned(session.id);
     }
     this.#session = undefined;
@@ -318,7 +318,7 @@ export class SimClient implements Believer {
   }
 
   /** Records that the server may have noticed a disconnect. */
-  #left(call: Calling, at: number): void {
+  #left(call: PendingOperation, at: number): void {
     if (this.#o.cancelOnDisconnect) call.left(at);
   }
 
@@ -327,8 +327,8 @@ export class SimClient implements Believer {
   }
 
   /** Switches to a read-heavy workload. */
-  lookOn(): void {
-    this.#isLookingOn = true;
+  becomeReadHeavy(): void {
+    this.#isReadHeavy = true;
   }
 
   /** Stops starting new work, releases all holds and closes the session. */
@@ -342,11 +342,11 @@ export class SimClient implements Believer {
    * Retries the request until it gets a definitive response. Returns undefined if `shouldStop` returns true
    * first.
    */
-  *#decide(
+  *#sendWithRetry(
     sent: HttpRequestSent,
     shouldStop: () => boolean,
     limitMs: () => number = () => attemptMs,
-  ): Routine<HttpAnswer | undefined> {
+  ): Routine<SimHttpResponse | undefined> {
     for (let tries = 1; ; tries++) {
       const response = yield* until(this.#http.attempt(sent, limitMs()));
       if (response !== undefined && response.status === 500)
@@ -358,7 +358,7 @@ export class SimClient implements Believer {
   }
 
   /** Retries immediately after a redirect, and otherwise with exponential backoff and jitter. */
-  *#backOff(response: HttpAnswer | undefined, tries: number): Routine {
+  *#backOff(response: SimHttpResponse | undefined, tries: number): Routine {
     const longestMs = Math.min(1_000, 20 * 2 ** Math.min(tries, 10));
     yield* this.#process.sleep(response?.status === 307 ? 1 : 5 + this.#o.random.next() * longestMs);
   }
@@ -382,7 +382,7 @@ export class SimClient implements Believer {
         continue;
       }
       this.#session = session;
-      this.#process.spawn(this.#keep(session));
+      this.#process.spawn(this.#keepAlive(session));
       for (let thread = 1; thread <= this.#o.threads; thread++) {
         session.threads++;
         this.#process.spawn(this.#thread(session, thread));
@@ -416,14 +416,14 @@ export class SimClient implements Believer {
     this.#begin(label);
     const call = history.call({ kind: "open", client: this.name, sessionId: id, ttlMs });
     const sentAtMs = this.#now();
-    const response = yield* this.#decide(
+    const response = yield* this.#sendWithRetry(
       post("/v1/sessions", { sessionId: id, ttlMs, lockDelayMs, label: this.name }),
       () => this.#now() > sentAtMs + ttlMs / 2,
     );
     this.#done(label);
     if (response === undefined) return undefined;
-    const result = openAnswer(response);
-    call.answered(result, revisionOf(response));
+    const result = parseOpenResponse(response);
+    call.complete(result, revisionOf(response));
     recorder.note(this.name, `session ${id} ${result.kind}`);
     if (result.kind !== "live") return undefined;
     const lease = beginLease({ grant: grantOf(response), sentAtMs, nowMs: this.#now() });
@@ -437,13 +437,13 @@ export class SimClient implements Believer {
       isOver: false,
       left: undefined,
       holds: [],
-      neglected: new Map(),
+      unpolled: new Map(),
     };
   }
 
   /** Sends keepalives until the lease ends. */
-  *#keep(session: Session): Routine {
-    let call: Calling | undefined;
+  *#keepAlive(session: Session): Routine {
+    let call: PendingOperation | undefined;
     for (;;) {
       if (session.isOver) return;
       const lease = this.#step(session, { kind: "checked", nowMs: this.#now() });
@@ -464,17 +464,17 @@ export class SimClient implements Believer {
         this.#step(session, { kind: "unanswered", nowMs: this.#now() });
         continue;
       }
-      call.answered(keepAliveAnswer(response), revisionOf(response));
+      call.complete(parseKeepAliveResponse(response), revisionOf(response));
       call = undefined;
       this.#takeRenewal(session, response);
     }
   }
 
-  #takeRenewal(session: Session, response: HttpAnswer): void {
+  #takeRenewal(session: Session, response: SimHttpResponse): void {
     const { recorder } = this.#o;
-    const result = keepAliveAnswer(response);
+    const result = parseKeepAliveResponse(response);
     if (result.kind === "gone") {
-      recorder.toldGone(session.ref, result.reason === "unknown");
+      recorder.sessionEndReported(session.ref, result.reason === "unknown");
       this.#step(session, { kind: "gone", nowMs: this.#now(), detail: result.reason });
       return;
     }
@@ -488,7 +488,7 @@ export class SimClient implements Believer {
     recorder.note(this.name, `is told of ends: ${[...ended].join(" ")}`);
     recorder.count("told of ends");
     const over = session.holds.filter(({ wanted }) => ended.has(wanted.claimId));
-    for (const hold of over) this.#stopBelieving(hold);
+    for (const hold of over) this.#endHold(hold);
     if (this.#o.random.chance(0.9)) session.seen = grant.revision;
   }
 
@@ -496,7 +496,7 @@ export class SimClient implements Believer {
     if (session.isOver) return;
     this.#o.recorder.note(this.name, `lost ${session.id} ${session.lease.phase}`);
     this.#o.recorder.count(`lease ${session.lease.phase}`);
-    this.#stopBelievingAll(session);
+    this.#endAllHolds(session);
     session.isOver = true;
     this.#noteLeft(session);
   }
@@ -505,7 +505,7 @@ export class SimClient implements Believer {
     const { history, recorder } = this.#o;
     const label = `close ${session.id}`;
     this.#begin(label);
-    this.#stopBelievingAll(session);
+    this.#endAllHolds(session);
     session.isOver = true;
     const call = history.call({ kind: "close", client: this.name, sessionId: session.id });
     const giveUpAt = this.#now() + this.#o.ttlMs;
@@ -515,12 +515,12 @@ export class SimClient implements Believer {
       headers: {},
       body: undefined,
     };
-    const response = yield* this.#decide(sent, () => this.#now() > giveUpAt);
+    const response = yield* this.#sendWithRetry(sent, () => this.#now() > giveUpAt);
     this.#done(label);
     if (response === undefined) return;
-    const result = closeAnswer(response);
-    call.answered(result, revisionOf(response));
-    if (result.kind === "gone") recorder.toldGone(session.ref, result.reason === "unknown");
+    const result = parseCloseResponse(response);
+    call.complete(result, revisionOf(response));
+    if (result.kind === "gone") recorder.sessionEndReported(session.ref, result.reason === "unknown");
   }
 
   // ---- threads
@@ -529,19 +529,19 @@ export class SimClient implements Believer {
   *#thread(session: Session, thread: number): Routine {
     const { random, thinkMs } = this.#o;
     while (!this.#isStopping && this.#isTrusted(session)) {
-      const longestMs = this.#isRushing() ? 3 : this.#isLookingOn ? Math.max(thinkMs, 3_000) : thinkMs;
+      const longestMs = this.#isRushing() ? 3 : this.#isReadHeavy ? Math.max(thinkMs, 3_000) : thinkMs;
       yield* this.#process.sleep(random.next() * longestMs);
       if (!this.#isTrusted(session)) break;
-      if (this.#isLookingOn && random.chance(0.6)) yield* this.#lookName();
+      if (this.#isReadHeavy && random.chance(0.6)) yield* this.#readResource();
       const draw = random.next();
       if (draw < 0.8) yield* this.#useLock(session, thread, []);
-      else if (draw < 0.88) yield* this.#lookName();
+      else if (draw < 0.88) yield* this.#readResource();
       else if (draw < 0.92) yield* this.#checkSequencer();
       else if (draw < 0.955) yield* this.#pollClaims(session);
       else if (draw < 0.96) yield* this.#kill();
       else if (draw < 0.965) yield* this.#changeSettings();
-      else if (draw < 0.97) yield* this.#releaseAnothers(session);
-      else yield* this.#lookClaim(session);
+      else if (draw < 0.97) yield* this.#releaseForeignClaim(session);
+      else yield* this.#readClaim(session);
     }
     session.threads--;
     this.#noteLeft(session);
@@ -563,7 +563,7 @@ export class SimClient implements Believer {
     if (isCrossing && this.#isTrusted(session)) yield* this.#useLock(session, thread, [...held, wanted.name]);
     // At shutdown, some holds are released by closing the session.
     if (this.#isStopping && random.chance(0.3)) return;
-    this.#stopBelieving(hold);
+    this.#endHold(hold);
     yield* this.#release(session, wanted.claimId);
   }
 
@@ -574,8 +574,8 @@ export class SimClient implements Believer {
     const number = ++session.claims;
     return {
       claimId: ownIds && random.chance(0.3) ? `${session.id}-own-${number}` : `${session.ref}_${number}`,
-      ...this.#thing(name),
-      also: this.#further(others.filter((each) => each !== name)),
+      ...this.#randomTarget(name),
+      also: this.#additionalTargets(others.filter((each) => each !== name)),
       // A waiting thread does nothing else, so long waits are used only after the rush phase.
       waitMs: this.#isRushing()
         ? random.pick([0, 0, 0, 40, 400])
@@ -585,7 +585,7 @@ export class SimClient implements Believer {
     };
   }
 
-  #thing(name: string): Asked {
+  #randomTarget(name: string): ClaimTarget {
     const { random, capacity } = this.#o;
     const isPool = name.startsWith("pool");
     const mode = isPool ? "permits" : random.chance(0.3) ? "shared" : "exclusive";
@@ -593,17 +593,17 @@ export class SimClient implements Believer {
   }
 
   /** Picks the additional resources of a multi-lock claim, usually none. */
-  #further(names: readonly string[]): readonly Asked[] {
+  #additionalTargets(names: readonly string[]): readonly ClaimTarget[] {
     const { random, several } = this.#o;
     if (several === 0 || names.length === 0 || !random.chance(several)) return [];
     const first = random.pick(names);
     const rest = names.filter((name) => name !== first);
     const more = rest.length > 0 && random.chance(0.3) ? [random.pick(rest)] : [];
-    return [first, ...more].map((name) => this.#thing(name));
+    return [first, ...more].map((name) => this.#randomTarget(name));
   }
 
   /** Records the start of an acquire in the history. */
-  #callAcquire(session: Session, wanted: ClaimRequest): Calling {
+  #callAcquire(session: Session, wanted: ClaimRequest): PendingOperation {
     const { claimId, name, mode, permits, also, waitMs, maxHoldMs, owner } = wanted;
     return this.#o.history.call({
       kind: "acquire",
@@ -622,7 +622,7 @@ export class SimClient implements Believer {
   }
 
   *#acquire(session: Session, wanted: ClaimRequest): Routine<Hold | undefined> {
-    const { random, recorder, scheduler, isPrompt, isWell: isHealthy } = this.#o;
+    const { random, recorder, scheduler, isPrompt, isHealthy } = this.#o;
     const { claimId, mode, waitMs } = wanted;
     const label = `acquire ${claimId}`;
     this.#begin(label);
@@ -675,7 +675,7 @@ export class SimClient implements Believer {
         continue;
       }
       const isPoll = sent.method === "GET";
-      const acquired = isPoll && response.status === 404 ? undefined : acquireAnswer(response);
+      const acquired = isPoll && response.status === 404 ? undefined : parseAcquireResponse(response);
       if (acquired === undefined) {
         // The claim was canceled and forgotten while unpolled. Resend the acquire to learn its outcome.
         sent = first;
@@ -686,10 +686,10 @@ export class SimClient implements Believer {
         healthyAttempts = 0;
         if (!this.#isTrusted(session)) break;
         // A late duplicate of the request would count as polling.
-        if (!isDuplicated && this.#walksAway(first)) {
+        if (!isDuplicated && this.#shouldAbandonWait(first)) {
           recorder.count("walked away");
           this.#left(call, attemptAt);
-          if (isPrompt) session.neglected.set(claimId, call.unattended(claimId, this.#o.graceMaxMs));
+          if (isPrompt) session.unpolled.set(claimId, call.unpolled(claimId, this.#o.graceMaxMs));
           this.#acquiring.delete(call);
           this.#done(label);
           return undefined;
@@ -699,7 +699,7 @@ export class SimClient implements Believer {
         yield* this.#process.sleep(random.pick([1, 1, 40]));
         continue;
       }
-      call.answered(acquired, revisionOf(response));
+      call.complete(acquired, revisionOf(response));
       this.#acquiring.delete(call);
       this.#done(label);
       // A rejection by an older release is not final: a late duplicate of the request may arrive after the
@@ -707,7 +707,7 @@ export class SimClient implements Believer {
       if (acquired.kind !== "denied" || acquired.code !== "config-conflict")
         recorder.decided(claimId, acquired.kind);
       if (acquired.kind === "gone") {
-        recorder.toldGone(session.ref, acquired.reason === "unknown");
+        recorder.sessionEndReported(session.ref, acquired.reason === "unknown");
         this.#step(session, { kind: "gone", nowMs: this.#now(), detail: acquired.reason });
         this.#lose(session);
       }
@@ -723,7 +723,7 @@ export class SimClient implements Believer {
         fence,
         sequencer: resource?.sequencer ?? "",
         from: scheduler.now,
-        believedAt: scheduler.now,
+        validAt: scheduler.now,
         untilMs: leftMs === undefined ? Infinity : sentAtMs + leftMs,
         isOver: false,
       };
@@ -732,7 +732,7 @@ export class SimClient implements Believer {
         yield* this.#release(session, claimId);
         return undefined;
       }
-      this.#believe(hold);
+      this.#beginHold(hold);
       return hold;
     }
     this.#acquiring.delete(call);
@@ -744,7 +744,7 @@ export class SimClient implements Believer {
    * Decides whether to silently stop polling a waiting claim while the session stays live, which the server
    * must detect.
    */
-  #walksAway(first: HttpRequestSent): boolean {
+  #shouldAbandonWait(first: HttpRequestSent): boolean {
     const { random, cancelOnDisconnect } = this.#o;
     // Batched acquires stay queued after a disconnect.
     if (!cancelOnDisconnect || first.target === "/v1/batch") return false;
@@ -772,7 +772,7 @@ export class SimClient implements Believer {
     if (random.chance(0.1)) {
       const what = also.length > 0 ? { resources } : resources[0];
       // The batch also reads another claim, which counts as polling it for an unknown time.
-      session.neglected.get(`${session.ref}_1`)?.begun();
+      session.unpolled.get(`${session.ref}_1`)?.begun();
       return post("/v1/batch", {
         operations: [
           { op: "acquire", ...common, ...what },
@@ -802,8 +802,8 @@ export class SimClient implements Believer {
     const holdMs = this.#isRushing() ? 2 : this.#o.holdMs;
     const leaveAt = this.#now() + random.next() * random.pick([holdMs / 10, holdMs / 10, holdMs]);
     this.#sequencers = [...this.#sequencers.slice(-7), oldSequencer(hold)];
-    if (random.chance(0.05)) this.#process.spawn(this.#repeatAndHangUp(session, wanted));
-    if (random.chance(0.05)) yield* this.#repeat(session, wanted);
+    if (random.chance(0.05)) this.#process.spawn(this.#resendAndDisconnect(session, wanted));
+    if (random.chance(0.05)) yield* this.#resend(session, wanted);
     if (wanted.also.length === 0 && hold.permits > 1 && random.chance(0.3)) yield* this.#shrink(hold);
     const accounts = resourcesOf(wanted).filter(({ mode }) => mode === "exclusive");
     do {
@@ -825,7 +825,7 @@ export class SimClient implements Believer {
     const { random, scheduler, resource, recorder } = this.#o;
     const { name, mode } = hold.wanted;
     if (mode === "permits" || !this.#isHeld(hold)) return;
-    const access: Grip = { client: this.name, name, mode, fence: hold.fence };
+    const access: FencedAccess = { client: this.name, name, mode, fence: hold.fence };
     const withLatency = <T>(run: () => T): Routine<T> =>
       until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
     const value = yield* withLatency(() => resource.read(access));
@@ -837,13 +837,13 @@ export class SimClient implements Believer {
   }
 
   /** Transfers money between two accounts while holding both locks. */
-  *#move(hold: Hold, accounts: readonly Asked[]): Routine {
+  *#move(hold: Hold, accounts: readonly ClaimTarget[]): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
     if (!this.#isHeld(hold)) return;
     const accesses = accounts.map(
-      ({ name }): Grip => ({ client: this.name, name, mode: "exclusive", fence: hold.fence }),
+      ({ name }): FencedAccess => ({ client: this.name, name, mode: "exclusive", fence: hold.fence }),
     );
-    const [from, to] = accesses as [Grip, Grip];
+    const [from, to] = accesses as [FencedAccess, FencedAccess];
     const withLatency = <T>(run: () => T): Routine<T> =>
       until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
     const read = [yield* withLatency(() => resource.read(from)), yield* withLatency(() => resource.read(to))];
@@ -857,16 +857,16 @@ export class SimClient implements Believer {
   }
 
   /** Resends the acquire of a held claim, which must return the same grant. */
-  *#repeat(session: Session, wanted: ClaimRequest): Routine {
+  *#resend(session: Session, wanted: ClaimRequest): Routine {
     const call = this.#callAcquire(session, wanted);
     const sent = this.#acquireRequest(session, wanted);
-    const response = yield* this.#decide(sent, () => !this.#isTrusted(session));
+    const response = yield* this.#sendWithRetry(sent, () => !this.#isTrusted(session));
     const result = response === undefined ? undefined : fromBatch(sent, response);
-    if (result !== undefined && !isUndecided(result)) call.answered(acquireAnswer(result), revisionOf(result));
+    if (result !== undefined && !isUndecided(result)) call.complete(parseAcquireResponse(result), revisionOf(result));
   }
 
   /** Resends the acquire and disconnects before the response, which must not cancel the hold. */
-  *#repeatAndHangUp(session: Session, wanted: ClaimRequest): Routine {
+  *#resendAndDisconnect(session: Session, wanted: ClaimRequest): Routine {
     yield* until(this.#http.attempt(this.#acquireRequest(session, wanted), this.#o.random.pick([0.1, 2, 8])));
     this.#o.recorder.count("hung up on a hold");
   }
@@ -884,13 +884,13 @@ export class SimClient implements Believer {
       permits,
     });
     // The client stops using the permits as soon as it sends the request.
-    this.#stopBelieving(hold);
+    this.#endHold(hold);
     const sent = {
       ...post(`/v1/claims/${claimId}:shrink`, { permits }),
       headers: { "holdfast-session": session.id },
     };
-    const response = yield* this.#decide(sent, () => !this.#isTrusted(session));
-    if (response !== undefined) call.answered(shrinkAnswer(response), revisionOf(response));
+    const response = yield* this.#sendWithRetry(sent, () => !this.#isTrusted(session));
+    if (response !== undefined) call.complete(parseShrinkResponse(response), revisionOf(response));
   }
 
   /** Retries the release until it gets a response or the session ends. */
@@ -907,13 +907,13 @@ export class SimClient implements Believer {
       headers: { "holdfast-session": session.id },
       body: undefined,
     };
-    const response = yield* this.#decide(sent, () => !this.#isTrusted(session));
+    const response = yield* this.#sendWithRetry(sent, () => !this.#isTrusted(session));
     this.#done(label);
     if (response === undefined) return;
-    const result = releaseAnswer(response);
-    call.answered(result, revisionOf(response));
+    const result = parseReleaseResponse(response);
+    call.complete(result, revisionOf(response));
     recorder.decided(claimId, "released");
-    if (result.kind === "gone") recorder.toldGone(session.ref, result.reason === "unknown");
+    if (result.kind === "gone") recorder.sessionEndReported(session.ref, result.reason === "unknown");
   }
 
   // ---- reads and operator actions ----
@@ -922,32 +922,32 @@ export class SimClient implements Believer {
    * Performs a linearizable read, which must reflect every response returned before it started
    * (`R10-stale-read`).
    */
-  *#look(target: string): Routine<HttpAnswer | undefined> {
+  *#read(target: string): Routine<SimHttpResponse | undefined> {
     const floor = this.#o.recorder.acknowledgedUpTo;
     const sent: HttpRequestSent = { method: "GET", target, headers: {}, body: undefined };
-    const response = yield* this.#decide(sent, () => this.#isStopping);
+    const response = yield* this.#sendWithRetry(sent, () => this.#isStopping);
     if (response !== undefined) this.#o.recorder.readShows(revisionOf(response) ?? 0, floor);
     return response;
   }
 
-  *#lookName(): Routine {
+  *#readResource(): Routine {
     const { random, names, history } = this.#o;
     const name = random.pick(names);
     const call = history.call({ kind: "look-name", client: this.name, name });
     const kind = name.startsWith("pool") ? "semaphores" : "locks";
-    const response = yield* this.#look(`/v1/${kind}/${name}`);
-    if (response !== undefined) call.answered(lookNameAnswer(response), revisionOf(response));
+    const response = yield* this.#read(`/v1/${kind}/${name}`);
+    if (response !== undefined) call.complete(parseGetResourceResponse(response), revisionOf(response));
   }
 
-  *#lookClaim(session: Session): Routine {
+  *#readClaim(session: Session): Routine {
     const claimId = `${session.ref}_${this.#o.random.between(1, Math.max(1, session.claims))}`;
     const call = this.#o.history.call({ kind: "look-claim", client: this.name, claimId });
-    const unpolled = session.neglected.get(claimId);
-    const read = this.#look(`/v1/claims/${claimId}?pollMs=0`);
-    const response = yield* this.#attending(unpolled === undefined ? [] : [unpolled], read);
+    const unpolled = session.unpolled.get(claimId);
+    const read = this.#read(`/v1/claims/${claimId}?pollMs=0`);
+    const response = yield* this.#whilePolling(unpolled === undefined ? [] : [unpolled], read);
     // A token without read access to the claim's resources gets a 404.
-    if (response === undefined || (response.status === 404 && this.#o.book !== undefined)) return;
-    call.answered(lookClaimAnswer(response), revisionOf(response));
+    if (response === undefined || (response.status === 404 && this.#o.tokenModel !== undefined)) return;
+    call.complete(parseGetClaimResponse(response), revisionOf(response));
   }
 
   *#checkSequencer(): Routine {
@@ -955,24 +955,24 @@ export class SimClient implements Believer {
     if (this.#sequencers.length === 0) return;
     const { claimId, name, fence, text } = random.pick(this.#sequencers);
     const call = history.call({ kind: "check", client: this.name, claimId, name, fence });
-    const response = yield* this.#decide(
+    const response = yield* this.#sendWithRetry(
       post("/v1/sequencers:check", { sequencers: [text] }),
       () => this.#isStopping,
     );
     if (response === undefined) return;
-    const checked = checkAnswer(response);
+    const checked = parseCheckResponse(response);
     // A token without read access to the resource gets the status `unknown`.
-    if (checked.kind === "checked" && checked.status === "unknown" && this.#o.book !== undefined) return;
-    call.answered(checked, revisionOf(response));
+    if (checked.kind === "checked" && checked.status === "unknown" && this.#o.tokenModel !== undefined) return;
+    call.complete(checked, revisionOf(response));
   }
 
   *#pollClaims(session: Session): Routine {
     const target = `/v1/sessions/${session.id}/claims?since=0&pollMs=${this.#o.random.pick([0, 200])}`;
-    yield* this.#attending([...session.neglected.values()], this.#look(target));
+    yield* this.#whilePolling([...session.unpolled.values()], this.#read(target));
   }
 
   /** Counts the claims as polled while `request` runs, and indefinitely if a late duplicate was sent. */
-  *#attending<T>(unpolled: readonly Neglect[], request: Routine<T>): Routine<T> {
+  *#whilePolling<T>(unpolled: readonly UnpolledClaimHandle[], request: Routine<T>): Routine<T> {
     const straysBefore = this.#http.strays;
     for (const claim of unpolled) claim.begun();
     const response = yield* request;
@@ -990,13 +990,13 @@ export class SimClient implements Believer {
     const sent = post(`/v1/sessions/${sessionRef}:kill`, { reason: this.name });
     const response = yield* until(this.#http.attempt(sent, attemptMs));
     if (response === undefined || isUndecided(response)) return;
-    call.answered(killAnswer(response), revisionOf(response));
+    call.complete(parseKillResponse(response), revisionOf(response));
   }
 
   /**
    * Tries to release another session's claim. Knowing a claim ID grants no access, so the holder keeps it.
    */
-  *#releaseAnothers(session: Session): Routine {
+  *#releaseForeignClaim(session: Session): Routine {
     const { random, others, recorder } = this.#o;
     const all = others().filter((claimId) => !session.holds.some(({ wanted }) => wanted.claimId === claimId));
     if (all.length === 0) return;
@@ -1030,7 +1030,7 @@ function deadlineOf({ session, untilMs }: Hold): number {
   return Math.min(session.lease.validUntilMs, untilMs);
 }
 
-function resourcesOf({ name, mode, permits, also }: ClaimRequest): readonly Asked[] {
+function resourcesOf({ name, mode, permits, also }: ClaimRequest): readonly ClaimTarget[] {
   return [{ name, mode, permits }, ...also];
 }
 
@@ -1045,7 +1045,7 @@ function oldSequencer({ wanted, fence, sequencer }: Hold): OldSequencer {
   return { claimId: wanted.claimId, name: wanted.name, fence, text: sequencer };
 }
 
-function grantOf({ body }: HttpAnswer): LeaseGrant {
+function grantOf({ body }: SimHttpResponse): LeaseGrant {
   const {
     leaseMs,
     ttlMs,
@@ -1059,8 +1059,8 @@ function grantOf({ body }: HttpAnswer): LeaseGrant {
 }
 
 /** Returns the first result of a batch as if it were a standalone response. */
-function fromBatch(sent: HttpRequestSent, response: HttpAnswer): HttpAnswer {
+function fromBatch(sent: HttpRequestSent, response: SimHttpResponse): SimHttpResponse {
   if (sent.target !== "/v1/batch" || response.status !== 200) return response;
-  const [first] = response.body["results"] as readonly { status: number; body: HttpAnswer["body"] }[];
+  const [first] = response.body["results"] as readonly { status: number; body: SimHttpResponse["body"] }[];
   return { headers: response.headers, status: first?.status ?? 0, body: first?.body ?? {} };
 }

@@ -7,11 +7,11 @@
 import type { Identity } from "../../../src/base/identity.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import { decodeEntry } from "../../../src/core/codec/entry.ts";
-import { chainStart, emptyBoundary, heldAt } from "../../../src/core/raft/chain.ts";
+import { chainStart, emptyBoundary, retainedAt } from "../../../src/core/raft/chain.ts";
 import type { Entry, HardState, LogBoundary } from "../../../src/core/raft/types.ts";
 import { encodeAnchor, openAnchor, type SlotDevice } from "../../../src/server/storage/anchor-slots.ts";
 import type { RaftStorage, SnapshotFiles, StoredState } from "../../../src/server/storage/contract.ts";
-import { checkWhole, renewAnchor } from "../../../src/server/storage/directory-check.ts";
+import { checkConsistency, renewAnchor } from "../../../src/server/storage/directory-check.ts";
 import {
   createStepStorage,
   type Done,
@@ -25,9 +25,9 @@ import {
   decodeHead,
   decodeKey,
   decodeStart,
-  encodeFounding,
+  encodeBootstrapRecord,
   encodeHead,
-  foundingKey,
+  bootstrapKey,
   headKey,
   startKey,
 } from "../../../src/server/storage/records.ts";
@@ -63,7 +63,7 @@ interface DurableLog {
 }
 
 /** What a crash did to the unsynced bytes. */
-export type CrashLeft = "nothing to lose" | "lost" | "kept" | "torn" | "zeroed";
+export type CrashEffect = "nothing to lose" | "lost" | "kept" | "torn" | "zeroed";
 
 /** Delivers an I/O completion to the process: later if it is paused, and never if it has died. */
 type Run = (completion: () => void) => void;
@@ -85,8 +85,8 @@ export class SimDisk {
   #stalledUntil = 0;
   #isFull = false;
   #failsNext = false;
-  #refusal: string | undefined;
-  #wasRefused = false;
+  #rejection: string | undefined;
+  #wasRejected = false;
   #isDamaged = false;
   /** The most recently submitted batch, synced or not. */
   #inFlight: readonly Change[] = [];
@@ -105,7 +105,7 @@ export class SimDisk {
     const { hardState } = this.#durable;
     const head = { hardState, lastIndex: 0, lastTerm: 0, lastChain: chainStart, step: 1 };
     this.#log.append([
-      { key: foundingKey, value: encodeFounding({ clusterId, memberId, founders: initialMembers }) },
+      { key: bootstrapKey, value: encodeBootstrapRecord({ clusterId, memberId, founders: initialMembers }) },
       { key: headKey, value: encodeHead(head) },
     ]);
     this.#noteSynced();
@@ -118,9 +118,9 @@ export class SimDisk {
   }
 
   /** Makes every later open fail with this reason. */
-  refuse(why: string): void {
-    this.#refuseFrom(why);
-    this.#wasRefused = true;
+  reject(why: string): void {
+    this.#markUnusable(why);
+    this.#wasRejected = true;
   }
 
   get hardState(): HardState {
@@ -148,12 +148,12 @@ export class SimDisk {
    * `chainAt` returns the chain hashes of committed entries.
    */
   holds(index: number, chainAt: (index: number) => number | undefined): boolean {
-    const isLost = this.#refusal !== undefined;
+    const isLost = this.#rejection !== undefined;
     const { boundary, snapshot, entries } = isLost ? this.#lost : this.#durable;
     // A revision that no member applied is on no disk. Avoid comparing undefined with undefined.
     const chain = chainAt(index);
     if (chain === undefined) return false;
-    if (index > boundary.index) return heldAt({ boundary, entries }, index)?.chain === chain;
+    if (index > boundary.index) return retainedAt({ boundary, entries }, index)?.chain === chain;
     const { indexes } = this.#snapshots;
     // A snapshot file that no step refers to yet is deleted at startup.
     const isReferenced = (at: number): boolean => at >= boundary.index && at <= (snapshot?.index ?? 0);
@@ -163,12 +163,12 @@ export class SimDisk {
 
   /** Returns the chain hash of the durable entry at `index`, or undefined if there is none. */
   chainAt(index: number): number | undefined {
-    return heldAt(this.#durable, index)?.chain;
+    return retainedAt(this.#durable, index)?.chain;
   }
 
   /** True if an open has been rejected, in which case every later one is too. */
-  get isRefused(): boolean {
-    return this.#wasRefused;
+  get isRejected(): boolean {
+    return this.#wasRejected;
   }
 
   #noteSynced(): void {
@@ -180,7 +180,7 @@ export class SimDisk {
   // ------------------------------------------------------------------------------------------------------
 
   /** Simulates a crash, which may leave any part of the unsynced data. */
-  crash(): CrashLeft {
+  crash(): CrashEffect {
     this.#boot++;
     this.#snapshots.crash(this.#o.snapshotRandom);
     const { random } = this.#o;
@@ -243,7 +243,7 @@ export class SimDisk {
       return true;
     }
     const end = this.#ends[this.#anchorState().step - 1];
-    if (end === undefined || this.#refusal !== undefined) return false;
+    if (end === undefined || this.#rejection !== undefined) return false;
     // Favor the last step, where corruption is hardest to tell from a torn write.
     const start = random.chance(0.3) ? (this.#ends[this.#anchorState().step - 2] ?? 0) : 0;
     this.#damage();
@@ -279,16 +279,16 @@ export class SimDisk {
 
   /** Erases the disk. Returns false if it is already unusable. */
   wipe(): boolean {
-    if (this.#refusal !== undefined) return false;
+    if (this.#rejection !== undefined) return false;
     this.#isDamaged = true;
     this.#snapshots.wipe();
-    this.#refuseFrom("missing: it is not a data directory");
+    this.#markUnusable("missing: it is not a data directory");
     return true;
   }
 
-  #refuseFrom(why: string): void {
-    if (this.#refusal === undefined) this.#lost = this.#expected ?? this.#durable;
-    this.#refusal = why;
+  #markUnusable(why: string): void {
+    if (this.#rejection === undefined) this.#lost = this.#expected ?? this.#durable;
+    this.#rejection = why;
     this.#durable = { ...emptyLog(), hardState: this.#durable.hardState };
   }
 
@@ -343,7 +343,7 @@ export class SimDisk {
     const head = decodeHead(this.#live.get(nameOf(headKey)) as Uint8Array);
     // A compacted log may still contain discarded entries that have not been deleted.
     if (this.#live.has(nameOf(startKey))) return this.#readLive();
-    const bootstrap = this.#live.get(nameOf(foundingKey));
+    const bootstrap = this.#live.get(nameOf(bootstrapKey));
     const entries = this.#durable.entries.slice();
     return {
       head,
@@ -363,14 +363,14 @@ export class SimDisk {
   open(run: Run, opened: (result: Opened) => void): void {
     const boot = ++this.#boot;
     const reject = (why: string): void => {
-      this.refuse(why);
+      this.reject(why);
       opened({ kind: "refused", why });
     };
-    if (this.#refusal !== undefined) return reject(this.#refusal);
+    if (this.#rejection !== undefined) return reject(this.#rejection);
     try {
       const content = this.#isKnown && boot % 4 !== 0 ? this.#known() : this.#readAll();
       const anchor = openAnchor(this.#anchor.slice(), this.#anchorDevice(boot, run));
-      const head = checkWhole(this.#o.identity, anchor, content);
+      const head = checkConsistency(this.#o.identity, anchor, content);
       renewAnchor(anchor, head, (error) => {
         if (error !== undefined) return;
         const { identity, memberId } = this.#o;

@@ -8,7 +8,7 @@ import type { JobRunner } from "./job-runner.ts";
 import type { SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import type { FaultKind, Plan } from "./plan.ts";
-import type { Program } from "./program.ts";
+import type { SimApplication } from "./application.ts";
 import type { Recorder } from "./recorder.ts";
 import type { RedisClient } from "./redis-client.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -18,7 +18,7 @@ export interface FaultWorld {
   readonly network: SimNetwork;
   readonly recorder: Recorder;
   readonly members: readonly SimMember[];
-  readonly clients: readonly (SimClient | Program)[];
+  readonly clients: readonly (SimClient | SimApplication)[];
   readonly jobRunners: readonly JobRunner[];
   readonly redisClients: readonly RedisClient[];
   leader(): SimMember | undefined;
@@ -35,7 +35,7 @@ type Link = readonly [from: string, to: string];
 export class Faults {
   readonly #world: FaultWorld;
   readonly #plan: Plan;
-  #isOver = false;
+  #isStopped = false;
   /** The numbers of the active faults. */
   readonly #active = new Set<number>();
 
@@ -61,7 +61,7 @@ export class Faults {
       this.scheduled = number;
       if (without.includes(own)) continue;
       this.#world.scheduler.at(at, () => {
-        if (this.#isOver) return;
+        if (this.#isStopped) return;
         const hadEffect = this.#inject(kind, own, createPrng(seed, `fault ${own}`));
         // A fault that had no effect proves nothing, so it is not counted.
         this.#world.recorder.count(hadEffect ? `fault ${kind}` : "fault without effect, or of another kind");
@@ -72,7 +72,7 @@ export class Faults {
 
   /** Stops injecting faults. Existing damage remains until it is healed. */
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#active.clear();
   }
 
@@ -89,7 +89,7 @@ export class Faults {
   #during(number: number, ms: number, undo: () => void): void {
     this.#active.add(number);
     this.#world.scheduler.after(ms, () => {
-      if (this.#isOver) return;
+      if (this.#isStopped) return;
       this.#active.delete(number);
       undo();
     });
@@ -267,7 +267,7 @@ export class Faults {
       const isOn = undo.length > 0;
       for (const heal of undo) heal();
       undo = [];
-      if (this.#isOver || scheduler.now >= endAt) return;
+      if (this.#isStopped || scheduler.now >= endAt) return;
       if (!isOn) undo = links.map(([from, to]) => network.cut(from, to));
       scheduler.after(periodMs * (0.5 + random.next()), turn);
     };

@@ -12,6 +12,6 @@ export function checkIndexes(state: LockState): void {
   for (const index of [held.byId, held.byName, ended.byId])
     for (let position = 1; position <= index.size; position++) {
       const key = index.keyAt(position);
-      assert(index.placeOf(key) === position, "the index finds every packed record by its key", { key });
+      assert(index.positionOf(key) === position, "the index finds every packed record by its key", { key });
     }
 }

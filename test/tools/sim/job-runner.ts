@@ -11,7 +11,7 @@ import type { JobLog } from "../check/writer.ts";
 import type { ClientOptions } from "./client.ts";
 import { LibraryProcess, type LibraryProcessOptions } from "./library-process.ts";
 import { urlOf } from "./member.ts";
-import type { Observer } from "./program-host.ts";
+import type { Observer } from "./client-host.ts";
 import { Violation } from "./recorder.ts";
 
 export interface JobRunnerOptions

@@ -5,14 +5,14 @@
 import type { ClientOptions } from "./client.ts";
 import type { SimMember } from "./member.ts";
 import { ClientProcess } from "./process.ts";
-import { type HostOptions, type Observer, ProgramHost } from "./program-host.ts";
+import { type HostOptions, type Observer, SimClientHost } from "./client-host.ts";
 
 export type LibraryProcessOptions = HostOptions & Pick<ClientOptions, "rates">;
 
 export abstract class LibraryProcess {
   readonly #o: LibraryProcessOptions;
   protected readonly process: ClientProcess;
-  protected readonly host: ProgramHost;
+  protected readonly host: SimClientHost;
   protected isStopping = false;
   #isWorking = false;
   #setBackAt = -Infinity;
@@ -20,7 +20,7 @@ export abstract class LibraryProcess {
   constructor(options: LibraryProcessOptions) {
     this.#o = options;
     this.process = new ClientProcess(options.scheduler, options.rates);
-    this.host = new ProgramHost(options, this.process, (sent) => this.observe(sent));
+    this.host = new SimClientHost(options, this.process, (sent) => this.observe(sent));
   }
 
   /** Runs from each start of the process, and returns once `isStopping` is set. */

@@ -10,14 +10,14 @@ import { isMainThread, parentPort, Worker, workerData } from "node:worker_thread
 import { present } from "../../../src/base/assert.ts";
 import { changingPlanOf, type Plan, planOf } from "./plan.ts";
 import { shrink } from "./shrink.ts";
-import { add, addRun, changes, neverIn, noTotals, perSecond, shortcomings, type Totals } from "./totals.ts";
+import { add, addRun, reconfigurationEvents, neverIn, noTotals, perSecond, coverageGaps, type Totals } from "./totals.ts";
 import { type RunResult, run } from "./world.ts";
 
 interface Share {
   readonly from: number;
   readonly count: number;
   readonly step: number;
-  readonly planFor: PlanOverrides;
+  readonly overrides: PlanOverrides;
   /** No seed is started after this wall-clock time. */
   readonly untilMs: number | undefined;
 }
@@ -86,7 +86,7 @@ async function main(): Promise<number> {
   if (values.first) return showFirst(from, count, overrides, untilMs);
   const jobs = Math.min(Number(values.jobs), count);
   const endMs = isTimed ? Date.now() + Number(values.minutes) * 60_000 : undefined;
-  return showMany({ from, count, step: jobs, planFor: overrides, untilMs: endMs }, { isEndless, json: values.json });
+  return showMany({ from, count, step: jobs, overrides, untilMs: endMs }, { isEndless, json: values.json });
 }
 
 async function showOne(seed: number, plan: Partial<Plan>, isTraced: boolean): Promise<number> {
@@ -133,7 +133,7 @@ async function showShrunk(seed: number, plan: Partial<Plan>): Promise<number> {
   return 0;
 }
 
-async function work({ from, count, step, planFor: overrides, untilMs = Infinity }: Share): Promise<void> {
+async function work({ from, count, step, overrides, untilMs = Infinity }: Share): Promise<void> {
   const post = (message: WorkerMessage): void => parentPort?.postMessage(message);
   for (let seed = from; seed < from + count && Date.now() < untilMs; seed += step) {
     post({ kind: "begins", seed });
@@ -147,7 +147,7 @@ async function showMany(
   all: Share,
   { isEndless, json }: { readonly isEndless: boolean; readonly json: string | undefined },
 ): Promise<number> {
-  const { from, count, step, planFor: overrides } = all;
+  const { from, count, step, overrides } = all;
   const { plan, isChanging } = overrides;
   const started = performance.now();
   const totals = noTotals();
@@ -208,7 +208,7 @@ function runInWorker(share: Share, note: (totals: Totals) => void): Promise<void
 /** Returns the coverage and throughput minimums that these runs missed. */
 function missed(totals: Totals, isChanging: boolean): readonly string[] {
   if (totals.seeds < 100) return [];
-  return isChanging ? neverIn(totals, changes) : shortcomings(totals, { withSeldom: totals.seeds >= 1_000 });
+  return isChanging ? neverIn(totals, reconfigurationEvents) : coverageGaps(totals, { withSeldom: totals.seeds >= 1_000 });
 }
 
 function report(

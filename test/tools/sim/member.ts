@@ -15,8 +15,8 @@ import { createContext } from "../../../src/server/frontend/handlers/context.ts"
 import type { HttpServerOptions } from "../../../src/server/frontend/handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../../../src/server/frontend/handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../../../src/server/frontend/handlers/frames.ts";
-import { atOnce } from "../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
-import { askHere } from "../../../src/server/frontend/handlers/local.ts";
+import { immediateInbox } from "../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
+import { dispatchLocal } from "../../../src/server/frontend/handlers/local.ts";
 import { commonHeaders } from "../../../src/server/frontend/handlers/render/problems.ts";
 import {
   type AccessOptions,
@@ -25,7 +25,7 @@ import {
   type Sender,
 } from "../../../src/server/frontend/listener/authenticate.ts";
 import { defaultLimits } from "../../../src/server/frontend/listener/limits.ts";
-import { Connection, type Surroundings } from "../../../src/server/frontend/redis/connection.ts";
+import { RedisConnection, type RedisConnectionHost } from "../../../src/server/frontend/redis/connection.ts";
 import { Keys } from "../../../src/server/frontend/redis/keys.ts";
 import { Scripts } from "../../../src/server/frontend/redis/scripts.ts";
 import type { NodeDriver } from "../../../src/server/node/host.ts";
@@ -54,7 +54,7 @@ export interface HttpRequestSent {
   readonly pollMs?: number;
 }
 
-export interface HttpAnswer {
+export interface SimHttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Readonly<Record<string, unknown>>;
@@ -65,9 +65,9 @@ export interface MemberOptions {
   readonly id: string;
   readonly name: string;
   /** Empty for a member that joins later. */
-  readonly founders: readonly string[];
+  readonly initialMembers: readonly string[];
   /** The IDs of all processes. */
-  readonly everybody: readonly string[];
+  readonly allMembers: readonly string[];
   readonly scheduler: Scheduler;
   readonly disk: SimDisk;
   readonly recorder: Recorder;
@@ -106,7 +106,7 @@ export class SimMember {
   readonly #o: MemberOptions;
   #driver: NodeDriver | undefined;
   #http: HttpContext | undefined;
-  #redis: Surroundings | undefined;
+  #redis: RedisConnectionHost | undefined;
   #boot = 0;
   #requests = 0;
   #isOpening = false;
@@ -177,16 +177,16 @@ export class SimMember {
       (opened) => {
         if (this.#boot !== boot) return;
         if (opened.kind === "opened") return this.#load(boot, opened.storage, opened.snapshotFiles);
-        this.#refuse(opened.why);
+        this.#failStartup(opened.why);
       },
     );
   }
 
-  #refuse(why: string): void {
+  #failStartup(why: string): void {
     const { recorder, disk } = this.#o;
     this.#isOpening = false;
     recorder.note(this.name, `is refused: ${why}`);
-    recorder.refused(this, why, disk.isDamaged);
+    recorder.startupFailed(this, why, disk.isDamaged);
     this.#boot++;
     this.#o.ended(this, true);
   }
@@ -201,8 +201,8 @@ export class SimMember {
       if (this.#boot !== boot) return;
       if (load.kind === "failed" || load.kind === "outgrown") throw load.error;
       if (load.kind === "damaged") {
-        disk.refuse(load.why);
-        return this.#refuse(load.why);
+        disk.reject(load.why);
+        return this.#failStartup(load.why);
       }
       this.#isOpening = false;
       recorder.loaded(this, load.start, disk.isDamaged);
@@ -221,9 +221,9 @@ export class SimMember {
         inflightMessagesMax: this.#o.inflightMessagesMax,
         appendBytesMax: this.#o.appendBytesMax,
       },
-      founders: this.#o.founders,
+      initialMembers: this.#o.initialMembers,
       prng: createPrng(seed, `raft ${id} ${boot}`),
-      storage: this.#watched(storage),
+      storage: this.#withCrashPoints(storage),
       snapshotFiles,
       snapshotMaker: createInlineMaker(snapshotFiles),
       start,
@@ -280,7 +280,7 @@ export class SimMember {
   }
 
   /** Wraps the storage with a crash point before and after each write is submitted. */
-  #watched(storage: RaftStorage): RaftStorage {
+  #withCrashPoints(storage: RaftStorage): RaftStorage {
     return withWrites(storage, (step, done) => {
       this.#burnFuse();
       storage.write(step, done);
@@ -385,7 +385,7 @@ export class SimMember {
   // --------------------------------------------------------------------------------------------------------
 
   #httpContext(boot: number): HttpContext {
-    const { scheduler, seed, id, everybody: allMembers } = this.#o;
+    const { scheduler, seed, id, allMembers } = this.#o;
     const random = createPrng(seed, `ids ${id} ${boot}`);
     const host: HttpHost = {
       after: (ms, run) => {
@@ -416,19 +416,19 @@ export class SimMember {
         throw error;
       },
     };
-    return createContext(options, defaultLimits, host, atOnce);
+    return createContext(options, defaultLimits, host, immediateInbox);
   }
 
   /**
    * Handles one request on its own connection. `respond` is called at most once, in a turn of this process.
    * Returns a function that closes the client's end, or undefined if the process is down.
    */
-  request(sent: HttpRequestSent, respond: (response: HttpAnswer) => void): (() => void) | undefined {
+  request(sent: HttpRequestSent, respond: (response: SimHttpResponse) => void): (() => void) | undefined {
     const boot = this.#boot;
     if (!this.isUp) return undefined;
     let hangUp: (() => void) | undefined;
     this.#run(boot, () => {
-      const onResponse = (response: HttpAnswer): void => {
+      const onResponse = (response: SimHttpResponse): void => {
         this.#burnFuse();
         respond(response);
       };
@@ -439,13 +439,13 @@ export class SimMember {
   }
 
   /** Handles a GET from a passive observer. Its response does not count toward an injected crash. */
-  look(target: string, token: string, respond: (response: HttpAnswer) => void): void {
+  passiveGet(target: string, token: string, respond: (response: SimHttpResponse) => void): void {
     const sent = { method: "GET", target, headers: { "holdfast-token": token }, body: undefined };
     this.#run(this.#boot, () => void this.#handle(sent, respond));
   }
 
   /** Handles a request as a WebSocket frame. */
-  #handleFrame(sent: HttpRequestSent, respond: (response: HttpAnswer) => void): (() => void) | undefined {
+  #handleFrame(sent: HttpRequestSent, respond: (response: SimHttpResponse) => void): (() => void) | undefined {
     const http = this.#http;
     if (this.#driver === undefined || http === undefined) return this.#handle(sent, respond);
     const id = `${this.name}-${this.#boot}-${++this.#requests}`;
@@ -454,7 +454,7 @@ export class SimMember {
       nowMs: () => 0,
       afterTurn: (run) => run(),
       send(text) {
-        const { status, location, body } = JSON.parse(text) as HttpAnswer & { readonly location?: string };
+        const { status, location, body } = JSON.parse(text) as SimHttpResponse & { readonly location?: string };
         if (status === queuedStatus) return;
         // The recorder needs the headers that HTTP would send.
         const leader = location?.replace(path, "");
@@ -470,11 +470,11 @@ export class SimMember {
       address: "",
     });
     const session = headers["holdfast-session"];
-    frames.take(JSON.stringify({ n: 1, method, path, body, session }));
+    frames.handleFrame(JSON.stringify({ n: 1, method, path, body, session }));
     return () => frames.handleClose();
   }
 
-  #handle(sent: HttpRequestSent, respond: (response: HttpAnswer) => void): (() => void) | undefined {
+  #handle(sent: HttpRequestSent, respond: (response: SimHttpResponse) => void): (() => void) | undefined {
     const http = this.#http;
     if (this.#driver === undefined || http === undefined) {
       respond({ status: 503, headers: {}, body: { code: "no-leader" } });
@@ -483,15 +483,15 @@ export class SimMember {
     const id = `${this.name}-${this.#boot}-${++this.#requests}`;
     const identify = (): Identified => identifyCaller(http.options, senderOf(sent.headers));
     // Simulated clients send only well-formed requests. The HTTP tests cover schema validation.
-    return askHere(http, { ...sent, id, identify }, (status, headers, body) =>
-      respond({ status, headers, body: JSON.parse(body as string) as HttpAnswer["body"] }),
+    return dispatchLocal(http, { ...sent, id, identify }, (status, headers, body) =>
+      respond({ status, headers, body: JSON.parse(body as string) as SimHttpResponse["body"] }),
     );
   }
 
   // ---- Redis
   // -------------------------------------------------------------------------------------------------------
 
-  #redisSurroundings(boot: number): Surroundings {
+  #redisSurroundings(boot: number): RedisConnectionHost {
     const { scheduler } = this.#o;
     const unknown = (what: string): never => {
       throw new Error(`a simulated Redis client sent an unsupported request: ${what}`);
@@ -515,8 +515,8 @@ export class SimMember {
       unread: () => 0,
       unreadMax: Infinity,
       others: () => [],
-      refused: unknown,
-      denied: unknown,
+      onUnsupported: unknown,
+      onDenied: unknown,
     };
   }
 
@@ -528,16 +528,16 @@ export class SimMember {
   openRedis(onData: (text: string | undefined) => void): ((text: string) => void) | undefined {
     if (!this.isUp) return undefined;
     const boot = this.#boot;
-    let connection: Connection | undefined;
+    let connection: RedisConnection | undefined;
     const write = (text: string): void => {
       this.#burnFuse();
-      this.#o.recorder.answeredAt(this.#driver?.staleView().revision ?? 0);
+      this.#o.recorder.acknowledged(this.#driver?.staleView().revision ?? 0);
       onData(text);
     };
     return (text) =>
       this.#run(boot, () => {
         if (this.#redis === undefined || this.#driver?.isServing !== true) return onData(undefined);
-        connection ??= new Connection(this.#redis, write, () => onData(undefined));
+        connection ??= new RedisConnection(this.#redis, write, () => onData(undefined));
         connection.take(Buffer.from(text, "latin1"));
       });
   }

@@ -7,7 +7,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import type { LogIndex } from "../../../src/core/raft/types.ts";
 import type {
   FileDone,
-  FilePiece,
+  FileChunk,
   ReadDone,
   SnapshotFiles,
   UnfinishedFile,
@@ -28,7 +28,7 @@ interface Part {
 
 /** The directory's contents, which persist across restarts. `open` returns one process's view of them. */
 export class MemoryFolder {
-  readonly #whole = new Map<LogIndex, Uint8Array>();
+  readonly #complete = new Map<LogIndex, Uint8Array>();
   /** Unfinished files by name. */
   readonly #parts = new Map<string, Part>();
   /** Renames that have not been synced. */
@@ -38,16 +38,16 @@ export class MemoryFolder {
 
   /** The indexes of the complete files, in ascending order. */
   get indexes(): readonly LogIndex[] {
-    return [...this.#whole.keys()].sort((a, b) => a - b);
+    return [...this.#complete.keys()].sort((a, b) => a - b);
   }
 
   whole(index: LogIndex): Uint8Array | undefined {
-    return this.#whole.get(index);
+    return this.#complete.get(index);
   }
 
   /** Returns true if both the file and its directory entry survive any crash. */
   isDurable(index: LogIndex): boolean {
-    return this.#whole.has(index) && !this.#renamed.has(index);
+    return this.#complete.has(index) && !this.#renamed.has(index);
   }
 
   /** The total size of unfinished transfers. */
@@ -63,14 +63,14 @@ export class MemoryFolder {
     for (const [index, name] of this.#renamed) {
       isTouched = true;
       if (random.chance(0.5)) continue;
-      const bytes = this.#whole.get(index);
-      this.#whole.delete(index);
+      const bytes = this.#complete.get(index);
+      this.#complete.delete(index);
       if (bytes !== undefined) this.#parts.set(name, { bytes, synced: bytes.length });
     }
     for (const [index, bytes] of this.#removed) {
-      if (this.#whole.has(index) || random.chance(0.5)) continue;
+      if (this.#complete.has(index) || random.chance(0.5)) continue;
       isTouched = true;
-      this.#whole.set(index, bytes);
+      this.#complete.set(index, bytes);
     }
     for (const part of this.#parts.values()) {
       if (part.synced === part.bytes.length) continue;
@@ -88,12 +88,12 @@ export class MemoryFolder {
   }
 
   wipe(): void {
-    for (const map of [this.#whole, this.#parts, this.#renamed, this.#removed]) map.clear();
+    for (const map of [this.#complete, this.#parts, this.#renamed, this.#removed]) map.clear();
   }
 
   /** Flips one bit in a complete or unfinished file. Returns false if there is none. */
   rot(random: Prng): boolean {
-    const files = [...this.#whole.values(), ...[...this.#parts.values()].map(({ bytes }) => bytes)];
+    const files = [...this.#complete.values(), ...[...this.#parts.values()].map(({ bytes }) => bytes)];
     const file = files.length === 0 ? undefined : random.pick(files);
     if (file === undefined || file.length === 0) return false;
     const bit = random.between(0, 8 * file.length - 1);
@@ -102,7 +102,7 @@ export class MemoryFolder {
   }
 
   open({ later, fault = () => undefined }: MemoryFolderOptions): SnapshotFiles {
-    const whole = this.#whole;
+    const whole = this.#complete;
     const parts = this.#parts;
     /** Disk operations run sequentially. */
     const queue: ((next: () => void) => void)[] = [];
@@ -196,6 +196,6 @@ export class MemoryFolder {
   }
 }
 
-function pieceOf(bytes: Uint8Array, offset: number, bytesMax: number): FilePiece {
+function pieceOf(bytes: Uint8Array, offset: number, bytesMax: number): FileChunk {
   return { bytes: bytes.slice(offset, offset + bytesMax), total: bytes.length };
 }

@@ -45,7 +45,7 @@ interface Verdict {
   readonly mutant: Mutant;
   readonly kill: Kill | undefined;
   /** Why the mutant's check failed. Undefined if it was killed as expected. */
-  readonly fault: string | undefined;
+  readonly failure: string | undefined;
   /** The recorded seed, if it no longer kills the mutant. */
   readonly movedFrom?: number;
 }
@@ -84,7 +84,7 @@ async function main(): Promise<number> {
     const begun = performance.now();
     const verdict = await testMutant(mutant, async (main) => {
       const again = values.search ? undefined : await replayRecordedSeed(mutant, main, recorded[mutant.name]);
-      const isEnough = again !== undefined && (!values.mend || again.fault === undefined);
+      const isEnough = again !== undefined && (!values.mend || again.failure === undefined);
       return isEnough ? again : searchSeeds(mutant, main, Number(values.seeds));
     });
     process.stdout.write(`${lineOf(verdict)}\n`);
@@ -98,7 +98,7 @@ async function main(): Promise<number> {
   return report(verdicts, isSearch);
 }
 
-function lineOf({ mutant, kill, fault: failure, movedFrom }: Verdict): string {
+function lineOf({ mutant, kill, failure, movedFrom }: Verdict): string {
   const moved = movedFrom === undefined ? "" : ` (moved: seed ${movedFrom} no longer catches it)`;
   const how = kill === undefined ? "" : `seed ${kill.seed}, ${kill.rule}${moved}`;
   return `${failure === undefined ? "caught" : "FAILED"} ${mutant.name}: ${failure ?? how}`;
@@ -130,7 +130,7 @@ async function testMutant(
   try {
     return { mutant, ...(await find(await build(mutant))) };
   } catch (error) {
-    return { mutant, kill: undefined, fault: error instanceof Error ? error.message : String(error) };
+    return { mutant, kill: undefined, failure: error instanceof Error ? error.message : String(error) };
   }
 }
 
@@ -140,7 +140,7 @@ async function replayRecordedSeed(
   main: string,
   known: Kill | undefined,
 ): Promise<Omit<Verdict, "mutant">> {
-  if (known === undefined) return { kill: undefined, fault: "no seed is recorded" };
+  if (known === undefined) return { kill: undefined, failure: "no seed is recorded" };
   const { seed } = known;
   const found = await firstKill(main, mutant.plan, { from: seed, seeds: 1 });
   if (found === undefined) return { ...(await searchSeeds(mutant, main, movedSeedsMax)), movedFrom: seed };
@@ -150,7 +150,7 @@ async function replayRecordedSeed(
 /** Finds the first seed that kills the mutant, and checks that the unmodified code passes it. */
 async function searchSeeds(mutant: Mutant, main: string, seeds: number): Promise<Omit<Verdict, "mutant">> {
   const found = await firstKill(main, mutant.plan, { from: firstSeed, seeds });
-  if (found === undefined) return { kill: undefined, fault: `not caught within ${seeds} seeds` };
+  if (found === undefined) return { kill: undefined, failure: `not caught within ${seeds} seeds` };
   return judge(mutant, found);
 }
 
@@ -159,10 +159,10 @@ async function judge(mutant: Mutant, found: Found): Promise<Omit<Verdict, "mutan
   const baselineKill = await runBaseline(mutant.plan, found);
   const kill: Kill = { seed, rule };
   if (baselineKill !== undefined)
-    return { kill, fault: `the unmodified code also violates ${baselineKill.rule} with seed ${seed}` };
+    return { kill, failure: `the unmodified code also violates ${baselineKill.rule} with seed ${seed}` };
   const { killedBy } = mutant;
   const isExpected = killedBy.includes(rule);
-  return { kill, fault: isExpected ? undefined : `seed ${seed} violates ${rule}, expected ${killedBy.join(" or ")}` };
+  return { kill, failure: isExpected ? undefined : `seed ${seed} violates ${rule}, expected ${killedBy.join(" or ")}` };
 }
 
 /** Compiles a patched copy of the sources. Returns the path of its simulator. */
@@ -252,7 +252,7 @@ function save(recorded: Kills, verdicts: readonly Verdict[]): void {
   const kills = mutants.flatMap(({ name }): [string, Kill][] => {
     const verdict = verdicts.find(({ mutant }) => mutant.name === name);
     const kill =
-      verdict === undefined ? recorded[name] : verdict.fault === undefined ? verdict.kill : undefined;
+      verdict === undefined ? recorded[name] : verdict.failure === undefined ? verdict.kill : undefined;
     return kill === undefined ? [] : [[name, kill]];
   });
   writeFileSync(record, `${JSON.stringify(Object.fromEntries(kills), null, 2)}\n`);
@@ -270,7 +270,7 @@ function showSeeds(): void {
 }
 
 function report(verdicts: readonly Verdict[], isSearch: boolean): number {
-  const failed = verdicts.filter(({ fault: failure }) => failure !== undefined).length;
+  const failed = verdicts.filter(({ failure }) => failure !== undefined).length;
   const moved = verdicts.filter(({ movedFrom }) => movedFrom !== undefined).length;
   if (!isSearch && failed + moved > 0)
     process.stdout.write(

@@ -4,11 +4,11 @@
  * waiting, it may give up or crash.
  */
 import type { Prng } from "../../../src/base/prng.ts";
-import { isUndecided, revisionOf } from "../check/answers.ts";
+import { isUndecided, revisionOf } from "../check/responses.ts";
 import { ClientHttp, post } from "./client-http.ts";
-import type { HttpAnswer, HttpRequestSent, SimMember } from "./member.ts";
-import type { HeldThing, NameBook, StepHold } from "./name-book.ts";
-import type { NamesCheck } from "./names-check.ts";
+import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
+import type { StepResource, NamedHolderModel, StepHold } from "./named-holder-model.ts";
+import type { NamedHolderCheck } from "./named-holder-check.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
 import { type Recorder, Violation } from "./recorder.ts";
@@ -23,14 +23,14 @@ export interface StepOptions {
   readonly network: SimNetwork;
   readonly recorder: Recorder;
   readonly members: readonly SimMember[];
-  readonly names: NamesCheck;
+  readonly names: NamedHolderCheck;
   /** Locks and semaphores that only pipelines use. */
   readonly lines: readonly string[];
   readonly pools: readonly string[];
   readonly capacity: number;
   readonly ttlMs: number;
   readonly strays: number;
-  readonly known: NameBook;
+  readonly known: NamedHolderModel;
 }
 
 /** Events that a step reports to its pipeline. */
@@ -68,7 +68,7 @@ interface KeepAliveBody {
 
 const attemptMs = 1_500;
 
-export class Step {
+export class PipelineStep {
   readonly process: ClientProcess;
   readonly #o: StepOptions;
   readonly #http: ClientHttp;
@@ -130,7 +130,7 @@ export class Step {
   // ---- requests
   // ------------------------------------------------------------------------------------------------------
 
-  *#decide(sent: HttpRequestSent): Routine<HttpAnswer> {
+  *#sendWithRetry(sent: HttpRequestSent): Routine<SimHttpResponse> {
     for (;;) {
       const response = yield* until(this.#http.attempt(sent, attemptMs));
       if (response !== undefined && !isUndecided(response)) return response;
@@ -147,8 +147,8 @@ export class Step {
     const { random, sessionId, names, name } = this.#o;
     const ttlMs = this.#o.ttlMs * random.pick([1, 1, 1, 1.25]);
     const sentAtMs = this.#now();
-    const opened = yield* this.#decide(post("/v1/sessions", { sessionId, ttlMs }));
-    if (opened.status === 410) yield* this.#learnEnd(opened);
+    const opened = yield* this.#sendWithRetry(post("/v1/sessions", { sessionId, ttlMs }));
+    if (opened.status === 410) yield* this.#handleSessionEnd(opened);
     // The response may also be 409 until all members support named holders.
     if (opened.status !== 200 && opened.status !== 201) return false;
     if ((revisionOf(opened) ?? 0) > names.since && Number(opened.body["ttlMs"]) < ttlMs)
@@ -158,7 +158,7 @@ export class Step {
     return true;
   }
 
-  #noteLease({ body }: HttpAnswer, sentAtMs: number): void {
+  #noteLease({ body }: SimHttpResponse, sentAtMs: number): void {
     // Holds from a lapsed lease are not resumed.
     if (!this.isTrusted) this.forget();
     const leaseMs = Number(body["leaseMs"]);
@@ -169,14 +169,14 @@ export class Step {
   *#renew(): Routine {
     if (this.#now() < this.#renewAtMs) return;
     const sentAtMs = this.#now();
-    const response = yield* this.#decide(post(`${this.#path}:keepalive`, {}));
+    const response = yield* this.#sendWithRetry(post(`${this.#path}:keepalive`, {}));
     if (response.status !== 200) return this.forget();
     this.#noteLease(response, sentAtMs);
     this.#noteEnds(response, sentAtMs);
   }
 
   /** Shortens the deadlines of holds that have ended or are being revoked. */
-  #noteEnds({ body }: HttpAnswer, sentAtMs: number): void {
+  #noteEnds({ body }: SimHttpResponse, sentAtMs: number): void {
     const { ended, revokes } = body as unknown as KeepAliveBody;
     const ends = new Map(ended.map(({ claimId }) => [claimId, -Infinity]));
     for (const { claimId, leftMs } of revokes) ends.set(claimId, sentAtMs + leftMs);
@@ -189,19 +189,19 @@ export class Step {
   /**
    * Handles the loss of the whole session. The step that notices closes it, so that the name can be reused.
    */
-  *#learnEnd(response: HttpAnswer): Routine {
+  *#handleSessionEnd(response: SimHttpResponse): Routine {
     const { createdAt } = response.body["ended"] as { readonly createdAt: string };
     this.forget();
     this.#o.known.ended(revisionOf(response) ?? 0);
     this.#o.recorder.count("a step learned of an end");
-    yield* this.#decide({ method: "DELETE", target: this.#path, headers: {}, body: { createdAt } });
+    yield* this.#sendWithRetry({ method: "DELETE", target: this.#path, headers: {}, body: { createdAt } });
   }
 
   /** Acknowledges a lost hold. The server keeps reporting the loss until then. */
   *#acknowledge(): Routine {
     this.#o.recorder.count("a step learned of a loss");
     const sentAtMs = this.#now();
-    const response = yield* this.#decide(post(`${this.#path}:keepalive`, {}));
+    const response = yield* this.#sendWithRetry(post(`${this.#path}:keepalive`, {}));
     // The session has ended in the meantime, which the next response will report.
     if (response.status !== 200) return;
     const { body } = response;
@@ -211,16 +211,16 @@ export class Step {
       ended.flatMap(({ names }) => names),
       revisionOf(response) ?? 0,
     );
-    yield* this.#decide(post(`${this.#path}:keepalive`, { seen: body["revision"] }));
+    yield* this.#sendWithRetry(post(`${this.#path}:keepalive`, { seen: body["revision"] }));
   }
 
   /** Closes the named holder's session, which releases everything. Called by the last step. */
   *closeName(): Routine {
-    const found = yield* this.#decide(this.#get(this.#path));
+    const found = yield* this.#sendWithRetry(this.#get(this.#path));
     const { createdAt } = (found.body["ended"] ?? found.body) as { readonly createdAt?: string };
     this.#o.known.ended(revisionOf(found) ?? 0);
     if (createdAt !== undefined)
-      yield* this.#decide({ method: "DELETE", target: this.#path, headers: {}, body: { createdAt } });
+      yield* this.#sendWithRetry({ method: "DELETE", target: this.#path, headers: {}, body: { createdAt } });
   }
 
   /** Acts as an operator and revokes the current hold on a random resource. */
@@ -229,11 +229,11 @@ export class Step {
     const target = random.chance(0.7)
       ? `/v1/locks/${random.pick(lines)}`
       : `/v1/semaphores/${random.pick(pools)}`;
-    const { body } = yield* this.#decide({ method: "GET", target, headers: {}, body: undefined });
+    const { body } = yield* this.#sendWithRetry({ method: "GET", target, headers: {}, body: undefined });
     const [holder] = (body["holders"] ?? []) as readonly { readonly claimId: string }[];
     if (holder === undefined) return;
     const revocation = { reason: "hotfix", inMs: random.pick([0, 500, 2_000]) };
-    const { status } = yield* this.#decide(post(`/v1/claims/${holder.claimId}:revoke`, revocation));
+    const { status } = yield* this.#sendWithRetry(post(`/v1/claims/${holder.claimId}:revoke`, revocation));
     if (status === 200) recorder.count("revoked");
   }
 
@@ -244,24 +244,24 @@ export class Step {
     const { random, recorder, name } = this.#o;
     if (!(yield* this.#open())) return;
     const run = `${name}-${this.#number}-${this.#claims}`;
-    const spec = this.#wish(run);
-    const hold = yield* this.#take(spec);
+    const spec = this.#randomRequest(run);
+    const hold = yield* this.#acquire(spec);
     if (hold === undefined) return;
-    yield* this.#stay();
+    yield* this.#holdForAWhile();
     // Acquires a lock nested inside the work that the permits cover.
     if (hold.isOwn && random.chance(0.3)) {
-      const inner = yield* this.#take({ fields: { ...this.#lockWish(), owner: run } });
-      if (inner !== undefined) yield* this.#stay();
+      const inner = yield* this.#acquire({ fields: { ...this.#randomLockRequest(), owner: run } });
+      if (inner !== undefined) yield* this.#holdForAWhile();
     }
     this.#holds = [];
     recorder.count("a step worked");
     if (!hold.isOwn) return;
     recorder.count("a step gave its own permits back");
-    yield* this.#giveBack(hold.claimId);
+    yield* this.#release(hold.claimId);
   }
 
   /** Works for a random time, sometimes longer than a lease. */
-  *#stay(): Routine {
+  *#holdForAWhile(): Routine {
     const { random, ttlMs } = this.#o;
     const leaveAtMs = this.#now() + random.next() * random.pick([10, 10, 500, 3_000, 3 * ttlMs]);
     while (this.#now() < leaveAtMs) {
@@ -270,9 +270,9 @@ export class Step {
     }
   }
 
-  *#giveBack(claimId: string): Routine {
+  *#release(claimId: string): Routine {
     const { sessionId } = this.#o;
-    yield* this.#decide({
+    yield* this.#sendWithRetry({
       method: "DELETE",
       target: `/v1/claims/${claimId}`,
       headers: {},
@@ -280,11 +280,11 @@ export class Step {
     });
   }
 
-  #wish(run: string): StepRequest {
+  #randomRequest(run: string): StepRequest {
     const { random, name, lines, pools, capacity, names } = this.#o;
     // On older cluster versions, permits always belong to the claim, so request only locks.
     const kind = random.next() * (names.since < Infinity ? 1 : 0.6);
-    if (kind < 0.5) return { fields: { ...this.#lockWish(), owner: name } };
+    if (kind < 0.5) return { fields: { ...this.#randomLockRequest(), owner: name } };
     if (kind < 0.6) {
       const skipped = random.pick(lines);
       const resources = lines.filter((line) => line !== skipped).map((lock) => ({ lock }));
@@ -295,7 +295,7 @@ export class Step {
   }
 
   /** Usually picks the lock for this step's stage of the pipeline. */
-  #lockWish(): object {
+  #randomLockRequest(): object {
     const { random, lines } = this.#o;
     const own = lines[this.#number % lines.length] ?? "";
     return {
@@ -306,7 +306,7 @@ export class Step {
   }
 
   /** Returns the hold, or undefined if the acquire was rejected or abandoned. */
-  *#take(spec: StepRequest): Routine<StepHold | undefined> {
+  *#acquire(spec: StepRequest): Routine<StepHold | undefined> {
     const { random, name, sessionId, known } = this.#o;
     const claimId = `${name}-${this.#number}-${++this.#claims}`;
     const waitMs = random.pick([0, 3_000, 3_000]);
@@ -330,7 +330,7 @@ export class Step {
       this.#o.recorder.count("a step gave its wait up");
       // Other steps may already be using the grant, so leave it. If the claim is still waiting, it ends once
       // polling stops.
-      if (spec.run !== undefined) yield* this.#giveBack(claimId);
+      if (spec.run !== undefined) yield* this.#release(claimId);
       return undefined;
     }
     const { response, sentAtMs } = waited;
@@ -348,11 +348,11 @@ export class Step {
   *#wait(
     claimId: string,
     request: HttpRequestSent,
-  ): Routine<{ readonly response: HttpAnswer; readonly sentAtMs: number } | undefined> {
+  ): Routine<{ readonly response: SimHttpResponse; readonly sentAtMs: number } | undefined> {
     const { random, recorder } = this.#o;
     const giveUpAtMs = this.#now() + (random.chance(0.1) ? random.next() * 2_000 : Infinity);
     let sentAtMs = this.#now();
-    let response = yield* this.#decide(request);
+    let response = yield* this.#sendWithRetry(request);
     const hasWaited = response.status === 202;
     while (response.status === 202) {
       yield* this.#renew();
@@ -360,7 +360,7 @@ export class Step {
       yield* this.process.sleep(random.pick([1, 100]));
       sentAtMs = this.#now();
       const poll = this.#get(`/v1/claims/${claimId}?pollMs=${random.pick([0, 300])}`);
-      response = yield* this.#decide(random.chance(0.5) ? request : poll);
+      response = yield* this.#sendWithRetry(random.chance(0.5) ? request : poll);
     }
     if (hasWaited && response.body["code"] === "already-held")
       recorder.count("a wait was served by another step");
@@ -370,7 +370,7 @@ export class Step {
   #holdOf(claim: ClaimBody, sentAtMs: number, { run }: StepRequest): StepHold {
     const { claimId, fence, owner, maxHoldLeftMs = Infinity } = claim;
     const resources = claim.resources.map(
-      ({ lock = "", mode = "exclusive", semaphore, permits = 1, slots = [] }): HeldThing =>
+      ({ lock = "", mode = "exclusive", semaphore, permits = 1, slots = [] }): StepResource =>
         semaphore === undefined
           ? { name: lock, mode, permits: 1, slots }
           : { name: semaphore, mode: "permits", permits, slots },
@@ -378,6 +378,6 @@ export class Step {
     const isOwn = owner !== undefined && resources.every(({ mode }) => mode === "permits");
     if (isOwn && owner !== run)
       throw new Violation("names-apart", `${claimId} belongs to ${owner}, but another step was referred to it`);
-    return { claimId, fence, things: resources, untilMs: sentAtMs + maxHoldLeftMs, isOwn };
+    return { claimId, fence, resources, untilMs: sentAtMs + maxHoldLeftMs, isOwn };
   }
 }

@@ -4,21 +4,21 @@
  */
 import { namedSessionId } from "../../../src/clients/typescript/named-session.ts";
 import type { SimMember } from "./member.ts";
-import { NameBook, type StepHold } from "./name-book.ts";
-import { Step, type StepOptions } from "./pipeline-step.ts";
+import { NamedHolderModel, type StepHold } from "./named-holder-model.ts";
+import { PipelineStep, type StepOptions } from "./pipeline-step.ts";
 import type { Routine } from "./process.ts";
-import type { Believer, Holding } from "./recorder.ts";
+import type { LeaseHolder, Holding } from "./recorder.ts";
 
 export interface PipelineOptions extends Omit<StepOptions, "sessionId" | "known"> {
   /** One clock rate per step. */
   readonly clockRates: readonly number[];
 }
 
-export class Pipeline implements Believer {
+export class Pipeline implements LeaseHolder {
   readonly #o: PipelineOptions;
-  readonly #known: NameBook;
-  readonly #steps: readonly Step[];
-  readonly #busy = new Set<Step>();
+  readonly #known: NamedHolderModel;
+  readonly #steps: readonly PipelineStep[];
+  readonly #busy = new Set<PipelineStep>();
   #sessionRef: string | undefined;
   /** The number of work items left before the session is closed. */
   #workLeft = 0;
@@ -32,10 +32,10 @@ export class Pipeline implements Believer {
   constructor(options: PipelineOptions) {
     this.#o = options;
     const { name, recorder, clockRates } = options;
-    this.#known = new NameBook(name, recorder);
+    this.#known = new NamedHolderModel(name, recorder);
     const stepOptions = { ...options, sessionId: namedSessionId(name), known: this.#known };
-    this.#steps = clockRates.map((clockRate, number): Step => {
-      const step: Step = new Step(stepOptions, number, clockRate, {
+    this.#steps = clockRates.map((clockRate, number): PipelineStep => {
+      const step: PipelineStep = new PipelineStep(stepOptions, number, clockRate, {
         opened: (sessionRef) => (this.#sessionRef = sessionRef),
         begins: (hold, revision) => this.#begin(step, hold, revision),
         died: () => {
@@ -64,7 +64,7 @@ export class Pipeline implements Believer {
   /** All steps are one holder, so a claim shared by several steps counts once. */
   holdings(name: string): readonly Holding[] {
     const claims = new Map(
-      this.#steps.flatMap(({ holds }) => holds).map(({ claimId, things: resources }) => [claimId, resources]),
+      this.#steps.flatMap(({ holds }) => holds).map(({ claimId, resources }) => [claimId, resources]),
     );
     return [...claims.values()].flat().filter((resource) => resource.name === name);
   }
@@ -73,13 +73,13 @@ export class Pipeline implements Believer {
     return sessionRef === this.#sessionRef && this.#steps.some(({ isTrusted }) => isTrusted);
   }
 
-  #begin(step: Step, hold: StepHold, revision: number): void {
+  #begin(step: PipelineStep, hold: StepHold, revision: number): void {
     const { recorder } = this.#o;
     const others = this.#steps.flatMap((other) => (other === step ? [] : other.holds));
     recorder.note(this.name, `believes ${hold.claimId} fence=${hold.fence}`);
     if (!step.holds.includes(hold)) return;
     this.#known.begins(hold, revision, others);
-    for (const { name } of hold.things) recorder.believes(this, name);
+    for (const { name } of hold.resources) recorder.holdBegan(this, name);
   }
 
   // ---- the process
@@ -89,7 +89,7 @@ export class Pipeline implements Believer {
     for (const step of this.#steps) this.#startSoon(step);
   }
 
-  #startSoon(step: Step): void {
+  #startSoon(step: PipelineStep): void {
     step.process.after(this.#o.random.next() * 500, () => step.process.spawn(this.#live(step)));
   }
 
@@ -101,7 +101,7 @@ export class Pipeline implements Believer {
     this.#isStopping = true;
   }
 
-  *#live(step: Step): Routine {
+  *#live(step: PipelineStep): Routine {
     const { random, scheduler } = this.#o;
     while (!this.#isStopping) {
       const isTime = scheduler.now >= this.#nextAt;
@@ -117,7 +117,7 @@ export class Pipeline implements Believer {
     this.#isClosed = true;
   }
 
-  *#work(step: Step): Routine {
+  *#work(step: PipelineStep): Routine {
     const { random, scheduler, ttlMs } = this.#o;
     this.#workLeft--;
     this.#busy.add(step);
@@ -127,7 +127,7 @@ export class Pipeline implements Believer {
     if (this.#busy.size === 0 && random.chance(0.3)) this.#nextAt = scheduler.now + random.next() * 3 * ttlMs;
   }
 
-  *#end(step: Step): Routine {
+  *#end(step: PipelineStep): Routine {
     this.#isEnding = true;
     for (const each of this.#steps) each.forget();
     yield* step.closeName();

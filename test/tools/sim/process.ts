@@ -36,8 +36,8 @@ export class ClientProcess {
    * The total true time for which the monotonic clock has been stopped, and the start of the current
    * suspension.
    */
-  #stoodMs = 0;
-  #standsSince: number | undefined;
+  #suspendedMs = 0;
+  #suspendedSince: number | undefined;
   #wokeAt = -Infinity;
 
   constructor(scheduler: Scheduler, rates: { readonly clock: number; readonly wall: number }) {
@@ -60,7 +60,7 @@ export class ClientProcess {
   }
 
   #monotonicMs(): number {
-    return ((this.#standsSince ?? this.#scheduler.now) - this.#stoodMs) * this.#clockRate;
+    return ((this.#suspendedSince ?? this.#scheduler.now) - this.#suspendedMs) * this.#clockRate;
   }
 
   jumpWallClock(ms: number): void {
@@ -76,7 +76,7 @@ export class ClientProcess {
 
   /** Returns true if the process is suspended or has been at any point since `time`. */
   wasSuspendedSince(time: number): boolean {
-    return this.#standsSince !== undefined || this.#wokeAt > time;
+    return this.#suspendedSince !== undefined || this.#wokeAt > time;
   }
 
   get life(): number {
@@ -144,14 +144,14 @@ export class ClientProcess {
   /** Pauses the process and stops its monotonic clock, as when a laptop sleeps. */
   suspend(ms: number): boolean {
     if (!this.pause(ms)) return false;
-    this.#standsSince = this.#scheduler.now;
+    this.#suspendedSince = this.#scheduler.now;
     return true;
   }
 
   #wake(): void {
-    if (this.#standsSince === undefined) return;
-    this.#stoodMs += this.#scheduler.now - this.#standsSince;
-    this.#standsSince = undefined;
+    if (this.#suspendedSince === undefined) return;
+    this.#suspendedMs += this.#scheduler.now - this.#suspendedSince;
+    this.#suspendedSince = undefined;
     this.#wokeAt = this.#scheduler.now;
   }
 }

@@ -22,10 +22,10 @@ import type { Entry, LogBoundary } from "../../../src/core/raft/types.ts";
 import type { NodeEvent } from "../../../src/server/node/host.ts";
 import type { StartState } from "../../../src/server/node/snapshot-loader.ts";
 import type { StoredState } from "../../../src/server/storage/contract.ts";
-import { whyTooEarly } from "../../core/raft/promises.ts";
-import type { CrashLeft } from "./disk.ts";
+import { durabilityViolationOf } from "../../core/raft/promises.ts";
+import type { CrashEffect } from "./disk.ts";
 import { checkIndexes } from "./index-check.ts";
-import type { HttpAnswer, SimMember } from "./member.ts";
+import type { SimHttpResponse, SimMember } from "./member.ts";
 
 /**
  * A promise was broken. The rules are listed below. `I1` to `I12` are the invariants of SEMANTICS §11.
@@ -86,7 +86,7 @@ export interface Holding {
 }
 
 /** A client that may consider itself the holder of resources. */
-export interface Believer {
+export interface LeaseHolder {
   readonly name: string;
   /** Returns the holds on this resource that the client currently considers valid. */
   holdings(name: string): readonly Holding[];
@@ -121,15 +121,15 @@ export interface RecorderOptions {
   readonly now: () => number;
   readonly members: () => readonly SimMember[];
   /** The IDs of the initial members. */
-  readonly founders: readonly string[];
-  readonly believers: () => readonly Believer[];
+  readonly initialMembers: readonly string[];
+  readonly leaseHolders: () => readonly LeaseHolder[];
   readonly keepLines: boolean;
   /** The capacity of every simulated semaphore. */
   readonly capacity: number;
   /** The whole state is hashed and its invariants are checked once per this many entries. */
   readonly wholeEvery: number;
   /** Called once per entry, after the first member applies it. */
-  readonly look: (state: LockState, outcome: Outcome) => void;
+  readonly onFirstApply: (state: LockState, outcome: Outcome) => void;
 }
 
 /** The recorder's record of a granted claim. */
@@ -162,7 +162,7 @@ interface ExpectedBarrier extends Holding {
          * True if the hold was revoked from a named holder. Only closing its session confirms that all its
          * processes have stopped.
          */
-        readonly isOfName: boolean;
+        readonly isNamedHolder: boolean;
       }
     | undefined;
 }
@@ -179,7 +179,7 @@ export class Recorder {
   readonly #expiresAt = new Map<string, number>();
   readonly #graceLeft = new Map<string, number>();
   readonly #held = new Map<string, Held>();
-  readonly #closed = new Map<string, ExpectedBarrier[]>();
+  readonly #barriers = new Map<string, ExpectedBarrier[]>();
   /** For each resource, the queue position and mode of the most recently queued claim that was granted. */
   readonly #lastGranted = new Map<string, { readonly revision: number; readonly mode: Holding["mode"] }>();
   /** Claims whose request got a final response other than a grant. */
@@ -192,7 +192,7 @@ export class Recorder {
 
   constructor(options: RecorderOptions) {
     this.#o = options;
-    this.#voters = options.founders;
+    this.#voters = options.initialMembers;
   }
 
   count(what: string): void {
@@ -251,7 +251,7 @@ export class Recorder {
 
   #checkPromised(member: SimMember, to: string, message: PeerMessage): void {
     if (!("term" in message)) return;
-    const why = whyTooEarly(member.id, member.disk, to, message);
+    const why = durabilityViolationOf(member.id, member.disk, to, message);
     if (why !== undefined) throw new Violation("durable-before-sent", why);
     if (message.kind !== "append-response" || message.result.kind !== "matched") return;
     const { matchIndex } = message.result;
@@ -353,13 +353,13 @@ export class Recorder {
   // ---- processes and disks
   // -------------------------------------------------------------------------------------------
 
-  crashed(_member: SimMember, left: CrashLeft): void {
+  crashed(_member: SimMember, left: CrashEffect): void {
     this.count("crash");
     if (left !== "nothing to lose") this.count(`crash: unsynced bytes ${left}`);
   }
 
   /** Checks a failed startup. `isDamaged` is true if the disk suffered bit rot or was wiped. */
-  refused(member: SimMember, why: string, isDamaged: boolean): void {
+  startupFailed(member: SimMember, why: string, isDamaged: boolean): void {
     if (!isDamaged)
       throw new Violation("restart-finds-all", `${member.name} failed to start on an undamaged disk: ${why}`);
     this.count(why.startsWith("missing") ? "wiped member refused" : "damaged member refused");
@@ -412,7 +412,7 @@ export class Recorder {
       this.#noteClosed(outcome, entry.index);
     if (isWhole) this.#checkWhole(state);
     this.#checkFrontier(state, entry.index);
-    this.#o.look(state, outcome);
+    this.#o.onFirstApply(state, outcome);
   }
 
   /** The revision at which each named holder's session was last closed. */
@@ -504,7 +504,7 @@ export class Recorder {
     this.keys.set(key, { claimId: id, fence, grantedAt: revision, endedAt: end?.revision });
     if (end?.reason !== "lease-over") return;
     this.count("redis lease over");
-    for (const client of this.#o.believers())
+    for (const client of this.#o.leaseHolders())
       if (client.trusts(key))
         throw new Violation("I10-expiry-too-early", `the lease of ${key} expired while ${client.name} still considered it valid`);
   }
@@ -517,7 +517,7 @@ export class Recorder {
     // A claim that one entry both granted and ended never appeared as held in any state.
     for (const { claim, state: became } of state.changes) {
       if (claim.session.id === keysSessionId) this.#noteKey(claim);
-      this.#notePlace(state, claim);
+      this.#notePosition(state, claim);
       const known = this.#held.get(claim.id);
       if (known !== undefined) this.#held.set(claim.id, { ...known, claim });
       const [asked] = claim.asked;
@@ -563,7 +563,7 @@ export class Recorder {
           until: end.at + lockDelayMs,
           handBack,
         } as const;
-        this.#closed.set(claimed.name, [...(this.#closed.get(claimed.name) ?? []), closed]);
+        this.#barriers.set(claimed.name, [...(this.#barriers.get(claimed.name) ?? []), closed]);
       }
     }
   }
@@ -575,7 +575,7 @@ export class Recorder {
       const end = state.tombstones.get(id)?.end;
       this.count(`session ${end?.reason ?? "forgotten"}`);
       if (end?.reason !== "expired") continue;
-      for (const client of this.#o.believers()) {
+      for (const client of this.#o.leaseHolders()) {
         if (client.trusts(ref))
           throw new Violation("I10-expiry-too-early", `session ${ref} expired while ${client.name} still considered it valid`);
       }
@@ -588,13 +588,13 @@ export class Recorder {
   }
 
   /** For each claim that superseded an older one, the queue position that it inherited. */
-  readonly #places = new Map<string, number>();
+  readonly #positions = new Map<string, number>();
 
-  #placeOf({ id, enqueuedRevision }: Claim): number {
-    return this.#places.get(id) ?? enqueuedRevision;
+  #positionOf({ id, enqueuedRevision }: Claim): number {
+    return this.#positions.get(id) ?? enqueuedRevision;
   }
 
-  #notePlace(state: LockState, claim: Claim): void {
+  #notePosition(state: LockState, claim: Claim): void {
     const [newer] = claim.end?.refusal?.blockedBy ?? [];
     // A claim created by this entry had no position to pass on: it was resubmitted while a newer one was
     // already waiting.
@@ -612,7 +612,7 @@ export class Recorder {
         "latest-only",
         `${claim.id} was superseded by ${newer.claimId}, which is not a newer request for the same resources`,
       );
-    this.#places.set(newer.claimId, this.#placeOf(claim));
+    this.#positions.set(newer.claimId, this.#positionOf(claim));
   }
 
   #checkGrant(state: LockState, resource: Resource, claim: Claim): void {
@@ -622,13 +622,13 @@ export class Recorder {
     const mayBePassed = (other: Claim): boolean =>
       other.asked.length > 1 && want.mode === "shared" && wantOf(other, resource).mode === "shared";
     const last = this.#lastGranted.get(name);
-    const position = this.#placeOf(claim);
+    const position = this.#positionOf(claim);
     const isLate = position <= (last?.revision ?? 0);
     if (isLate && !(claim.asked.length > 1 && want.mode === "shared" && last?.mode === "shared"))
       throw new Violation("I6-fifo", `${claim.id} was granted ${name} out of order`);
     if (!isLate) this.#lastGranted.set(name, { revision: position, mode: want.mode });
     for (const waiter of resource.queue) {
-      if (this.#placeOf(waiter) < position && !mayBePassed(waiter))
+      if (this.#positionOf(waiter) < position && !mayBePassed(waiter))
         throw new Violation("I6-fifo", `${claim.id} overtook ${waiter.id} on ${name}`);
     }
     // IDs of the form <ref>_<n> are idempotent forever, and others only while they are remembered
@@ -639,7 +639,7 @@ export class Recorder {
       throw new Violation("I5-dead-session", `${claim.id} was granted to a session that has ended or is due to expire`);
     if (claim.enqueuedRevision < state.revision && (claim.waitDeadline ?? Infinity) <= state.now)
       throw new Violation("I5-dead-session", `${claim.id} was granted after its wait deadline`);
-    this.#checkClosed(state, name, want, claim);
+    this.#checkBarriers(state, name, want, claim);
     this.#checkSlots(state, resource, claim);
     this.#hold(state, claim, wantOf(claim, claim.resources[0]?.resource).permits);
   }
@@ -656,7 +656,7 @@ export class Recorder {
     const slots = slotsOf(claim).get(name);
     if (slots === undefined) return;
     this.count("numbers given");
-    const closed = this.#stillClosed(state, name).filter((each) => this.#isClosed(state, each, "until"));
+    const closed = this.#activeBarriers(state, name).filter((each) => this.#isBarrierUp(state, each, "until"));
     const others = [...holders].flatMap((other) => (other === claim ? [] : (slotsOf(other).get(name) ?? [])));
     const taken = [...others, ...closed.flatMap((each) => each.slots)];
     const { permits } = wantOf(claim, resource);
@@ -665,8 +665,8 @@ export class Recorder {
   }
 
   /** Checks I8 using only how earlier holds ended. */
-  #checkClosed(state: LockState, name: string, { mode }: Holding, claim: Claim): void {
-    const closed = this.#stillClosed(state, name).filter((each) => this.#isClosed(state, each, "until"));
+  #checkBarriers(state: LockState, name: string, { mode }: Holding, claim: Claim): void {
+    const closed = this.#activeBarriers(state, name).filter((each) => this.#isBarrierUp(state, each, "until"));
     const isBlocked = closed.some(
       (each) => each.mode === "exclusive" || (each.mode === "shared" && mode === "exclusive"),
     );
@@ -680,21 +680,21 @@ export class Recorder {
   }
 
   /** Returns true if the barrier must still be up (`until`) or may still be up (`latest`). */
-  #isClosed(state: LockState, { until, handBack }: ExpectedBarrier, by: "until" | "latest"): boolean {
+  #isBarrierUp(state: LockState, { until, handBack }: ExpectedBarrier, by: "until" | "latest"): boolean {
     if (until > state.now) return true;
     if (handBack === undefined || handBack[by] <= state.now) return false;
-    const { sessionId, revision, isOfName: isNamedHolder } = handBack;
+    const { sessionId, revision, isNamedHolder } = handBack;
     // Closing the session ends the hand-back, unless the claim has been forgotten by then.
     if (isNamedHolder) return by === "latest" || (this.#closedAt.get(sessionId) ?? 0) < revision;
     const session = state.sessions.get(sessionId) ?? state.tombstones.get(sessionId);
     return session === undefined || session.seen < revision;
   }
 
-  #stillClosed(state: LockState, name: string): readonly ExpectedBarrier[] {
-    const before = this.#closed.get(name);
+  #activeBarriers(state: LockState, name: string): readonly ExpectedBarrier[] {
+    const before = this.#barriers.get(name);
     if (before === undefined || before.length === 0) return [];
-    const closed = before.filter((each) => this.#isClosed(state, each, "latest"));
-    this.#closed.set(name, closed);
+    const closed = before.filter((each) => this.#isBarrierUp(state, each, "latest"));
+    this.#barriers.set(name, closed);
     return closed;
   }
 
@@ -730,7 +730,7 @@ export class Recorder {
   #waitingFor({ now }: LockState, { queue }: Resource): readonly Claim[] {
     return [...queue]
       .filter(({ session, waitDeadline = Infinity }) => Math.min(session.expiresAt, waitDeadline) > now)
-      .sort((a, b) => this.#placeOf(a) - this.#placeOf(b));
+      .sort((a, b) => this.#positionOf(a) - this.#positionOf(b));
   }
 
   /** Returns true if no holder, barrier or earlier waiter blocks the claim on this resource. */
@@ -741,7 +741,7 @@ export class Recorder {
       if (want.mode !== "shared" || wantOf(ahead, resource).mode !== "shared") return false;
     }
     const holding = Array.from(resource.holders, (holder) => wantOf(holder, resource));
-    return !isOverCommitted([...holding, ...this.#stillClosed(state, resource.name), want], this.#o.capacity);
+    return !isOverCommitted([...holding, ...this.#activeBarriers(state, resource.name), want], this.#o.capacity);
   }
 
   // ---- responses and client-side leases ----
@@ -751,16 +751,16 @@ export class Recorder {
   }
 
   /** Checks that the revision of a response to a client is on disk on a quorum. */
-  answered({ status, headers, body }: HttpAnswer): void {
+  responded({ status, headers, body }: SimHttpResponse): void {
     if (status === 307) return this.count("redirected");
     if (status === 503) return this.count(`unanswered ${String(body["code"])}`);
     // An authorization failure reveals no replicated state. `token-model.ts` checks it.
     if (body["code"] === "unauthenticated" || body["code"] === "forbidden") return;
-    this.answeredAt(Number(headers["holdfast-revision"]));
+    this.acknowledged(Number(headers["holdfast-revision"]));
   }
 
   /** Checks that a revision acknowledged to a client is on disk on a quorum. */
-  answeredAt(revision: number): void {
+  acknowledged(revision: number): void {
     this.count("acknowledged");
     this.#acknowledgedUpTo = Math.max(this.#acknowledgedUpTo, revision);
     const chainAt = (index: number): number | undefined => this.#canon[index - 1]?.chain;
@@ -784,7 +784,7 @@ export class Recorder {
   }
 
   /** Checks that a session reported to its client as ended is not live. */
-  toldGone(sessionRef: string, isUnknown: boolean): void {
+  sessionEndReported(sessionRef: string, isUnknown: boolean): void {
     this.count("told gone");
     if (this.#live.has(sessionRef)) {
       const status = isUnknown ? "unknown" : "ended";
@@ -795,7 +795,7 @@ export class Recorder {
   /**
    * Checks that a grant reported to a Redis client, and its fencing token if given, match a committed entry.
    */
-  toldKey(id: string, fence?: number): KeyHold {
+  keyGrantReported(id: string, fence?: number): KeyHold {
     const key = this.keys.get(id);
     if (key === undefined) throw new Violation("acknowledged-means-durable", `no committed entry granted ${id}`);
     if (fence !== undefined && fence !== key.fence)
@@ -804,8 +804,8 @@ export class Recorder {
   }
 
   /** Checks for conflicts when a client starts to consider its hold on a resource valid. */
-  believes(client: Believer, name: string): void {
-    const all = this.#o.believers().map((other) => ({ other, held: other.holdings(name) }));
+  holdBegan(client: LeaseHolder, name: string): void {
+    const all = this.#o.leaseHolders().map((other) => ({ other, held: other.holdings(name) }));
     const together = all.flatMap(({ held }) => held);
     if (!isOverCommitted(together, this.#o.capacity)) return;
     const others = all.filter(({ other, held }) => other !== client && held.length > 0);

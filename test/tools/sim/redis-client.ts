@@ -6,13 +6,13 @@
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { keysSessionId } from "../../../src/core/locks/records.ts";
-import type { Grip, Resource } from "../check/resource.ts";
+import type { FencedAccess, Resource } from "../check/resource.ts";
 import type { HistoryWriter } from "../check/writer.ts";
 import type { SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
-import { type Believer, type Holding, keyId, type Recorder, Violation } from "./recorder.ts";
-import { RedisLine } from "./redis-line.ts";
+import { type LeaseHolder, type Holding, keyId, type Recorder, Violation } from "./recorder.ts";
+import { SimRedisConnection } from "./redis-connection.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 export interface RedisClientOptions {
@@ -80,10 +80,10 @@ const triesMax = 20;
 
 const exclusive = { mode: "exclusive", permits: 1 } as const;
 
-export class RedisClient implements Believer {
+export class RedisClient implements LeaseHolder {
   readonly #o: RedisClientOptions;
   readonly #process: ClientProcess;
-  readonly #line: RedisLine;
+  readonly #connection: SimRedisConnection;
   #values = 0;
   #hold: Hold | undefined;
   #isWorking = false;
@@ -93,7 +93,7 @@ export class RedisClient implements Believer {
     this.#o = options;
     const { name, scheduler, random, network, members, clockRate } = options;
     this.#process = new ClientProcess(scheduler, { clock: clockRate, wall: clockRate });
-    this.#line = new RedisLine({ name, process: this.#process, random, network, members });
+    this.#connection = new SimRedisConnection({ name, process: this.#process, random, network, members });
   }
 
   get name(): string {
@@ -115,28 +115,28 @@ export class RedisClient implements Believer {
     return this.#process.sample().monotonicMs;
   }
 
-  #believes(hold: Hold | undefined): hold is Hold {
+  #isValid(hold: Hold | undefined): hold is Hold {
     return hold !== undefined && hold === this.#hold && this.#now() < hold.untilMs;
   }
 
   holdings(name: string): readonly Holding[] {
-    return this.#believes(this.#hold) && this.#hold.names.includes(name) ? [exclusive] : [];
+    return this.#isValid(this.#hold) && this.#hold.names.includes(name) ? [exclusive] : [];
   }
 
   trusts(id: string): boolean {
     const hold = this.#hold;
-    return this.#believes(hold) && hold.names.some((name) => keyId(name, hold.value) === id);
+    return this.#isValid(hold) && hold.names.some((name) => keyId(name, hold.value) === id);
   }
 
-  #believe(hold: Hold): void {
+  #beginHold(hold: Hold): void {
     const { recorder } = this.#o;
     this.#hold = hold;
     recorder.note(this.name, `believes ${hold.names.join(" ")} ${hold.value}`);
-    for (const name of hold.names) recorder.believes(this, name);
+    for (const name of hold.names) recorder.holdBegan(this, name);
   }
 
   /** Stops using the hold and records its lease interval, which may have ended earlier. */
-  #stopBelieving(): void {
+  #endHold(): void {
     const { scheduler, history, recorder } = this.#o;
     const hold = this.#hold;
     if (hold === undefined) return;
@@ -145,9 +145,9 @@ export class RedisClient implements Believer {
     const to = scheduler.now - lateMs / this.#process.fastestRate;
     for (const name of hold.names) {
       const claimId = keyId(name, hold.value);
-      const { fence } = recorder.toldKey(claimId);
+      const { fence } = recorder.keyGrantReported(claimId);
       const asked = { name, ...exclusive };
-      history.believed({
+      history.addLeaseInterval({
         client: this.name,
         sessionId: keysSessionId,
         claimId,
@@ -160,7 +160,7 @@ export class RedisClient implements Believer {
   }
 
   /** Checks that a hold reported as ended is past its client-side lease. */
-  #checkOver({ names, value, untilMs }: Hold): void {
+  #checkLeaseEnded({ names, value, untilMs }: Hold): void {
     if (this.#now() < untilMs)
       throw new Violation("I10-expiry-too-early", `${this.name} was notified that ${names} ${value} ended while its lease was still valid`);
   }
@@ -174,15 +174,15 @@ export class RedisClient implements Believer {
 
   crash(): void {
     this.#o.recorder.note(this.name, "crashes");
-    this.#stopBelieving();
+    this.#endHold();
     this.#isWorking = false;
-    this.#line.crash();
+    this.#connection.crash();
     this.#process.crash();
     this.#process.after(this.#o.random.next() * 1_000, () => this.#process.spawn(this.#live()));
   }
 
   handleDeath(member: SimMember): void {
-    this.#line.handleDeath(member);
+    this.#connection.handleDeath(member);
   }
 
   /** Stops starting new work. */
@@ -197,7 +197,7 @@ export class RedisClient implements Believer {
     const { random, thinkMs } = this.#o;
     while (!this.#isStopping) {
       this.#isWorking = true;
-      const hold = yield* this.#take();
+      const hold = yield* this.#acquire();
       if (hold !== undefined) {
         yield* this.#work(hold);
         yield* this.#leave(hold);
@@ -212,15 +212,15 @@ export class RedisClient implements Believer {
    * a non-leader.
    */
   *#connect(): Routine<boolean> {
-    for (let tries = 0; !this.#line.isOpen; tries++) {
+    for (let tries = 0; !this.#connection.isOpen; tries++) {
       if (tries === triesMax) return false;
-      const replies = yield* until(this.#line.ask([["PING"]]));
+      const replies = yield* until(this.#connection.request([["PING"]]));
       if (replies === undefined) yield* this.#process.sleep(5 + this.#o.random.next() * 50);
     }
     return true;
   }
 
-  *#take(): Routine<Hold | undefined> {
+  *#acquire(): Routine<Hold | undefined> {
     const { random, recorder, history, scheduler } = this.#o;
     if (!(yield* this.#connect())) return undefined;
     const names = this.#chooseNames();
@@ -250,7 +250,7 @@ export class RedisClient implements Believer {
     const fences = names.map((name) => ["FENCE", name, value]);
     // The client may pipeline the FENCE commands before it knows whether the acquire succeeded.
     const isEager = random.chance(0.5);
-    const replies = yield* until(this.#line.ask([request, ...(isEager ? fences : [])]));
+    const replies = yield* until(this.#connection.request([request, ...(isEager ? fences : [])]));
     const [reply, ...early] = replies ?? [];
     if (reply === undefined || (reply.startsWith("-") && names.length > 1)) {
       recorder.count(reply === undefined ? "redis answer lost" : "redis script refused");
@@ -260,12 +260,12 @@ export class RedisClient implements Believer {
     }
     if (reply !== "+OK" && reply !== `:${names.length}`) {
       recorder.count(`redis refused ${reply.split(" ")[0]}`);
-      for (const call of calls) call.answered(parseRejection(reply), undefined);
+      for (const call of calls) call.complete(parseRejection(reply), undefined);
       return undefined;
     }
     for (const [i, call] of calls.entries()) {
-      const { fence, grantedAt } = recorder.toldKey(keyId(names[i] as string, value));
-      call.answered({ kind: "held", fence, claimRevision: grantedAt, permits: 1 }, undefined);
+      const { fence, grantedAt } = recorder.keyGrantReported(keyId(names[i] as string, value));
+      call.complete({ kind: "held", fence, claimRevision: grantedAt, permits: 1 }, undefined);
     }
     recorder.count(names.length === 1 ? "redis lock taken" : "redis locks taken together");
     const hold = { names, value, leaseMs, from: scheduler.now, untilMs: sentAtMs + trustedMs(leaseMs) };
@@ -273,8 +273,8 @@ export class RedisClient implements Believer {
       yield* this.#release(hold);
       return undefined;
     }
-    this.#believe(hold);
-    const fenceReplies = isEager ? early : yield* until(this.#line.ask(fences));
+    this.#beginHold(hold);
+    const fenceReplies = isEager ? early : yield* until(this.#connection.request(fences));
     if (fenceReplies !== undefined) this.#checkFences(hold, fenceReplies);
     return hold;
   }
@@ -288,8 +288,8 @@ export class RedisClient implements Believer {
 
   #checkFences(hold: Hold, fenceReplies: readonly string[]): void {
     for (const [i, reply] of fenceReplies.entries()) {
-      if (!reply.startsWith(":")) this.#checkOver(hold);
-      else this.#o.recorder.toldKey(keyId(hold.names[i] as string, hold.value), Number(reply.slice(1)));
+      if (!reply.startsWith(":")) this.#checkLeaseEnded(hold);
+      else this.#o.recorder.keyGrantReported(keyId(hold.names[i] as string, hold.value), Number(reply.slice(1)));
     }
   }
 
@@ -300,15 +300,15 @@ export class RedisClient implements Believer {
       for (const name of hold.names) yield* this.#use(hold, name);
       if (random.chance(0.3)) yield* this.#extend(hold);
       yield* this.#process.sleep(Math.min(200, Math.max(1, leaveAt - this.#now())));
-    } while (this.#now() < leaveAt && this.#believes(hold));
+    } while (this.#now() < leaveAt && this.#isValid(hold));
   }
 
   /** Accesses the protected resource. The client may pause past its lease between the read and the write. */
   *#use(hold: Hold, name: string): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
-    if (!this.#believes(hold)) return;
-    const { fence } = recorder.toldKey(keyId(name, hold.value));
-    const access: Grip = { client: this.name, name, mode: "exclusive", fence };
+    if (!this.#isValid(hold)) return;
+    const { fence } = recorder.keyGrantReported(keyId(name, hold.value));
+    const access: FencedAccess = { client: this.name, name, mode: "exclusive", fence };
     const withLatency = <T>(run: () => T): Routine<T> =>
       until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
     const value = yield* withLatency(() => resource.read(access));
@@ -319,17 +319,17 @@ export class RedisClient implements Believer {
   }
 
   *#extend(hold: Hold): Routine {
-    if (!this.#believes(hold)) return;
+    if (!this.#isValid(hold)) return;
     const { names, value, leaseMs } = hold;
     const sentAtMs = this.#now();
     const request = ["EVAL", extendOwn, String(names.length), ...names, value, String(leaseMs)];
-    const [reply] = (yield* until(this.#line.ask([request]))) ?? [];
+    const [reply] = (yield* until(this.#connection.request([request]))) ?? [];
     if (reply === `:${names.length}`) {
       this.#o.recorder.count("redis lease extended");
       hold.untilMs = sentAtMs + trustedMs(leaseMs);
     } else if (reply === ":0") {
-      this.#checkOver(hold);
-      this.#stopBelieving();
+      this.#checkLeaseEnded(hold);
+      this.#endHold();
     }
   }
 
@@ -341,7 +341,7 @@ export class RedisClient implements Believer {
       scheduler.after(0, () => this.crash());
       return yield* this.#process.sleep(1);
     }
-    this.#stopBelieving();
+    this.#endHold();
     if (draw < 0.12) recorder.count("redis client walked away");
     else yield* this.#release(hold);
   }
@@ -356,9 +356,9 @@ export class RedisClient implements Believer {
       history.call({ kind: "release", client: this.name, sessionId: keysSessionId, claimId }),
     );
     const request = ["EVAL", releaseOwn, String(names.length), ...names, value];
-    const [reply] = (yield* until(this.#line.ask([request]))) ?? [];
+    const [reply] = (yield* until(this.#connection.request([request]))) ?? [];
     if (reply !== `:${names.length}`) {
-      if (reply?.startsWith(":") && given.untilMs !== undefined) this.#checkOver(given as Hold);
+      if (reply?.startsWith(":") && given.untilMs !== undefined) this.#checkLeaseEnded(given as Hold);
       return;
     }
     recorder.count("redis lock released");
@@ -367,7 +367,7 @@ export class RedisClient implements Believer {
       // Undefined if one entry would have both acquired and released the key, in which case the hold never
       // existed.
       if (claimRevision !== undefined)
-        call.answered({ kind: "ended", reason: "released", claimRevision }, undefined);
+        call.complete({ kind: "ended", reason: "released", claimRevision }, undefined);
     }
   }
 }

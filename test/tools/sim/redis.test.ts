@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { keysVersion } from "../../../src/core/locks/versions.ts";
 import { post } from "./client-http.ts";
 import { takeAll } from "./redis-client.ts";
-import { encoded } from "./redis-line.ts";
+import { encodeRedisRequest } from "./redis-connection.ts";
 import { Scene } from "./scene.ts";
 
 it("a Redis script that locks two keys acquires neither if one is in lock-delay", () => {
@@ -11,15 +11,15 @@ it("a Redis script that locks two keys acquires neither if one is in lock-delay"
   scene.until(() => scene.state.version >= keysVersion, 10_000);
   const client = scene.client();
   const sessionId = "session-a-xxxxxxxxxx";
-  client.told(post("/v1/sessions", { sessionId, ttlMs: 6_000, lockDelayMs: 5_000 }));
-  client.told(post("/v1/locks/second:acquire", { sessionId, claimId: "c", maxHoldMs: 20 }));
+  client.request(post("/v1/sessions", { sessionId, ttlMs: 6_000, lockDelayMs: 5_000 }));
+  client.request(post("/v1/locks/second:acquire", { sessionId, claimId: "c", maxHoldMs: 20 }));
   scene.until(() => scene.state.heldCount === 0, 1_000);
 
   let reply = "";
   const write = scene.leader.openRedis((text) => {
     reply += text;
   });
-  write?.(encoded(["EVAL", takeAll, "2", "first", "second", "token", "3000"]));
+  write?.(encodeRedisRequest(["EVAL", takeAll, "2", "first", "second", "token", "3000"]));
   scene.until(() => reply !== "", 1_000);
 
   expect(scene.state.heldCount).toBe(0);

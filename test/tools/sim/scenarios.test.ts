@@ -10,7 +10,7 @@ import { scaled, shareOf } from "../../support/scale.ts";
 import { post } from "./client-http.ts";
 import type { HttpRequestSent, SimMember } from "./member.ts";
 import type { Plan } from "./plan.ts";
-import { type Asked, release, Scene, type SceneClient } from "./scene.ts";
+import { type PendingResponse, release, Scene, type SceneClient } from "./scene.ts";
 import { simulateSeeds } from "./seeds.ts";
 import { operatorToken } from "./token-operator.ts";
 import { run } from "./world.ts";
@@ -34,23 +34,23 @@ describe("tokens", () => {
     );
     scene.until(() => others.some(({ driver }) => driver?.isServing), 10_000);
     const next = others.find(({ driver }) => driver?.isServing) as SimMember;
-    const send = (member: SimMember, method: string, target: string, token: string, body?: object): Asked => {
-      const pending: Asked = { answer: undefined };
+    const send = (member: SimMember, method: string, target: string, token: string, body?: object): PendingResponse => {
+      const pending: PendingResponse = { response: undefined };
       const headers = { "holdfast-token": token };
       member.request({ method, target, headers, body }, (response) => {
-        pending.answer = response;
+        pending.response = response;
       });
       return pending;
     };
     const grants = [{ role: "read", names: "*" }];
     const created = send(next, "PUT", "/v1/tokens/new", operatorToken, { grants });
-    scene.until(() => created.answer !== undefined, 1_000);
+    scene.until(() => created.response !== undefined, 1_000);
 
-    const pending = send(before, "GET", "/v1/locks/a", String(created.answer?.body["token"]));
+    const pending = send(before, "GET", "/v1/locks/a", String(created.response?.body["token"]));
     before.resume();
-    scene.until(() => pending.answer !== undefined, 10_000);
+    scene.until(() => pending.response !== undefined, 10_000);
 
-    expect([created.answer?.status, pending.answer?.status]).toEqual([201, 503]);
+    expect([created.response?.status, pending.response?.status]).toEqual([201, 503]);
   });
 });
 
@@ -59,7 +59,7 @@ describe("sessions across repeated failovers", () => {
     const scene = new Scene();
     scene.client().open(a, 6_000);
     const opened = scene.state.now;
-    scene.client().told(acquire(a, "c"));
+    scene.client().request(acquire(a, "c"));
     const began = scene.now;
     const hasEnded = (): boolean => scene.world.leader() !== undefined && scene.state.tombstones.has(a);
 
@@ -82,7 +82,7 @@ describe("sessions across repeated failovers", () => {
     const client = scene.client();
     client.open(a, 24 * hour);
     client.open(b, 24 * hour);
-    client.told(acquire(a, "kept"));
+    client.request(acquire(a, "kept"));
 
     for (let hours = 4; hours <= scaled(80, 48); hours += 4) {
       scene.advance(4 * hour);
@@ -105,7 +105,7 @@ describe("sessions across repeated failovers", () => {
     const scene = new Scene({}, 2);
     const client = scene.client();
     client.open(a, 6_000);
-    client.told(acquire(a, "kept"));
+    client.request(acquire(a, "kept"));
 
     for (let round = 0; round < 20; round++) {
       const paused = scene.leader;
@@ -138,17 +138,17 @@ describe("processes that share a named holder", () => {
     return { scene, client };
   }
 
-  const send = (scene: Scene, sent: HttpRequestSent): Asked & { readonly hangUp: () => void } => {
-    const one: Asked = { answer: undefined };
+  const send = (scene: Scene, sent: HttpRequestSent): PendingResponse & { readonly hangUp: () => void } => {
+    const one: PendingResponse = { response: undefined };
     const close = scene.leader.request(sent, (response) => {
-      one.answer = response;
+      one.response = response;
     });
     return Object.assign(one, { hangUp: () => close?.() });
   };
 
   it("keep a grant whose requester disconnected if it also served another process", () => {
     const { scene, client } = begin();
-    client.told(acquire(b, "before"));
+    client.request(acquire(b, "before"));
     const first = send(scene, acquire(name, "first", wait));
     scene.advance(200);
     const second = send(scene, acquire(name, "second", wait));
@@ -157,7 +157,7 @@ describe("processes that share a named holder", () => {
     first.hangUp();
     scene.advance(1_000);
 
-    expect(second.answer?.body).toMatchObject({ code: "already-held", claimId: "first" });
+    expect(second.response?.body).toMatchObject({ code: "already-held", claimId: "first" });
     expect(scene.state.claims.get("first")?.state).toBe("held");
   });
 
@@ -170,19 +170,19 @@ describe("processes that share a named holder", () => {
     scene.advance(12);
     const retry = send(scene, acquire(name, "first", wait));
     first.hangUp();
-    while (second.answer === undefined) scene.advance(0.2);
+    while (second.response === undefined) scene.advance(0.2);
     retry.hangUp();
     scene.advance(1_000);
 
-    expect([first.answer, retry.answer]).toEqual([undefined, undefined]);
-    expect(second.answer.body).toMatchObject({ code: "already-held", claimId: "first" });
+    expect([first.response, retry.response]).toEqual([undefined, undefined]);
+    expect(second.response.body).toMatchObject({ code: "already-held", claimId: "first" });
     expect(scene.state.claims.get("first")?.state).toBe("held");
   });
 
   it("are all notified of a revocation, even after one of them has acknowledged it", () => {
     const { scene, client } = begin();
-    client.told(acquire(name, "first"));
-    client.told(post("/v1/claims/first:revoke", { reason: "hotfix", inMs: 0 }));
+    client.request(acquire(name, "first"));
+    client.request(post("/v1/claims/first:revoke", { reason: "hotfix", inMs: 0 }));
     scene.advance(100);
     const { body } = client.keepAlive(name);
     client.keepAlive(name, Number(body["revision"]));
@@ -193,9 +193,9 @@ describe("processes that share a named holder", () => {
 
     // This holds even after the cluster has forgotten the claim.
     const settings = { method: "PUT", target: "/v1/cluster/settings", headers: {} } as const;
-    client.told({ ...settings, body: { rememberedClaimsPerSession: 0 } });
-    client.told(acquire(name, "second", { lock: "another" }));
-    client.told(release(name, "second"));
+    client.request({ ...settings, body: { rememberedClaimsPerSession: 0 } });
+    client.request(acquire(name, "second", { lock: "another" }));
+    client.request(release(name, "second"));
     expect(scene.state.claims.get("first")).toBeUndefined();
     expect(client.keepAlive(name).body).toMatchObject(revoked);
   });
@@ -210,19 +210,19 @@ describe("a hold that reaches its max-hold", () => {
     waiter.open(b, 60_000);
     const renewed = scene.now;
     holder.keepAlive(a);
-    holder.told(acquire(a, "c", { maxHoldMs: 500, lockDelayMs: 0 }));
+    holder.request(acquire(a, "c", { maxHoldMs: 500, lockDelayMs: 0 }));
     scene.cut(
       ["holder"],
       scene.world.members.map(({ name }) => name),
     );
-    const pending = waiter.ask(acquire(b, "w", { waitMs: 30_000 }));
+    const pending = waiter.send(acquire(b, "w", { waitMs: 30_000 }));
 
     scene.advance(renewed + 5_400 - scene.now);
     expect(scene.state.claims.get("c")?.end?.reason).toBe("max-hold");
-    expect(pending.answer).toBeUndefined();
+    expect(pending.response).toBeUndefined();
 
-    scene.until(() => pending.answer !== undefined, 5_000);
-    expect(pending.answer?.body["state"]).toBe("held");
+    scene.until(() => pending.response !== undefined, 5_000);
+    expect(pending.response?.body["state"]).toBe("held");
   });
 
   it("is reported again after a lost response, and is granted to a waiter only after `seen` acknowledges it", () => {
@@ -231,22 +231,22 @@ describe("a hold that reaches its max-hold", () => {
     const waiter = scene.client("waiter");
     holder.open(a, 30_000);
     waiter.open(b, 60_000);
-    holder.told(acquire(a, "c", { maxHoldMs: 500, lockDelayMs: 0 }));
-    const pending = waiter.ask(acquire(b, "w", { waitMs: 30_000 }));
+    holder.request(acquire(a, "c", { maxHoldMs: 500, lockDelayMs: 0 }));
+    const pending = waiter.send(acquire(b, "w", { waitMs: 30_000 }));
     scene.advance(1_000);
     // Renew the session, but discard the response.
     holder.sendCopy(post(`/v1/sessions/${a}:keepalive`, {}), 0);
     scene.advance(2_000);
-    expect(pending.answer).toBeUndefined();
+    expect(pending.response).toBeUndefined();
 
     const renewal = holder.keepAlive(a);
     expect(renewal.body["ended"]).toMatchObject([{ claimId: "c", reason: "max-hold" }]);
     scene.advance(1_000);
-    expect(pending.answer).toBeUndefined();
+    expect(pending.response).toBeUndefined();
     holder.keepAlive(a, Number(renewal.body["revision"]));
 
-    scene.until(() => pending.answer !== undefined, 1_000);
-    expect(pending.answer?.body["state"]).toBe("held");
+    scene.until(() => pending.response !== undefined, 1_000);
+    expect(pending.response?.body["state"]).toBe("held");
   });
 });
 
@@ -256,9 +256,9 @@ describe("delayed requests", () => {
     const client = scene.client();
     client.open(a, 60_000);
     client.open(b, 60_000);
-    client.told(acquire(a, "first"));
-    expect(client.told(acquire(b, "refused")).status).toBe(423);
-    client.told(release(a, "first"));
+    client.request(acquire(a, "first"));
+    expect(client.request(acquire(b, "refused")).status).toBe(423);
+    client.request(release(a, "first"));
 
     for (const [session, claimId] of [
       [a, "first"],
@@ -272,8 +272,8 @@ describe("delayed requests", () => {
     scene.advance(1_000);
 
     expect(scene.state.heldCount).toBe(0);
-    expect(client.told(acquire(a, "first"))).toMatchObject({ status: 409, body: { code: "claim-ended" } });
-    expect(client.told(acquire(b, "refused"))).toMatchObject({ status: 423 });
+    expect(client.request(acquire(a, "first"))).toMatchObject({ status: 409, body: { code: "claim-ended" } });
+    expect(client.request(acquire(b, "refused"))).toMatchObject({ status: 423 });
   });
 
   it("an acquire grants nothing if its cancel arrived first", () => {
@@ -281,9 +281,9 @@ describe("delayed requests", () => {
     const client = scene.client();
     client.open(a, 60_000);
 
-    expect(client.told(release(a, "c"))).toMatchObject({ status: 200, body: { reason: "cancelled" } });
+    expect(client.request(release(a, "c"))).toMatchObject({ status: 200, body: { reason: "cancelled" } });
 
-    expect(client.told(acquire(a, "c"))).toMatchObject({ status: 409, body: { code: "claim-ended" } });
+    expect(client.request(acquire(a, "c"))).toMatchObject({ status: 409, body: { code: "claim-ended" } });
     expect(scene.state.heldCount).toBe(0);
   });
 });

@@ -3,9 +3,9 @@
  * advances only while the test waits for a response or a condition.
  */
 import { createPrng } from "../../../src/base/prng.ts";
-import { isUndecided } from "../check/answers.ts";
+import { isUndecided } from "../check/responses.ts";
 import { ClientHttp, post } from "./client-http.ts";
-import type { HttpAnswer, HttpRequestSent, SimMember } from "./member.ts";
+import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
 import type { Plan } from "./plan.ts";
 import { ClientProcess } from "./process.ts";
 import { World } from "./world.ts";
@@ -126,8 +126,8 @@ export class Scene {
 const attemptMs = 1_500;
 
 /** Holds a response once it arrives. */
-export interface Asked {
-  answer: HttpAnswer | undefined;
+export interface PendingResponse {
+  response: SimHttpResponse | undefined;
 }
 
 export class SceneClient {
@@ -147,14 +147,14 @@ export class SceneClient {
   }
 
   /** Sends a request and retries until it gets a definitive response. */
-  ask(sent: HttpRequestSent): Asked {
-    const pending: Asked = { answer: undefined };
+  send(sent: HttpRequestSent): PendingResponse {
+    const pending: PendingResponse = { response: undefined };
     const attempt = (): void => {
       this.#http.attempt(
         sent,
         attemptMs,
       )((response) => {
-        if (response !== undefined && !isUndecided(response)) pending.answer = response;
+        if (response !== undefined && !isUndecided(response)) pending.response = response;
         else this.#process.after(20, attempt);
       });
     };
@@ -170,18 +170,18 @@ export class SceneClient {
   }
 
   /** Sends a request with retries and advances time until the response arrives. */
-  told(sent: HttpRequestSent, limitMs = 60_000): HttpAnswer {
-    const pending = this.ask(sent);
-    this.#scene.until(() => pending.answer !== undefined, limitMs);
-    return pending.answer as HttpAnswer;
+  request(sent: HttpRequestSent, limitMs = 60_000): SimHttpResponse {
+    const pending = this.send(sent);
+    this.#scene.until(() => pending.response !== undefined, limitMs);
+    return pending.response as SimHttpResponse;
   }
 
-  open(sessionId: string, ttlMs: number): HttpAnswer {
-    return this.told(post("/v1/sessions", { sessionId, ttlMs }));
+  open(sessionId: string, ttlMs: number): SimHttpResponse {
+    return this.request(post("/v1/sessions", { sessionId, ttlMs }));
   }
 
-  keepAlive(sessionId: string, seen?: number): HttpAnswer {
-    return this.told(post(`/v1/sessions/${sessionId}:keepalive`, seen === undefined ? {} : { seen }));
+  keepAlive(sessionId: string, seen?: number): SimHttpResponse {
+    return this.request(post(`/v1/sessions/${sessionId}:keepalive`, seen === undefined ? {} : { seen }));
   }
 }
 

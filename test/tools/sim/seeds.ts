@@ -3,7 +3,7 @@
  * `npm run sim` for large batches.
  */
 import { expect, it } from "vitest";
-import { addRun, noTotals, perSecond, shortcomings } from "./totals.ts";
+import { addRun, noTotals, perSecond, coverageGaps } from "./totals.ts";
 import { run } from "./world.ts";
 
 /** `SIM_SEED_BASE` offsets all seeds. `npm run test:repeat` sets a different value for each repetition. */
@@ -25,6 +25,6 @@ export function simulateSeeds(from: number, count: number): void {
     );
     expect(Math.min(totals.operations, totals.faults)).toBeGreaterThan(0);
     // Fewer seeds do not cover all the required events.
-    if (count >= 50) expect(shortcomings(totals, { withSeldom: false })).toEqual([]);
+    if (count >= 50) expect(coverageGaps(totals, { withSeldom: false })).toEqual([]);
   });
 }

@@ -5,12 +5,12 @@
 import { createHash } from "node:crypto";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { AccessOptions } from "../../../src/server/frontend/listener/authenticate.ts";
-import { isUndecided } from "../check/answers.ts";
+import { isUndecided } from "../check/responses.ts";
 import { ClientHttp, type ClientHttpOptions } from "./client-http.ts";
-import type { HttpAnswer, HttpRequestSent } from "./member.ts";
+import type { SimHttpResponse, HttpRequestSent } from "./member.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
 import { Violation } from "./recorder.ts";
-import type { SimGrant, TokenBook } from "./token-book.ts";
+import type { SimGrant, TokenModel } from "./token-model.ts";
 
 export const operatorToken = "the first token of the simulated cluster";
 
@@ -29,19 +29,19 @@ type World = Pick<ClientHttpOptions, "scheduler" | "network" | "recorder" | "mem
 
 export class TokenOperator {
   readonly #client: string;
-  readonly #book: TokenBook;
+  readonly #model: TokenModel;
   readonly #world: World;
   readonly #random: Prng;
   readonly #process: ClientProcess;
   readonly #http: ClientHttp;
   /** Until this time, an abandoned update may still take effect. */
-  #floatsUntil = 0;
+  #inFlightUntil = 0;
   #isStopping = false;
   isSettled = false;
 
-  constructor(client: string, model: TokenBook, options: World & { readonly seed: number }) {
+  constructor(client: string, model: TokenModel, options: World & { readonly seed: number }) {
     this.#client = client;
-    this.#book = model;
+    this.#model = model;
     this.#world = options;
     this.#random = createPrng(options.seed, `token ${client}`);
     this.#process = new ClientProcess(options.scheduler, { clock: 1, wall: 1 });
@@ -65,18 +65,18 @@ export class TokenOperator {
 
   *#live(fromMs: number): Routine {
     const { scheduler } = this.#world;
-    yield* this.#give(adminGrants);
+    yield* this.#grant(adminGrants);
     yield* this.#rest(fromMs - scheduler.now);
     while (!this.#isStopping) {
       yield* this.#rest(this.#random.between(100, 6_000));
-      yield* this.#takeAway();
+      yield* this.#restrict();
       yield* this.#rest(this.#random.between(0, 2_000));
-      yield* this.#give(adminGrants);
+      yield* this.#grant(adminGrants);
     }
     // Lets requests that were in flight at a paused member complete.
     yield* this.#process.sleep(500);
-    this.#floatsUntil = 0;
-    yield* this.#give(adminGrants, true);
+    this.#inFlightUntil = 0;
+    yield* this.#grant(adminGrants, true);
     this.isSettled = true;
   }
 
@@ -86,7 +86,7 @@ export class TokenOperator {
     while (!this.#isStopping && this.#world.scheduler.now < untilMs) yield* this.#process.sleep(100);
   }
 
-  *#takeAway(): Routine {
+  *#restrict(): Routine {
     const less = this.#random.pick<readonly SimGrant[] | "delete" | "secret">([
       "delete",
       "delete",
@@ -95,22 +95,22 @@ export class TokenOperator {
       [{ role: "acquire", names: "*" }],
       [{ role: "acquire", names: "lock-0" }],
     ]);
-    if (less === "secret") return yield* this.#give(adminGrants, true);
-    if (less !== "delete") return yield* this.#give(less);
+    if (less === "secret") return yield* this.#grant(adminGrants, true);
+    if (less !== "delete") return yield* this.#grant(less);
     this.#world.recorder.count("token deleted");
     yield* this.#change({ method: "DELETE", body: undefined });
-    this.#book.changed(this.#client, undefined, []);
+    this.#model.changed(this.#client, undefined, []);
   }
 
-  *#give(grants: readonly SimGrant[], newSecret = false): Routine {
+  *#grant(grants: readonly SimGrant[], newSecret = false): Routine {
     for (let isNew = newSecret; ; isNew = true) {
       const { body, isCertain } = yield* this.#change({ method: "PUT", body: { grants, newSecret: isNew } });
       const { token, createdAt } = body as { readonly token?: string; readonly createdAt: string };
-      const known = this.#book.of(this.#client);
+      const known = this.#model.of(this.#client);
       const secret = token ?? (known?.createdAt === createdAt ? known.secret : undefined);
       // The token was created by an attempt whose response, and therefore secret, was lost.
       if (secret === undefined) continue;
-      this.#book.changed(this.#client, { secret, createdAt }, isCertain ? grants : undefined);
+      this.#model.changed(this.#client, { secret, createdAt }, isCertain ? grants : undefined);
       return;
     }
   }
@@ -118,15 +118,15 @@ export class TokenOperator {
   /** Retries the update until it gets a definitive response. */
   *#change(
     request: Pick<HttpRequestSent, "method" | "body">,
-  ): Routine<{ readonly body: HttpAnswer["body"]; readonly isCertain: boolean }> {
+  ): Routine<{ readonly body: SimHttpResponse["body"]; readonly isCertain: boolean }> {
     const { scheduler } = this.#world;
     const sent: HttpRequestSent = { ...request, target: `/v1/tokens/${this.#client}`, headers: {} };
-    this.#book.changing(this.#client);
+    this.#model.changing(this.#client);
     for (;;) {
       const response = yield* until(this.#http.attempt(sent, attemptMs));
-      if (response === undefined) this.#floatsUntil = scheduler.now + inFlightMaxMs;
+      if (response === undefined) this.#inFlightUntil = scheduler.now + inFlightMaxMs;
       const isDone = response !== undefined && [200, 201, 404].includes(response.status);
-      if (isDone) return { body: response.body, isCertain: scheduler.now >= this.#floatsUntil };
+      if (isDone) return { body: response.body, isCertain: scheduler.now >= this.#inFlightUntil };
       // A 409 means that some member has not yet reported token support.
       if (response !== undefined && response.status !== 409 && !isUndecided(response))
         throw new Violation("tokens-are-set", JSON.stringify(response.body));

@@ -78,7 +78,7 @@ export const floors = {
  * Returns the thresholds and required events that these runs missed. `withSeldom` also requires the rare
  * events.
  */
-export function shortcomings(totals: Totals, options: { readonly withSeldom: boolean }): readonly string[] {
+export function coverageGaps(totals: Totals, options: { readonly withSeldom: boolean }): readonly string[] {
   const problems: string[] = [];
   const calm = perSecond(totals.calm);
   const safe = perSecond(totals.quorumSafe);
@@ -88,7 +88,7 @@ export function shortcomings(totals: Totals, options: { readonly withSeldom: boo
   const share = totals.unknown / Math.max(1, totals.operations);
   if (share > floors.unknownShare) problems.push(`${(100 * share).toFixed(1)}% unknown outcomes`);
   const kinds = totals.seeds >= 100 ? faultKinds.map((kind) => `fault ${kind}`) : [];
-  const wanted = [...kinds, ...sometimes, ...(options.withSeldom ? seldom : [])];
+  const wanted = [...kinds, ...commonEvents, ...(options.withSeldom ? rareEvents : [])];
   return [...problems, ...neverIn(totals, wanted)];
 }
 
@@ -97,7 +97,7 @@ export function neverIn({ counts }: Totals, wanted: readonly string[]): readonly
 }
 
 /** Events that must occur when all seeds take snapshots and change the membership. */
-export const changes: readonly string[] = [
+export const reconfigurationEvents: readonly string[] = [
   "fetch resumed",
   "fetch dropped",
   "fetch done",
@@ -112,7 +112,7 @@ export const changes: readonly string[] = [
 ];
 
 /** Events that must occur about once in 50 seeds. With 100 seeds or more, every fault kind must occur too. */
-export const sometimes: readonly string[] = [
+export const commonEvents: readonly string[] = [
   "a pipeline ended",
   "a program is told LockLostError",
   "a program is told NotAcquiredError",
@@ -198,7 +198,7 @@ export const sometimes: readonly string[] = [
 ];
 
 /** Events that must occur at least once in 1,000 seeds. */
-export const seldom: readonly string[] = [
+export const rareEvents: readonly string[] = [
   "a wait was served by another step",
   "crash: unsynced bytes zeroed",
   "damaged member refused",

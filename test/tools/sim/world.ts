@@ -22,17 +22,17 @@ import { SimDisk } from "./disk.ts";
 import { Faults, type FaultWorld } from "./faults.ts";
 import { JobRunner, SharedHolder } from "./job-runner.ts";
 import { SimMember } from "./member.ts";
-import { NamesCheck } from "./names-check.ts";
+import { NamedHolderCheck } from "./named-holder-check.ts";
 import { createSimNetwork, type SimNetwork } from "./network.ts";
 import { Pipeline } from "./pipeline.ts";
 import { isCalm, type Plan, planOf } from "./plan.ts";
-import { Program } from "./program.ts";
+import { SimApplication } from "./application.ts";
 import { isQuorumOf, Recorder, Violation } from "./recorder.ts";
 import { RedisClient } from "./redis-client.ts";
 import { createScheduler, type Scheduler } from "./scheduler.ts";
-import { TokenBook } from "./token-book.ts";
+import { TokenModel } from "./token-model.ts";
 import { access, TokenOperator } from "./token-operator.ts";
-import { Wishes } from "./wishes.ts";
+import { MembershipChanger } from "./membership-changes.ts";
 
 /** The operations completed in a phase, and its duration in true milliseconds. */
 export interface Traffic {
@@ -118,11 +118,11 @@ export class World implements FaultWorld {
   readonly recorder: Recorder;
   readonly history: HistoryWriter;
   readonly members: SimMember[] = [];
-  readonly clients: (SimClient | Program)[] = [];
+  readonly clients: (SimClient | SimApplication)[] = [];
   readonly redisClients: RedisClient[] = [];
   readonly jobRunners: JobRunner[] = [];
   readonly #pipelines: Pipeline[] = [];
-  readonly #names = new NamesCheck();
+  readonly #names = new NamedHolderCheck();
   readonly #operators: TokenOperator[] = [];
   readonly #changeWatcher: ChangeWatcher;
   readonly #resource: Resource;
@@ -130,7 +130,7 @@ export class World implements FaultWorld {
   #servingSince: number | undefined;
   #isHealed = false;
   /** When the healed cluster first had a serving leader. Liveness deadlines count from here. */
-  #wellSince: number | undefined;
+  #healthySince: number | undefined;
   #changesBefore = 0;
   /** The members that are healed and must converge. The others stay down or partitioned. */
   #core: readonly SimMember[] = [];
@@ -147,12 +147,12 @@ export class World implements FaultWorld {
     this.recorder = new Recorder({
       now: () => this.scheduler.now,
       members: () => this.members,
-      founders: membersOf(plan.members),
-      believers: () => this.#believers,
+      initialMembers: membersOf(plan.members),
+      leaseHolders: () => this.#leaseHolders,
       keepLines,
       capacity,
       wholeEvery: plan.wholeEvery,
-      look: (state, outcome) => this.#names.applied(state, outcome),
+      onFirstApply: (state, outcome) => this.#names.applied(state, outcome),
     });
     this.history = new HistoryWriter(() => this.scheduler.now);
     this.#resource = new Resource({
@@ -172,11 +172,11 @@ export class World implements FaultWorld {
 
   // ---- participants ----
 
-  get #everyClient(): readonly (SimClient | Program | RedisClient | Pipeline | JobRunner)[] {
-    return [...this.#believers, ...this.jobRunners];
+  get #everyClient(): readonly (SimClient | SimApplication | RedisClient | Pipeline | JobRunner)[] {
+    return [...this.#leaseHolders, ...this.jobRunners];
   }
 
-  get #believers(): readonly (SimClient | Program | RedisClient | Pipeline)[] {
+  get #leaseHolders(): readonly (SimClient | SimApplication | RedisClient | Pipeline)[] {
     return [...this.clients, ...this.redisClients, ...this.#pipelines];
   }
 
@@ -212,8 +212,8 @@ export class World implements FaultWorld {
           seed: this.seed,
           id,
           name,
-          founders: initialMembers.includes(id) ? initialMembers : [],
-          everybody: allMembers,
+          initialMembers: initialMembers.includes(id) ? initialMembers : [],
+          allMembers,
           scheduler: this.scheduler,
           disk: new SimDisk({
             scheduler: this.scheduler,
@@ -302,13 +302,13 @@ export class World implements FaultWorld {
   }
 
   #createClients(): void {
-    const tokenModel = this.plan.hasTokens ? new TokenBook(this.recorder) : undefined;
+    const tokenModel = this.plan.hasTokens ? new TokenModel(this.recorder) : undefined;
     for (let i = 1; i <= this.plan.clients; i++) {
       const name = `c${i}`;
       if (tokenModel !== undefined) this.#operators.push(new TokenOperator(name, tokenModel, this));
       const random = createPrng(this.seed, `client ${i}`);
       const { locks, pools, ttlMs, lockDelayMs, cancelOnDisconnect, threads } = this.plan;
-      const Client = i <= this.plan.programs ? Program : SimClient;
+      const Client = i <= this.plan.programs ? SimApplication : SimClient;
       this.clients.push(
         new Client({
           name,
@@ -333,8 +333,8 @@ export class World implements FaultWorld {
           graceMaxMs,
           // Plan overrides may make disks so slow that even a healthy cluster responds slowly.
           isPrompt: this.plan.diskMaxMs <= 20,
-          isWell: (member) =>
-            this.#wellSince !== undefined &&
+          isHealthy: (member) =>
+            this.#healthySince !== undefined &&
             this.#core.includes(member) &&
             this.recorder.isVoter(member) &&
             mayStart(member),
@@ -348,7 +348,7 @@ export class World implements FaultWorld {
           several: this.plan.several,
           ownIds: this.plan.ownIds,
           token: () => tokenModel?.of(name),
-          book: tokenModel,
+          tokenModel,
         }),
       );
     }
@@ -362,7 +362,7 @@ export class World implements FaultWorld {
     const sessionId = keysSessionId;
     this.history
       .call({ kind: "open", client: "redis", sessionId, ttlMs: endless })
-      .answered({ kind: "live", sessionRef: sessionId, ttlMs: endless, leaseMs: endless }, undefined);
+      .complete({ kind: "live", sessionRef: sessionId, ttlMs: endless, leaseMs: endless }, undefined);
     for (let i = 1; i <= redis; i++) {
       const random = createPrng(this.seed, `redis client ${i}`);
       this.redisClients.push(
@@ -498,7 +498,7 @@ export class World implements FaultWorld {
   mayLose(member: SimMember): boolean {
     // With membership changes, there is no fixed set of members that is sure to be a minority.
     if (this.plan.joiners > 0) return false;
-    const lost = this.members.filter(({ disk }) => disk.isRefused || this.#marked.has(disk));
+    const lost = this.members.filter(({ disk }) => disk.isRejected || this.#marked.has(disk));
     if (!lost.includes(member) && (lost.length + 1) * 2 >= this.members.length) return false;
     this.#marked.add(member.disk);
     return true;
@@ -521,18 +521,18 @@ export class World implements FaultWorld {
       for (const member of this.members) member.start();
       for (const operator of this.#operators) operator.start(this.plan.calmMs);
       for (const client of this.#everyClient) client.start();
-      this.#changeWatcher.ask();
+      this.#changeWatcher.poll();
       this.#faults.schedule(this.seed);
       if (this.plan.isUpgraded) this.#scheduleUpgrade();
-      if (this.plan.joiners > 0) new Wishes(this, this.plan).schedule(this.seed);
+      if (this.plan.joiners > 0) new MembershipChanger(this, this.plan).schedule(this.seed);
       this.#watch();
       this.scheduler.at(this.plan.calmMs, () => this.network.storm());
       await this.scheduler.passUntil(this.plan.calmMs + this.plan.faultyMs);
       this.#heal();
-      await this.#untilWell();
-      await this.#watchOver();
+      await this.#untilHealthy();
+      await this.#observeHealthyCluster();
       for (const client of this.#everyClient) client.stopSoon();
-      await this.#untilQuiet();
+      await this.#untilConverged();
       if (!this.#resource.isBalanced)
         throw new Violation("I11-money", "the counters do not sum to the number of writes");
       if (isCalm(this.plan) && (this.recorder.counts["leader elected"] ?? 0) > 1) {
@@ -570,7 +570,7 @@ export class World implements FaultWorld {
   #finishHistory(): History {
     const { calmMs, pools, lockDelayMs } = this.plan;
     if (this.#servingSince !== undefined) this.history.healthy(this.#servingSince, calmMs);
-    if (this.#wellSince !== undefined) this.history.healthy(this.#wellSince, this.scheduler.now);
+    if (this.#healthySince !== undefined) this.history.healthy(this.#healthySince, this.scheduler.now);
     return this.history.finish({
       capacities: new Map(numbered("pool", pools).map((name) => [name, capacity])),
       drift: this.#driftBound,
@@ -596,7 +596,7 @@ export class World implements FaultWorld {
     let completed = 0;
     let wasSafe = false;
     const sample = (): void => {
-      const now = this.history.answered;
+      const now = this.history.completedCount;
       const isSafe = this.#isQuorumSafe();
       const part = { operations: now - completed, ms: everyMs };
       if (this.#servingSince === undefined && this.leader() !== undefined)
@@ -630,7 +630,7 @@ export class World implements FaultWorld {
   }
 
   /** How long each leader has been unable to hear from a quorum. */
-  readonly #alone = new Map<SimMember, number>();
+  readonly #withoutQuorumMs = new Map<SimMember, number>();
 
   /**
    * Checks that a leader without a quorum steps down within two election timeouts (check-quorum) plus a
@@ -641,11 +641,11 @@ export class World implements FaultWorld {
     for (const member of this.members) {
       const isLeading = member.driver?.notLeading() === undefined && member.driver !== undefined;
       if (!isLeading || member.isPaused || this.#hearsQuorum(member, passedMs)) {
-        this.#alone.delete(member);
+        this.#withoutQuorumMs.delete(member);
         continue;
       }
-      const ms = (this.#alone.get(member) ?? 0) + passedMs;
-      this.#alone.set(member, ms);
+      const ms = (this.#withoutQuorumMs.get(member) ?? 0) + passedMs;
+      this.#withoutQuorumMs.set(member, ms);
       if (ms > limit) this.recorder.leadsWithoutQuorum(member, ms);
     }
   }
@@ -682,7 +682,7 @@ export class World implements FaultWorld {
     this.network.heal();
     this.network.calm();
     for (const operator of this.#operators) operator.settle();
-    for (const member of left) this.#breakForGood(member, random.chance(0.5));
+    for (const member of left) this.#breakPermanently(member, random.chance(0.5));
     for (const member of this.#core) {
       member.resume();
       // A pending injected crash would kill a member that is supposed to be healthy.
@@ -694,7 +694,7 @@ export class World implements FaultWorld {
     if (random.chance(0.5)) random.pick(this.clients).crash();
   }
 
-  #breakForGood(member: SimMember, isCutOff: boolean): void {
+  #breakPermanently(member: SimMember, isCutOff: boolean): void {
     if (!isCutOff) return member.crash("stays away");
     this.recorder.note("net", `${member.name} stays cut off`);
     for (const other of [...this.members, ...this.#everyClient]) {
@@ -708,14 +708,14 @@ export class World implements FaultWorld {
    * Waits for a serving leader. The deadline is ten election timeouts, extended while a member fetches a
    * snapshot that the quorum needs.
    */
-  async #untilWell(): Promise<void> {
+  async #untilHealthy(): Promise<void> {
     const { scheduler } = this;
     const stalledUntil = Math.max(...this.#core.map(({ disk }) => disk.stalledUntil));
     let by = Math.max(scheduler.now, stalledUntil) + this.#electionMs;
     const fetchedBy = by + fetchMsMax;
     for (;;) {
       await this.#pass(250);
-      const areDisksHealthy = this.#core.every(({ disk }) => disk.isRefused || !disk.isBroken);
+      const areDisksHealthy = this.#core.every(({ disk }) => disk.isRejected || !disk.isBroken);
       if (areDisksHealthy && this.#coreLeader() !== undefined) break;
       const isFetched = this.#core.some(({ driver }) => driver?.status().fetching !== undefined);
       if (isFetched && scheduler.now < fetchedBy) by = Math.max(by, scheduler.now + this.#electionMs);
@@ -728,7 +728,7 @@ export class World implements FaultWorld {
         throw new Violation("liveness-tokens", "a token update did not complete although a leader is serving");
       await this.#pass(250);
     }
-    this.#wellSince = scheduler.now;
+    this.#healthySince = scheduler.now;
     this.#changesBefore = this.#leaderChanges;
     this.recorder.note("run", "well");
   }
@@ -737,9 +737,9 @@ export class World implements FaultWorld {
    * Runs a read-heavy workload on the healthy cluster for long enough to detect late expiry
    * (`L10-never-late`, `L11-never-unattended`).
    */
-  async #watchOver(): Promise<void> {
+  async #observeHealthyCluster(): Promise<void> {
     const { ttlMs } = this.plan;
-    for (const client of this.clients) client.lookOn();
+    for (const client of this.clients) client.becomeReadHeavy();
     // Jobs are expensive, and a few after the last fault are enough to show a lost record.
     for (const runner of this.jobRunners) this.scheduler.after(3_000, () => runner.stopSoon());
     await this.#pass(
@@ -751,19 +751,19 @@ export class World implements FaultWorld {
    * Waits until all members have converged and all operations have completed, for at most the longest session
    * lifetime.
    */
-  async #untilQuiet(): Promise<void> {
+  async #untilConverged(): Promise<void> {
     const { scheduler } = this;
     const limit = scheduler.now + 4 * this.plan.ttlMs + 30_000;
     while (scheduler.now < limit) {
       await this.#pass(250);
-      if (this.#unrest() !== undefined) continue;
+      if (this.#whyNotConverged() !== undefined) continue;
       const changes = this.#leaderChanges - this.#changesBefore;
       // A membership change may be removing the leader, and then its successor.
       if (changes > (this.plan.joiners > 0 ? 4 : 2))
         throw new Violation("leader-stays", `${changes} leader changes in a healthy cluster`);
       return;
     }
-    throw new Violation("liveness", this.#unrest() ?? "converged only at the deadline");
+    throw new Violation("liveness", this.#whyNotConverged() ?? "converged only at the deadline");
   }
 
   /** The number of elections that no crash explains. */
@@ -785,7 +785,7 @@ export class World implements FaultWorld {
     return this.#core.find((member) => member.driver?.status().isServing === true);
   }
 
-  #unrest(): string | undefined {
+  #whyNotConverged(): string | undefined {
     const leader = this.#coreLeader();
     if (leader?.driver === undefined) return "no leader is serving";
     const { state, revision } = leader.driver.staleView();
@@ -799,7 +799,7 @@ export class World implements FaultWorld {
     const { voters, outgoing, wished: target } = leader.driver.members().configuration;
     if (outgoing.length + target.length > 0) return "a membership change has not finished";
     for (const member of this.#core) {
-      if (member.disk.isRefused || !voters.includes(member.id)) continue;
+      if (member.disk.isRejected || !voters.includes(member.id)) continue;
       const view = member.driver?.staleView();
       if (view === undefined) return `${member.name} is down`;
       if (view.revision !== revision || stateHash(view.state as LockState) !== hash) {
@@ -812,7 +812,7 @@ export class World implements FaultWorld {
 
 /** Returns true if the member can be started: its disk is usable and it has not been removed. */
 function mayStart({ disk, isGone }: SimMember): boolean {
-  return !disk.isRefused && !isGone;
+  return !disk.isRejected && !isGone;
 }
 
 function plus(a: Traffic, b: Traffic): Traffic {

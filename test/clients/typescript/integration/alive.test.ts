@@ -1,6 +1,6 @@
 /** If an application never calls `close`, the client keeps the process alive only while it holds a lock. */
 import { afterEach, expect, it } from "vitest";
-import { endAll, type Running, startFile } from "../../../cli/process.ts";
+import { endAll, type RunningProcess, startFile } from "../../../cli/process.ts";
 import { root } from "../../../support/root.ts";
 import { withServerForEach } from "./server.ts";
 
@@ -8,7 +8,7 @@ const setup = withServerForEach();
 
 afterEach(() => endAll());
 
-function program(work: string, options: string): Running {
+function program(work: string, options: string): RunningProcess {
   const code = `import { createHoldfast } from "holdfast";
     const holdfast = createHoldfast(${options});
     ${work}
@@ -28,7 +28,7 @@ it.each([
 
 it("the process stays alive and keeps its lock while the lock is held", async () => {
   const running = program('await holdfast.lock("a");', "{ ttlMs: 3000 }");
-  await running.said("stdout", /done/);
+  await running.waitForOutput("stdout", /done/);
   const ended = running.ended.then(() => "ended");
   const later = new Promise((resolve) => setTimeout(resolve, 4_000, "lives"));
 

@@ -13,7 +13,7 @@ import { createConnectedHost } from "../../../../src/clients/typescript/connecti
 import { type ClientHost, machineHost } from "../../../../src/clients/typescript/host.ts";
 import type { Ending } from "../../../../src/clients/typescript/http-types.ts";
 import { createRequests, type Requests } from "../../../../src/clients/typescript/requests.ts";
-import { answerLate, forgetLateNames } from "../../../support/late-names.ts";
+import { delayLookup, restoreLookup } from "../../../support/slow-dns.ts";
 
 interface Frame {
   readonly n: number;
@@ -33,7 +33,7 @@ interface Stub {
 let cleanups: (() => void)[] = [];
 
 afterEach(() => {
-  forgetLateNames();
+  restoreLookup();
   for (const cleanup of cleanups) cleanup();
   cleanups = [];
 });
@@ -293,7 +293,7 @@ describe("a DNS lookup that takes longer than the request timeout", () => {
   ])("is reused by a later request (%s client)", async (kind, createHost) => {
     const node = await stub(({ n }, socket) => socket.send(responseFrame(n)));
     let lookups = 0;
-    answerLate(`${kind}.example`, async () => {
+    delayLookup(`${kind}.example`, async () => {
       lookups += 1;
       await new Promise((resolve) => setTimeout(resolve, 1_200));
     });

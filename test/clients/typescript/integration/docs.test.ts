@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { createHoldfast } from "../../../../src/index.ts";
-import { type Running, startServer, until } from "../../../server/frontend/http/harness.ts";
+import { type ServerFixture, startServer, until } from "../../../server/frontend/http/harness.ts";
 import { freePorts } from "../../../support/ports.ts";
 
 const docs = new URL("../../../../docs/", import.meta.url);
@@ -52,7 +52,7 @@ const drivers: Readonly<Record<string, () => Promise<void>>> = {
 };
 
 let port = 0;
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer({ http: { urlOf: () => undefined } });

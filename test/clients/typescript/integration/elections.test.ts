@@ -1,6 +1,6 @@
 /** Tests elections, retries of lost work, hooks and health checks on a cluster in virtual time. */
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { lockNameFault } from "../../../../src/api/names.ts";
+import { lockNameErrorOf } from "../../../../src/api/names.ts";
 import {
   type Holdfast,
   type HoldfastOptions,
@@ -196,7 +196,7 @@ describe("the client", () => {
     const names = inputs.map(nameOf);
 
     expect(new Set(names).size).toBe(inputs.length);
-    for (const name of names) expect([name, lockNameFault(name)]).toEqual([name, undefined]);
+    for (const name of names) expect([name, lockNameErrorOf(name)]).toEqual([name, undefined]);
     expect(nameOf("customer-42")).toBe("customer-42");
     // The names need no percent-encoding in a URL path.
     for (const name of names) expect(encodeURIComponent(name).replaceAll("%40", "@")).toBe(name);

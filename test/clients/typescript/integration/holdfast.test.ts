@@ -11,7 +11,7 @@ import {
   RefusedError,
   UnavailableError,
 } from "../../../../src/index.ts";
-import { nobodyAt } from "../../../cli/stub.ts";
+import { unreachableOrigin } from "../../../cli/stub.ts";
 import { until } from "../../../server/frontend/http/harness.ts";
 import { scaled } from "../../../support/scale.ts";
 import { withServerForEach } from "./server.ts";
@@ -113,7 +113,7 @@ describe("a lock", () => {
   });
 
   it("stops waiting immediately on abort, even if no node is reachable", async () => {
-    const lost = client({ endpoints: [await nobodyAt()] });
+    const lost = client({ endpoints: [await unreachableOrigin()] });
 
     expect(await failureOf(lost.lock("x", { signal: AbortSignal.timeout(20) }))).toMatchObject({
       name: "TimeoutError",
@@ -121,7 +121,7 @@ describe("a lock", () => {
   });
 
   it("with an invalid name is rejected before any request is sent", async () => {
-    expect(await failureOf(client({ endpoints: [await nobodyAt()] }).lock("a//b"))).toMatchObject({
+    expect(await failureOf(client({ endpoints: [await unreachableOrigin()] }).lock("a//b"))).toMatchObject({
       code: "invalid",
     });
   });
@@ -266,7 +266,7 @@ describe("a semaphore", () => {
 
 describe("an acquire", () => {
   it("throws UnavailableError, not a contention error, if the cluster is unreachable", async () => {
-    const lost = client({ endpoints: [await nobodyAt()], timeoutMs: 200 });
+    const lost = client({ endpoints: [await unreachableOrigin()], timeoutMs: 200 });
 
     expect(await failureOf(lost.lock("x"))).toBeInstanceOf(UnavailableError);
     expect(await failureOf(lost.tryLock("x"))).toBeInstanceOf(UnavailableError);

@@ -29,6 +29,6 @@ it.runIf(hasPython)("the Python client strips terminal control characters from l
   const program = new Program(["-c", code], { HOLDFAST_ENDPOINTS: setup.server.url });
   await program.ended;
 
-  expect(program.text).toMatch(/all is well/);
-  expect(program.text.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\u202e]/u);
+  expect(program.output).toMatch(/all is well/);
+  expect(program.output.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\u202e]/u);
 });

@@ -4,7 +4,7 @@
  */
 import { afterEach, beforeEach } from "vitest";
 import { createHoldfast, type Holdfast, type HoldfastOptions } from "../../../../src/index.ts";
-import { delegate, type Running, startServer } from "../../../server/frontend/http/harness.ts";
+import { delegate, type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
 
 export interface Delays {
   /** Delays in ms: `before` a proposal reaches the node, and `after` it, before the response is sent. */
@@ -13,7 +13,7 @@ export interface Delays {
 }
 
 export interface LibrarySetup {
-  server: Running;
+  server: ServerFixture;
   proposals: Delays;
   /** How many of the next proposals are applied but reported as indeterminate. */
   doubts: number;
@@ -34,7 +34,7 @@ export function withServerForEach(): LibrarySetup {
   const cleanups: (() => unknown)[] = [];
   const noFaults = { proposals: {}, doubts: 0, renewals: {} };
   const setup: LibrarySetup = {
-    server: undefined as unknown as Running,
+    server: undefined as unknown as ServerFixture,
     ...noFaults,
     answered: 0,
     client(options = {}) {
@@ -47,7 +47,7 @@ export function withServerForEach(): LibrarySetup {
   beforeEach(async () => {
     Object.assign(setup, noFaults, { answered: 0 });
     setup.server = await startServer({
-      http: { answered: () => setup.answered++, urlOf: () => undefined },
+      http: { onResponse: () => setup.answered++, urlOf: () => undefined },
       wrap: (node) =>
         delegate(node, {
           keepAlive(item, reply) {

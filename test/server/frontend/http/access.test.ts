@@ -3,19 +3,19 @@
  */
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { isAllowed, type Role, roles } from "../../../../src/api/access.ts";
+import { isAllowed, type AccessRole, roles } from "../../../../src/api/access.ts";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { isToken, tokenBytes, tokenIdOf, tokenOf } from "../../../../src/api/tokens.ts";
 import type { AuditEntry } from "../../../../src/server/frontend/handlers/contract.ts";
 import { refOf } from "../../../../src/server/frontend/handlers/request/session-ref.ts";
-import { type Answer, appFor, followerOf, type Running, startServer, stubNode } from "./harness.ts";
+import { type ApiTestResponse, appFor, followerOf, type ServerFixture, startServer, stubNode } from "./harness.ts";
 
 const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
 const other = tokenOf(new Uint8Array(tokenBytes).fill(8));
 const audited: AuditEntry[] = [];
-let anonymous: Role = "none";
-let server: Running;
+let anonymous: AccessRole = "none";
+let server: ServerFixture;
 
 const access = {
   adminHash: () => createHash("sha256").update(token).digest("hex"),
@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 /** Requests the route with a name or ID that does not exist. */
-function send(id: (typeof routeIds)[number], headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
+function send(id: (typeof routeIds)[number], headers: Readonly<Record<string, string>> = {}): Promise<ApiTestResponse> {
   const route = routeOf(id);
   const path = templateOf(route).replace(/\{\w+\}/, "a-name-of-nothing");
   return server.request(route.method, path, undefined, headers);

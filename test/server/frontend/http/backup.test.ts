@@ -3,9 +3,9 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createLockState } from "../../../../src/core/locks/packed/state.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { SnapshotReader } from "../../../../src/server/node/snapshot-reader.ts";
-import { type Running, type Served, type ServeOptions, serve, startServer, stubNode } from "./harness.ts";
+import { type ServerFixture, type ServedNode, type ServeOptions, serve, startServer, stubNode } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer();
@@ -50,7 +50,7 @@ describe("a backup", () => {
     snapshot: HoldfastNode["snapshot"],
     parts: readonly (number | undefined)[] = [],
     limits: ServeOptions["limits"] = {},
-  ): Promise<Served> => {
+  ): Promise<ServedNode> => {
     const remaining = [...parts];
     return serve(
       stubNode({

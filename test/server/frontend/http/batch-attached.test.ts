@@ -37,7 +37,7 @@ it("a batch in flight keeps its claim waiting when another request for that clai
   await until(() => held === 1);
 
   single.socket.end();
-  await single.answer();
+  await single.receive();
   // Once later requests complete, any command that the disconnect caused has been applied.
   await server.openSession();
   await server.openSession();

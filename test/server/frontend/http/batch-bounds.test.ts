@@ -3,9 +3,9 @@
  * session's worth of ended holds.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Json, type Running, startServer, until } from "./harness.ts";
+import { type Json, type ServerFixture, startServer, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer({ http: { batchBytes: 1_048_576 } });

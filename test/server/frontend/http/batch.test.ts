@@ -5,19 +5,19 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import {
-  type Answer,
+  type ApiTestResponse,
   appFor,
   delegate,
   followerOf,
   type Json,
-  type Running,
+  type ServerFixture,
   rawConnection,
   startServer,
   stubNode,
   until,
 } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let names = 0;
 let mine: string;
 let theirs: string;
@@ -38,7 +38,7 @@ interface Result {
 function batch(
   operations: readonly unknown[],
   headers: Readonly<Record<string, string>> = {},
-): Promise<Answer> {
+): Promise<ApiTestResponse> {
   return server.request("POST", "/v1/batch", { operations }, headers);
 }
 
@@ -49,7 +49,7 @@ async function resultsOf(operations: readonly unknown[]): Promise<readonly Resul
 }
 
 /** Masks the fields that differ between requests: the request ID, timestamps and caller-chosen IDs. */
-function comparable({ status, body }: Result | Answer): unknown {
+function comparable({ status, body }: Result | ApiTestResponse): unknown {
   const text = JSON.stringify({ status, body }, (key, value) =>
     [
       "instance",
@@ -112,7 +112,7 @@ describe("batch operations", () => {
     ];
     const batched = await resultsOf(operations(`batched-${n}`));
 
-    const standalone: Answer[] = [];
+    const standalone: ApiTestResponse[] = [];
     for (const { op, ...fields } of operations(`alone-${n}`)) {
       const { sessionId, claimId, ...rest } = fields as { sessionId: string; claimId: string };
       if (op === "acquire") standalone.push(await server.request("POST", "/v1/claims", fields));
@@ -126,7 +126,7 @@ describe("batch operations", () => {
       200, 423, 200, 404, 410, 422, 409, 403, 200, 404, 200, 422, 410, 404, 200, 404,
     ]);
     for (const [i, result] of batched.entries()) {
-      expect(comparable(result), `operation ${i}`).toEqual(comparable(standalone[i] as Answer));
+      expect(comparable(result), `operation ${i}`).toEqual(comparable(standalone[i] as ApiTestResponse));
     }
     expect(JSON.stringify(batched)).not.toContain(theirs);
     expect(JSON.stringify(batched)).not.toContain(mine);
@@ -338,7 +338,7 @@ describe("a client disconnect during a batch", () => {
    * Starts a server on which one batch operation never completes, so that the test controls when the client
    * disconnects.
    */
-  async function withStuck(): Promise<{ running: Running; sessionId: string; stuck: () => number }> {
+  async function withStuck(): Promise<{ running: ServerFixture; sessionId: string; stuck: () => number }> {
     let stuck = 0;
     const running = await startServer({
       wrap: (node) =>
@@ -397,7 +397,7 @@ describe("a client disconnect during a batch", () => {
     const connection = rawConnection(running.server.port, formatBatchRequest([{ op: "get", claimId: "w" }]));
     await until(() => delayedReads.length === 1);
     connection.socket.end();
-    await connection.answer();
+    await connection.receive();
     await running.request("GET", "/livez");
 
     for (const resume of delayedReads) resume();

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
-import { appFor, followerOf, rawConnection, type Served, serve, stubNode } from "./harness.ts";
+import { appFor, followerOf, rawConnection, type ServedNode, serve, stubNode } from "./harness.ts";
 
 /** The stub node throws if a request reaches it. */
 const { app } = appFor(stubNode({ status: () => followerOf(undefined) }), {
@@ -94,8 +94,8 @@ describe("GET /openapi.json", () => {
 });
 
 describe("host and origin checks over a real connection", () => {
-  let leader: Served;
-  let follower: Served;
+  let leader: ServedNode;
+  let follower: ServedNode;
 
   beforeAll(async () => {
     leader = await serve(stubNode({ propose: (_proposal, reply) => reply({ kind: "indeterminate" }) }));
@@ -131,6 +131,6 @@ describe("host and origin checks over a real connection", () => {
       "GET http://evil.example/v1/cluster HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n",
     ],
   ])("reject %s", async (_name, text) => {
-    expect(await rawConnection(leader.server.port, text).answer()).toMatch(/^HTTP\/1.1 421 /);
+    expect(await rawConnection(leader.server.port, text).receive()).toMatch(/^HTTP\/1.1 421 /);
   });
 });

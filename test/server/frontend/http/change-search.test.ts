@@ -1,14 +1,14 @@
 /** Tests the cost of one scan of the change log, measured in resource names visited. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { type Caller, hasRole, rightTo, roles } from "../../../../src/api/access.ts";
+import { type Caller, hasRole, createRoleFilter, roles } from "../../../../src/api/access.ts";
 import { present } from "../../../../src/base/assert.ts";
-import { ChangeTexts } from "../../../../src/server/frontend/handlers/watch/change-json.ts";
+import { ChangeJsonCache } from "../../../../src/server/frontend/handlers/watch/change-json.ts";
 import {
   ChangeFilter,
   changesAfter,
-  type Found,
-  Newest,
+  type ChangeScanResult,
+  LatestChangesScan,
 } from "../../../../src/server/frontend/handlers/watch/change-search.ts";
 import type { Change, Changes } from "../../../../src/server/node/change-feed.ts";
 import { check } from "../../../support/prop.ts";
@@ -39,14 +39,14 @@ const grants = Array.from({ length: 64 }, (_, i) => ({ role: "read", names: `tea
 const filterFor = (caller: Caller): ChangeFilter => new ChangeFilter(caller, {});
 const reader = filterFor({ grants: [...grants, { role: "read", names: "open/" }] });
 
-const idsIn = ({ texts }: Pick<Found, "texts">): readonly string[] =>
+const idsIn = ({ serialized: texts }: Pick<ChangeScanResult, "texts">): readonly string[] =>
   texts.changes.map((text) => JSON.parse(text).claimId);
 
 it("a change log scan stops at a revision boundary, and the next scan resumes there", () => {
   const changes = changesOf(2_500);
-  const cache = new ChangeTexts();
+  const cache = new ChangeJsonCache();
   const found: string[] = [];
-  const scans: Found[] = [];
+  const scans: ChangeScanResult[] = [];
 
   for (let since = 0, hasMore = true; hasMore; ) {
     const scan = changesAfter(changes, { since, now: 1_250 }, reader, cache);
@@ -62,15 +62,15 @@ it("a change log scan stops at a revision boundary, and the next scan resumes th
 
 it("a search for the newest changes spans several scans and returns them once, at the end", () => {
   const changes = changesOf(2_500);
-  const cache = new ChangeTexts();
-  const newest = new Newest(20, 1_250);
-  const scans = [newest.goOn(changes, reader, cache)];
-  while (scans.at(-1)?.hasMore === true) scans.push(newest.goOn(changes, reader, cache));
+  const cache = new ChangeJsonCache();
+  const newest = new LatestChangesScan(20, 1_250);
+  const scans = [newest.resume(changes, reader, cache)];
+  while (scans.at(-1)?.hasMore === true) scans.push(newest.resume(changes, reader, cache));
 
   expect(idsIn(present(scans.at(-1), "a scan"))).toEqual(
     Array.from({ length: 20 }, (_, i) => `c-${100 * (i + 5)}`),
   );
-  expect(scans.slice(0, -1).flatMap(({ texts }) => texts.changes)).toEqual([]);
+  expect(scans.slice(0, -1).flatMap(({ serialized: texts }) => texts.changes)).toEqual([]);
   for (const { names } of scans) expect(names).toBeLessThan(scanNamesMax + 2 * resourcesPerClaim);
 });
 
@@ -84,7 +84,7 @@ it("the precompiled permission check agrees with hasRole for any grants and name
   const grant = fc.record({ role: fc.constantFrom(...roles), names });
   check(
     fc.property(fc.array(grant, { maxLength: 6 }), names, (given, requested) => {
-      expect(rightTo({ grants: given }, "read")(requested)).toBe(hasRole({ grants: given }, "read", requested));
+      expect(createRoleFilter({ grants: given }, "read")(requested)).toBe(hasRole({ grants: given }, "read", requested));
     }),
     2_000,
     200,

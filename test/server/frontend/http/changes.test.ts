@@ -2,13 +2,13 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Changes } from "../../../../src/server/node/change-feed.ts";
 import {
-  type Answer,
-  closedAccess,
+  type ApiTestResponse,
+  securedAccess,
   delegate,
   firstToken as first,
   followerOf,
   type Json,
-  type Running,
+  type ServerFixture,
   rawConnection,
   serve,
   startServer,
@@ -16,7 +16,7 @@ import {
   until,
 } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let sessionId: string;
 /** While true, the node acts as a follower. */
 let isFollower = false;
@@ -25,7 +25,7 @@ let statusCalls = 0;
 
 beforeAll(async () => {
   server = await startServer({
-    http: { access: () => closedAccess, connections: 2_000 },
+    http: { access: () => securedAccess, connections: 2_000 },
     wrap: (node) =>
       delegate(node, {
         notLeading: () => (isFollower ? { kind: "not-leader", leader: "n1" } : node.notLeading()),
@@ -40,10 +40,10 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const send = (method: string, path: string, body?: object, token = first): Promise<Answer> =>
+const send = (method: string, path: string, body?: object, token = first): Promise<ApiTestResponse> =>
   server.request(method, path, body, { "holdfast-token": token });
 
-const changes = (query = "", token?: string): Promise<Answer> =>
+const changes = (query = "", token?: string): Promise<ApiTestResponse> =>
   send("GET", `/v1/changes${query}`, undefined, token);
 
 async function acquire(lock: string, more: object = {}): Promise<string> {
@@ -51,11 +51,11 @@ async function acquire(lock: string, more: object = {}): Promise<string> {
   return body["claimId"] as string;
 }
 
-const release = (claimId: string): Promise<Answer> => send("DELETE", `/v1/claims/${claimId}`, { sessionId });
+const release = (claimId: string): Promise<ApiTestResponse> => send("DELETE", `/v1/claims/${claimId}`, { sessionId });
 
 const now = async (): Promise<number> => (await changes()).body["revision"] as number;
 
-function summarize({ body }: Answer): readonly string[] {
+function summarize({ body }: ApiTestResponse): readonly string[] {
   return (body["changes"] as readonly Json[]).map((change) => {
     const resources = change["resources"] as readonly { lock?: string; semaphore?: string }[];
     return `${resources.map(({ lock, semaphore }) => lock ?? semaphore).join("+")} ${change["reason"] ?? change["state"]}`;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Answer, type Json, type Running, startServer, until } from "./harness.ts";
+import { type ApiTestResponse, type Json, type ServerFixture, startServer, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let names = 0;
 
 beforeAll(async () => {
@@ -18,11 +18,11 @@ async function arrange(): Promise<{ lock: string; path: string; mine: string; th
   return { lock, path: `/v1/locks/${lock}:acquire`, mine, theirs };
 }
 
-function acquire(path: string, body: object): Promise<Answer> {
+function acquire(path: string, body: object): Promise<ApiTestResponse> {
   return server.request("POST", path, body);
 }
 
-function release(claimId: string, sessionId: string): Promise<Answer> {
+function release(claimId: string, sessionId: string): Promise<ApiTestResponse> {
   return server.request("DELETE", `/v1/claims/${claimId}`, undefined, { "holdfast-session": sessionId });
 }
 

@@ -3,14 +3,14 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { NodeStatus, NotLeading } from "../../../../src/server/node/contract.ts";
 import { expectDocumented } from "./documented.ts";
 import { type FrameClient, openFrames } from "./frame-client.ts";
-import { delegate, type Running, rawConnection, startServer, until } from "./harness.ts";
+import { delegate, type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let client: FrameClient;
 let session: string;
 
 beforeAll(async () => {
-  server = await startServer({ limits: { framesUnanswered: 20, urlCharacters: 500 } });
+  server = await startServer({ limits: { pendingFrames: 20, urlCharacters: 500 } });
   client = await openFrames(server.url);
   session = await server.openSession();
 });
@@ -27,17 +27,17 @@ async function rejectionOf(opening: Promise<FrameClient>): Promise<string> {
 
 describe("a request over WebSocket", () => {
   it("gets the same response as over HTTP", async () => {
-    const opened = await client.ask("POST", "/v1/sessions", { sessionId: "framed-session-1", ttlMs: 15_000 });
+    const opened = await client.request("POST", "/v1/sessions", { sessionId: "framed-session-1", ttlMs: 15_000 });
     expect(opened.status).toBe(201);
     expectDocumented("POST", "/v1/sessions", opened);
-    const held = await client.ask("POST", "/v1/locks/a:acquire", { claimId: "a-1" }, "framed-session-1");
+    const held = await client.request("POST", "/v1/locks/a:acquire", { claimId: "a-1" }, "framed-session-1");
     expect(held).toMatchObject({
       status: 200,
       body: { state: "held", claimId: "a-1", fence: expect.any(Number) },
     });
-    const found = await client.ask("GET", "/v1/locks/a?consistency=stale");
+    const found = await client.request("GET", "/v1/locks/a?consistency=stale");
     expect(found).toMatchObject({ status: 200, body: { state: "held" } });
-    const released = await client.ask("DELETE", "/v1/claims/a-1", { sessionId: "framed-session-1" });
+    const released = await client.request("DELETE", "/v1/claims/a-1", { sessionId: "framed-session-1" });
     expect(released).toMatchObject({ status: 200, body: { state: "ended" } });
   });
 
@@ -54,20 +54,20 @@ describe("a request over WebSocket", () => {
     ["GET", "/v1/connect", "bad-request"],
     ["GET", "/metrics", "bad-request"],
   ])("%s %s is rejected with %s", async (method, path, code, body?: object) => {
-    const { status, body: problem } = await client.ask(method, path, body);
+    const { status, body: problem } = await client.request(method, path, body);
     expect(problem).toMatchObject({ code, status, detail: expect.any(String) });
   });
 
   it("with an unknown field is rejected under its request number", async () => {
     client.send({ n: 77, method: "GET", path: "/v1/cluster", headers: {} });
-    expect(await client.answer(77)).toMatchObject({ status: 422, body: { code: "invalid" } });
+    expect(await client.responseTo(77)).toMatchObject({ status: 422, body: { code: "invalid" } });
   });
 });
 
 describe("a waiting claim over WebSocket", () => {
   it("gets its response on grant without blocking later requests", async () => {
     const other = await server.openSession();
-    await client.ask("POST", "/v1/locks/w:acquire", { claimId: "w-1" }, session);
+    await client.request("POST", "/v1/locks/w:acquire", { claimId: "w-1" }, session);
     client.send({
       n: 1001,
       method: "POST",
@@ -75,14 +75,14 @@ describe("a waiting claim over WebSocket", () => {
       body: { sessionId: other, claimId: "w-2", waitMs: 60_000 },
     });
     await until(() => client.frames.flat().some(({ n, status }) => n === 1001 && status === 102));
-    expect((await client.ask("GET", "/v1/claims/w-2?pollMs=0")).status).toBe(202);
-    await client.ask("DELETE", "/v1/claims/w-1", {}, session);
-    expect(await client.answer(1001)).toMatchObject({ status: 200, body: { state: "held", claimId: "w-2" } });
+    expect((await client.request("GET", "/v1/claims/w-2?pollMs=0")).status).toBe(202);
+    await client.request("DELETE", "/v1/claims/w-1", {}, session);
+    expect(await client.responseTo(1001)).toMatchObject({ status: 200, body: { state: "held", claimId: "w-2" } });
   });
 
   it("is cancelled when the connection closes", async () => {
     const closing = await openFrames(server.url);
-    await client.ask("POST", "/v1/locks/g:acquire", { claimId: "g-1" }, session);
+    await client.request("POST", "/v1/locks/g:acquire", { claimId: "g-1" }, session);
     const body = { claimId: "g-2", waitMs: 60_000, sessionId: await server.openSession() };
     closing.send({ n: 1, method: "POST", path: "/v1/locks/g:acquire", body });
     const stateOf = (): string | undefined => server.node.staleView().state.claims.get("g-2")?.state;
@@ -97,11 +97,11 @@ describe("a WebSocket frame", () => {
     const before = client.frames.length;
     const list = [2001, 2002, 2003].map((n) => ({ n, method: "GET", path: "/v1/cluster" }));
     client.send(list);
-    await client.answer(2003);
+    await client.responseTo(2003);
     const frame = client.frames[before];
     expect(frame).toHaveLength(3);
     client.send([]);
-    expect((await client.ask("GET", "/v1/cluster")).status).toBe(200);
+    expect((await client.request("GET", "/v1/cluster")).status).toBe(200);
   });
 
   it.each([
@@ -139,11 +139,11 @@ describe("a WebSocket frame", () => {
   it("of responses stays bounded in size, however many requests arrive in one turn", async () => {
     const reader = await openFrames(server.url);
     const metadata = { much: "x".repeat(4_000) };
-    for (let i = 0; i < 50; i++) await reader.ask("POST", "/v1/sessions", { label: "long", metadata });
+    for (let i = 0; i < 50; i++) await reader.request("POST", "/v1/sessions", { label: "long", metadata });
     const before = reader.frames.length;
 
     reader.send([1001, 1002, 1003, 1004].map((n) => ({ n, method: "GET", path: "/v1/sessions" })));
-    const pages = await Promise.all([1001, 1002, 1003, 1004].map((n) => reader.answer(n)));
+    const pages = await Promise.all([1001, 1002, 1003, 1004].map((n) => reader.responseTo(n)));
 
     expect(pages.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
     expect(reader.frames.length - before).toBeGreaterThan(1);
@@ -153,7 +153,7 @@ describe("a WebSocket frame", () => {
   it("has its requests beyond the connection's in-flight limit rejected as overloaded", async () => {
     const busy = await openFrames(server.url);
     const sessionId = await server.openSession();
-    await client.ask("POST", "/v1/locks/many:acquire", { claimId: "many" }, session);
+    await client.request("POST", "/v1/locks/many:acquire", { claimId: "many" }, session);
     const waiting = Array.from({ length: 21 }, (_, n) => ({
       n,
       method: "POST",
@@ -161,7 +161,7 @@ describe("a WebSocket frame", () => {
       body: { sessionId, claimId: `many-${n}`, waitMs: 60_000 },
     }));
     busy.send(waiting);
-    expect(await busy.answer(20)).toMatchObject({
+    expect(await busy.responseTo(20)).toMatchObject({
       status: 503,
       body: { code: "overloaded", reason: "connection" },
     });
@@ -186,7 +186,7 @@ describe("a WebSocket connection", () => {
     dead.socket.pong = () => undefined;
     await until(() => dead.closed() !== undefined);
     expect(dead.closed()?.[0]).toBe(1006);
-    expect((await alive.ask("GET", "/v1/cluster")).status).toBe(200);
+    expect((await alive.request("GET", "/v1/cluster")).status).toBe(200);
     await pinging.close();
     await until(() => alive.closed() !== undefined);
     expect(alive.closed()?.[0]).toBe(1001);
@@ -199,7 +199,7 @@ describe("a WebSocket connection", () => {
     const requestCount = 3_000;
     for (let n = 0; n < requestCount; n++) slow.send({ n, method: "GET", path: "/v1/cluster" });
     slow.socket.resume();
-    await slow.answer(requestCount - 1);
+    await slow.responseTo(requestCount - 1);
     expect(slow.frames.flat()).toHaveLength(requestCount);
     await small.close();
   });
@@ -209,7 +209,7 @@ it("a stopping node fails both pending and new WebSocket requests with shutting-
   const stopping = await startServer();
   const busy = await openFrames(stopping.url);
   const [one, two] = [await stopping.openSession(), await stopping.openSession()];
-  await busy.ask("POST", "/v1/locks/s:acquire", { sessionId: one });
+  await busy.request("POST", "/v1/locks/s:acquire", { sessionId: one });
   busy.send({
     n: 900,
     method: "POST",
@@ -220,7 +220,7 @@ it("a stopping node fails both pending and new WebSocket requests with shutting-
 
   const closed = stopping.server.close();
   busy.send({ n: 901, method: "POST", path: "/v1/sessions" });
-  const responses = [await busy.answer(900), await busy.answer(901)];
+  const responses = [await busy.responseTo(900), await busy.responseTo(901)];
   await closed;
   stopping.stop();
 
@@ -230,7 +230,7 @@ it("a stopping node fails both pending and new WebSocket requests with shutting-
 describe("WebSocket requests to a node that is not the leader", () => {
   const elsewhere: NotLeading = { kind: "not-leader", leader: "n2" };
   let isDeposed = false;
-  let moving: Running;
+  let moving: ServerFixture;
 
   beforeAll(async () => {
     moving = await startServer({
@@ -250,7 +250,7 @@ describe("WebSocket requests to a node that is not the leader", () => {
     const moved = await openFrames(moving.url);
     isDeposed = true;
     moved.send({ n: 5, method: "GET", path: "/v1/locks/a%20b" });
-    expect(await moved.answer(5)).toMatchObject({
+    expect(await moved.responseTo(5)).toMatchObject({
       status: 307,
       location: "http://127.0.0.1:7401/v1/locks/a%20b",
       body: { code: "not-leader" },
@@ -270,7 +270,7 @@ describe("WebSocket requests to a node that is not the leader", () => {
     isRedirecting = true;
 
     for (let i = 0; i < 2; i++)
-      expect(await moved.ask("GET", "/v1/locks/a")).toMatchObject({
+      expect(await moved.request("GET", "/v1/locks/a")).toMatchObject({
         status: 307,
         location: `${longUrl}/v1/locks/a`,
       });
@@ -283,7 +283,7 @@ describe("WebSocket requests to a node that is not the leader", () => {
     const text = "GET /v1/connect HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade, close\r\n";
     const key = "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
     const { port } = moving.server;
-    const response = await rawConnection(port, `${text}Upgrade: websocket\r\n${key}\r\n`).answer();
+    const response = await rawConnection(port, `${text}Upgrade: websocket\r\n${key}\r\n`).receive();
     expect(response).toMatch(/^HTTP\/1.1 307 /);
     expect(response.toLowerCase()).toContain("location: http://127.0.0.1:7401/v1/connect\r\n");
   });
@@ -297,9 +297,9 @@ describe("an HTTP request with an Upgrade header that the server does not act on
     const rest = `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
     const connection = rawConnection(server.server.port, head + upgrade + rest);
     const isComplete = (text: string): boolean => text.includes("upgraded-session");
-    expect(await connection.answer(isComplete)).toMatch(/^HTTP\/1.1 201 /);
+    expect(await connection.receive(isComplete)).toMatch(/^HTTP\/1.1 201 /);
     connection.socket.write("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
-    expect(await connection.answer()).toContain('{"status":"ok"}');
+    expect(await connection.receive()).toContain('{"status":"ok"}');
   });
 
   it("is served when its body arrives after the headers, as from Java's client", async () => {
@@ -308,10 +308,10 @@ describe("an HTTP request with an Upgrade header that the server does not act on
     const rest = `Upgrade: h2c\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n`;
     const connection = rawConnection(server.server.port, head + rest);
     // Once a later request completes, the node has read these headers.
-    await client.ask("GET", "/v1/cluster");
+    await client.request("GET", "/v1/cluster");
     connection.socket.write(body);
 
-    expect(await connection.answer()).toMatch(/^HTTP\/1.1 201 /);
+    expect(await connection.receive()).toMatch(/^HTTP\/1.1 201 /);
   });
 
   it.each([
@@ -322,11 +322,11 @@ describe("an HTTP request with an Upgrade header that the server does not act on
     const head = `GET /v1/connect HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade, close\r\n${key}`;
     const type = "Upgrade: websocket\r\nContent-Type: application/json\r\n";
     const connection = rawConnection(server.server.port, `${head}${type}${length}\r\n\r\n`);
-    await client.ask("GET", "/v1/cluster");
+    await client.request("GET", "/v1/cluster");
     connection.socket.write(body);
 
-    expect(await connection.answer()).toMatch(/^HTTP\/1.1 4\d\d /);
-    expect((await client.ask("GET", "/v1/cluster")).status).toBe(200);
+    expect(await connection.receive()).toMatch(/^HTTP\/1.1 4\d\d /);
+    expect((await client.request("GET", "/v1/cluster")).status).toBe(200);
   });
 
   it.each([
@@ -340,7 +340,7 @@ describe("an HTTP request with an Upgrade header that the server does not act on
       const requestLine = body === "" ? "GET /v1/locks/b" : "POST /v1/sessions";
       const length = `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
       const head = `${requestLine} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n`;
-      const { answer: readResponse } = rawConnection(server.server.port, `${first}${head}${headers}${length}\r\n${body}`);
+      const { receive: readResponse } = rawConnection(server.server.port, `${first}${head}${headers}${length}\r\n${body}`);
       const statusesIn = (text: string): readonly string[] =>
         [...text.matchAll(/HTTP\/1.1 (\d+)/g)].map(([, status = ""]) => status);
 
@@ -354,7 +354,7 @@ describe("an HTTP request with an Upgrade header that the server does not act on
     const head = "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nUser-Agent: curl/8.14.1\r\nAccept: */*\r\n";
     const upgrade =
       "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA\r\n";
-    const { answer: readResponse } = rawConnection(server.server.port, `${head}${upgrade}\r\n`);
+    const { receive: readResponse } = rawConnection(server.server.port, `${head}${upgrade}\r\n`);
 
     expect(await readResponse((text) => text.includes("}"))).toContain('"ok"');
   });

@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "v
 import {
   delegate,
   followerOf,
-  type Running,
-  type Served,
+  type ServerFixture,
+  type ServedNode,
   serve,
   startServer,
   stubNode,
@@ -29,8 +29,8 @@ const { openSession } = (await import(page.href)) as {
   openSession(url: string, options?: object): Promise<Session>;
 };
 
-let server: Running;
-let follower: Served;
+let server: ServerFixture;
+let follower: ServedNode;
 let failsKeepAlives = false;
 
 beforeAll(async () => {

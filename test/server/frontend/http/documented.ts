@@ -19,7 +19,7 @@ const validators = new Map<string, ValidateFunction>();
 const seen = new Set<string>();
 
 /** Returns the responses that tests in this process have seen, each as `route status code`. */
-export function metAnswers(): ReadonlySet<string> {
+export function seenResponses(): ReadonlySet<string> {
   return seen;
 }
 

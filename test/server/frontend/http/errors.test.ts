@@ -12,8 +12,8 @@ import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { Files, issued } from "../../../support/certificates.ts";
 import { expectDocumented } from "./documented.ts";
 import {
-  type Answer,
-  type Running,
+  type ApiTestResponse,
+  type ServerFixture,
   rawConnection,
   type ServeOptions,
   serve,
@@ -24,7 +24,7 @@ import {
 
 const session = "a-session-of-mine";
 const other = "another-session-1";
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer({
@@ -41,7 +41,7 @@ function sessionHeader(payload: object | undefined): Readonly<Record<string, str
   return payload !== undefined && "sessionId" in payload ? {} : { "holdfast-session": session };
 }
 
-function send(method: string, path: string, payload?: object): Promise<Answer> {
+function send(method: string, path: string, payload?: object): Promise<ApiTestResponse> {
   return server.request(method, path, payload, sessionHeader(payload));
 }
 
@@ -50,7 +50,7 @@ async function sendToStub(
   node: Partial<HoldfastNode> | undefined,
   [method, path]: readonly [method: string, path: string],
   options: ServeOptions = {},
-): Promise<Answer> {
+): Promise<ApiTestResponse> {
   const served = await serve(node === undefined ? undefined : stubNode(node), options);
   const response = await served.request(method, path, undefined, { "holdfast-session": session });
   await served.server.close();
@@ -62,8 +62,8 @@ async function sendRaw(
   text: string,
   target: readonly [method: string, path: string],
   { port } = server.server,
-): Promise<Answer> {
-  const received = await rawConnection(port, text).answer();
+): Promise<ApiTestResponse> {
+  const received = await rawConnection(port, text).receive();
   const [head = "", json = ""] = received.split("\r\n\r\n");
   const [line = "", ...lines] = head.split("\r\n");
   const headers = Object.fromEntries(lines.map((header) => header.toLowerCase().split(": ")));
@@ -72,7 +72,7 @@ async function sendRaw(
   return response;
 }
 
-const triggers: Readonly<Record<ErrorCode, () => Promise<Answer>>> = {
+const triggers: Readonly<Record<ErrorCode, () => Promise<ApiTestResponse>>> = {
   "not-leader": () =>
     sendToStub({ read: (reply) => reply({ kind: "not-leader", leader: "n2" }) }, ["GET", "/v1/locks/a"]),
   "bad-request": () => send("GET", "/v1/locks/%E4"),

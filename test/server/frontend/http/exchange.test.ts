@@ -24,7 +24,7 @@ it("responds with 500 if the response body cannot be serialized", () => {
   const exchange = new Exchange(context, from, { node, target: "/", param: "" });
   const tooLong = new RangeError("Invalid string length");
 
-  exchange.answer(200, {
+  exchange.respond(200, {
     toJSON: () => {
       throw tooLong;
     },

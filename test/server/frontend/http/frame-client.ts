@@ -2,7 +2,7 @@
 import { WebSocket } from "ws";
 import { until } from "./harness.ts";
 
-export interface Framed {
+export interface ReceivedResponse {
   readonly n: number;
   readonly status: number;
   readonly location?: string;
@@ -12,18 +12,18 @@ export interface Framed {
 export interface FrameClient {
   readonly socket: WebSocket;
   /** Received frames, each a single response or a list of responses. */
-  readonly frames: readonly (Framed | readonly Framed[])[];
+  readonly frames: readonly (ReceivedResponse | readonly ReceivedResponse[])[];
   /** Returns the close code and reason, or undefined while the connection is open. */
   readonly closed: () => readonly [number, string] | undefined;
   send(frame: unknown): void;
   /** Waits for the final response to request `n`. */
-  answer(n: number): Promise<Framed>;
-  ask(method: string, path: string, body?: object, session?: string): Promise<Framed>;
+  responseTo(n: number): Promise<ReceivedResponse>;
+  request(method: string, path: string, body?: object, session?: string): Promise<ReceivedResponse>;
 }
 
 export async function openFrames(url: string, headers: Record<string, string> = {}): Promise<FrameClient> {
   const socket = new WebSocket(`${url.replace("http", "ws")}/v1/connect`, "holdfast.1", { headers });
-  const frames: (Framed | readonly Framed[])[] = [];
+  const frames: (ReceivedResponse | readonly ReceivedResponse[])[] = [];
   let closed: readonly [number, string] | undefined;
   socket.on("message", (bytes) => frames.push(JSON.parse(bytes.toString())));
   socket.on("close", (code, reason) => (closed = [code, reason.toString()]));
@@ -32,8 +32,8 @@ export async function openFrames(url: string, headers: Record<string, string> = 
   let count = 0;
   const send = (frame: unknown): void =>
     socket.send(typeof frame === "string" || Buffer.isBuffer(frame) ? frame : JSON.stringify(frame));
-  const responseTo = async (n: number): Promise<Framed> => {
-    const find = (): Framed | undefined => frames.flat().find((each) => each.n === n && each.status !== 102);
+  const responseTo = async (n: number): Promise<ReceivedResponse> => {
+    const find = (): ReceivedResponse | undefined => frames.flat().find((each) => each.n === n && each.status !== 102);
     await until(() => find() !== undefined || closed !== undefined);
     const found = find();
     if (found === undefined) throw new Error(`connection closed without a response to request ${n}: ${closed}`);
@@ -44,8 +44,8 @@ export async function openFrames(url: string, headers: Record<string, string> = 
     frames,
     closed: () => closed,
     send,
-    answer: responseTo,
-    ask(method, path, body, session) {
+    responseTo,
+    request(method, path, body, session) {
       const n = --count;
       send({ n, method, path, body, session });
       return responseTo(n);

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { scaled } from "../../../support/scale.ts";
-import { type Running, rawConnection, startServer, until } from "./harness.ts";
+import { type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
 
 const seed = Number(process.env["HTTP_SEED"] ?? 6_000);
 const concurrency = 40;
@@ -15,7 +15,7 @@ const session = "a-session-of-mine";
 const bugs: unknown[] = [];
 const statuses = new Map<number, number>();
 let inputs = 0;
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer({
@@ -42,7 +42,7 @@ async function send(bytes: Buffer, isHalfClosed: boolean): Promise<string> {
   if (isHalfClosed) connection.socket.end(bytes);
   else connection.socket.write(bytes);
   const timeout = setTimeout(() => connection.socket.destroy(), 1_500);
-  const received = await connection.answer();
+  const received = await connection.receive();
   clearTimeout(timeout);
   return received;
 }
@@ -282,7 +282,7 @@ describe("a request smuggled in another request's body", () => {
 
     const connection = rawConnection(lenient.server.port, formatRequest("GET", "/livez") + own);
     connection.socket.end();
-    await connection.answer();
+    await connection.receive();
     const { sessions } = lenient.node.staleView().state;
     await until(() => sessions.has("pipelined-session-1"));
 
@@ -332,7 +332,7 @@ describe("malformed chunked encoding", () => {
 
     const connection = rawConnection(lenient.server.port, chunks);
     const statusLine = "413 Payload Too Large";
-    expect(await connection.answer((received) => received.includes(statusLine))).toContain(statusLine);
+    expect(await connection.receive((received) => received.includes(statusLine))).toContain(statusLine);
     connection.socket.destroy();
     await lenient.close();
   });

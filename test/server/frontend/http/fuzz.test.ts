@@ -5,23 +5,23 @@
 import type { FastifyInstance } from "fastify";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
-import { decodePathPart, isWellFormed, lockNameFault } from "../../../../src/api/names.ts";
+import { decodePathPart, isWellFormed, lockNameErrorOf } from "../../../../src/api/names.ts";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import type { Schema } from "../../../../src/api/schema.ts";
 import { batchOperations } from "../../../../src/api/schemas.ts";
 import { createPrng } from "../../../../src/base/prng.ts";
-import { meantName } from "../../../../src/core/locks/names.ts";
+import { resolveResourceName } from "../../../../src/core/locks/names.ts";
 import { scaled } from "../../../support/scale.ts";
-import { expectDocumented, metAnswers } from "./documented.ts";
-import { appFor, type Member, startMember, until } from "./harness.ts";
+import { expectDocumented, seenResponses } from "./documented.ts";
+import { appFor, type MemberFixture, startMember, until } from "./harness.ts";
 
 const seed = Number(process.env["HTTP_SEED"] ?? 20_000);
 const session = "a-session-of-mine";
 const bugs: unknown[] = [];
 const statuses = new Map<number, number>();
 let inputs = 0;
-let member: Member;
+let member: MemberFixture;
 let app: FastifyInstance;
 
 beforeAll(async () => {
@@ -39,7 +39,7 @@ afterAll(async () => {
   console.log(`hostile requests without a socket: ${inputs} (seed ${seed})`);
   expect(bugs).toEqual([]);
   // Guards against a degenerate run: the inputs must have reached many distinct routes and responses.
-  expect(metAnswers().size).toBeGreaterThan(60);
+  expect(seenResponses().size).toBeGreaterThan(60);
   expect(statuses.has(500)).toBe(false);
   expect((await app.inject("/readyz")).statusCode).toBe(200);
   await app.close();
@@ -244,7 +244,7 @@ describe("fuzzed lock names", () => {
     const random = createPrng(seed, "names");
     for (let i = 0; i < scaled(2_000); i++) {
       const name = Array.from({ length: random.between(1, 4) }, () => random.pick(pieces)).join("");
-      const isName = lockNameFault(name) === undefined;
+      const isName = lockNameErrorOf(name) === undefined;
 
       const inBody = await send(
         "POST",
@@ -258,7 +258,7 @@ describe("fuzzed lock names", () => {
       expect([name, inPath]).toEqual([name, isName ? 200 : 422]);
       if (!isName) continue;
       const { state } = member.node.staleView();
-      const held = state.resources.get(meantName(state, name)) !== undefined;
+      const held = state.resources.get(resolveResourceName(state, name)) !== undefined;
       expect([name, held]).toEqual([name, true]);
       await send("DELETE", `/v1/claims/n-${i}`, undefined, { "holdfast-session": session });
     }

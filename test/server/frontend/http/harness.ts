@@ -30,7 +30,7 @@ import { expectDocumented } from "./documented.ts";
 
 const tickMs = 10;
 
-export interface Member {
+export interface MemberFixture {
   readonly node: NodeDriver;
   stop(): void;
 }
@@ -61,7 +61,7 @@ function createMemoryStorage(): RaftStorage {
 }
 
 /** Starts a single-member cluster, which elects itself after a few ticks. */
-export function startMember(settings: Partial<Settings> = {}, table?: TableOptions): Member {
+export function startMember(settings: Partial<Settings> = {}, table?: TableOptions): MemberFixture {
   const storage = createMemoryStorage();
   const node = createTestNode({
     raft: { self: "n1@1", electionTicks: 5 },
@@ -102,10 +102,10 @@ export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): 
     read: (reply) => node.read(reply),
     staleView: () => node.staleView(),
     leaderView: () => node.leaderView(),
-    attend: (sessionId, claimId) => node.attend(sessionId, claimId),
+    trackRequest: (sessionId, claimId) => node.trackRequest(sessionId, claimId),
     watchClaim: (claimId, listener) => node.watchClaim(claimId, listener),
     watchSession: (sessionId, listener) => node.watchSession(sessionId, listener),
-    noteAnswered: (claimId) => node.noteAnswered(claimId),
+    noteResponded: (claimId) => node.noteResponded(claimId),
     abandon: (claimId) => node.abandon(claimId),
     status: () => node.status(),
     transferLeadership: (to) => node.transferLeadership(to),
@@ -187,10 +187,10 @@ export function stubNode(
     propose: unexpected,
     keepAlive: unexpected,
     read: unexpected,
-    attend: () => () => undefined,
+    trackRequest: () => () => undefined,
     watchClaim: unexpected,
     watchSession: unexpected,
-    noteAnswered: unexpected,
+    noteResponded: unexpected,
     abandon: unexpected,
     transferLeadership: unexpected,
     changeMembers: unexpected,
@@ -226,7 +226,7 @@ export function followerOf(leader: string | undefined): NodeStatus {
   };
 }
 
-export interface Answer {
+export interface ApiTestResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly body: Json;
@@ -238,7 +238,7 @@ export interface Json {
 }
 
 /** A server on an ephemeral port, with a client for it. */
-export interface Served {
+export interface ServedNode {
   readonly server: HttpServer;
   readonly url: string;
   /** Sends a request over a socket and validates the response against the OpenAPI document. */
@@ -247,10 +247,10 @@ export interface Served {
     path: string,
     body?: unknown,
     headers?: Readonly<Record<string, string>>,
-  ): Promise<Answer>;
+  ): Promise<ApiTestResponse>;
 }
 
-export interface Running extends Member, Served {
+export interface ServerFixture extends MemberFixture, ServedNode {
   /** Opens a session and returns its ID. */
   openSession(body?: object): Promise<string>;
   close(): Promise<void>;
@@ -265,7 +265,7 @@ export interface ServeOptions {
 export async function serve(
   node: HoldfastNode | undefined,
   { limits, http }: ServeOptions = {},
-): Promise<Served> {
+): Promise<ServedNode> {
   const server = await createHttpServer(optionsFor(node, http), { ...defaultLimits, ...limits });
   const url = `http://127.0.0.1:${server.port}`;
   return {
@@ -295,7 +295,7 @@ export async function startServer(
     /** Wraps the node to intercept the server's calls. */
     readonly wrap?: (node: HoldfastNode) => HoldfastNode;
   } = {},
-): Promise<Running> {
+): Promise<ServerFixture> {
   const member = startMember(options.settings);
   // A new leader appends an entry that raises the cluster version. Wait for it, so that it does not appear
   // among a test's own entries.
@@ -321,7 +321,7 @@ export async function startServer(
 
 /** The bootstrap admin token of a secured cluster. */
 export const firstToken = tokenOf(new Uint8Array(tokenBytes).fill(7));
-export const closedAccess = {
+export const securedAccess = {
   adminHash: () => createHash("sha256").update(firstToken).digest("hex"),
   anonymous: () => "none" as const,
 };
@@ -334,7 +334,7 @@ export interface RawConnection {
    * Resolves with everything received so far, once the server closes the connection or `isEnough` returns
    * true.
    */
-  answer(isEnough?: (text: string) => boolean): Promise<string>;
+  receive(isEnough?: (text: string) => boolean): Promise<string>;
 }
 
 export function rawConnection(port: number, text: string): RawConnection {
@@ -352,7 +352,7 @@ export function rawConnection(port: number, text: string): RawConnection {
   return {
     socket,
     received: () => received,
-    async answer(isEnough = () => false) {
+    async receive(isEnough = () => false) {
       await until(() => isClosed || isEnough(received));
       return received;
     },

@@ -5,10 +5,10 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
-import { type Running, startServer } from "./harness.ts";
+import { type ServerFixture, startServer } from "./harness.ts";
 
 const sessionId = "a-session-of-mine";
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer();

@@ -3,9 +3,9 @@
  * serving. They use raw sockets and short timeouts, and never measure a timeout.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { type RawConnection, type Running, rawConnection, startServer, until } from "./harness.ts";
+import { type RawConnection, type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let open: RawConnection[] = [];
 
 beforeAll(async () => {
@@ -50,7 +50,7 @@ function isComplete(text: string): boolean {
 }
 
 /** Opens a session with large metadata directly on the node, without using a connection. */
-function openDirectly({ node }: Running, i: number): Promise<void> {
+function openDirectly({ node }: ServerFixture, i: number): Promise<void> {
   return new Promise((resolve) =>
     node.propose(
       {
@@ -99,7 +99,7 @@ describe("malformed HTTP", () => {
       "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
     ],
   ])("with %s gets a single 400, then the connection closes", async (_what, bytes) => {
-    const { status, head, body } = parse(await raw(bytes).answer());
+    const { status, head, body } = parse(await raw(bytes).receive());
 
     expect([status, body.code]).toEqual([400, "bad-request"]);
     expect(head).toContain("content-type: application/problem+json");
@@ -109,14 +109,14 @@ describe("malformed HTTP", () => {
   });
 
   it("without a Host header gets 400", async () => {
-    const { status } = parse(await raw("GET /livez HTTP/1.1\r\n\r\n").answer(isComplete));
+    const { status } = parse(await raw("GET /livez HTTP/1.1\r\n\r\n").receive(isComplete));
 
     expect(status).toBe(400);
   });
 
   it("with two Host headers gets 400, because a proxy may have used the other one", async () => {
     const { status, body } = parse(
-      await raw("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nHost: y\r\n\r\n").answer(isComplete),
+      await raw("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nHost: y\r\n\r\n").receive(isComplete),
     );
 
     expect([status, body.code]).toEqual([400, "bad-request"]);
@@ -126,7 +126,7 @@ describe("malformed HTTP", () => {
     "with a raw # in %s gets 400, because a redirect would truncate the name",
     async (path) => {
       const { status, body } = parse(
-        await raw(`GET ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`).answer(isComplete),
+        await raw(`GET ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`).receive(isComplete),
       );
 
       expect([status, body.code]).toEqual([400, "bad-request"]);
@@ -135,7 +135,7 @@ describe("malformed HTTP", () => {
 
   it("with more than 8 KiB of headers gets 431", async () => {
     const { status, body } = parse(
-      await raw(`GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: ${"a".repeat(9_000)}\r\n\r\n`).answer(),
+      await raw(`GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: ${"a".repeat(9_000)}\r\n\r\n`).receive(),
     );
 
     expect([status, body.code]).toEqual([431, "headers-too-large"]);
@@ -143,7 +143,7 @@ describe("malformed HTTP", () => {
 
   it("with a URL over 4,096 characters gets 414", async () => {
     const { status, body } = parse(
-      await raw(`GET /v1/locks/${"a".repeat(5_000)} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`).answer(isComplete),
+      await raw(`GET /v1/locks/${"a".repeat(5_000)} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`).receive(isComplete),
     );
 
     expect([status, body.code]).toEqual([414, "uri-too-long"]);
@@ -153,13 +153,13 @@ describe("malformed HTTP", () => {
     const connection = raw("");
     connection.socket.write(Buffer.from("GET /v1/locks/é HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", "utf8"));
 
-    expect(parse(await connection.answer(isComplete)).status).toBe(400);
+    expect(parse(await connection.receive(isComplete)).status).toBe(400);
   });
 
   it("in the same packet as a valid request does not produce a 400 for that request", async () => {
     const sessionId = "behind-garbage-01";
     const connection = raw(`${post("/v1/sessions", JSON.stringify({ sessionId }))}\u0000 garbage\r\n\r\n`);
-    const text = await connection.answer();
+    const text = await connection.receive();
 
     // The outcome is unknown, and a 400 would claim that the request had no effect.
     expect(text).not.toContain("400");
@@ -176,7 +176,7 @@ describe("malformed HTTP", () => {
 
     connection.socket.write("\u0000 garbage\r\n\r\n");
 
-    expect(await connection.answer()).toBe("");
+    expect(await connection.receive()).toBe("");
     await until(() => state.claims.get("held-request")?.state === "ended");
   });
 });
@@ -193,21 +193,21 @@ describe("slow requests", () => {
       "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n{",
     ],
   ])("that %s get 408, then the connection closes", async (_what, bytes) => {
-    const { status, head, body } = parse(await raw(bytes).answer());
+    const { status, head, body } = parse(await raw(bytes).receive());
 
     expect([status, body.code]).toEqual([408, "request-timeout"]);
     expect(head).toContain("connection: close");
   });
 
   it("that send no bytes are closed without a response, because the protocol is unknown", async () => {
-    expect(await raw("").answer()).toBe("");
+    expect(await raw("").receive()).toBe("");
   });
 
   it("that trickle in still time out, because new bytes do not extend the deadline", async () => {
     const connection = raw("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: ");
     const trickle = setInterval(() => connection.socket.write("a"), 20);
 
-    const { status } = parse(await connection.answer());
+    const { status } = parse(await connection.receive());
     clearInterval(trickle);
 
     expect(status).toBe(408);
@@ -240,9 +240,9 @@ describe("slow requests", () => {
     const connection = raw(post("/v1/locks/held-long:acquire", body));
     // Wait out the timeout on the server's own clock, by waiting until it closes a silent connection.
     const silent = raw("");
-    await silent.answer();
+    await silent.receive();
 
-    expect(parse(await connection.answer(isComplete)).status).toBe(202);
+    expect(parse(await connection.receive(isComplete)).status).toBe(202);
   });
 });
 
@@ -304,7 +304,7 @@ describe("HTTP request validation", () => {
       "method-not-allowed",
     ],
   ])("returns the expected status for %s", async (_what, bytes, status, code) => {
-    const response = parse(await raw(bytes).answer(isComplete));
+    const response = parse(await raw(bytes).receive(isComplete));
 
     expect([response.status, response.body.code]).toEqual([status, code]);
     expect(await isServing()).toBe(true);
@@ -313,11 +313,11 @@ describe("HTTP request validation", () => {
   it("rejects an oversized body while it is still arriving, and keeps the connection usable", async () => {
     const large = post("/v1/sessions", "x".repeat(2_000_000));
     const connection = raw(large.slice(0, 100_000));
-    await connection.answer((received) => received.includes("too-large"));
+    await connection.receive((received) => received.includes("too-large"));
 
     connection.socket.write(large.slice(100_000) + post("/v1/sessions", "{}"));
 
-    const text = await connection.answer((received) => received.includes("201 Created"));
+    const text = await connection.receive((received) => received.includes("201 Created"));
     expect(text).toMatch(/^HTTP\/1\.1 413 [^]*HTTP\/1\.1 201 /);
   });
 
@@ -333,7 +333,7 @@ describe("HTTP request validation", () => {
     connection.socket.write(large.slice(100_000));
 
     expect(isServed).toBe(true);
-    expect(await connection.answer()).toMatch(/^HTTP\/1\.1 413 [^]*too-large/);
+    expect(await connection.receive()).toMatch(/^HTTP\/1\.1 413 [^]*too-large/);
   });
 
   it("rejects a body with invalid UTF-8 instead of repairing it", async () => {
@@ -344,7 +344,7 @@ describe("HTTP request validation", () => {
     );
     connection.socket.write(body);
 
-    const { status, body: problem } = parse(await connection.answer(isComplete));
+    const { status, body: problem } = parse(await connection.receive(isComplete));
     expect([status, problem.code]).toEqual([400, "bad-request"]);
   });
 
@@ -352,7 +352,7 @@ describe("HTTP request validation", () => {
     const rejected = [post("/v1/sessions", "[]"), post("/nowhere", "{}"), post("/v1/locks/a", "{", "")];
     const connection = raw(rejected.join("") + post("/v1/sessions", "{}"));
 
-    const text = await connection.answer((received) => received.includes("201 Created"));
+    const text = await connection.receive((received) => received.includes("201 Created"));
 
     expect(text.match(/HTTP\/1\.1 \d{3}/g)?.map((line) => line.slice(-3))).toEqual([
       "422",
@@ -363,14 +363,14 @@ describe("HTTP request validation", () => {
   });
 
   it("closes the connection after an unparsable body, because its end is uncertain", async () => {
-    const text = await raw(post("/v1/sessions", "{") + post("/v1/sessions", "{}")).answer();
+    const text = await raw(post("/v1/sessions", "{") + post("/v1/sessions", "{}")).receive();
 
     expect(text.match(/HTTP\/1\.1 \d{3}/g)).toEqual(["HTTP/1.1 400"]);
   });
 
   it("ignores an unknown Expect header", async () => {
     const { status } = parse(
-      await raw("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nExpect: 200-ok\r\n\r\n").answer(isComplete),
+      await raw("GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nExpect: 200-ok\r\n\r\n").receive(isComplete),
     );
 
     expect(status).toBe(200);
@@ -386,7 +386,7 @@ describe("connection limits", () => {
     const connections = 4;
     const small = await startServer({ http: { connections } });
     const served = rawConnection(small.server.port, "GET /v1/cluster HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
-    await served.answer(isComplete);
+    await served.receive(isComplete);
     const silentMax = connections + 256 - 1;
     const silent = Array.from({ length: silentMax + 9 }, () => rawConnection(small.server.port, ""));
     await until(() => silent.filter(({ socket }) => socket.destroyed).length === 9);
@@ -394,7 +394,7 @@ describe("connection limits", () => {
     const { status } = await small.request("POST", "/v1/sessions", {});
     const before = served.received().length;
     served.socket.write("GET /readyz HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
-    const text = await served.answer((received) => isComplete(received.slice(before)));
+    const text = await served.receive((received) => isComplete(received.slice(before)));
 
     expect(status).toBe(201);
     expect(parse(text.slice(before)).status).toBe(200);

@@ -1,10 +1,10 @@
 /** Tests how the inbox queues and prioritizes a burst of requests. */
 import { expect, it } from "vitest";
-import { type Arrival, Inbox } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
+import { type IncomingRequest, Inbox } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { until } from "./harness.ts";
 
-function arrival(handle: () => void, reject: () => void = unexpected): Arrival {
-  return { handle, refuse: reject };
+function arrival(handle: () => void, reject: () => void = unexpected): IncomingRequest {
+  return { handle, reject };
 }
 
 function unexpected(): never {

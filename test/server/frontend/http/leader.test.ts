@@ -3,7 +3,7 @@
  * stub node.
  */
 import { describe, expect, it } from "vitest";
-import { routeAnswers } from "../../../../src/api/route-responses.ts";
+import { routeResponses } from "../../../../src/api/route-responses.ts";
 import { matchRoute, routeIds } from "../../../../src/api/routes.ts";
 import type { ClaimListener } from "../../../../src/server/node/contract.ts";
 import { expectDocumented } from "./documented.ts";
@@ -81,7 +81,7 @@ describe("a follower", () => {
       const match = matchRoute(method, url.split("?")[0] ?? "");
       if (match.kind === "route") covered.add(match.id);
     }
-    const localRoutes = routeIds.filter((id) => ["node", "process"].includes(routeAnswers[id].by));
+    const localRoutes = routeIds.filter((id) => ["node", "process"].includes(routeResponses[id].by));
     // Any node serves the change feed. It redirects only callers whose token it does not know.
     localRoutes.push("get-changes");
 
@@ -235,7 +235,7 @@ describe("losing leadership mid-request", () => {
       status: () => followerOf("n2"),
       staleView: () => server.node.staleView(),
       propose: (proposal, reply) => server.node.propose(proposal, reply),
-      noteAnswered: (claimId) => server.node.noteAnswered(claimId),
+      noteResponded: (claimId) => server.node.noteResponded(claimId),
       watchClaim: (claimId, listener) => {
         listeners.set(claimId, listener);
         return () => listeners.delete(claimId);
@@ -287,7 +287,7 @@ describe("a stopping node", () => {
 
     const closing = server.server.close();
     const responses = await Promise.all([held, pendingWrite]);
-    await Promise.all([closing, server.close(), idle.answer(), halfSent.answer()]);
+    await Promise.all([closing, server.close(), idle.receive(), halfSent.receive()]);
 
     expect(responses[0].body).toMatchObject({ code: "shutting-down", status: 503, retryable: true });
     expect(responses[1].body).toMatchObject({ code: "indeterminate", sessionId: expect.any(String) });

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { allNames, type Caller } from "../../../../src/api/access.ts";
-import { compareText } from "../../../../src/base/order.ts";
+import { compareStrings } from "../../../../src/base/order.ts";
 import type { ReadableState } from "../../../../src/core/locks/records.ts";
 import { lockRecord } from "../../../../src/core/locks/resources.ts";
 import { createContext } from "../../../../src/server/frontend/handlers/context.ts";
-import { answer } from "../../../../src/server/frontend/handlers/dispatch.ts";
+import { dispatch } from "../../../../src/server/frontend/handlers/dispatch.ts";
 import { ClientConnection, Exchange } from "../../../../src/server/frontend/handlers/exchange.ts";
 import { pageOf } from "../../../../src/server/frontend/handlers/render/pagination.ts";
 import { handlers } from "../../../../src/server/frontend/handlers/routes/table.ts";
@@ -32,7 +32,7 @@ describe("pagination", () => {
             after = cursor === undefined ? undefined : items[items.length - 1];
           } while (after !== undefined);
 
-          expect(shown).toEqual(keys.toSorted(compareText));
+          expect(shown).toEqual(keys.toSorted(compareStrings));
         },
       ),
     );
@@ -74,7 +74,7 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
         void responses.push(`${id} ${status} ${String(body)}`);
       const from = { request, respond, connection: new ClientConnection() };
       const exchange = new Exchange(context, from, { node, target: "/v1/locks", param: "" });
-      handlers["list-locks"](exchange, answer);
+      handlers["list-locks"](exchange, dispatch);
       return exchange;
     },
   };

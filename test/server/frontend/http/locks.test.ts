@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { View } from "../../../../src/server/node/contract.ts";
-import { appFor, type Running, startServer, stubNode, until } from "./harness.ts";
+import { appFor, type ServerFixture, startServer, stubNode, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let sessionId: string;
 
 beforeAll(async () => {

@@ -1,10 +1,10 @@
 /** Tests /v1/cluster/members: the request passed to the node, the response, and the rejection reasons. */
 import { afterEach, describe, expect, it } from "vitest";
 import { createLockState } from "../../../../src/core/locks/packed/state.ts";
-import type { HoldfastNode, MembersAnswer, MembershipRequest } from "../../../../src/server/node/contract.ts";
-import { type Answer, followerOf, memberOf, type Served, serve, startServer, stubNode } from "./harness.ts";
+import type { HoldfastNode, MembershipResult, MembershipRequest } from "../../../../src/server/node/contract.ts";
+import { type ApiTestResponse, followerOf, memberOf, type ServedNode, serve, startServer, stubNode } from "./harness.ts";
 
-let served: Served | undefined;
+let served: ServedNode | undefined;
 let requests: [MembershipRequest, object][] = [];
 
 afterEach(async () => {
@@ -19,7 +19,7 @@ const quorums = {
 };
 const state = createLockState();
 
-async function serveReturning(result: MembersAnswer, more: Partial<HoldfastNode> = {}): Promise<Served> {
+async function serveReturning(result: MembershipResult, more: Partial<HoldfastNode> = {}): Promise<ServedNode> {
   const node = stubNode({
     read: (reply) => reply({ kind: "confirmed", view: { state, clusterTimeMs: 0, revision: 0 } }),
     changeMembers: (request, options) => {
@@ -32,11 +32,11 @@ async function serveReturning(result: MembersAnswer, more: Partial<HoldfastNode>
   return served;
 }
 
-const serveRejecting = (reason: Extract<MembersAnswer, { kind: "refused" }>["reason"], ...names: string[]) =>
+const serveRejecting = (reason: Extract<MembershipResult, { kind: "refused" }>["reason"], ...names: string[]) =>
   serveReturning({ kind: "refused", reason, names });
-const add = (from: Served, body: object = { id: "n4" }): Promise<Answer> =>
+const add = (from: ServedNode, body: object = { id: "n4" }): Promise<ApiTestResponse> =>
   from.request("POST", "/v1/cluster/members", body);
-const remove = (from: Served, id: string, body?: object): Promise<Answer> =>
+const remove = (from: ServedNode, id: string, body?: object): Promise<ApiTestResponse> =>
   from.request("DELETE", `/v1/cluster/members/${id}`, body);
 
 describe("a membership change request", () => {

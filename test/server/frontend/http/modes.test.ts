@@ -1,8 +1,8 @@
 /** Tests shared mode, owners, max-hold and session kills over HTTP. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Answer, delegate, type Running, startServer, until } from "./harness.ts";
+import { type ApiTestResponse, delegate, type ServerFixture, startServer, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let names = 0;
 
 beforeAll(async () => {
@@ -17,15 +17,15 @@ async function arrange(): Promise<{ lock: string; mine: string; theirs: string; 
   return { lock: `modes/${n}`, mine, theirs: await server.openSession({ label: "theirs" }), n };
 }
 
-const acquire = (lock: string, body: object): Promise<Answer> =>
+const acquire = (lock: string, body: object): Promise<ApiTestResponse> =>
   server.request("POST", `/v1/locks/${lock}:acquire`, body);
-const getLock = (lock: string): Promise<Answer> => server.request("GET", `/v1/locks/${lock}`);
+const getLock = (lock: string): Promise<ApiTestResponse> => server.request("GET", `/v1/locks/${lock}`);
 
 async function refOf(sessionId: string): Promise<string> {
   return String((await server.request("GET", `/v1/sessions/${sessionId}`)).body["sessionRef"]);
 }
 
-function codeOf({ status, body }: Answer): readonly unknown[] {
+function codeOf({ status, body }: ApiTestResponse): readonly unknown[] {
   return [status, body["code"]];
 }
 
@@ -142,7 +142,7 @@ describe("a max-hold", () => {
 });
 
 describe("killing a session", () => {
-  const kill = (ref: string, body: unknown = { reason: "stuck" }): Promise<Answer> =>
+  const kill = (ref: string, body: unknown = { reason: "stuck" }): Promise<ApiTestResponse> =>
     server.request("POST", `/v1/sessions/${ref}:kill`, body);
 
   it("by ref is idempotent, and the reason is shown to its client and on its locks", async () => {

@@ -3,9 +3,9 @@
  * notes is tested in `test/core/locks/notes.test.ts`.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Answer, closedAccess, delegate, firstToken, type Running, startServer } from "./harness.ts";
+import { type ApiTestResponse, securedAccess, delegate, firstToken, type ServerFixture, startServer } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let session: string;
 
 beforeAll(async () => {
@@ -15,9 +15,9 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const acquire = (claimId: string, lock: string): Promise<Answer> =>
+const acquire = (claimId: string, lock: string): Promise<ApiTestResponse> =>
   server.request("POST", "/v1/claims", { sessionId: session, claimId, lock });
-const write = (claimId: string, note: string, more: object = {}): Promise<Answer> =>
+const write = (claimId: string, note: string, more: object = {}): Promise<ApiTestResponse> =>
   server.request("POST", `/v1/claims/${claimId}:note`, { sessionId: session, note, ...more });
 
 it("a note is visible to the next holder, in lock reads and in the change feed", async () => {
@@ -79,8 +79,8 @@ it("a note's size is limited in bytes, and a response omits notes beyond its siz
 });
 
 it("writing a note requires acquire permission, even for the holder", async () => {
-  const secured = await startServer({ http: { access: () => closedAccess } });
-  const send = (token: string, method: string, path: string, body: object): Promise<Answer> =>
+  const secured = await startServer({ http: { access: () => securedAccess } });
+  const send = (token: string, method: string, path: string, body: object): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });
   const grant = (role: string) =>
     send(firstToken, "PUT", "/v1/tokens/job", { grants: [{ role, names: "jobs/" }] });
@@ -116,8 +116,8 @@ it("notes and latestNumber are rejected while a member may run an older release"
 });
 
 it("notes have a per-token quota, and an operator can list or remove them by token, prefix and age", async () => {
-  const secured = await startServer({ http: { access: () => closedAccess, noteBytesMax: 20_000 } });
-  const send = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
+  const secured = await startServer({ http: { access: () => securedAccess, noteBytesMax: 20_000 } });
+  const send = (token: string, method: string, path: string, body?: object): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });
   const writer = async (name: string) => {
     const grants = [{ role: "acquire", names: `${name}/` }];
@@ -158,8 +158,8 @@ it("notes have a per-token quota, and an operator can list or remove them by tok
 });
 
 it("a token for one lock may acquire its guard, and no other name that starts like it", async () => {
-  const secured = await startServer({ http: { access: () => closedAccess } });
-  const send = (token: string, path: string, body: object, method = "POST"): Promise<Answer> =>
+  const secured = await startServer({ http: { access: () => securedAccess } });
+  const send = (token: string, path: string, body: object, method = "POST"): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });
   const grants = [{ role: "acquire", names: "deploy" }];
   const secret = String((await send(firstToken, "/v1/tokens/ci", { grants }, "PUT")).body["token"]);

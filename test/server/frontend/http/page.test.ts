@@ -1,11 +1,11 @@
 /** Tests the server-rendered status page: its content, access control and browser security headers. */
 import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import type { Role } from "../../../../src/api/access.ts";
+import type { AccessRole } from "../../../../src/api/access.ts";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
-import { followerOf, memberOf, type Served, serve, startServer, stubNode } from "./harness.ts";
+import { followerOf, memberOf, type ServedNode, serve, startServer, stubNode } from "./harness.ts";
 
-async function pageOf({ url }: Pick<Served, "url">, headers: Readonly<Record<string, string>> = {}) {
+async function pageOf({ url }: Pick<ServedNode, "url">, headers: Readonly<Record<string, string>> = {}) {
   const response = await fetch(url, { headers });
   return { status: response.status, headers: response.headers, html: await response.text() };
 }
@@ -85,7 +85,7 @@ describe("the status page", () => {
 
 describe("the status page of a secured cluster", () => {
   const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
-  let anonymous: Role = "none";
+  let anonymous: AccessRole = "none";
   const access = {
     adminHash: () => createHash("sha256").update(token).digest("hex"),
     anonymous: () => anonymous,

@@ -33,7 +33,7 @@ it.each([1, 2, 49, 60, 101, 1_000])("each of %i WebSocket clients gets a full in
     // Each client responds at the last moment before its next ping is due.
     for (const socket of sockets)
       if (Date.now() - (socket.pinged.at(-1) ?? 0) >= everyMs - everyMs / 50)
-        pings.reads(socket as unknown as WebSocket);
+        pings.recordRead(socket as unknown as WebSocket);
   }
   pings.stop();
 

@@ -7,9 +7,9 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { decodeCommand, encodeCommand } from "../../../../src/core/codec/command.ts";
 import type { Command } from "../../../../src/core/locks/commands.ts";
 import type { Proposal } from "../../../../src/server/node/contract.ts";
-import { delegate, type Running, startServer } from "./harness.ts";
+import { delegate, type ServerFixture, startServer } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let proposals: Proposal[] = [];
 
 beforeAll(async () => {

@@ -3,14 +3,14 @@
  * was parsed.
  */
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
-import { type Running, rawConnection, startServer } from "./harness.ts";
+import { type ServerFixture, rawConnection, startServer } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let sessionId: string;
 const counted: string[] = [];
 
 beforeAll(async () => {
-  server = await startServer({ http: { refused: (code) => void counted.push(code) } });
+  server = await startServer({ http: { onRejection: (code) => void counted.push(code) } });
   sessionId = await server.openSession();
 });
 
@@ -40,7 +40,7 @@ it("counts each failed operation of a batch that returns 200", async () => {
 });
 
 it("counts malformed HTTP as bad-request", async () => {
-  await rawConnection(server.server.port, "nonsense\r\n\r\n").answer();
+  await rawConnection(server.server.port, "nonsense\r\n\r\n").receive();
 
   expect(counted).toEqual(["bad-request"]);
 });

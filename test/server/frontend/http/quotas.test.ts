@@ -3,10 +3,10 @@
  * serving.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Answer, type Running, rawConnection, startServer, until } from "./harness.ts";
+import { type ApiTestResponse, type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
 
 const waiters = 20;
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer({ settings: { waitersPerName: waiters }, http: { connections: 400 } });
@@ -14,7 +14,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-function acquire(body: object): Promise<Answer> {
+function acquire(body: object): Promise<ApiTestResponse> {
   return server.request("POST", "/v1/claims", { pollMs: 0, onDisconnect: "keep", ...body });
 }
 
@@ -52,7 +52,7 @@ describe("a node under load", () => {
     for (const { socket } of polls.slice(0, 100)) socket.destroy();
     await server.request("DELETE", "/v1/claims/long-held", { sessionId: holder });
     const responses = await Promise.all(
-      polls.slice(100).map((poll) => poll.answer((text) => text.includes('"state":"held"'))),
+      polls.slice(100).map((poll) => poll.receive((text) => text.includes('"state":"held"'))),
     );
 
     expect(responses).toHaveLength(100);

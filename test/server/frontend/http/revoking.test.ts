@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { openFrames } from "./frame-client.ts";
-import { type Answer, closedAccess, firstToken as first, type Running, startServer } from "./harness.ts";
+import { type ApiTestResponse, securedAccess, firstToken as first, type ServerFixture, startServer } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer();
@@ -12,12 +12,12 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const revoke = (claimId: string, body: object): Promise<Answer> =>
+const revoke = (claimId: string, body: object): Promise<ApiTestResponse> =>
   server.request("POST", `/v1/claims/${claimId}:revoke`, { reason: "hotfix first", ...body });
 
-const statusOf = ({ status, body }: Answer) => [status, body["code"] ?? body["reason"]];
+const statusOf = ({ status, body }: ApiTestResponse) => [status, body["code"] ?? body["reason"]];
 
-async function acquire(sessionId: string, claimId: string, lock: string, more: object = {}): Promise<Answer> {
+async function acquire(sessionId: string, claimId: string, lock: string, more: object = {}): Promise<ApiTestResponse> {
   return server.request("POST", "/v1/claims", { sessionId, claimId, lock, lockDelayMs: 0, ...more });
 }
 
@@ -74,8 +74,8 @@ it("a revoke requires the operate role for the name and a live claim", async () 
   const mine = await server.openSession();
   await acquire(mine, "over", "over/a");
   await server.request("DELETE", "/v1/claims/over", { sessionId: mine });
-  const secured = await startServer({ http: { access: () => closedAccess } });
-  const send = (token: string, method: string, path: string, body: object): Promise<Answer> =>
+  const secured = await startServer({ http: { access: () => securedAccess } });
+  const send = (token: string, method: string, path: string, body: object): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });
   const grants = [
     { role: "operate", names: "web/" },
@@ -100,8 +100,8 @@ it("a revoke requires the operate role for the name and a live claim", async () 
 });
 
 it("every claim route treats a claim on names that the caller may not read as unknown", async () => {
-  const secured = await startServer({ http: { access: () => closedAccess } });
-  const send = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
+  const secured = await startServer({ http: { access: () => securedAccess } });
+  const send = (token: string, method: string, path: string, body?: object): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });
   const tokenFor = async (name: string, role: string): Promise<string> =>
     String(
@@ -133,7 +133,7 @@ it("every claim route treats a claim on names that the caller may not read as un
       await send(pay, "POST", "/v1/claims", { sessionId: theirs, claimId, lock: `pay/merger/${claimId}` });
       const path = `/v1/claims/${claimId}${verb === undefined ? "" : `:${verb}`}`;
       const pending =
-        transport === "http" ? send(app, method, path, bodies[id]) : frames.ask(method, path, bodies[id]);
+        transport === "http" ? send(app, method, path, bodies[id]) : frames.request(method, path, bodies[id]);
       const { status, body } = await pending;
       expect(JSON.stringify(body)).not.toContain("merger");
       results.push(`${id} ${status}`);

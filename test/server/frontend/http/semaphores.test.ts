@@ -3,9 +3,9 @@
  * statuses and codes.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Answer, appFor, type Running, startServer, stubNode, until } from "./harness.ts";
+import { type ApiTestResponse, appFor, type ServerFixture, startServer, stubNode, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let names = 0;
 let mine: string;
 let theirs: string;
@@ -19,16 +19,16 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 const freshName = (): string => `pool/${++names}`;
-const put = (name: string, capacity: number): Promise<Answer> =>
+const put = (name: string, capacity: number): Promise<ApiTestResponse> =>
   server.request("PUT", `/v1/semaphores/${name}`, { capacity });
-const acquire = (name: string, body: object): Promise<Answer> =>
+const acquire = (name: string, body: object): Promise<ApiTestResponse> =>
   server.request("POST", `/v1/semaphores/${name}:acquire`, body);
-const getSemaphore = (name: string): Promise<Answer> => server.request("GET", `/v1/semaphores/${name}`);
-const remove = (name: string): Promise<Answer> => server.request("DELETE", `/v1/semaphores/${name}`);
-const release = (claimId: string, sessionId: string): Promise<Answer> =>
+const getSemaphore = (name: string): Promise<ApiTestResponse> => server.request("GET", `/v1/semaphores/${name}`);
+const remove = (name: string): Promise<ApiTestResponse> => server.request("DELETE", `/v1/semaphores/${name}`);
+const release = (claimId: string, sessionId: string): Promise<ApiTestResponse> =>
   server.request("DELETE", `/v1/claims/${claimId}`, undefined, { "holdfast-session": sessionId });
 
-function codeOf({ status, body }: Answer): readonly unknown[] {
+function codeOf({ status, body }: ApiTestResponse): readonly unknown[] {
   return [status, body["code"]];
 }
 
@@ -49,7 +49,7 @@ describe("numbered permit slots", () => {
     const plain = await acquire(name, { sessionId: theirs, slots: false });
     const { body } = await getSemaphore(name);
 
-    const resourcesIn = (response: Answer) => response.body["resources"];
+    const resourcesIn = (response: ApiTestResponse) => response.body["resources"];
     expect(resourcesIn(held)).toMatchObject([{ semaphore: name, permits: 2, slots: [0, 1] }]);
     expect(resourcesIn(other)).toMatchObject([{ slots: [2] }, { mode: "exclusive" }]);
     expect(Object.keys((resourcesIn(plain) as readonly object[])[0] ?? {})).not.toContain("slots");
@@ -219,7 +219,7 @@ describe("semaphore permits", () => {
 });
 
 describe("shrinking a claim", () => {
-  const shrink = (claimId: string, body: object, sessionId?: string): Promise<Answer> =>
+  const shrink = (claimId: string, body: object, sessionId?: string): Promise<ApiTestResponse> =>
     server.request("POST", `/v1/claims/${claimId}:shrink`, body, {
       ...(sessionId === undefined ? undefined : { "holdfast-session": sessionId }),
     });

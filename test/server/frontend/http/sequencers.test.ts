@@ -8,10 +8,10 @@ import {
   signSequencer,
 } from "../../../../src/fencing/signature.ts";
 import { createAuthority, validFor } from "../../../../src/server/certs/issue.ts";
-import { type Answer, type Json, type Running, startServer } from "./harness.ts";
+import { type ApiTestResponse, type Json, type ServerFixture, startServer } from "./harness.ts";
 
 const key = sequencerKeyOf(createAuthority("c", validFor(1, new Date())).key);
-let server: Running;
+let server: ServerFixture;
 let names = 0;
 let mine: string;
 
@@ -37,7 +37,7 @@ async function hold(fields: object, sessionId = mine): Promise<Held> {
   return { name: semaphore, claimId, fence: body["fence"] as number, sequencer };
 }
 
-const release = (claimId: string): Promise<Answer> =>
+const release = (claimId: string): Promise<ApiTestResponse> =>
   server.request("DELETE", `/v1/claims/${claimId}`, { sessionId: mine });
 
 async function check(...sequencers: readonly string[]): Promise<readonly Json[]> {

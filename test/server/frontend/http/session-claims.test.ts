@@ -6,19 +6,19 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { SessionListener } from "../../../../src/server/node/contract.ts";
 import { scaled } from "../../../support/scale.ts";
 import {
-  type Answer,
+  type ApiTestResponse,
   appFor,
   delegate,
   followerOf,
   type Json,
-  type Running,
+  type ServerFixture,
   rawConnection,
   startServer,
   stubNode,
   until,
 } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 let names = 0;
 /** Total number of long polls that the server has started holding. */
 let watched = 0;
@@ -38,26 +38,26 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const poll = (sessionId: string, query = ""): Promise<Answer> =>
+const poll = (sessionId: string, query = ""): Promise<ApiTestResponse> =>
   server.request("GET", `/v1/sessions/${sessionId}/claims${query}`);
 
-async function acquire(body: object): Promise<Answer> {
+async function acquire(body: object): Promise<ApiTestResponse> {
   return server.request("POST", "/v1/claims", { pollMs: 0, onDisconnect: "keep", ...body });
 }
 
-function release(claimId: string, sessionId: string): Promise<Answer> {
+function release(claimId: string, sessionId: string): Promise<ApiTestResponse> {
   return server.request("DELETE", `/v1/claims/${claimId}`, { sessionId });
 }
 
 /** Starts a long poll and resolves once the server is holding it. */
-async function startPoll(sessionId: string, query: string): Promise<{ readonly response: Promise<Answer> }> {
+async function startPoll(sessionId: string, query: string): Promise<{ readonly response: Promise<ApiTestResponse> }> {
   const before = watched;
   const response = poll(sessionId, query);
   await until(() => watched > before);
   return { response };
 }
 
-function claimsOf({ body }: Answer): readonly Json[] {
+function claimsOf({ body }: ApiTestResponse): readonly Json[] {
   return body["claims"] as readonly Json[];
 }
 

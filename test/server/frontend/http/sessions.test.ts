@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Running, startServer, until } from "./harness.ts";
+import { type ServerFixture, startServer, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer({ settings: { sessions: 1_000 } });
@@ -10,8 +10,8 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 const { request, openSession } = {
-  request: ((...args) => server.request(...args)) as Running["request"],
-  openSession: ((body) => server.openSession(body)) as Running["openSession"],
+  request: ((...args) => server.request(...args)) as ServerFixture["request"],
+  openSession: ((body) => server.openSession(body)) as ServerFixture["openSession"],
 };
 
 describe("opening a session", () => {

@@ -1,9 +1,9 @@
 /** Tests reading /v1/cluster/settings and updating them atomically. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { defaultSettings, settingBounds, settingNames } from "../../../../src/core/locks/settings.ts";
-import { type Answer, type Running, startServer } from "./harness.ts";
+import { type ApiTestResponse, type ServerFixture, startServer } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer();
@@ -11,8 +11,8 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-const put = (body: unknown): Promise<Answer> => server.request("PUT", "/v1/cluster/settings", body);
-const get = (): Promise<Answer> => server.request("GET", "/v1/cluster/settings");
+const put = (body: unknown): Promise<ApiTestResponse> => server.request("PUT", "/v1/cluster/settings", body);
+const get = (): Promise<ApiTestResponse> => server.request("GET", "/v1/cluster/settings");
 
 describe("cluster settings", () => {
   it("are returned in full with the revision, and match those in /v1/cluster", async () => {

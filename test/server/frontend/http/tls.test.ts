@@ -7,12 +7,12 @@ import { afterEach, expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
 import { exchange } from "../../../../src/clients/typescript/http.ts";
 import type { HttpServerOptions } from "../../../../src/server/frontend/handlers/contract.ts";
-import { authority, Files, filesOf, issued, stranger } from "../../../support/certificates.ts";
+import { authority, Files, filesOf, issued, foreignCa } from "../../../support/certificates.ts";
 import { openFrames } from "./frame-client.ts";
-import { type Running, startServer, until } from "./harness.ts";
+import { type ServerFixture, startServer, until } from "./harness.ts";
 
 const ca = authority.certificate;
-const open: Running[] = [];
+const open: ServerFixture[] = [];
 
 afterEach(async () => {
   for (const server of open.splice(0)) await server.close();
@@ -61,7 +61,7 @@ it("serves WebSocket requests over TLS", async () => {
 it("a client that does not trust the CA sends no request", async () => {
   const address = await start();
 
-  await expect(exchange(`https://${address}/livez`, { ca: stranger.certificate })).rejects.toMatchObject({
+  await expect(exchange(`https://${address}/livez`, { ca: foreignCa.certificate })).rejects.toMatchObject({
     code: expect.stringMatching(/^(UNABLE_TO_VERIFY|SELF_SIGNED)/),
     isSent: false,
   });
@@ -72,9 +72,9 @@ it("new connections use a replaced certificate", async () => {
   const address = await start({ files });
   await exchange(`https://${address}/livez`, { ca });
 
-  files.replace(filesOf(issued("n1", stranger), stranger.certificate));
+  files.replace(filesOf(issued("n1", foreignCa), foreignCa.certificate));
 
-  const { status } = await exchange(`https://${address}/livez`, { ca: stranger.certificate });
+  const { status } = await exchange(`https://${address}/livez`, { ca: foreignCa.certificate });
   expect(status).toBe(200);
 });
 
@@ -166,8 +166,8 @@ it("rejects requests on an existing plaintext connection once plaintext is disab
   const server = await startServer({ http: { tls } });
   open.push(server);
   const frames = await openFrames(`http://127.0.0.1:${server.server.port}`);
-  const before = await frames.ask("GET", "/v1/locks/a");
+  const before = await frames.request("GET", "/v1/locks/a");
   isPlain = false;
 
-  expect([before.status, (await frames.ask("GET", "/v1/locks/a")).status]).toEqual([200, 426]);
+  expect([before.status, (await frames.request("GET", "/v1/locks/a")).status]).toEqual([200, 426]);
 });

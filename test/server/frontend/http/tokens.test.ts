@@ -5,12 +5,12 @@ import { templateOf } from "../../../../src/api/openapi.ts";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { openFrames } from "./frame-client.ts";
 import {
-  type Answer,
-  closedAccess,
+  type ApiTestResponse,
+  securedAccess,
   firstToken as first,
   followerOf,
   type Json,
-  type Running,
+  type ServerFixture,
   serve,
   startServer,
   stubNode,
@@ -18,12 +18,12 @@ import {
 } from "./harness.ts";
 
 const notLeader = { kind: "not-leader", leader: "n2" } as const;
-let server: Running;
+let server: ServerFixture;
 let billing: string;
 let reader: string;
 
 const as = (token: string) => ({ "holdfast-token": token });
-const send = (token: string, method: string, path: string, body?: object): Promise<Answer> =>
+const send = (token: string, method: string, path: string, body?: object): Promise<ApiTestResponse> =>
   server.request(method, path, body, as(token));
 
 async function createToken(name: string, ...grants: readonly { role: string; names: string }[]): Promise<string> {
@@ -39,7 +39,7 @@ async function openSession(token: string, sessionId?: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  server = await startServer({ http: { access: () => closedAccess } });
+  server = await startServer({ http: { access: () => securedAccess } });
   await until(() => server.node.staleView().state.version >= 3);
   billing = await createToken("billing", { role: "operate", names: "billing/" });
   reader = await createToken("reader", { role: "read", names: "billing/" }, { role: "read", names: "public" });
@@ -149,7 +149,7 @@ describe("a token", () => {
     const frames = await openFrames(server.url, as(token));
     const byFrame = async (): Promise<number> => {
       try {
-        return (await frames.ask("GET", "/v1/locks/a")).status;
+        return (await frames.request("GET", "/v1/locks/a")).status;
       } catch (error) {
         // A ping may already have detected the invalid token and closed the connection.
         if (String(error).includes("the token is not valid any more")) return 401;
@@ -200,7 +200,7 @@ describe("a token", () => {
     const state = { ...server.node.staleView().state, version: 2 };
     const view = { ...server.node.staleView(), state };
     const older = stubNode({ staleView: () => view, read: (reply) => reply({ kind: "confirmed", view }) });
-    const served = await serve(older, { http: { access: () => closedAccess } });
+    const served = await serve(older, { http: { access: () => securedAccess } });
     for (const [method, body] of [["PUT", { newSecret: true }], ["DELETE"]] as const) {
       const { status, body: problem } = await served.request(method, "/v1/tokens/billing", body, as(first));
       expect([method, status, problem["reason"]]).toEqual([method, 409, "version"]);
@@ -216,7 +216,7 @@ describe("a token", () => {
         read: (reply) => reply(notLeader),
         staleView: () => server.node.staleView(),
       }),
-      { http: { access: () => closedAccess } },
+      { http: { access: () => securedAccess } },
     );
     const status = async (method: string, path: string): Promise<number> =>
       (await behind.request(method, path, method === "GET" ? undefined : {}, as(reader))).status;
@@ -259,7 +259,7 @@ describe("a token", () => {
     const token = await createToken("brief", { role: "acquire", names: "*" });
     const sessionId = await openSession(token);
     await send(token, "POST", "/v1/claims", { sessionId, claimId: "brief-holds", lock: "brief" });
-    const expire = (expiresAt: string): Promise<Answer> =>
+    const expire = (expiresAt: string): Promise<ApiTestResponse> =>
       send(first, "PUT", "/v1/tokens/brief", { expiresAt });
     const { body } = await expire("2026-01-31T01:00:00+01:00");
     expect([body["expiresAt"], body["grants"]]).toEqual([
@@ -331,11 +331,11 @@ describe("a token", () => {
       read: (reply) => reply({ kind: "confirmed", view: server.node.staleView() }),
     });
     Object.defineProperty(node, "isServing", { get: () => isServing });
-    const newLeader = await serve(node, { http: { access: () => closedAccess } });
+    const newLeader = await serve(node, { http: { access: () => securedAccess } });
     const frames = await openFrames(newLeader.url, as(reader));
     const seen = async (): Promise<readonly number[]> => [
       (await newLeader.request("GET", "/v1/locks/public", undefined, as(reader))).status,
-      (await frames.ask("GET", "/v1/locks/public")).status,
+      (await frames.request("GET", "/v1/locks/public")).status,
     ];
 
     expect(await seen()).toEqual([200, 200]);
@@ -365,7 +365,7 @@ describe("a token", () => {
       notLeading: () => notLeader,
       read: (reply) => reply(notLeader),
     });
-    const behind = await serve(follower, { http: { access: () => closedAccess } });
+    const behind = await serve(follower, { http: { access: () => securedAccess } });
     const status = async (path: string): Promise<number> =>
       (await behind.request("GET", path, undefined, as(billing))).status;
 

@@ -5,7 +5,7 @@
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openFrames } from "./frame-client.ts";
-import { type Json, type Running, startServer } from "./harness.ts";
+import { type Json, type ServerFixture, startServer } from "./harness.ts";
 
 /** The node's response budget per connection. The kernel's socket buffers hold some more. */
 const responseBytes = 1_000_000;
@@ -15,12 +15,12 @@ const waitMs = 100;
 /** Six times as long once JSON-escaped. */
 const metadata = { a: "\u0001".repeat(4_000) };
 
-let server: Running;
+let server: ServerFixture;
 let sessionId: string;
 
 beforeAll(async () => {
   server = await startServer({
-    limits: { unreadBytes: 100_000, answersBytes: responseBytes },
+    limits: { unreadBytes: 100_000, responseBytes },
   });
   sessionId = await server.openSession({ ttlMs: 600_000 });
   const share = { op: "acquire", sessionId, lock: "held", mode: "shared", metadata };
@@ -98,8 +98,8 @@ describe.each(Object.entries(requests))("a burst of %s from a client that does n
     for (let i = 0; i < requestCount; i += 50) client.send(numbered.slice(i, i + 50));
     await allDone();
     client.socket.resume();
-    const responses = await Promise.all(Array.from({ length: requestCount }, (_, n) => client.answer(n)));
-    const afterwards = await client.ask("GET", "/v1/locks/free");
+    const responses = await Promise.all(Array.from({ length: requestCount }, (_, n) => client.responseTo(n)));
+    const afterwards = await client.request("GET", "/v1/locks/free");
     client.socket.terminate();
 
     expectBoundedOutput(responses);

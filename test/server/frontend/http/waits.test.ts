@@ -1,16 +1,16 @@
 /** Tests wait-for chains (what a holder waits for, and who blocks it) and deadlock rejection. */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Answer, closedAccess, firstToken as first, type Running, startServer } from "./harness.ts";
+import { type ApiTestResponse, securedAccess, firstToken as first, type ServerFixture, startServer } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
-  server = await startServer({ http: { access: () => closedAccess } });
+  server = await startServer({ http: { access: () => securedAccess } });
 });
 
 afterAll(() => server.close());
 
-const send = (method: string, path: string, body?: object, token = first): Promise<Answer> =>
+const send = (method: string, path: string, body?: object, token = first): Promise<ApiTestResponse> =>
   server.request(method, path, body, { "holdfast-token": token });
 
 async function openSession(label: string): Promise<string> {
@@ -18,7 +18,7 @@ async function openSession(label: string): Promise<string> {
 }
 
 /** Acquires with an owner, so that each session counts as one thread of control. */
-function acquire(sessionId: string, lock: string): Promise<Answer> {
+function acquire(sessionId: string, lock: string): Promise<ApiTestResponse> {
   return send("POST", "/v1/claims", { sessionId, lock, owner: "o", waitMs: 60_000, pollMs: 0 });
 }
 

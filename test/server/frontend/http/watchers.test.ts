@@ -44,7 +44,7 @@ describe("fairness between callers", () => {
 
     expect([takeAll("a"), takeAll("b"), takeAll("c")]).toEqual([900, 90, 9]);
     expect(slots.take("d")).toBe(true);
-    slots.giveBack("a");
+    slots.release("a");
     expect([slots.take("a"), slots.take("e")]).toEqual([false, true]);
   });
 
@@ -66,7 +66,7 @@ describe("fairness between callers", () => {
 class WatcherFixture {
   readonly bench = new Bench();
   readonly changes = new Changes(this.bench.state.revision);
-  readonly told = new Map<string, number[]>();
+  readonly notified = new Map<string, number[]>();
   #timers: { at: number; run: () => void }[] = [];
   #now = 0;
   leader = "n1";
@@ -89,16 +89,16 @@ class WatcherFixture {
   #watch(about: string, since: number): void {
     const watcher: Watcher = {
       caller: "",
-      about,
+      prefix: about,
       since,
       end: () => this.ended++,
-      look: () => {
+      scan: () => {
         const found = this.changes.list
-          .slice(this.changes.placeAfter(watcher.since))
+          .slice(this.changes.indexAfter(watcher.since))
           .filter(({ asked: resources }) => resources[0]?.name.startsWith(about));
         watcher.since = this.bench.state.revision;
         if (found.length === 0) return { work: 1, next: "wait" };
-        this.told.set(about, [...(this.told.get(about) ?? []), ...found.map(({ revision }) => revision)]);
+        this.notified.set(about, [...(this.notified.get(about) ?? []), ...found.map(({ revision }) => revision)]);
         this.#timers.push({ at: this.#now + 1, run: () => this.#watch(about, watcher.since) });
         return { work: 100_000, next: "over" };
       },
@@ -106,13 +106,13 @@ class WatcherFixture {
     this.#watchers.add(watcher);
   }
 
-  take(lock: string): number {
+  acquire(lock: string): number {
     this.bench.acquire("s", `c${this.bench.state.revision}`, { lock });
     this.changes.note(this.bench.state.revision, 0, this.bench.changes);
     return this.bench.state.revision;
   }
 
-  pass(ms: number): void {
+  advance(ms: number): void {
     const until = this.#now + ms;
     for (;;) {
       const next = this.#timers.toSorted((a, b) => a.at - b.at)[0];
@@ -132,34 +132,34 @@ describe("watchers", () => {
     const taken = new Map<string, number[]>([["", []]]);
     for (let i = 0; i < 2_000; i++) {
       const prefix = `${(i * 7) % 60}/`;
-      const revision = fixture.take(`${prefix}${i}`);
+      const revision = fixture.acquire(`${prefix}${i}`);
       for (const one of [prefix, ""]) taken.set(one, [...(taken.get(one) ?? []), revision]);
-      if (i % 3 === 0) fixture.pass(i % 11);
+      if (i % 3 === 0) fixture.advance(i % 11);
     }
-    fixture.pass(10_000);
+    fixture.advance(10_000);
 
-    for (const prefix of [...prefixes, ""]) expect(fixture.told.get(prefix)).toEqual(taken.get(prefix));
+    for (const prefix of [...prefixes, ""]) expect(fixture.notified.get(prefix)).toEqual(taken.get(prefix));
   });
 
   it("are ended within a second of a leader change, and otherwise stay registered", () => {
     const fixture = new WatcherFixture(["a", "b"]);
-    fixture.pass(60_000);
+    fixture.advance(60_000);
     expect(fixture.ended).toBe(0);
     fixture.leader = "n2";
-    fixture.pass(1_000);
+    fixture.advance(1_000);
 
     expect(fixture.ended).toBe(2);
   });
 
   it("are notified gradually when there are many of them", () => {
     const fixture = new WatcherFixture(Array.from({ length: 100 }, (_, i) => "a".slice(0, i % 2)));
-    fixture.take("a");
-    fixture.pass(25);
-    const soon = [...fixture.told.values()].flat().length;
-    fixture.pass(3_000);
+    fixture.acquire("a");
+    fixture.advance(25);
+    const soon = [...fixture.notified.values()].flat().length;
+    fixture.advance(3_000);
 
     expect(soon).toBeGreaterThan(0);
     expect(soon).toBeLessThan(50);
-    expect([...fixture.told.values()].flat()).toHaveLength(100);
+    expect([...fixture.notified.values()].flat()).toHaveLength(100);
   });
 });

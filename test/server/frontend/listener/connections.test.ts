@@ -5,24 +5,24 @@ import { defaultLimits } from "../../../../src/server/frontend/listener/limits.t
 import { ProgressTimeout } from "../../../../src/server/frontend/listener/timeouts.ts";
 import { authority, Files, issued } from "../../../support/certificates.ts";
 import { until } from "../http/harness.ts";
-import { type Doors, dial, encoded, type Said, say, startDoors, token } from "./harness.ts";
+import { type ListenerFixture, dial, encoded, type RecordedSocket, sendAndRecord, startListenerFixture, token } from "./harness.ts";
 
-const open: Doors[] = [];
-const clients: Said[] = [];
+const open: ListenerFixture[] = [];
+const clients: RecordedSocket[] = [];
 
 afterEach(async () => {
   for (const { socket } of clients.splice(0)) socket.destroy();
   for (const server of open.splice(0)) await server.close();
 });
 
-async function start(options: Parameters<typeof startDoors>[0]): Promise<Doors> {
-  const server = await startDoors(options);
+async function start(options: Parameters<typeof startListenerFixture>[0]): Promise<ListenerFixture> {
+  const server = await startListenerFixture(options);
   open.push(server);
   return server;
 }
 
-function client(server: Doors, text: string): Said {
-  const connection = say(dial(server), text);
+function client(server: ListenerFixture, text: string): RecordedSocket {
+  const connection = sendAndRecord(dial(server), text);
   clients.push(connection);
   return connection;
 }
@@ -34,14 +34,14 @@ it("the progress timeout expires for a stalled client but not for one that makes
   const activity = { kind: "asking", progress: 1, keptBytes: 0 } as const;
 
   const expired = [
-    timeout.isOver(activity, 0),
-    timeout.isOver(activity, 9),
-    timeout.isOver({ ...activity, progress: 2 }, 11),
-    timeout.isOver({ ...activity, kind: "idle" }, 30),
-    timeout.isOver({ ...activity, kind: "idle" }, 129),
-    timeout.isOver({ ...activity, kind: "idle" }, 130),
-    timeout.isOver({ ...activity, kind: "at-ease" }, 1_000),
-    timeout.isOver({ ...activity, kind: "at-ease" }, 1_000_000),
+    timeout.hasExpired(activity, 0),
+    timeout.hasExpired(activity, 9),
+    timeout.hasExpired({ ...activity, progress: 2 }, 11),
+    timeout.hasExpired({ ...activity, kind: "idle" }, 30),
+    timeout.hasExpired({ ...activity, kind: "idle" }, 129),
+    timeout.hasExpired({ ...activity, kind: "idle" }, 130),
+    timeout.hasExpired({ ...activity, kind: "at-ease" }, 1_000),
+    timeout.hasExpired({ ...activity, kind: "at-ease" }, 1_000_000),
   ];
 
   expect(expired).toEqual([false, false, false, false, false, true, false, false]);
@@ -98,7 +98,7 @@ it("existing plaintext Redis clients are disconnected once the node requires TLS
   const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => isPlain };
   const server = await start({ http: { tls } });
   const plain = client(server, encoded("PING"));
-  const secure = say(
+  const secure = sendAndRecord(
     connectSecurely({ port: server.server.port, host: "127.0.0.1", ca: authority.certificate }),
     encoded("PING"),
   );

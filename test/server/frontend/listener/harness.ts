@@ -6,16 +6,16 @@ import type { HttpServerOptions } from "../../../../src/server/frontend/handlers
 import type { ListenerLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { RedisServer } from "../../../../src/server/frontend/redis/server.ts";
 import { redisOptions } from "../../../../src/server/redis-options.ts";
-import { optionsFor, type Running, startServer } from "../http/harness.ts";
+import { optionsFor, type ServerFixture, startServer } from "../http/harness.ts";
 
 export const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
 
-export interface Doors extends Running {
+export interface ListenerFixture extends ServerFixture {
   /** The server-side sockets of Redis clients, newest last. */
   readonly served: readonly Socket[];
 }
 
-export async function startDoors({
+export async function startListenerFixture({
   limits = {},
   http = {},
   adminHash = (hash) => hash,
@@ -24,12 +24,12 @@ export async function startDoors({
   readonly http?: Partial<HttpServerOptions>;
   /** Maps the admin token's hash to the one that the node currently accepts. */
   readonly adminHash?: (hash: string) => string | undefined;
-} = {}): Promise<Doors> {
+} = {}): Promise<ListenerFixture> {
   const hash = createHash("sha256").update(token).digest("hex");
   const access = { adminHash: () => adminHash(hash), anonymous: () => "none" as const };
   const more = { access: () => access, ...http };
   const served: Socket[] = [];
-  const member: { running?: Running } = {};
+  const member: { running?: ServerFixture } = {};
   const clients = {
     ...optionsFor(undefined, more),
     node: () => member.running?.node,
@@ -37,7 +37,7 @@ export async function startDoors({
   };
   const redis = new RedisServer(redisOptions(clients, () => undefined));
   const others = {
-    noRoom: redis.noRoom,
+    noRoom: redis.connectionLimitReply,
     takes: (firstBytes: Buffer) => redis.takes(firstBytes),
     close: () => redis.close(),
     serve(socket: Socket) {
@@ -54,14 +54,14 @@ export function encoded(...args: readonly string[]): string {
   return [`*${args.length}`, ...args.flatMap((arg) => [`$${arg.length}`, arg]), ""].join("\r\n");
 }
 
-export interface Said {
+export interface RecordedSocket {
   readonly socket: Socket;
   /** Returns everything received from the node so far. */
   text(): string;
   readonly isClosed: boolean;
 }
 
-export function say(socket: Socket, text: string): Said {
+export function sendAndRecord(socket: Socket, text: string): RecordedSocket {
   let received = "";
   let isClosed = false;
   socket.on("error", () => undefined).on("close", () => (isClosed = true));
@@ -76,6 +76,6 @@ export function say(socket: Socket, text: string): Said {
   };
 }
 
-export function dial({ server }: Pick<Running, "server">): Socket {
+export function dial({ server }: Pick<ServerFixture, "server">): Socket {
   return connect(server.port, "127.0.0.1");
 }

@@ -26,7 +26,7 @@ function nameOf(random: Prng): string {
   ])();
 }
 
-export interface Asked {
+export interface FuzzRequest {
   readonly method: string;
   readonly path: string;
   readonly body: object | undefined;
@@ -36,7 +36,7 @@ export interface Asked {
  * Generates a request for HTTP or WebSocket. `sessions` are the IDs of sessions that the caller may have
  * opened.
  */
-export function requestOf(random: Prng, sessions: readonly string[]): Asked {
+export function requestOf(random: Prng, sessions: readonly string[]): FuzzRequest {
   const usual = [
     "open-session",
     "acquire-lock",

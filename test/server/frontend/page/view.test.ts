@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import type { ClusterView, HolderView, LockView, NotedView, SessionView } from "../../../../src/api/types.ts";
 import type { PageLocation } from "../../../../src/server/frontend/page/location.ts";
-import type { Found } from "../../../../src/server/frontend/page/model.ts";
+import type { PageContent } from "../../../../src/server/frontend/page/model.ts";
 import { htmlOf, part } from "../../../../src/server/frontend/page/vdom.ts";
 import { pageOf } from "../../../../src/server/frontend/page/view.ts";
 
@@ -18,7 +18,7 @@ const cluster: ClusterView = {
 };
 
 /** Renders the page and strips the tags. */
-function textOf(location: PageLocation, found: Found, more: { readonly leader?: undefined } = {}): string {
+function textOf(location: PageLocation, found: PageContent, more: { readonly leader?: undefined } = {}): string {
   const seen = { place: location, cluster: { ...cluster, ...more } as ClusterView, isReader: true, found };
   return htmlOf(part("body", {}, pageOf({ seen, at: "" }))).replace(/<[^>]*>/g, "");
 }

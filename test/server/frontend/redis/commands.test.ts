@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { type Entry, execute, type KeySpace } from "../../../../src/server/frontend/redis/commands.ts";
+import { type KeyEntry, execute, type KeySpace } from "../../../../src/server/frontend/redis/commands.ts";
 import { compileScript } from "../../../../src/server/frontend/redis/lua.ts";
 import { ErrorReply, ok } from "../../../../src/server/frontend/redis/reply.ts";
 import { encodeReply } from "../../../../src/server/frontend/redis/resp.ts";
@@ -19,14 +19,14 @@ it.each(recordedSeeds)("replies match those recorded from real Redis: sequence %
 });
 
 describe("a Redis key whose name is in use over HTTP", () => {
-  const names: Readonly<Record<string, Entry>> = {
+  const names: Readonly<Record<string, KeyEntry>> = {
     held: { kind: "locked", value: "c_1", leftMs: 9_000 },
     awaited: { kind: "locked", value: "", leftMs: 700 },
     pool: { kind: "semaphore" },
   };
   const changed: string[] = [];
   const space: KeySpace = {
-    look: (key) => names[key] ?? { kind: "free" },
+    get: (key) => names[key] ?? { kind: "free" },
     put: (key) => void changed.push(key),
     free: (key) => void changed.push(key),
     wallMs: () => 0,
@@ -99,7 +99,7 @@ it("conditional SET and DELEX apply only if the value comparison holds", () => {
 it("a key created by KEEPTTL, INCR or ZADD has no expiry", () => {
   const leases: unknown[] = [];
   const space: KeySpace = {
-    look: () => ({ kind: "free" }),
+    get: () => ({ kind: "free" }),
     put: (_key, _value, lease) => void leases.push(lease),
     free: () => undefined,
     wallMs: () => 0,

@@ -4,10 +4,10 @@
  */
 import { expect, it } from "vitest";
 import type { Caller } from "../../../../src/api/access.ts";
-import { Connection } from "../../../../src/server/frontend/redis/connection.ts";
+import { RedisConnection } from "../../../../src/server/frontend/redis/connection.ts";
 import type { Keys, KeysRequest } from "../../../../src/server/frontend/redis/keys.ts";
 import { Scripts } from "../../../../src/server/frontend/redis/scripts.ts";
-import { Space } from "../../../../src/server/frontend/redis/space.ts";
+import { BatchKeySpace } from "../../../../src/server/frontend/redis/space.ts";
 import type { View } from "../../../../src/server/node/contract.ts";
 
 const admin: Caller = { name: "app", grants: [{ role: "admin", names: "*" }] };
@@ -23,12 +23,12 @@ function connect(
   refused: (what: string) => void = () => undefined,
 ): (...lines: readonly string[]) => string {
   const state = { resources: new Map(), settings: { metadataBytes: 4_096 } };
-  const space = new Space({ state, clusterTimeMs: 0 } as unknown as View, 0);
+  const space = new BatchKeySpace({ state, clusterTimeMs: 0 } as unknown as View, 0);
   const queued: KeysRequest[] = [];
   let output = "";
-  const connection: Connection = new Connection(
+  const connection: RedisConnection = new RedisConnection(
     {
-      keys: { ask: (request) => void queued.push(request) } as Keys,
+      keys: { submit: (request) => void queued.push(request) } as Keys,
       scripts: new Scripts(() => undefined),
       identify(token) {
         const isKnown = tokens === undefined || (token !== undefined && tokens.includes(token));
@@ -41,8 +41,8 @@ function connect(
       unread: () => unread(connection.keptBytes),
       unreadMax: 1_000_000,
       others: () => [{ name: "n2", host: "127.0.0.1", port: 7401 }],
-      refused,
-      denied: () => undefined,
+      onUnsupported: refused,
+      onDenied: () => undefined,
     },
     (text) => {
       output += text;
@@ -60,7 +60,7 @@ function connect(
     });
     connection.take(Buffer.from(requests.join(""), "latin1"));
     const decided = queued.splice(0);
-    for (const { decide, answer: reply } of decided) reply(decide(space));
+    for (const { decide, onReply: reply } of decided) reply(decide(space));
     for (const { flush } of decided) flush();
     return output;
   };

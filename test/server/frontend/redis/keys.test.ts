@@ -6,11 +6,11 @@ import { afterEach, describe, expect, it } from "vitest";
 import type { Settings } from "../../../../src/core/locks/settings.ts";
 import { execute } from "../../../../src/server/frontend/redis/commands.ts";
 import { Keys } from "../../../../src/server/frontend/redis/keys.ts";
-import { ErrorReply, ok, type Reply } from "../../../../src/server/frontend/redis/reply.ts";
+import { ErrorReply, ok, type RedisReply } from "../../../../src/server/frontend/redis/reply.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
-import { delegate, type Member, startMember, until } from "../http/harness.ts";
+import { delegate, type MemberFixture, startMember, until } from "../http/harness.ts";
 
-const members: Member[] = [];
+const members: MemberFixture[] = [];
 
 afterEach(() => {
   for (const member of members.splice(0)) member.stop();
@@ -36,20 +36,20 @@ async function start(
     failed: (error) => failures.push(error),
   });
   const decide = (
-    run: (...args: readonly string[]) => Reply,
+    run: (...args: readonly string[]) => RedisReply,
     args: readonly string[] = [],
     bytes = 1,
     caller = "",
   ) =>
-    new Promise<Reply | undefined>((resolve) => {
-      keys.ask({
+    new Promise<RedisReply | undefined>((resolve) => {
+      keys.submit({
         caller,
         bytes,
         decide: (space) => {
           space.begin(adminContext);
           return args.length > 0 ? execute(space, args) : run();
         },
-        answer: resolve,
+        onReply: resolve,
         flush: () => undefined,
         drop: () => undefined,
       });
@@ -60,7 +60,7 @@ async function start(
   return { node: member.node, failures, decide, say: send, ask: sendSized };
 }
 
-const firstWord = (reply: Reply | undefined): unknown =>
+const firstWord = (reply: RedisReply | undefined): unknown =>
   reply instanceof ErrorReply ? reply.text.split(" ")[0] : reply;
 
 describe("batched Redis commands", () => {

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { CompileFault, compileScript } from "../../../../src/server/frontend/redis/lua.ts";
+import { LuaCompileError, compileScript } from "../../../../src/server/frontend/redis/lua.ts";
 import { ErrorReply } from "../../../../src/server/frontend/redis/reply.ts";
 import { encodeReply } from "../../../../src/server/frontend/redis/resp.ts";
 import { runScript } from "../../../../src/server/frontend/redis/script.ts";
 import { Scripts } from "../../../../src/server/frontend/redis/scripts.ts";
-import { Space } from "../../../../src/server/frontend/redis/space.ts";
+import { BatchKeySpace } from "../../../../src/server/frontend/redis/space.ts";
 import type { View } from "../../../../src/server/node/contract.ts";
 import { check } from "../../../support/prop.ts";
 import { args, keys, snippets } from "./snippets.ts";
@@ -20,7 +20,7 @@ const execute = (): never => {
 };
 
 function replyOf(source: string): string {
-  const space = new Space({} as View, 0);
+  const space = new BatchKeySpace({} as View, 0);
   const work = (steps: number): void => space.work(steps);
   return encodeReply(runScript(compileScript(source), { keys, args, execute, work }), 2);
 }
@@ -63,7 +63,7 @@ it.each([
   [`return ${"(".repeat(200)}1${")".repeat(200)}`, "it is nested too deeply"],
   [`return ${"KEYS[".repeat(200)}1${"]".repeat(200)}`, "it is nested too deeply"],
 ])("rejects the script %s and names the unsupported construct", (source, why) => {
-  expect(() => compileScript(source)).toThrow(new CompileFault(why));
+  expect(() => compileScript(source)).toThrow(new LuaCompileError(why));
 });
 
 it("a script returns an error for a type error or when it exceeds the work limit", () => {
@@ -124,7 +124,7 @@ it("compiling any token sequence either succeeds or throws a compile error", () 
       try {
         compileScript(tokens.join(" "));
       } catch (error) {
-        expect(error).toBeInstanceOf(CompileFault);
+        expect(error).toBeInstanceOf(LuaCompileError);
       }
     }),
     1_000,

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { lockNameFault } from "../../../../src/api/names.ts";
+import { lockNameErrorOf } from "../../../../src/api/names.ts";
 import { trimName } from "../../../../src/base/trim-name.ts";
 import { lockNameOf, storedNameOf } from "../../../../src/server/frontend/redis/names.ts";
 import { Bench } from "../../../core/locks/bench.ts";
@@ -36,7 +36,7 @@ it.each([
   ["\u00a0a b", "%C2%A0a b"],
 ])("the key %j is stored as %j, which is stable under trimming", (key, name) => {
   const bench = new Bench();
-  bench.raise();
+  bench.raiseVersion();
 
   expect(storedNameOf(lockNameOf(latin(key), 0), bench.state)).toBe(name);
 });
@@ -48,16 +48,16 @@ it("a key stored with raw whitespace before an upgrade keeps that lock name unti
   const value = [["value", "x"]] as const;
   bench.do({ kind: "change-keys", keys: [{ name: before, seen: 0, fate: "new", value, leaseMs: 5_000 }] });
 
-  bench.raise();
+  bench.raiseVersion();
   const during = stored();
-  bench.pass(5_000);
+  bench.advance(5_000);
 
   expect([before, during, stored()]).toEqual(["job ", "job ", "job%20"]);
 });
 
 it("every Redis key maps to a distinct valid lock name", () => {
   const bench = new Bench();
-  bench.raise();
+  bench.raiseVersion();
   const byte = fc.oneof(
     fc.constantFrom(..."%/._\\a0EF\x85\xc2\xc3\xbc\u00cc\u0088\n 2"),
     fc.integer({ min: 0, max: 255 }).map((code) => String.fromCharCode(code)),
@@ -68,7 +68,7 @@ it("every Redis key maps to a distinct valid lock name", () => {
     fc.property(key, (one) => {
       const name = storedNameOf(lockNameOf(one, 0), bench.state);
       expect(trimName(name)).toBe(name);
-      expect(lockNameFault(name)).toBeUndefined();
+      expect(lockNameErrorOf(name)).toBeUndefined();
       expect(keys.get(name) ?? one).toBe(one);
       keys.set(name, one);
     }),

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { ErrorReply, ok, type Reply } from "../../../../src/server/frontend/redis/reply.ts";
+import { ErrorReply, ok, type RedisReply } from "../../../../src/server/frontend/redis/reply.ts";
 import {
   encodeReply,
-  ProtocolFault,
+  RespProtocolError,
   RequestReader,
   requestLimits,
 } from "../../../../src/server/frontend/redis/resp.ts";
@@ -61,7 +61,7 @@ describe("the RESP request reader", () => {
       "*1025\r\n",
       `*1\r\n$${requestLimits.wordBytes + 1}\r\n`,
     ])
-      expect(() => read(text), text).toThrow(ProtocolFault);
+      expect(() => read(text), text).toThrow(RespProtocolError);
     const many = Math.ceil(requestLimits.requestBytes / requestLimits.wordBytes) + 1;
     const large = `*${many}\r\n${`$${requestLimits.wordBytes}\r\n${"x".repeat(requestLimits.wordBytes)}\r\n`.repeat(many)}`;
     expect(() => read(large)).toThrow("too big a request");
@@ -70,7 +70,7 @@ describe("the RESP request reader", () => {
         try {
           read(Buffer.from(bytes).toString("latin1"));
         } catch (error) {
-          expect(error).toBeInstanceOf(ProtocolFault);
+          expect(error).toBeInstanceOf(RespProtocolError);
         }
       }),
       500,
@@ -90,7 +90,7 @@ describe("the RESP request reader", () => {
 });
 
 it("encodes replies as RESP2 or RESP3, and prevents reply injection through error messages", () => {
-  const reply: Reply = [ok, "a", 5, null, new ErrorReply("ERR a\r\n+OK"), new Map([["k", "v"]])];
+  const reply: RedisReply = [ok, "a", 5, null, new ErrorReply("ERR a\r\n+OK"), new Map([["k", "v"]])];
 
   expect(encodeReply(reply, 2)).toBe(
     "*6\r\n+OK\r\n$1\r\na\r\n:5\r\n$-1\r\n-ERR a +OK\r\n*2\r\n$1\r\nk\r\n$1\r\nv\r\n",

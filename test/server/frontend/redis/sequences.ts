@@ -3,7 +3,7 @@
  * clock.
  */
 import { createPrng } from "../../../../src/base/prng.ts";
-import type { Entry, KeySpace, Value } from "../../../../src/server/frontend/redis/commands.ts";
+import type { KeyEntry, KeySpace, RedisValue } from "../../../../src/server/frontend/redis/commands.ts";
 
 const keys = ["a", "b", "c"];
 const numbers = ["0", "1", "-3", "07", "12x", "100", "123456789"];
@@ -59,14 +59,14 @@ export function sequenceOf(seed: number, length = sequenceLength): readonly (rea
 }
 
 export class MemoryKeys implements KeySpace {
-  readonly #keys = new Map<string, { readonly value: Value; readonly leftMs: number | undefined }>();
+  readonly #keys = new Map<string, { readonly value: RedisValue; readonly leftMs: number | undefined }>();
 
-  look(key: string): Entry {
+  get(key: string): KeyEntry {
     const found = this.#keys.get(key);
     return found === undefined ? { kind: "free" } : { kind: "key", ...found };
   }
 
-  put(key: string, value: Value, lease: number | "none" | "kept"): void {
+  put(key: string, value: RedisValue, lease: number | "none" | "kept"): void {
     const leftMs = lease === "kept" ? this.#keys.get(key)?.leftMs : lease === "none" ? undefined : lease;
     this.#keys.set(key, { value, leftMs });
   }

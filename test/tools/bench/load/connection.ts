@@ -6,7 +6,7 @@
 import { connect, type Socket } from "node:net";
 import { type HttpResponse, ResponseParser } from "../http-response.ts";
 
-export interface Answered {
+export interface ResponseCallbacks {
   readonly response: (response: HttpResponse) => void;
   /** Called at most once, if the connection fails or receives an invalid response. No response follows. */
   readonly broken: (error: Error) => void;
@@ -15,7 +15,7 @@ export interface Answered {
 export class Connection {
   readonly #socket: Socket;
   readonly #parser = new ResponseParser();
-  #answered: Answered | undefined;
+  #pending: ResponseCallbacks | undefined;
   #broken: Error | undefined;
 
   /**
@@ -25,7 +25,7 @@ export class Connection {
     const colon = endpoint.lastIndexOf(":");
     this.#socket = connect({ host: endpoint.slice(0, colon), port: Number(endpoint.slice(colon + 1)) });
     this.#socket.setNoDelay(true);
-    this.#socket.on("data", (chunk) => this.#take(chunk));
+    this.#socket.on("data", (chunk) => this.#handleData(chunk));
     this.#socket.on("error", (error) => this.#break(error));
     this.#socket.on("close", () => this.#break(new Error("the connection was closed")));
   }
@@ -35,25 +35,25 @@ export class Connection {
   }
 
   /** `request` is the complete request, in ASCII. The previous response must have been received. */
-  send(request: string, callbacks: Answered): void {
+  send(request: string, callbacks: ResponseCallbacks): void {
     if (this.#broken !== undefined) return callbacks.broken(this.#broken);
-    if (this.#answered !== undefined) throw new Error("a request is already in flight on this connection");
-    this.#answered = callbacks;
+    if (this.#pending !== undefined) throw new Error("a request is already in flight on this connection");
+    this.#pending = callbacks;
     this.#socket.write(request, "latin1");
   }
 
   /** Closes the connection without calling the pending callbacks. */
   destroy(): void {
-    this.#answered = undefined;
+    this.#pending = undefined;
     this.#broken ??= new Error("the connection was destroyed by the client");
     this.#socket.destroy();
   }
 
-  #take(chunk: Buffer): void {
+  #handleData(chunk: Buffer): void {
     try {
       for (const response of this.#parser.push(chunk)) {
-        const callbacks = this.#answered;
-        this.#answered = undefined;
+        const callbacks = this.#pending;
+        this.#pending = undefined;
         if (callbacks === undefined) throw new Error(`unsolicited response: ${response.head}`);
         callbacks.response(response);
       }
@@ -66,8 +66,8 @@ export class Connection {
     if (this.#broken !== undefined) return;
     this.#broken = error;
     this.#socket.destroy();
-    const callbacks = this.#answered;
-    this.#answered = undefined;
+    const callbacks = this.#pending;
+    this.#pending = undefined;
     callbacks?.broken(error);
   }
 }
@@ -81,7 +81,7 @@ export interface Request {
   readonly body?: string;
 }
 
-export function requestText({ method, path, session, body }: Request, endpoint: string): string {
+export function encodeHttpRequest({ method, path, session, body }: Request, endpoint: string): string {
   const credentials = session === undefined ? "" : `Holdfast-Session: ${session}\r\n`;
   const content =
     body === undefined ? "" : `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;

@@ -5,7 +5,7 @@
 import type { ContendedSpec, LoadEvent } from "../spec.ts";
 import { Contention } from "./contention.ts";
 import type { Library, LibraryClient } from "./library.ts";
-import { measure, type Window } from "./window.ts";
+import { measure, type MeasurementWindow } from "./window.ts";
 
 const ttlMs = 60_000;
 
@@ -16,7 +16,7 @@ export async function runContended(
   emit: (event: LoadEvent) => void,
 ): Promise<void> {
   const { clients: count, permits, connections } = spec;
-  const window: Window = { isMeasuring: false, isOver: false };
+  const window: MeasurementWindow = { isMeasuring: false, isOver: false };
   const contention = new Contention(count, permits);
   const create = () => createHoldfast({ endpoints: [`http://${spec.endpoint}`], ttlMs });
   const clients = Array.from({ length: connections === "each" ? count : 1 }, create);
@@ -40,7 +40,7 @@ interface Contender {
   readonly client: LibraryClient;
   readonly index: number;
   readonly spec: ContendedSpec;
-  readonly window: Window;
+  readonly window: MeasurementWindow;
   readonly contention: Contention;
 }
 
@@ -49,16 +49,16 @@ async function contend({ client, index, spec, window, contention }: Contender): 
   const name = `${prefix}/wanted`;
   const moment = () => ({ nowMs: performance.now(), isCounted: window.isMeasuring });
   while (!window.isOver) {
-    contention.asks(index, performance.now());
+    contention.recordRequest(index, performance.now());
     const lock = await (permits === undefined
       ? client.lock(name)
       : client.semaphore(name).acquire({ capacity: permits }));
-    contention.isGranted(index, lock.fence, moment());
+    contention.recordGrant(index, lock.fence, moment());
     // Yield to the event loop while holding the lock. Otherwise a second concurrent holder could never be
     // observed.
     await new Promise((resolve) => setImmediate(resolve));
-    contention.releases(performance.now());
+    contention.recordReleaseStart(performance.now());
     await lock.release();
-    contention.hasReleased(index, moment());
+    contention.recordReleaseEnd(index, moment());
   }
 }

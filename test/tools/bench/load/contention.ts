@@ -9,7 +9,7 @@ import { distribution } from "../stats.ts";
 interface Client {
   isWaiting: boolean;
   /** When the client last requested the lock. */
-  askedMs: number;
+  requestedMs: number;
   grants: number;
   fence: number;
 }
@@ -37,14 +37,14 @@ export class Contention {
     }));
   }
 
-  asks(index: number, nowMs: number): void {
+  recordRequest(index: number, nowMs: number): void {
     const client = this.#client(index);
     client.isWaiting = true;
-    client.askedMs = nowMs;
+    client.requestedMs = nowMs;
   }
 
   /** `isCounted` is true while the window is open. */
-  isGranted(index: number, fence: number, { nowMs, isCounted }: Moment): void {
+  recordGrant(index: number, fence: number, { nowMs, isCounted }: Moment): void {
     const client = this.#client(index);
     client.isWaiting = false;
     const allowed = this.#permits ?? 1;
@@ -61,19 +61,19 @@ export class Contention {
     this.#fence = fence;
     if (!isCounted) return;
     client.grants++;
-    this.#waits.push(nowMs - client.askedMs);
+    this.#waits.push(nowMs - client.requestedMs);
     if (this.#releasedMs !== undefined) this.#handOffs.push(nowMs - this.#releasedMs);
   }
 
   /** Records that the holder called `release`. The next client may be granted from now on. */
-  releases(nowMs: number): void {
+  recordReleaseStart(nowMs: number): void {
     this.#holders--;
     this.#releasedMs = nowMs;
   }
 
   /** Records the response to a release. */
-  hasReleased(index: number, { nowMs, isCounted }: Moment): void {
-    if (isCounted) this.#pairs.push(nowMs - this.#client(index).askedMs);
+  recordReleaseEnd(index: number, { nowMs, isCounted }: Moment): void {
+    if (isCounted) this.#pairs.push(nowMs - this.#client(index).requestedMs);
   }
 
   /** Must be called when the window closes. Throws if no hand-off completed within the window. */
@@ -81,7 +81,7 @@ export class Contention {
     if ([this.#waits, this.#pairs, this.#handOffs].some(({ length }) => length === 0))
       throw new Error("no hand-off completed within the window");
     const grants = this.#clients.map((client) => client.grants);
-    const open = this.#clients.flatMap(({ isWaiting, askedMs: requestedMs }) => (isWaiting ? [nowMs - requestedMs] : []));
+    const open = this.#clients.flatMap(({ isWaiting, requestedMs }) => (isWaiting ? [nowMs - requestedMs] : []));
     const acquireMs = distribution(this.#waits);
     return {
       pairs: this.#pairs.length,

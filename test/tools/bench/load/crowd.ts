@@ -71,10 +71,10 @@ class LightClient {
   readonly #sessionId: string;
   readonly #name: string;
   readonly #from: { readonly localAddress: string; readonly secureContext?: SecureContext };
-  #place: number;
+  #endpointIndex: number;
   #socket: FrameSocket | undefined;
   #failures = 0;
-  #asked = 0;
+  #requestCount = 0;
   #sentMs = 0;
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** When the lease is due for renewal. */
@@ -91,7 +91,7 @@ class LightClient {
     this.#sessionId = `${spec.prefix}-${index}`.padEnd(32, "-");
     const localAddress = `127.0.0.${2 + (index % addresses)}`;
     this.#from = { localAddress, ...(secureContext && { secureContext }) };
-    this.#place = spec.isSpread ? index : 0;
+    this.#endpointIndex = spec.isSpread ? index : 0;
   }
 
   /** True once the client's lease has expired or the cluster has ended its session. */
@@ -106,49 +106,49 @@ class LightClient {
 
   #connect(begun: () => void, failed: (error: Error) => void): void {
     const { endpoints, ttlMs } = this.#spec;
-    const endpoint = endpoints[this.#place % endpoints.length] as string;
+    const endpoint = endpoints[this.#endpointIndex % endpoints.length] as string;
     let leader: string | undefined;
     const socket = new FrameSocket(endpoint, this.#from, {
       opened: () => {
         this.#failures = 0;
         if (this.#isBegun) return this.#renew();
-        this.#ask("POST", "/v1/sessions", { sessionId: this.#sessionId, ttlMs });
+        this.#send("POST", "/v1/sessions", { sessionId: this.#sessionId, ttlMs });
         const path = `/v1/locks/${encodeURIComponent(this.#name)}:acquire`;
-        this.#ask("POST", path, {
+        this.#send("POST", path, {
           sessionId: this.#sessionId,
           claimId: `c-${this.#name.replace("/", "-")}`,
         });
       },
       // A follower redirects the WebSocket upgrade like any other request.
-      refused: (status, location) => {
+      rejected: (status, location) => {
         leader = status === 307 ? location : undefined;
       },
       text: (text) => {
         const parsed = JSON.parse(text) as FrameResponse | readonly FrameResponse[];
         const responses = Array.isArray(parsed) ? (parsed as readonly FrameResponse[]) : [parsed as FrameResponse];
-        for (const response of responses) if (!this.#hear(response, begun, failed)) return socket.destroy();
+        for (const response of responses) if (!this.#handleResponse(response, begun, failed)) return socket.destroy();
       },
       closed: (code, reason) => {
         if (this.#isEnded) return;
         clearTimeout(this.#renewal);
         this.wasCutOff ||= this.#isBegun;
-        this.#lookOn(code === movedCode ? reason : leader, () => this.#connect(begun, failed));
+        this.#reconnect(code === movedCode ? reason : leader, () => this.#connect(begun, failed));
       },
     });
     this.#socket = socket;
   }
 
   /** Reconnects to the leader if it is known, and otherwise to another node after a backoff. */
-  #lookOn(leader: string | undefined, connect: () => void): void {
+  #reconnect(leader: string | undefined, connect: () => void): void {
     const { endpoints } = this.#spec;
     const known = leader === undefined ? -1 : endpoints.indexOf(new URL(leader).host);
     if (known >= 0) {
-      this.#place = known;
+      this.#endpointIndex = known;
       return void setImmediate(connect);
     }
     // Pick a random node. If every client took the next one in the list, they would all stampede the same
     // node.
-    this.#place += 1 + Math.floor(Math.random() * (endpoints.length - 1));
+    this.#endpointIndex += 1 + Math.floor(Math.random() * (endpoints.length - 1));
     const round = Math.floor(this.#failures / endpoints.length);
     const pauseMs = Math.min(pauseMsMax, pauseMsMin * 2 ** round) * (0.5 + Math.random() / 2);
     // All clients were disconnected at the same time. Those whose lease expires first reconnect first, and
@@ -160,7 +160,7 @@ class LightClient {
   }
 
   /** Handles a response. Returns false if the connection should be closed. */
-  #hear({ status, body }: FrameResponse, begun: () => void, failed: (error: Error) => void): boolean {
+  #handleResponse({ status, body }: FrameResponse, begun: () => void, failed: (error: Error) => void): boolean {
     // The request had no effect, because this node is not the leader, or not yet.
     if (status === 307 || status === 503) return false;
     if (status >= 400) {
@@ -182,11 +182,11 @@ class LightClient {
   }
 
   #renew(): void {
-    this.#ask("POST", `/v1/sessions/${this.#sessionId}:keepalive`, {});
+    this.#send("POST", `/v1/sessions/${this.#sessionId}:keepalive`, {});
   }
 
-  #ask(method: string, path: string, body: object): void {
+  #send(method: string, path: string, body: object): void {
     this.#sentMs = hostClockMs();
-    this.#socket?.send(JSON.stringify({ n: ++this.#asked, method, path, body }));
+    this.#socket?.send(JSON.stringify({ n: ++this.#requestCount, method, path, body }));
   }
 }

@@ -6,8 +6,8 @@
  */
 import { type HttpResponse, headerOf } from "../http-response.ts";
 import { type FailoverSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
-import { Connection, type Request, requestText } from "./connection.ts";
-import { type Answer, Script } from "./requests.ts";
+import { Connection, type Request, encodeHttpRequest } from "./connection.ts";
+import { type BenchResponse, ClientScript } from "./requests.ts";
 
 /** Rejects on the first invalid response. */
 export async function runFailover(spec: FailoverSpec, emit: (event: LoadEvent) => void): Promise<void> {
@@ -35,7 +35,7 @@ class Client {
   readonly acquired: number[] = [];
   failedAttempts = 0;
   readonly #spec: FailoverSpec;
-  readonly #script: Script;
+  readonly #script: ClientScript;
   readonly #connections = new Map<string, Connection>();
   #endpoint: string;
   /**
@@ -48,13 +48,13 @@ class Client {
 
   constructor(spec: FailoverSpec, index: number) {
     this.#spec = spec;
-    this.#script = new Script(spec.prefix, index);
+    this.#script = new ClientScript(spec.prefix, index);
     this.#endpoint = spec.endpoints[0] ?? "";
   }
 
   async open(): Promise<void> {
     const sent = performance.now();
-    const response = await this.#insist(this.#script.open());
+    const response = await this.#retry(this.#script.open());
     if (response !== undefined) this.#renewAtMs = sent + this.#script.checkOpened(response);
   }
 
@@ -66,11 +66,11 @@ class Client {
   async loop(): Promise<void> {
     while (!this.#isStopped) {
       if (performance.now() >= this.#renewAtMs) await this.#renew();
-      const held = await this.#insist(this.#script.acquire(), this.#script.acquireAgain());
+      const held = await this.#retry(this.#script.acquire(), this.#script.acquireAgain());
       if (held === undefined) return;
       this.#script.checkAcquired(held);
       this.acquired.push(Math.round(hostClockMs() * 10) / 10);
-      const released = await this.#insist(this.#script.release());
+      const released = await this.#retry(this.#script.release());
       if (released === undefined) return;
       this.#script.checkReleased(released);
     }
@@ -78,12 +78,12 @@ class Client {
 
   async #renew(): Promise<void> {
     const sent = performance.now();
-    const response = await this.#insist(this.#script.renew());
+    const response = await this.#retry(this.#script.renew());
     if (response !== undefined) this.#renewAtMs = sent + this.#script.checkRenewed(response);
   }
 
   /** Retries until a node responds. Returns undefined if the run stops first. */
-  async #insist(request: Request, retryRequest: Request = request): Promise<Answer | undefined> {
+  async #retry(request: Request, retryRequest: Request = request): Promise<BenchResponse | undefined> {
     for (let next = request; !this.#isStopped; next = retryRequest) {
       const response = await this.#attempt(next);
       if (response !== undefined) return response;
@@ -93,10 +93,10 @@ class Client {
     return undefined;
   }
 
-  async #attempt(request: Request): Promise<Answer | undefined> {
+  async #attempt(request: Request): Promise<BenchResponse | undefined> {
     const until = performance.now() + this.#spec.attemptMs;
     for (let hops = 0; hops < 3; hops++) {
-      const response = await this.#ask(request, until);
+      const response = await this.#send(request, until);
       if (response === "timeout") {
         this.#hung = { endpoint: this.#endpoint, untilMs: performance.now() + 4 * this.#spec.attemptMs };
         break;
@@ -107,7 +107,7 @@ class Client {
       if (leader === undefined || this.#isHung(leader)) break;
       this.#endpoint = leader;
     }
-    this.#askAnother();
+    this.#switchEndpoint();
     return undefined;
   }
 
@@ -115,7 +115,7 @@ class Client {
     return this.#hung?.endpoint === endpoint && performance.now() < this.#hung.untilMs;
   }
 
-  #askAnother(): void {
+  #switchEndpoint(): void {
     const { endpoints } = this.#spec;
     const from = endpoints.indexOf(this.#endpoint);
     for (let step = 1; step <= endpoints.length; step++) {
@@ -126,7 +126,7 @@ class Client {
     }
   }
 
-  #ask(request: Request, untilMs: number): Promise<HttpResponse | "timeout" | "broken"> {
+  #send(request: Request, untilMs: number): Promise<HttpResponse | "timeout" | "broken"> {
     const endpoint = this.#endpoint;
     const connection = this.#connection(endpoint);
     return new Promise((resolve) => {
@@ -141,7 +141,7 @@ class Client {
         clearTimeout(timer);
         resolve(result);
       };
-      connection.send(requestText(request, endpoint), { response: end, broken: () => end("broken") });
+      connection.send(encodeHttpRequest(request, endpoint), { response: end, broken: () => end("broken") });
     });
   }
 

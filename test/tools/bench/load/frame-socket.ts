@@ -10,7 +10,7 @@ export interface FrameEvents {
   /**
    * The server responded with an HTTP status instead of upgrading. `location` is the redirect target, if any.
    */
-  refused(status: number, location: string | undefined): void;
+  rejected(status: number, location: string | undefined): void;
   text(text: string): void;
   /** Called exactly once, even if the upgrade was rejected. `code` and `reason` come from the close frame. */
   closed(code: number | undefined, reason: string): void;
@@ -44,7 +44,7 @@ export class FrameSocket {
     this.#socket =
       secureContext === undefined ? connect(address) : connectSecurely({ ...address, secureContext });
     this.#socket.setNoDelay(true);
-    this.#socket.on("data", (bytes) => this.#take(bytes));
+    this.#socket.on("data", (bytes) => this.#handleData(bytes));
     this.#socket.on("error", () => undefined);
     this.#socket.on("close", () => events.closed(...this.#closed));
     this.#socket.write(
@@ -74,21 +74,21 @@ export class FrameSocket {
     this.#socket.write(Buffer.concat([head, payload]));
   }
 
-  #take(bytes: Buffer): void {
+  #handleData(bytes: Buffer): void {
     this.#unread = this.#unread.length === 0 ? bytes : Buffer.concat([this.#unread, bytes]);
-    if (!this.#isOpen && !this.#takeHandshake()) return;
-    while (this.#takeFrame());
+    if (!this.#isOpen && !this.#readHandshake()) return;
+    while (this.#readFrame());
   }
 
   /** Returns true once the handshake has succeeded. */
-  #takeHandshake(): boolean {
+  #readHandshake(): boolean {
     const end = this.#unread.indexOf("\r\n\r\n");
     if (end < 0) return false;
     const head = this.#unread.toString("latin1", 0, end);
     const status = Number(head.slice("HTTP/1.1 ".length, "HTTP/1.1 ".length + 3));
     if (status !== 101) {
       this.#socket.destroy();
-      this.#events.refused(status, /^location: (.*)$/im.exec(head)?.[1]?.trim());
+      this.#events.rejected(status, /^location: (.*)$/im.exec(head)?.[1]?.trim());
       return false;
     }
     this.#unread = this.#unread.subarray(end + 4);
@@ -101,7 +101,7 @@ export class FrameSocket {
    * Returns true if a frame was consumed, so another may follow. A node's frames are unmasked and
    * unfragmented, and shorter than 64 KiB in this workload.
    */
-  #takeFrame(): boolean {
+  #readFrame(): boolean {
     const [first = 0, short = 0] = this.#unread;
     const from = short === 126 ? 4 : 2;
     if (this.#unread.length < from) return false;

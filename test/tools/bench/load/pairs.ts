@@ -4,20 +4,20 @@
  */
 import type { LoadEvent, PairsSpec } from "../spec.ts";
 import { distribution } from "../stats.ts";
-import { Connection, type Request, requestText } from "./connection.ts";
+import { Connection, type Request, encodeHttpRequest } from "./connection.ts";
 import { libraryCallers } from "./library.ts";
 import { redisCallers } from "./redis.ts";
-import { type Answer, Script } from "./requests.ts";
-import { measure, type Window } from "./window.ts";
+import { type BenchResponse, ClientScript } from "./requests.ts";
+import { measure, type MeasurementWindow } from "./window.ts";
 
 /** A transport that sends one request at a time. */
 interface Caller {
-  call(request: Request, onResponse: (response: Answer) => void, onError: (error: Error) => void): void;
+  call(request: Request, onResponse: (response: BenchResponse) => void, onError: (error: Error) => void): void;
   close(): void;
 }
 
 /** State shared by all clients of a run. */
-export interface Run extends Window {
+export interface Run extends MeasurementWindow {
   readonly acquires: number[];
   readonly pairs: number[];
 }
@@ -53,7 +53,7 @@ export async function runPairs(spec: PairsSpec, emit: (event: LoadEvent) => void
 
 class Client {
   readonly #run: Run;
-  readonly #script: Script;
+  readonly #script: ClientScript;
   readonly #caller: Caller;
   /** The interval between the starts of consecutive cycles, or 0 if the rate is unlimited. */
   readonly #everyMs: number;
@@ -62,22 +62,22 @@ class Client {
   constructor(run: Run, spec: PairsSpec, index: number) {
     this.#everyMs = spec.pairsPerSecond === undefined ? 0 : (1_000 * spec.clients) / spec.pairsPerSecond;
     this.#run = run;
-    this.#script = new Script(spec.prefix, index);
+    this.#script = new ClientScript(spec.prefix, index);
     this.#caller = spec.via === "net" ? netCaller(spec.endpoint) : fetchCaller(spec.endpoint);
   }
 
   async open(): Promise<void> {
     const sent = performance.now();
-    const response = await this.#ask(this.#script.open());
+    const response = await this.#send(this.#script.open());
     this.#renewAtMs = sent + this.#script.checkOpened(response);
   }
 
   async close(): Promise<void> {
-    await this.#ask(this.#script.close());
+    await this.#send(this.#script.close());
     this.#caller.close();
   }
 
-  #ask(request: Request): Promise<Answer> {
+  #send(request: Request): Promise<BenchResponse> {
     return new Promise((resolve, reject) => {
       this.#caller.call(request, resolve, reject);
     });
@@ -107,12 +107,12 @@ class Client {
         begun = performance.now();
         this.#caller.call(request, checked(onAcquired), reject);
       };
-      const onAcquired = (response: Answer) => {
+      const onAcquired = (response: BenchResponse) => {
         acquired = performance.now();
         script.checkAcquired(response);
         this.#caller.call(script.release(), checked(onReleased), reject);
       };
-      const onReleased = (response: Answer) => {
+      const onReleased = (response: BenchResponse) => {
         const released = performance.now();
         script.checkReleased(response);
         if (isCounted && run.isMeasuring) {
@@ -121,7 +121,7 @@ class Client {
         }
         next();
       };
-      const checked = (step: (response: Answer) => void) => (response: Answer) => {
+      const checked = (step: (response: BenchResponse) => void) => (response: BenchResponse) => {
         try {
           step(response);
         } catch (error) {
@@ -134,7 +134,7 @@ class Client {
 
   async #renew(): Promise<void> {
     const sent = performance.now();
-    this.#renewAtMs = sent + this.#script.checkRenewed(await this.#ask(this.#script.renew()));
+    this.#renewAtMs = sent + this.#script.checkRenewed(await this.#send(this.#script.renew()));
   }
 }
 
@@ -142,13 +142,13 @@ function netCaller(endpoint: string): Caller {
   const connection = new Connection(endpoint);
   return {
     call: (request, onResponse, onError) =>
-      connection.send(requestText(request, endpoint), { response: onResponse, broken: onError }),
+      connection.send(encodeHttpRequest(request, endpoint), { response: onResponse, broken: onError }),
     close: () => connection.destroy(),
   };
 }
 
 function fetchCaller(endpoint: string): Caller {
-  const send = async ({ method, path, session, body }: Request): Promise<Answer> => {
+  const send = async ({ method, path, session, body }: Request): Promise<BenchResponse> => {
     const response = await fetch(`http://${endpoint}${path}`, {
       method,
       redirect: "manual",

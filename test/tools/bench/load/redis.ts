@@ -13,34 +13,34 @@ const release =
 /** A minimal Redis connection. Supports only single-line replies, which is all that this workload needs. */
 class RedisConnection {
   readonly #socket: Socket;
-  #text = "";
-  readonly #asked: ((line: string) => void)[] = [];
-  #waiting = "";
+  #buffered = "";
+  readonly #pending: ((line: string) => void)[] = [];
+  #outgoing = "";
 
   constructor(endpoint: string) {
     const [host = "", port] = endpoint.split(":");
     this.#socket = connect({ host, port: Number(port), noDelay: true });
     this.#socket.setEncoding("latin1").on("data", (text: string) => {
-      const lines = (this.#text + text).split("\r\n");
-      this.#text = lines.pop() ?? "";
-      for (const line of lines) this.#asked.shift()?.(line);
+      const lines = (this.#buffered + text).split("\r\n");
+      this.#buffered = lines.pop() ?? "";
+      for (const line of lines) this.#pending.shift()?.(line);
     });
     this.#socket.on("close", () =>
-      this.#asked.splice(0).forEach((resolve) => resolve("the connection was closed")),
+      this.#pending.splice(0).forEach((resolve) => resolve("the connection was closed")),
     );
   }
 
   /** Pipelines the commands issued in the same tick into one write, as real clients do. */
-  ask(...args: readonly string[]): Promise<string> {
+  call(...args: readonly string[]): Promise<string> {
     if (this.#socket.destroyed) return Promise.resolve("the connection was closed");
-    if (this.#waiting === "") queueMicrotask(() => this.#send());
-    this.#waiting += `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
-    return new Promise((resolve) => void this.#asked.push(resolve));
+    if (this.#outgoing === "") queueMicrotask(() => this.#send());
+    this.#outgoing += `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
+    return new Promise((resolve) => void this.#pending.push(resolve));
   }
 
   #send(): void {
-    this.#socket.write(this.#waiting, "latin1");
-    this.#waiting = "";
+    this.#socket.write(this.#outgoing, "latin1");
+    this.#outgoing = "";
   }
 
   close(): void {
@@ -63,15 +63,15 @@ export function redisCallers(
     const name = `${spec.prefix}/${index}`;
     return {
       // Load the script, so that `EVALSHA` works.
-      open: async () => void (await line.ask("EVAL", release, "1", name, "")),
+      open: async () => void (await line.call("EVAL", release, "1", name, "")),
       async loop() {
         for (let round = 0; !run.isOver; round++) {
           const token = `${index}-${round}`;
           const isCounted = run.isMeasuring;
           const begun = performance.now();
-          const setReply = await line.ask("SET", name, token, "NX", "PX", "60000");
+          const setReply = await line.call("SET", name, token, "NX", "PX", "60000");
           const acquired = performance.now();
-          const releaseReply = await line.ask("EVALSHA", sha, "1", name, token);
+          const releaseReply = await line.call("EVALSHA", sha, "1", name, token);
           if (setReply !== "+OK" || releaseReply !== ":1") throw new Error(`${name}: ${setReply}, then ${releaseReply}`);
           if (!isCounted || !run.isMeasuring) continue;
           run.acquires.push(acquired - begun);

@@ -7,7 +7,7 @@ import type { Request } from "./connection.ts";
 /** Longer than a window plus its warm-up. The session is renewed anyway, as a real client's would be. */
 const ttlMs = 30_000;
 
-export interface Answer {
+export interface BenchResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -22,7 +22,7 @@ interface Fields {
 }
 
 /** The state of one client: its session, its lock and its claim IDs. */
-export class Script {
+export class ClientScript {
   readonly session: string;
   readonly #lock: string;
   readonly #claims: string;
@@ -71,20 +71,20 @@ export class Script {
    * Returns the time in ms until the session must be renewed. Like every `check…` method, throws if the
    * response is invalid.
    */
-  checkOpened(response: Answer): number {
+  checkOpened(response: BenchResponse): number {
     const { sessionId, renewAfterMs } = fieldsOf(response);
     const isValid = (response.status === 201 || response.status === 200) && sessionId === this.session;
     if (!isValid || typeof renewAfterMs !== "number") throw unexpectedResponse("opening a session", response);
     return renewAfterMs;
   }
 
-  checkRenewed(response: Answer): number {
+  checkRenewed(response: BenchResponse): number {
     const { renewAfterMs } = fieldsOf(response);
     if (response.status !== 200 || typeof renewAfterMs !== "number") throw unexpectedResponse("renewing a session", response);
     return renewAfterMs;
   }
 
-  checkAcquired(response: Answer): void {
+  checkAcquired(response: BenchResponse): void {
     const { state, claimId, fence } = fieldsOf(response);
     const isValid = response.status === 200 && state === "held" && claimId === this.#claimId;
     if (!isValid || typeof fence !== "number") throw unexpectedResponse("an acquire", response);
@@ -92,14 +92,14 @@ export class Script {
     this.#fence = fence;
   }
 
-  checkReleased(response: Answer): void {
+  checkReleased(response: BenchResponse): void {
     const { state, reason, claimId } = fieldsOf(response);
     const isValid = state === "ended" && reason === "released" && claimId === this.#claimId;
     if (response.status !== 200 || !isValid) throw unexpectedResponse("a release", response);
   }
 }
 
-function fieldsOf(response: Answer): Fields {
+function fieldsOf(response: BenchResponse): Fields {
   try {
     return JSON.parse(response.body) as Fields;
   } catch {
@@ -107,6 +107,6 @@ function fieldsOf(response: Answer): Fields {
   }
 }
 
-function unexpectedResponse(operation: string, { status, body }: Answer): Error {
+function unexpectedResponse(operation: string, { status, body }: BenchResponse): Error {
   return new Error(`unexpected response to ${operation}: ${status} ${body.slice(0, 600)}`);
 }

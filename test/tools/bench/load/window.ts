@@ -5,7 +5,7 @@
 import { hostClockMs, type LoadEvent, type LoadSpec, pause } from "../spec.ts";
 
 /** The current state of the window. Clients check it and stop once it has ended. */
-export interface Window {
+export interface MeasurementWindow {
   isMeasuring: boolean;
   isOver: boolean;
 }
@@ -19,7 +19,7 @@ export interface Measured {
 /** Resolves when the window has closed. */
 export async function measure(
   { warmupMs, windowMs }: Pick<LoadSpec, "warmupMs" | "windowMs">,
-  window: Window,
+  window: MeasurementWindow,
   emit: (event: LoadEvent) => void,
 ): Promise<Measured> {
   await pause(warmupMs);

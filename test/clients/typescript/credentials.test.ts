@@ -1,0 +1,69 @@
+import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { caFor, tokenFor } from "../../../src/clients/typescript/credentials.ts";
+import { createHoldfast } from "../../../src/index.ts";
+
+let directory = "";
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "holdfast-trust-"));
+});
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+  rmSync(directory, { recursive: true });
+});
+
+/** Gives every write a distinct mtime. */
+let writes = 0;
+
+function tokenFile(text: string): void {
+  const file = join(directory, "token");
+  writeFileSync(file, text);
+  utimesSync(file, ++writes, writes);
+  vi.stubEnv("HOLDFAST_TOKEN_FILE", file);
+}
+
+it.each(["hft_a\n", "\uFEFFhft_a\r\n", "  hft_a  "])("a token file containing %j yields the token", (text) => {
+  tokenFile(text);
+
+  expect(tokenFor(undefined)).toBe("hft_a");
+});
+
+it.each(["", "hft_a\nhft_b\n", "h\0f\0t\0_\0", "-----BEGIN CERTIFICATE-----\nMII"])(
+  "a token file containing %j is rejected at client creation, without printing its contents",
+  (text) => {
+    tokenFile(text);
+
+    expect(() => createHoldfast()).toThrow(/^HOLDFAST_TOKEN_FILE names \S+\/token, which has no token: /);
+  },
+);
+
+it("a token containing whitespace is rejected without being printed", () => {
+  vi.stubEnv("HOLDFAST_TOKEN", "hft_secret\nx");
+
+  expect(() => tokenFor(undefined)).toThrow(/^HOLDFAST_TOKEN has no token/);
+  expect(() => tokenFor("hft_secret x")).toThrow(/^the option `token` has no token(?!.*secret)/);
+});
+
+it("the last token stays in use until its file contains a new one, even during a rewrite", () => {
+  tokenFile("hft_a");
+  tokenFor(undefined);
+  tokenFile("");
+  expect(tokenFor(undefined)).toBe("hft_a");
+
+  tokenFile("hft_b");
+  expect(tokenFor(undefined)).toBe("hft_b");
+  rmSync(join(directory, "token"));
+  expect(tokenFor(undefined)).toBe("hft_b");
+});
+
+it("a missing or invalid CA file is reported immediately", () => {
+  vi.stubEnv("HOLDFAST_CA", join(directory, "ca.crt"));
+  expect(() => caFor(undefined)).toThrow(/^HOLDFAST_CA names \S+ca.crt, which cannot be read: ENOENT/);
+
+  writeFileSync(join(directory, "ca.crt"), "no certificate");
+  expect(() => createHoldfast()).toThrow("it should be the cluster's ca.crt");
+});

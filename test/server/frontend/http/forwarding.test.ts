@@ -1,0 +1,313 @@
+/**
+ * Tests clients that stay connected to a follower, which forwards their requests to the leader. Most of them
+ * should not notice a leader change.
+ */
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { type FrameClient, openFrames } from "./frame-client.ts";
+import { delegate, type ServerFixture, startServer, until } from "./harness.ts";
+
+/** Three nodes with separate logs. The `leader` variable selects which one acts as the leader. */
+const names = ["a", "b", "c"] as const;
+type Name = (typeof names)[number];
+
+let nodes: Record<Name, ServerFixture>;
+let leader: Name | undefined;
+let term: number;
+let takesClients: boolean;
+let redirectedClients: number;
+/** Messages to these members are dropped. */
+let unreachable: Set<Name>;
+/** Length of the longest peer message, and the total length of all of them. */
+let longest: number;
+let total: number;
+const clients: FrameClient[] = [];
+
+beforeEach(async () => {
+  [leader, term, takesClients, redirectedClients, unreachable] = ["a", 1, true, 0, new Set()];
+  [longest, total] = [0, 0];
+  const started = await Promise.all(names.map(async (name) => [name, await start(name)] as const));
+  nodes = Object.fromEntries(started) as Record<Name, ServerFixture>;
+  await leaderChecked();
+});
+
+afterEach(async () => {
+  for (const { socket } of clients.splice(0)) socket.terminate();
+  for (const node of Object.values(nodes)) await node.close();
+});
+
+function start(name: Name): Promise<ServerFixture> {
+  return startServer({
+    wrap: (node) => {
+      const notLeader = () => ({ kind: "not-leader", leader: leader && "n2" }) as const;
+      const wrapped = delegate(node, {
+        notLeading: () => (leader === name ? undefined : notLeader()),
+        propose: (proposal, reply) => (leader === name ? node.propose(proposal, reply) : reply(notLeader())),
+        keepAlive: (item, reply) => (leader === name ? node.keepAlive(item, reply) : reply(notLeader())),
+        read: (reply) => (leader === name ? node.read(reply) : reply(notLeader())),
+      });
+      return Object.defineProperty(wrapped, "term", { get: () => term });
+    },
+    http: {
+      otherMembers: {
+        get redirectedClients() {
+          return redirectedClients;
+        },
+        leader: () =>
+          leader === undefined || leader === name ? undefined : { member: leader, takesClients },
+        send: (to, message) => {
+          longest = Math.max(longest, message.length);
+          total += message.length;
+          setImmediate(() => {
+            if (!unreachable.has(to as Name)) nodes[to as Name].server.handlePeerMessage(name, message);
+          });
+          return true;
+        },
+      },
+    },
+  });
+}
+
+async function connectTo(name: Name): Promise<FrameClient> {
+  const client = await openFrames(nodes[name].url);
+  clients.push(client);
+  return client;
+}
+
+/** Opens the session on every node, because the nodes do not share state. */
+async function openEverywhere(sessionId: string): Promise<void> {
+  const before = leader;
+  for (const name of names) {
+    leader = name;
+    await nodes[name].request("POST", "/v1/sessions", { sessionId });
+  }
+  leader = before;
+  await leaderChecked();
+}
+
+/** Returns a keepalive frame exactly as our clients serialize it. */
+function renewal(n: number, sessionId: string): string {
+  return `{"n":${n},"method":"POST","path":"/v1/sessions/${sessionId}:keepalive","body":{}}`;
+}
+
+/** Resolves once every node has had time to check who the leader is. */
+function leaderChecked(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, 120));
+}
+
+function elect(name: Name): void {
+  leader = name;
+  term++;
+}
+
+it("a follower forwards WebSocket requests to the leader", async () => {
+  const client = await connectTo("b");
+
+  const opened = await client.request("POST", "/v1/sessions", { sessionId: "session-at-b-123" });
+  const held = await client.request("POST", "/v1/locks/x:acquire", { claimId: "x-1" }, "session-at-b-123");
+
+  expect([opened.status, held.body["state"]]).toEqual([201, "held"]);
+  expect(nodes.a.node.staleView().state.claims.get("x-1")?.state).toBe("held");
+  expect(nodes.b.node.staleView().state.claims.size).toBe(0);
+});
+
+it("a forwarded acquire gets a 102 and then the grant, or is cancelled if its client disconnects", async () => {
+  const [first, second, third] = [await connectTo("b"), await connectTo("c"), await connectTo("b")];
+  await openEverywhere("session-for-queue");
+  const acquireBody = (claimId: string) => ({ claimId, waitMs: 60_000, sessionId: "session-for-queue" });
+  const path = "/v1/locks/q:acquire";
+  await first.request("POST", path, acquireBody("q-1"));
+
+  second.send({ n: 1, method: "POST", path, body: acquireBody("q-2") });
+  third.send({ n: 1, method: "POST", path, body: acquireBody("q-3") });
+  await until(() =>
+    [second, third].every(({ frames }) => frames.flat().some(({ status }) => status === 102)),
+  );
+  third.socket.terminate();
+  await until(() => nodes.a.node.staleView().state.claims.get("q-3")?.state === "ended");
+  await first.request("DELETE", "/v1/claims/q-1", { sessionId: "session-for-queue" });
+
+  expect(await second.responseTo(1)).toMatchObject({ status: 200, body: { state: "held", claimId: "q-2" } });
+});
+
+it("a follower redirects the first few clients to the leader and keeps the rest", async () => {
+  redirectedClients = 2;
+
+  const outcomes = [];
+  for (let i = 0; i < 4; i++)
+    outcomes.push(
+      await connectTo("b").then(
+        () => "stays",
+        (error: Error) => error.message,
+      ),
+    );
+
+  expect(outcomes).toEqual([
+    expect.stringContaining("307"),
+    expect.stringContaining("307"),
+    "stays",
+    "stays",
+  ]);
+});
+
+it("a follower redirects clients if the leader runs an older version without forwarding", async () => {
+  takesClients = false;
+  await leaderChecked();
+  await expect(connectTo("b")).rejects.toThrow("307");
+});
+
+it("a forwarded keepalive is retried on the new leader if the old one never responded", async () => {
+  const client = await connectTo("c");
+  await openEverywhere("session-that-lives");
+  await client.request("GET", "/v1/cluster");
+
+  unreachable.add("a");
+  client.send(renewal(1, "session-that-lives"));
+  await leaderChecked();
+  elect("b");
+
+  expect(await client.responseTo(1)).toMatchObject({ status: 200, body: { leaseMs: expect.any(Number) } });
+  expect(client.closed()).toBeUndefined();
+});
+
+it("a follower disconnects a client whose forwarded request has an unknown outcome", async () => {
+  const [busy, idle] = [await connectTo("c"), await connectTo("c")];
+  await idle.request("GET", "/v1/cluster");
+
+  unreachable.add("a");
+  busy.send({ n: 1, method: "POST", path: "/v1/sessions", body: { sessionId: "session-in-doubt" } });
+  await leaderChecked();
+  nodes.c.server.handlePeerDisconnect("a");
+
+  await until(() => busy.closed() !== undefined);
+  unreachable.clear();
+  expect((await idle.request("GET", "/v1/cluster")).status).toBe(200);
+});
+
+it.each([
+  [
+    "loses its connection to the leader",
+    async () => ["a", "b"].map((name, i) => nodes[name as Name].server.handlePeerDisconnect(i === 0 ? "b" : "a")),
+  ],
+  ["stops", () => nodes.b.server.close()],
+])("a waiter keeps its queue position when its follower %s", async (_, lose) => {
+  const [holder, waiting] = [await connectTo("a"), await connectTo("b")];
+  await openEverywhere("session-that-waits");
+  const path = "/v1/locks/p:acquire";
+  const acquireBody = (claimId: string) => ({ claimId, waitMs: 60_000, sessionId: "session-that-waits" });
+  await holder.request("POST", path, acquireBody("p-1"));
+  waiting.send({ n: 1, method: "POST", path, body: acquireBody("p-2") });
+  await until(() => waiting.frames.flat().some(({ status }) => status === 102));
+
+  await lose();
+  await until(() => waiting.closed() !== undefined);
+  await leaderChecked();
+  const { state } = nodes.a.node.staleView();
+  const stateAfterLoss = state.claims.get("p-2")?.state;
+  const again = await connectTo("c");
+  again.send({ n: 1, method: "POST", path, body: acquireBody("p-2") });
+  await holder.request("DELETE", "/v1/claims/p-1", { sessionId: "session-that-waits" });
+
+  expect(stateAfterLoss).toBe("waiting");
+  expect(await again.responseTo(1)).toMatchObject({ status: 200, body: { state: "held", claimId: "p-2" } });
+});
+
+it("a follower briefly holds requests for the next leader, then fails them with no-leader", async () => {
+  const client = await connectTo("c");
+  await openEverywhere("session-of-patience");
+  await client.request("GET", "/v1/cluster");
+
+  leader = undefined;
+  client.send(renewal(1, "session-of-patience"));
+  await leaderChecked();
+  elect("b");
+  const waited = await client.responseTo(1);
+  leader = undefined;
+  client.send(renewal(2, "session-of-patience"));
+  const rejected = await client.responseTo(2);
+
+  expect(waited.status).toBe(200);
+  expect(rejected).toMatchObject({ status: 503, body: { code: "no-leader" } });
+});
+
+it("a node serves its clients itself while it leads, and forwards them again afterwards", async () => {
+  const client = await connectTo("b");
+  await openEverywhere("session-that-stays");
+  const holder = async (claimId: string): Promise<Name | undefined> => {
+    await client.request("POST", `/v1/locks/${claimId}:acquire`, { claimId }, "session-that-stays");
+    return names.find((name) => nodes[name].node.staleView().state.claims.get(claimId) !== undefined);
+  };
+
+  const holders = [await holder("one")];
+  for (const [next, claimId] of [
+    ["b", "two"],
+    ["c", "three"],
+    ["a", "four"],
+  ] as const) {
+    elect(next);
+    await leaderChecked();
+    holders.push(await holder(claimId));
+  }
+
+  expect(holders).toEqual(["a", "b", "c", "a"]);
+  expect(client.closed()).toBeUndefined();
+});
+
+it("a client that requests large responses does not starve others, whether or not it reads them", {
+  timeout: 120_000,
+}, async () => {
+  const [greedy, paused, other] = [await connectTo("b"), await connectTo("b"), await connectTo("b")];
+  const sessionId = "session-of-many-1";
+  await other.request("POST", "/v1/sessions", { sessionId });
+  const hold = { sessionId, mode: "shared", metadata: { a: "\u0001".repeat(4_000) } };
+  await Promise.all(Array.from({ length: 40 }, () => other.request("POST", "/v1/locks/x:acquire", hold)));
+  total = 0;
+  const requests = Array.from({ length: 100 }, (_, n) => ({ n: n + 1, method: "GET", path: "/v1/locks/x" }));
+
+  paused.socket.pause();
+  paused.send(requests);
+  greedy.send(requests);
+  const renewed = await other.request("POST", `/v1/sessions/${sessionId}:keepalive`);
+  const inBetween = total;
+  const responses = await Promise.all(requests.map(({ n }) => greedy.responseTo(n)));
+
+  expect(renewed.status).toBe(200);
+  expect(inBetween).toBeLessThan(20_000_000);
+  expect(longest).toBeLessThan(2_000_000);
+  // All responses to both clients would total 190 MB.
+  expect(total).toBeLessThan(140_000_000);
+  expect(responses.every(({ status, body }) => status === 200 || body["reason"] === "connection")).toBe(true);
+});
+
+describe("a client that cannot follow a redirect", () => {
+  const passOnHeader = { "holdfast-pass-on": "yes" };
+
+  async function hold(claimId: string): Promise<void> {
+    const sessionId = `session-of-${claimId}`;
+    await nodes.a.request("POST", "/v1/sessions", { sessionId });
+    await nodes.a.request("POST", "/v1/claims", { claimId, sessionId, lock: claimId });
+  }
+
+  it("gets the leader's response with Holdfast-Pass-On, but only for operator requests", async () => {
+    await hold("held-at-a");
+    const revoke = (headers: Record<string, string>) =>
+      nodes.b.request("POST", "/v1/claims/held-at-a:revoke", { reason: "hotfix", inMs: 60_000 }, headers);
+
+    const [redirected, done] = [await revoke({}), await revoke(passOnHeader)];
+    const unknown = await nodes.b.request("POST", "/v1/claims/nobodys:revoke", { reason: "x" }, passOnHeader);
+    const opened = await nodes.b.request("POST", "/v1/sessions", {}, passOnHeader);
+
+    expect([redirected, done, unknown, opened].map(({ status }) => status)).toEqual([307, 200, 404, 307]);
+    expect(done.body).toMatchObject({ claimId: "held-at-a", revoke: { reason: "hotfix" } });
+    expect(done.headers["holdfast-node"]).toBe(redirected.headers["holdfast-node"]);
+    expect(done.headers).not.toHaveProperty("location");
+  });
+
+  it("gets indeterminate if the outcome of its forwarded request is unknown", async () => {
+    await hold("in-doubt");
+    unreachable.add("a");
+    const pending = nodes.b.request("POST", "/v1/claims/in-doubt:revoke", { reason: "hotfix" }, passOnHeader);
+    await leaderChecked();
+    nodes.b.server.handlePeerDisconnect("a");
+    expect((await pending).body).toMatchObject({ status: 503, code: "indeterminate" });
+  });
+});

@@ -1,0 +1,100 @@
+/** Tests what the status page shows when the API does not return the requested item. */
+import { describe, expect, it } from "vitest";
+import { type HttpGet, loadPageData } from "../../../../src/server/frontend/page/load.ts";
+import type { PageLocation } from "../../../../src/server/frontend/page/location.ts";
+
+const leader = { id: "n2", role: "leader", http: "http://n2:7400" };
+const session: PageLocation = { kind: "session", ref: "0123456789abcdef" };
+const lock: PageLocation = { kind: "lock", name: "a" };
+const semaphore: PageLocation = { kind: "semaphore", name: "a" };
+
+/** Returns the message shown to a caller that may read `names`, given this API response. */
+async function missingMessage(
+  location: PageLocation,
+  status: number,
+  body?: { readonly code: string; readonly detail: string },
+  names = "*",
+): Promise<string | undefined> {
+  const request: HttpGet = async (path) => {
+    if (path === "v1/whoami") return { status: 200, body: { grants: [{ role: "read", names }] } };
+    if (path === "v1/cluster") return { status: 200, body: { leader: "n2", members: [leader] } };
+    return { status, body };
+  };
+  const { found } = await loadPageData(request, location);
+  return found.kind === "nothing" ? found.why : undefined;
+}
+
+describe("an item that the status page cannot load", () => {
+  it("is reported as gone if the API confirms that it does not exist", async () => {
+    const unknown = { code: "not-found", detail: "No such thing." };
+
+    expect(await missingMessage(session, 404, unknown)).toBe("This session has ended.");
+    expect(await missingMessage(session, 410, { code: "session-expired", detail: "Gone." })).toBe(
+      "This session has ended.",
+    );
+    expect(await missingMessage(semaphore, 404, unknown)).toBe("No semaphore has this name now.");
+    expect(await missingMessage(lock, 409, { code: "kind-mismatch", detail: "a is a semaphore." })).toBe(
+      "No lock has this name now.",
+    );
+  });
+
+  it("is reported as unknown after any other error, with the error's detail", async () => {
+    for (const location of [session, lock, semaphore]) {
+      expect(await missingMessage(location, 503, { code: "no-leader", detail: "No node leads." })).toBe(
+        "This is not known here. No node leads.",
+      );
+      expect(await missingMessage(location, 403, { code: "forbidden", detail: "The token lacks a role." })).toBe(
+        "This is not known here. The token lacks a role.",
+      );
+      expect(await missingMessage(location, 307)).toBe(
+        "This is not known here. Only the leader knows this: look at http://n2:7400.",
+      );
+    }
+  });
+
+  it("is not reported as an ended session if the caller may not read sessions", async () => {
+    const unknown = { code: "not-found", detail: "No session has this id." };
+
+    expect(await missingMessage(session, 404, unknown, "a/*")).toBe(
+      "Sessions are shown to those who may read all names.",
+    );
+  });
+});
+
+it("the status page distinguishes an unavailable lock history from an empty one", async () => {
+  const item = { lock: "a", state: "free", holders: [], queue: [], queueLength: 0, revision: 1 };
+  const loadChanges = async (changes: Awaited<ReturnType<HttpGet>>): Promise<unknown> => {
+    const { found } = await loadPageData(async (path) => {
+      if (path === "v1/whoami") return { status: 200, body: { grants: [{ role: "read", names: "*" }] } };
+      if (path === "v1/cluster") return { status: 200, body: { members: [] } };
+      return path.startsWith("v1/changes") ? changes : { status: 200, body: item };
+    }, lock);
+    return found.kind === "name" ? found.changes : found.kind;
+  };
+
+  expect(await loadChanges({ status: 503, body: { code: "no-leader", detail: "No node leads." } })).toBeUndefined();
+  expect(await loadChanges({ status: 200, body: { revision: 1, changes: [] } })).toEqual([]);
+});
+
+it("the status page lists changes newest first, even within one revision", async () => {
+  const item = { lock: "a", state: "free", holders: [], queue: [], queueLength: 0, revision: 9 };
+  const changes = [
+    { revision: 7, claimId: "first", state: "held" },
+    { revision: 9, claimId: "first", state: "ended" },
+    { revision: 9, claimId: "second", state: "held" },
+  ];
+  const revoked = [{ revision: 8, claimId: "first", state: "revoked" }];
+  const { found } = await loadPageData(async (path) => {
+    if (path === "v1/whoami") return { status: 200, body: { grants: [{ role: "read", names: "*" }] } };
+    if (path === "v1/cluster") return { status: 200, body: { members: [] } };
+    return { status: 200, body: path.startsWith("v1/changes") ? { revision: 9, changes, revoked } : item };
+  }, lock);
+
+  const shown = found.kind === "name" ? found.changes : [];
+  expect(shown?.map(({ claimId, state }) => `${claimId} ${state}`)).toEqual([
+    "second held",
+    "first ended",
+    "first revoked",
+    "first held",
+  ]);
+});

@@ -1,0 +1,55 @@
+import { expect, it } from "vitest";
+import { type Presence, unreachableAfterMs, ReachabilityLog } from "../../../src/server/node/reachability-log.ts";
+
+/**
+ * Returns a function that holds a cluster state for `ms`, checking once per second, and returns the lines
+ * logged.
+ */
+function watch() {
+  let nowMs = 0;
+  const lines: string[] = [];
+  const reachability = new ReachabilityLog({
+    log: (level, event, { member, unreachable }) =>
+      lines.push(`${level} ${event} ${String(member ?? unreachable)}`),
+    monotonicMs: () => nowMs,
+  });
+  return (down: readonly string[], leader: string | undefined, ms: number, names = ["n1", "n2", "n3"]) => {
+    const members: Presence["members"] = names.map((name) => ({
+      name,
+      state: down.includes(name) ? "down" : "up",
+    }));
+    for (const untilMs = nowMs + ms; nowMs < untilMs; nowMs += 1_000) reachability.check({ members, leader });
+    return lines.splice(0);
+  };
+}
+
+it("logs an unreachable member once, and again when it returns", () => {
+  const during = watch();
+
+  expect(during(["n2"], "n1", 10 * unreachableAfterMs)).toEqual(["warn member-unreachable n2"]);
+  expect(during([], "n1", unreachableAfterMs)).toEqual(["info member-reachable n2"]);
+});
+
+it("does not log a brief restart or election", () => {
+  const during = watch();
+
+  expect(during(["n2"], undefined, unreachableAfterMs - 1_000)).toEqual([]);
+  expect(during([], "n1", 10 * unreachableAfterMs)).toEqual([]);
+});
+
+it("logs the loss of quorum and the unreachable members", () => {
+  const during = watch();
+
+  expect(during(["n2", "n3"], undefined, 10 * unreachableAfterMs)).toEqual([
+    "warn member-unreachable n2",
+    "warn member-unreachable n3",
+    "warn no-leader n2,n3",
+  ]);
+});
+
+it("does not log a member as reachable when it was removed while down", () => {
+  const during = watch();
+  during(["n3"], "n1", 2 * unreachableAfterMs);
+
+  expect(during([], "n1", unreachableAfterMs, ["n1", "n2"])).toEqual([]);
+});

@@ -1,0 +1,74 @@
+/**
+ * Tests reading the errors that LevelDB wrote to its info log during this open, while other processes try to
+ * open the same store.
+ */
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import {
+  infoLogAt,
+  isOpenElsewhere,
+  openDatabase,
+  readComplaints,
+} from "../../../src/server/storage/store-check.ts";
+import { bootstrapAt, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+
+let temporary: TemporaryDirectory;
+let store: string;
+const complaint = "2026/01/01-00:00:00.000000 7f Ignoring error Corruption: bad record";
+const unusable: unknown = expect.objectContaining({ code: "unusable", exitCode: 73 });
+
+beforeEach(async () => {
+  temporary = temporaryDirectory();
+  await (await bootstrapAt(join(temporary.path, "data"))).storage.close();
+  store = join(temporary.path, "data/store");
+});
+
+afterEach(() => temporary.remove());
+
+test("finds errors in LevelDB's info log after a competing open rotated it", async () => {
+  const db = await openDatabase(store, false);
+  expect(readComplaints(store, [])).toEqual([]);
+  writeFileSync(join(store, "LOG"), `${complaint}\n`, { flag: "a" });
+
+  expect(await isOpenElsewhere(store)).toBe(true);
+
+  expect(readFileSync(join(store, "LOG"), "utf8")).toBe("");
+  expect(readComplaints(store, [])).toEqual([complaint]);
+  await db.close();
+});
+
+test("ignores info log errors from an earlier open", async () => {
+  writeFileSync(join(store, "LOG"), `${complaint}\n`);
+  const before = infoLogAt(store);
+  const db = await openDatabase(store, false);
+  await db.close();
+  expect(readComplaints(store, [], before)).toEqual([]);
+
+  writeFileSync(join(store, "LOG"), "");
+
+  expect(() => readComplaints(store, [], before)).toThrow(unusable);
+});
+
+test("finds info log errors in mid-rotation, and fails if the log is missing", () => {
+  writeFileSync(join(store, "LOG"), `${complaint}\n`);
+  renameSync(join(store, "LOG"), join(store, "LOG.old"));
+  expect(readComplaints(store, [])).toEqual([complaint]);
+
+  rmSync(join(store, "LOG.old"));
+
+  expect(() => readComplaints(store, [])).toThrow(unusable);
+});
+
+test("ignores I/O errors in the info log that lose no data", () => {
+  const lines = [
+    "1 Compaction error: IO error: data/store/000012.ldb: No space left on device",
+    "2 MANIFEST write: IO error: data/store/MANIFEST-000004: Input/output error",
+    "3 Compaction error: IO error: data/store/000007.ldb: No such file or directory",
+    "4 (ignoring error) data/store/000003.log: dropping 32768 bytes; IO error: data/store/000003.log: Input/output error",
+    "5 Compaction error: Corruption: corrupted compressed block contents",
+  ];
+  writeFileSync(join(store, "LOG"), lines.join("\n"));
+
+  expect(readComplaints(store, [])).toEqual(lines.slice(2));
+});

@@ -1,0 +1,469 @@
+/**
+ * Indexes a history by claim, by session, and by the highest revision known at each time. All checkers use
+ * this index. It infers only what SEMANTICS guarantees to an external observer, and reports no findings
+ * itself.
+ */
+import type {
+  Acquire,
+  ClaimTarget,
+  Close,
+  SessionEndedResult,
+  History,
+  KeepAlive,
+  Kill,
+  Open,
+  Operation,
+  Release,
+  ObservedClaim,
+  Shrink,
+} from "./history.ts";
+
+/** What one response reported about one claim. */
+export interface ClaimObservation {
+  readonly operation: Operation;
+  readonly as: "held" | "waiting" | "ended";
+  /** The grant's fencing token, if the response includes it. */
+  readonly fence: number | undefined;
+  /** True if the response shows that the claim is or was held. */
+  readonly wasHeld: boolean;
+  /** Set only for a held claim. */
+  readonly permits: number | undefined;
+  /** The end reason, if the response includes it. */
+  readonly reason: string | undefined;
+  /** The revision of the grant, the last shrink or the end. */
+  readonly claimRevision: number | undefined;
+  /** For reads, the exact revision at which this state was observed. */
+  readonly exactRevision: number | undefined;
+}
+
+export interface ClaimHistory {
+  readonly claimId: string;
+  /** In send order. */
+  readonly acquires: readonly Acquire[];
+  readonly releases: readonly Release[];
+  readonly shrinks: readonly Shrink[];
+  readonly observations: readonly ClaimObservation[];
+  /** Taken from the first acquire. */
+  readonly sessionId: string | undefined;
+  readonly asked: ClaimTarget | undefined;
+  readonly fence: number | undefined;
+}
+
+/**
+ * A response that proves the session was live when its entry was applied. `ttlMs` starts no earlier than
+ * `sentAt`.
+ */
+export interface Renewal {
+  readonly operation: Open | KeepAlive;
+  readonly sentAt: number;
+  readonly answeredAt: number;
+  readonly ttlMs: number;
+}
+
+export interface ObservedSessionEnd {
+  readonly operation: Operation;
+  readonly answeredAt: number;
+  readonly reason: SessionEndedResult["reason"];
+  readonly endRevision: number | undefined;
+}
+
+export interface SessionHistory {
+  readonly sessionId: string;
+  readonly refs: ReadonlySet<string>;
+  readonly opens: readonly Open[];
+  readonly keepAlives: readonly KeepAlive[];
+  readonly closes: readonly Close[];
+  /** Includes kills of refs that no response maps to a session, because they may target this one. */
+  readonly kills: readonly Kill[];
+  readonly renewals: readonly Renewal[];
+  /** Every response that reports the session as ended. */
+  readonly ends: readonly ObservedSessionEnd[];
+}
+
+export interface HistoryIndex {
+  readonly claims: ReadonlyMap<string, ClaimHistory>;
+  readonly sessions: ReadonlyMap<string, SessionHistory>;
+  /** Every resource name that was requested or read. */
+  readonly names: readonly string[];
+  /** Returns the claims on a resource, ordered by first send time. */
+  claimsOf(name: string): readonly ClaimHistory[];
+  /** Returns the highest revision that any client received before `time`, or 0 if there is none. */
+  floorBefore(time: number): number;
+}
+
+const known = new WeakMap<History, HistoryIndex>();
+
+/**
+ * Returns the index of a history. The index is cached, so a history must not change once it has been checked.
+ */
+export function historyIndexOf(history: History): HistoryIndex {
+  const found = known.get(history);
+  if (found !== undefined) return found;
+  const index = buildIndex(history);
+  known.set(history, index);
+  return index;
+}
+
+/** Error codes that result from an applied entry or a linearizable read (SEMANTICS §1 rule 1). */
+const decided: ReadonlySet<string> = new Set([
+  "session-conflict",
+  "claim-conflict",
+  "claim-ended",
+  "claim-lost",
+  "not-holder",
+  "already-held",
+  "already-waiting",
+  "capacity-conflict",
+  "exceeds-capacity",
+]);
+
+/** Returns true if the response's revision is meaningful. Any node may return a 503 with any revision. */
+export function isDecided({ answer, revision }: Operation): boolean {
+  if (answer === undefined || revision === undefined) return false;
+  return answer.kind !== "denied" || decided.has(answer.code);
+}
+
+/**
+ * Returns true if two holds on one resource are mutually exclusive. Permits conflict only through their sum.
+ */
+export function isConflict(a: ClaimTarget, b: ClaimTarget): boolean {
+  return a.mode === "exclusive" || b.mode === "exclusive";
+}
+
+/**
+ * End reasons that start a lock-delay, because the holder may not know that it lost the lock (SEMANTICS §4).
+ */
+export const uncleanReasons: ReadonlySet<string> = new Set([
+  "session-expired",
+  "session-killed",
+  "max-hold",
+  "revoked",
+  "forced",
+]);
+
+/**
+ * Returns the earliest time at which the session can have expired, or -Infinity if no renewal was
+ * acknowledged. A TTL starts no earlier than the renewal's send time, on a clock that is at most `drift`
+ * faster.
+ */
+export function earliestExpiry({ renewals }: SessionHistory, drift: number): number {
+  return renewals.reduce(
+    (latest, { sentAt, ttlMs }) => Math.max(latest, sentAt + ttlMs * (1 - drift)),
+    -Infinity,
+  );
+}
+
+/**
+ * Returns the earliest time at which the claim can have ended: for `reason` if given, otherwise for any cause
+ * that the history allows. Returns Infinity if nothing in the history can end it.
+ */
+export function earliestEnd(history: History, claim: ClaimHistory, reason?: string): number {
+  const { sessions } = historyIndexOf(history);
+  const session = claim.sessionId === undefined ? undefined : sessions.get(claim.sessionId);
+  const begun = claim.acquires[0]?.sentAt ?? -Infinity;
+  const released = firstSent(claim.releases);
+  const left = Math.min(...claim.acquires.map(({ leftAt = Infinity }) => leftAt));
+  const causes: Record<string, number> = {
+    released,
+    cancelled: Math.min(released, left),
+    "session-expired": session === undefined ? begun : earliestExpiry(session, history.drift),
+    "session-closed": session === undefined ? begun : firstSent(session.closes),
+    "session-killed": session === undefined ? begun : firstSent(session.kills),
+    "max-hold": ownDeadline(claim, history.drift, (acquire) => acquire.maxHoldMs),
+    "wait-timeout":
+      claim.fence === undefined ? ownDeadline(claim, history.drift, ({ waitMs }) => waitMs) : Infinity,
+  };
+  const known = reason === undefined ? undefined : causes[reason];
+  if (known !== undefined) return Math.max(begun, known);
+  return reason === undefined ? Math.max(begun, Math.min(...Object.values(causes))) : begun;
+}
+
+function ownDeadline(
+  { acquires }: ClaimHistory,
+  drift: number,
+  duration: (acquire: Acquire) => number | undefined,
+): number {
+  const sentAt = firstSent(acquires);
+  const shortest = acquires.reduce(
+    (least, acquire) => Math.min(least, duration(acquire) ?? Infinity),
+    Infinity,
+  );
+  // Cluster time is truncated to whole milliseconds, so a duration can appear up to 1 ms longer than it was.
+  return sentAt + shortest * (1 - drift) - 1;
+}
+
+/** Returns the claims that a rejection lists as blocking holders. */
+export function blockingHolders({ answer }: Acquire): readonly string[] {
+  if (answer?.kind !== "refused" || answer.code !== "locked") return [];
+  return answer.reason === "held" || answer.reason === "capacity" ? answer.blockedBy : [];
+}
+
+export function firstSent(operations: readonly Operation[]): number {
+  return operations.reduce((first, { sentAt }) => Math.min(first, sentAt), Infinity);
+}
+
+/** Returns the observed end of a claim, preferring one that includes its revision. */
+export function endOf({ observations }: ClaimHistory): ClaimObservation | undefined {
+  const ends = observations.filter(({ as }) => as === "ended");
+  return ends.find(({ claimRevision }) => claimRevision !== undefined) ?? ends[0];
+}
+
+/** Groups items in order of first occurrence. `Map.groupBy` is missing from the oldest supported Node.js. */
+export function groupBy<T>(all: readonly T[], keyOf: (one: T) => string): ReadonlyMap<string, readonly T[]> {
+  const groups = new Map<string, T[]>();
+  for (const one of all) listIn(groups, keyOf(one)).push(one);
+  return groups;
+}
+
+// ---- building the index ----
+
+interface Draft {
+  readonly acquires: Acquire[];
+  readonly releases: Release[];
+  readonly shrinks: Shrink[];
+  readonly observations: ClaimObservation[];
+}
+
+function buildIndex(history: History): HistoryIndex {
+  const operations = [...history.operations].sort((a, b) => a.sentAt - b.sentAt || a.id - b.id);
+  const claims = new Map<string, ClaimHistory>();
+  const byName = new Map<string, ClaimHistory[]>();
+  for (const [claimId, draft] of draftClaims(operations)) {
+    const [first] = draft.acquires;
+    const fence = draft.observations.find((observation) => observation.fence !== undefined)?.fence;
+    const asked = first?.asked;
+    const claim: ClaimHistory = { claimId, ...draft, sessionId: first?.sessionId, asked, fence };
+    claims.set(claimId, claim);
+    if (asked !== undefined) listIn(byName, asked.name).push(claim);
+  }
+  for (const operation of operations) if (operation.kind === "look-name") listIn(byName, operation.name);
+  for (const list of byName.values()) list.sort((a, b) => firstSent(a.acquires) - firstSent(b.acquires));
+  return {
+    claims,
+    sessions: collectSessions(operations),
+    names: [...byName.keys()],
+    claimsOf: (name) => byName.get(name) ?? [],
+    floorBefore: floors(operations),
+  };
+}
+
+export function listIn<T>(map: Map<string, T[]>, key: string): T[] {
+  const found = map.get(key);
+  if (found !== undefined) return found;
+  const list: T[] = [];
+  map.set(key, list);
+  return list;
+}
+
+function draftClaims(operations: readonly Operation[]): Map<string, Draft> {
+  const drafts = new Map<string, Draft>();
+  const draftOf = (claimId: string): Draft => {
+    const found = drafts.get(claimId);
+    if (found !== undefined) return found;
+    const draft: Draft = { acquires: [], releases: [], shrinks: [], observations: [] };
+    drafts.set(claimId, draft);
+    return draft;
+  };
+  for (const operation of operations) {
+    if (operation.kind === "acquire") draftOf(operation.claimId).acquires.push(operation);
+    if (operation.kind === "release") draftOf(operation.claimId).releases.push(operation);
+    if (operation.kind === "shrink") draftOf(operation.claimId).shrinks.push(operation);
+    const isRetry = operation.kind === "acquire" && draftOf(operation.claimId).acquires[0] !== operation;
+    for (const [claimId, observation] of observationsIn(operation)) {
+      if (isRetry && "claimId" in operation && claimId !== operation.claimId) continue;
+      draftOf(claimId).observations.push(observation);
+    }
+  }
+  return drafts;
+}
+
+type Seen = readonly [claimId: string, observation: ClaimObservation];
+
+const emptyObservation = {
+  fence: undefined,
+  wasHeld: false,
+  permits: undefined,
+  reason: undefined,
+  claimRevision: undefined,
+  exactRevision: undefined,
+};
+
+/** Returns all claim observations in an operation's response. */
+function observationsIn(operation: Operation): readonly Seen[] {
+  const { answer, revision } = operation;
+  if (answer === undefined) return [];
+  switch (operation.kind) {
+    case "acquire":
+      return acquireObservations(operation);
+    case "shrink":
+    case "look-claim": {
+      const shown = operation.answer;
+      if (shown === undefined || shown.kind === "gone") return [];
+      const { claimId } = operation;
+      if (shown.kind === "denied") return deniedObservation(operation, claimId, shown.code);
+      const exactRevision = operation.kind === "look-claim" ? revision : undefined;
+      return [[claimId, { ...toObservation(operation, shown), exactRevision }]];
+    }
+    case "release": {
+      const result = operation.answer;
+      if (result === undefined || result.kind === "gone" || result.kind === "denied") return [];
+      const { reason, claimRevision } = result;
+      const wasHeld = result.kind === "lost" || reason === "released";
+      return [[operation.claimId, { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld }]];
+    }
+    case "keepalive":
+      if (operation.answer?.kind !== "renewed") return [];
+      return operation.answer.ended.map(({ claimId, reason, revision: claimRevision }): Seen => {
+        return [claimId, { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld: true }];
+      });
+    case "look-name":
+      if (operation.answer?.kind !== "shown") return [];
+      return [
+        ...operation.answer.holders.map(({ claimId, fence, permits }): Seen => {
+          const as = "held";
+          const held = { operation, as, fence, permits, wasHeld: true, exactRevision: revision } as const;
+          return [claimId, { ...emptyObservation, ...held }];
+        }),
+        ...operation.answer.queue.map((claimId): Seen => {
+          return [claimId, { ...emptyObservation, operation, as: "waiting", exactRevision: revision }];
+        }),
+      ];
+    case "check": {
+      if (operation.answer?.kind !== "checked" || operation.answer.status !== "current") return [];
+      const { fence, claimId } = operation;
+      const held = { operation, as: "held", fence, wasHeld: true, exactRevision: revision } as const;
+      return [[claimId, { ...emptyObservation, ...held }]];
+    }
+    default:
+      return [];
+  }
+}
+
+function acquireObservations(operation: Acquire): readonly Seen[] {
+  const { answer, claimId } = operation;
+  if (answer === undefined || answer.kind === "gone") return [];
+  if (answer.kind === "denied") return deniedObservation(operation, claimId, answer.code);
+  if (answer.kind === "refused") {
+    const reason = answer.code === "locked" ? "refused" : "wait-timeout";
+    return [[claimId, { ...emptyObservation, operation, as: "ended", reason }], ...blockers(operation)];
+  }
+  return [[claimId, toObservation(operation, answer)]];
+}
+
+/**
+ * A blocker listed in the first rejection is a holder at that time. A replayed rejection describes an earlier
+ * time.
+ */
+function blockers(operation: Acquire): readonly Seen[] {
+  return blockingHolders(operation).map((claimId): Seen => {
+    return [claimId, { ...emptyObservation, operation, as: "held", wasHeld: true }];
+  });
+}
+
+/** A 409 `claim-ended` or `claim-lost` also reveals the claim's state. */
+function deniedObservation(operation: Operation, claimId: string, code: string): readonly Seen[] {
+  if (code !== "claim-ended" && code !== "claim-lost") return [];
+  return [[claimId, { ...emptyObservation, operation, as: "ended", wasHeld: code === "claim-lost" }]];
+}
+
+function toObservation(operation: Operation, shown: ObservedClaim): ClaimObservation {
+  switch (shown.kind) {
+    case "held": {
+      const { fence, permits, claimRevision } = shown;
+      return { ...emptyObservation, operation, as: "held", fence, permits, claimRevision, wasHeld: true };
+    }
+    case "waiting":
+      return { ...emptyObservation, operation, as: "waiting" };
+    default: {
+      const { reason, fence, claimRevision } = shown;
+      return {
+        ...emptyObservation,
+        operation,
+        as: "ended",
+        reason,
+        fence,
+        claimRevision,
+        wasHeld: fence !== undefined,
+      };
+    }
+  }
+}
+
+function collectSessions(operations: readonly Operation[]): Map<string, SessionHistory> {
+  const owners = new Map<string, string>();
+  const sessions = new Map<string, Operation[]>();
+  for (const operation of operations) {
+    if ("sessionId" in operation) listIn(sessions, operation.sessionId).push(operation);
+    if (operation.kind !== "open" || operation.answer?.kind !== "live") continue;
+    owners.set(operation.answer.sessionRef, operation.sessionId);
+  }
+  const kills = operations.filter((operation) => operation.kind === "kill");
+  const bySessionId = new Map<string, SessionHistory>();
+  for (const [sessionId, own] of sessions) {
+    const possibleKills = kills.filter(({ sessionRef }) => (owners.get(sessionRef) ?? sessionId) === sessionId);
+    // The response to a kill of an unknown ref implies nothing about this session.
+    const known = possibleKills.filter(({ sessionRef }) => owners.has(sessionRef));
+    bySessionId.set(sessionId, sessionHistory(sessionId, own, possibleKills, known));
+  }
+  return bySessionId;
+}
+
+function sessionHistory(
+  sessionId: string,
+  own: readonly Operation[],
+  kills: readonly Kill[],
+  known: readonly Kill[],
+): SessionHistory {
+  const opens = own.filter((operation) => operation.kind === "open");
+  const keepAlives = own.filter((operation) => operation.kind === "keepalive");
+  const refs = opens.flatMap(({ answer }) => (answer?.kind === "live" ? [answer.sessionRef] : []));
+  return {
+    sessionId,
+    refs: new Set(refs),
+    opens,
+    keepAlives,
+    closes: own.filter((operation) => operation.kind === "close"),
+    kills,
+    renewals: [...opens, ...keepAlives].flatMap(renewalIn),
+    ends: [...own, ...known].flatMap(sessionEndsIn),
+  };
+}
+
+function renewalIn(operation: Open | KeepAlive): readonly Renewal[] {
+  const { answer, sentAt, answeredAt } = operation;
+  if (answeredAt === undefined || (answer?.kind !== "live" && answer?.kind !== "renewed")) return [];
+  return [{ operation, sentAt, answeredAt, ttlMs: answer.ttlMs }];
+}
+
+function sessionEndsIn(operation: Operation): readonly ObservedSessionEnd[] {
+  const { answer, answeredAt } = operation;
+  if (answer === undefined || answeredAt === undefined) return [];
+  switch (answer.kind) {
+    case "gone":
+      return [{ operation, answeredAt, reason: answer.reason, endRevision: answer.endRevision }];
+    case "closed":
+    case "killed":
+      return [{ operation, answeredAt, reason: answer.kind, endRevision: answer.endRevision }];
+    default:
+      return [];
+  }
+}
+
+function floors(operations: readonly Operation[]): (time: number) => number {
+  const completed = operations
+    .filter(isDecided)
+    .map(({ answeredAt = Infinity, revision = 0 }) => ({ answeredAt, revision }))
+    .sort((a, b) => a.answeredAt - b.answeredAt);
+  const highest: number[] = [];
+  for (const { revision } of completed) highest.push(Math.max(revision, highest[highest.length - 1] ?? 0));
+  return (time) => {
+    let low = 0;
+    let high = completed.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((completed[middle]?.answeredAt ?? Infinity) < time) low = middle + 1;
+      else high = middle;
+    }
+    return highest[low - 1] ?? 0;
+  };
+}

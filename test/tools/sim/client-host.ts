@@ -1,0 +1,142 @@
+/**
+ * The client library's host interface, implemented with the clocks, timers and network of a simulated
+ * process.
+ */
+import type { ClientHost } from "../../../src/clients/typescript/host.ts";
+import type { ClientHttpResponse, ClientHttpRequest } from "../../../src/clients/typescript/http-types.ts";
+import type { HistoryResponse } from "../check/responses.ts";
+import type { SentRequest } from "../check/exchange-history.ts";
+import type { ClientOptions } from "./client.ts";
+import { type SimMember, urlOf } from "./member.ts";
+import type { ClientProcess } from "./process.ts";
+
+export type HostOptions = Pick<
+  ClientOptions,
+  "name" | "random" | "scheduler" | "network" | "recorder" | "members" | "strays"
+>;
+
+/** Called with each request as it is sent. The function that it returns receives the response. */
+export type Observer = (sent: SentRequest) => (response: HistoryResponse) => void;
+
+interface Attempt {
+  readonly member: SimMember;
+  /** Closes the member's end of the connection. */
+  reset(): void;
+  hangUp(): void;
+}
+
+export class SimClientHost implements ClientHost {
+  readonly #o: HostOptions;
+  readonly #process: ClientProcess;
+  readonly #observe: Observer;
+  readonly #attempts = new Set<Attempt>();
+
+  constructor(options: HostOptions, process: ClientProcess, observe: Observer) {
+    this.#o = options;
+    this.#process = process;
+    this.#observe = observe;
+  }
+
+  readClocks(): ReturnType<ClientProcess["sample"]> {
+    return this.#process.sample();
+  }
+
+  /** Like platform timers, waits a whole number of milliseconds, and at least one. */
+  after(ms: number, run: () => void): () => void {
+    let isCanceled = false;
+    this.#process.after(Math.max(1, Math.trunc(ms)), () => {
+      if (isCanceled) return;
+      this.#o.scheduler.wake();
+      run();
+    });
+    return () => {
+      isCanceled = true;
+    };
+  }
+
+  inOrder(endpoints: readonly string[]): readonly string[] {
+    const first = this.#o.random.between(0, endpoints.length - 1);
+    return [...endpoints.slice(first), ...endpoints.slice(0, first)];
+  }
+
+  random(): number {
+    return this.#o.random.next();
+  }
+
+  randomHex(bytes: number): string {
+    const digits = Array.from({ length: 2 * bytes }, () => this.#o.random.between(0, 15).toString(16));
+    return digits.join("");
+  }
+
+  /** Breaks the connections to a member whose process has died, if the network delivers the reset. */
+  handleDeath(member: SimMember): void {
+    for (const attempt of this.#attempts) if (attempt.member === member) attempt.reset();
+  }
+
+  /** Closes all connections when the client's process dies. */
+  crash(): void {
+    for (const attempt of this.#attempts) attempt.hangUp();
+    this.#attempts.clear();
+  }
+
+  exchange(
+    url: string,
+    { method = "GET", headers = {}, body, ending = {} }: ClientHttpRequest,
+  ): Promise<ClientHttpResponse> {
+    const { name, members, network, recorder, scheduler } = this.#o;
+    const { origin, pathname, search } = new URL(url);
+    const member = members.find(({ id }) => urlOf(id) === origin);
+    if (member === undefined) throw new Error(`the library requested an unknown endpoint: ${url}`);
+    const content = body === undefined ? undefined : (JSON.parse(body) as unknown);
+    const request = { method, target: pathname + search, headers, body: content };
+    const onResponse = this.#observe(request);
+    const { life } = this.#process;
+    return new Promise((resolve, reject) => {
+      let close: (() => void) | undefined;
+      const isFirst = (): boolean => this.#attempts.delete(attempt);
+      const arrive = (how: () => void): void =>
+        network.carry(member.name, name, () =>
+          this.#process.run(life, () => {
+            if (!isFirst()) return;
+            scheduler.wake();
+            how();
+          }),
+        );
+      const fail = (code: string, isSent: boolean): void =>
+        arrive(() => reject(Object.assign(new Error(code), { code, isSent })));
+      const attempt: Attempt = {
+        member,
+        reset: () => fail("ECONNRESET", true),
+        hangUp: () => network.carry(name, member.name, () => close?.()),
+      };
+      this.#attempts.add(attempt);
+      ending.end = () => {
+        if (!isFirst()) return;
+        attempt.hangUp();
+        reject(new Error("canceled"));
+      };
+      network.carry(name, member.name, () => {
+        close = member.request(request, (response) => {
+          // Each node serves the cluster status from local state, even before it has any.
+          if (pathname !== "/v1/cluster") recorder.responded(response);
+          arrive(() => {
+            onResponse(response);
+            resolve({ status: response.status, headers: response.headers, text: JSON.stringify(response.body) });
+          });
+        });
+        if (close === undefined) fail("ECONNREFUSED", false);
+      });
+      this.#sendStray(() => member.request(request, () => undefined));
+    });
+  }
+
+  /** Occasionally delivers a duplicate of the request much later. */
+  #sendStray(send: () => void): void {
+    const { random, strays, scheduler, recorder } = this.#o;
+    if (!random.chance(strays)) return;
+    scheduler.after(random.next() * random.pick([50, 1_000, 10_000]), () => {
+      recorder.count("stray copy");
+      send();
+    });
+  }
+}

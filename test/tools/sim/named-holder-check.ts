@@ -1,0 +1,101 @@
+/**
+ * Checks the rules for named holders after each entry (SEMANTICS §9). Works from the claims' requests, not
+ * from the lock machine's owner index.
+ */
+import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
+import type { Outcome } from "../../../src/core/locks/outcomes.ts";
+import type { Claim, LockState } from "../../../src/core/locks/records.ts";
+import { oneHolderVersion } from "../../../src/core/locks/versions.ts";
+import { Violation } from "./recorder.ts";
+
+interface SessionIncarnation {
+  readonly createdWallMs: number;
+  readonly ttlMs: number;
+}
+
+export class NamedHolderCheck {
+  readonly #lives = new Map<string, SessionIncarnation>();
+  #since: number | undefined;
+
+  /** The first revision at which a named holder's processes count as one holder. */
+  get since(): number {
+    return this.#since ?? Infinity;
+  }
+
+  /** Checks the state after an entry. Must be called once per entry. */
+  applied(state: LockState, outcome: Outcome): void {
+    if (state.version < oneHolderVersion) return;
+    this.#since ??= state.revision;
+    this.#checkTtls(state);
+    if (outcome.kind === "already-waiting" && isNamedHolderClaim(outcome.claim))
+      throw new Violation("names-side-by-side", `a process of a named holder was rejected because ${outcome.claim.id} is waiting`);
+    for (const { claim } of state.changes) {
+      if (!isNamedHolderClaim(claim)) continue;
+      checkCovered(state, claim);
+      if (claim.state === "held") checkServed(state, claim);
+      if (claim.end?.reason === "refused" && isAllFree(state, claim))
+        throw new Violation("names-side-by-side", `${claim.id} was rejected although nothing blocks it`);
+    }
+  }
+
+  #checkTtls(state: LockState): void {
+    for (const { id, createdWallMs, ttlMs } of state.sessions.values()) {
+      if (!id.startsWith("as.")) continue;
+      const before = this.#lives.get(id);
+      if (before?.createdWallMs === createdWallMs && ttlMs < before.ttlMs)
+        throw new Violation("names-ttl", `the TTL of ${id} dropped from ${before.ttlMs} ms to ${ttlMs} ms`);
+      this.#lives.set(id, { createdWallMs, ttlMs });
+    }
+  }
+}
+
+function isNamedHolderClaim({ session }: Claim): boolean {
+  return session.id.startsWith("as.");
+}
+
+/** Permits requested with an owner belong to a single process. */
+function isShared({ asked, terms }: Claim): boolean {
+  return terms.owner === undefined || asked.some(({ kind }) => kind === "lock");
+}
+
+function covers(hold: Claim, asked: readonly ResourceRequest[]): boolean {
+  return asked.every((wanted) =>
+    hold.asked.some((had) => {
+      if (had.name !== wanted.name) return false;
+      if (had.kind === "lock")
+        return wanted.kind === "lock" && (had.mode === "exclusive" || had.mode === wanted.mode);
+      if (wanted.kind === "lock" || had.permits < wanted.permits) return false;
+      return wanted.isNumbered !== true || had.isNumbered === true;
+    }),
+  );
+}
+
+/** Checks that no new claim is created for resources that an older hold of the named holder covers. */
+function checkCovered(state: LockState, { id, asked, session, end, enqueuedRevision }: Claim): void {
+  if (enqueuedRevision < state.revision || (end !== undefined && end.reason !== "refused")) return;
+  // A denial refers the process to that hold.
+  if (end?.denial !== undefined) return;
+  for (const hold of state.resources.get(asked[0]?.name ?? "")?.holders ?? []) {
+    const isOlder = (hold.grant?.revision ?? Infinity) < state.revision;
+    if (isOlder && hold.session.id === session.id && isShared(hold) && covers(hold, asked))
+      throw new Violation("names-have", `${id} requests resources that its named holder already holds through ${hold.id}`);
+  }
+}
+
+/** Checks that no claim keeps waiting for resources that its named holder has acquired. */
+function checkServed(state: LockState, hold: Claim): void {
+  if (!isShared(hold)) return;
+  for (const { name } of hold.asked)
+    for (const waiting of state.resources.get(name)?.queue ?? [])
+      if (waiting.session.id === hold.session.id && covers(hold, waiting.asked))
+        throw new Violation("names-have", `${waiting.id} waits for resources that its named holder already holds through ${hold.id}`);
+}
+
+function isAllFree(state: LockState, { asked }: Claim): boolean {
+  return asked.every(({ name }) => {
+    const resource = state.resources.get(name);
+    return (
+      resource === undefined || resource.holders.size + resource.queue.size + resource.barriers.size === 0
+    );
+  });
+}

@@ -1,0 +1,85 @@
+/**
+ * Tracks what a named holder holds, according to the responses that a pipeline's steps received. What one
+ * step acquires, the others hold too (SEMANTICS §9).
+ */
+import { type Holding, type Recorder, Violation } from "./recorder.ts";
+
+export interface StepResource extends Holding {
+  readonly name: string;
+  readonly slots: readonly number[];
+}
+
+export interface StepHold {
+  readonly claimId: string;
+  readonly fence: number;
+  readonly resources: readonly StepResource[];
+  /** The hold's deadline on the step's clock. */
+  readonly untilMs: number;
+  /** True for permits that belong to this step rather than to the named holder. */
+  readonly isOwn: boolean;
+}
+
+export class NamedHolderModel {
+  readonly #name: string;
+  readonly #recorder: Recorder;
+  /** The fencing token of each held resource, according to the newest response to any step. */
+  readonly #fences = new Map<string, { readonly fence: number; readonly revision: number }>();
+  #overUpTo = 0;
+
+  constructor(name: string, recorder: Recorder) {
+    this.#name = name;
+    this.#recorder = recorder;
+  }
+
+  /** Responses up to this revision predate the last loss or session end that a step has seen. */
+  get overUpTo(): number {
+    return this.#overUpTo;
+  }
+
+  /**
+   * Records that a step starts working under a hold. `others` are the holds that the other steps consider
+   * valid.
+   */
+  begins(hold: StepHold, revision: number, others: readonly StepHold[]): void {
+    for (const resource of hold.resources) {
+      if (!hold.isOwn) this.#learn(resource.name, hold.fence, revision);
+      for (const other of others) this.#checkDisjoint(hold, resource, other);
+    }
+  }
+
+  #learn(resource: string, fence: number, revision: number): void {
+    const before = this.#fences.get(resource);
+    if (revision <= Math.max(this.#overUpTo, before?.revision ?? 0)) return;
+    if (before !== undefined && before.fence !== fence)
+      throw new Violation(
+        "names-learn",
+        `${this.#name} held ${resource} with fence ${before.fence}, and now with fence ${fence}`,
+      );
+    if (before !== undefined) this.#recorder.count("a step went on under the hold of another");
+    this.#fences.set(resource, { fence, revision });
+  }
+
+  #checkDisjoint(hold: StepHold, { name, slots }: StepResource, other: StepHold): void {
+    if (other.claimId === hold.claimId) {
+      if (!hold.isOwn) return;
+      throw new Violation("names-apart", `two steps of ${this.#name} hold ${name} through ${hold.claimId}`);
+    }
+    const taken = other.resources.flatMap((resource) => (resource.name === name ? resource.slots : []));
+    if (slots.some((slot) => taken.includes(slot)))
+      throw new Violation(
+        "names-apart",
+        `${hold.claimId} has slots ${slots} of ${name}, which overlap slots ${taken} of ${other.claimId}`,
+      );
+  }
+
+  /** Records that a step was notified that these resources were lost by `revision`. */
+  lost(resources: readonly string[], revision: number): void {
+    for (const resource of resources) this.#fences.delete(resource);
+    this.#overUpTo = Math.max(this.#overUpTo, revision);
+  }
+
+  /** Records that a step ended the named holder's session, or learned that it had ended by `revision`. */
+  ended(revision: number): void {
+    this.lost([...this.#fences.keys()], revision);
+  }
+}

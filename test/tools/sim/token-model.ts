@@ -1,0 +1,128 @@
+/**
+ * Tracks the known permissions of the simulated clients' tokens, and checks that each request is accepted or
+ * rejected accordingly. A token's permissions are unknown while an update is in flight.
+ */
+import { matchRoute, routeOf } from "../../../src/api/routes.ts";
+import type { SimHttpResponse, HttpRequestSent } from "./member.ts";
+import { type Recorder, Violation } from "./recorder.ts";
+
+export interface SimGrant {
+  readonly role: string;
+  /** One resource name, or `*`. */
+  readonly names: string;
+}
+
+export interface SimToken {
+  readonly secret: string;
+  /** Identifies the token that owns sessions. A recreated token with the same name does not inherit them. */
+  readonly createdAt: string;
+}
+
+/** The permissions of one secret. */
+interface Permissions {
+  grants: readonly SimGrant[] | undefined;
+  changes: number;
+}
+
+interface Need {
+  readonly role: string;
+  /** Undefined if the request does not name its resources. */
+  readonly name: string | undefined;
+}
+
+const roles = ["none", "monitor", "read", "acquire", "operate", "admin"];
+
+export class TokenModel {
+  readonly #recorder: Recorder;
+  readonly #current = new Map<string, SimToken>();
+  readonly #permissions = new Map<string, Permissions>();
+
+  constructor(recorder: Recorder) {
+    this.#recorder = recorder;
+  }
+
+  /** Returns the client's current token. */
+  of(client: string): SimToken | undefined {
+    return this.#current.get(client);
+  }
+
+  /** Marks the client's permissions as unknown because an update has started. */
+  changing(client: string): void {
+    this.#note(this.#current.get(client)?.secret, undefined);
+  }
+
+  /** Records the result of an update. `grants` is undefined if an earlier update may still take effect. */
+  changed(client: string, token: SimToken | undefined, grants: readonly SimGrant[] | undefined): void {
+    const before = this.#current.get(client);
+    // A replaced secret never becomes valid again.
+    if (before?.secret !== token?.secret) this.#note(before?.secret, []);
+    if (token === undefined) this.#current.delete(client);
+    else this.#current.set(client, token);
+    this.#note(token?.secret, grants);
+  }
+
+  #note(secret: string | undefined, grants: readonly SimGrant[] | undefined): void {
+    if (secret === undefined) return;
+    const { changes } = this.#permissions.get(secret) ?? { changes: 0 };
+    this.#permissions.set(secret, { grants, changes: changes + 1 });
+  }
+
+  /**
+   * Call when a request is sent. The returned function checks the response and passes it on. It turns an
+   * authorization failure into a 503, so that the client retries and may have regained its permissions by
+   * then.
+   */
+  expect(secret: string | undefined, sent: HttpRequestSent): (response: SimHttpResponse) => SimHttpResponse {
+    const before = this.#permissionsOf(secret);
+    return (response) => {
+      const isRejected = isAuthFailure(sent, response);
+      const now = this.#permissionsOf(secret);
+      const isAllowed =
+        now.grants === undefined || now.changes !== before.changes ? undefined : isPermitted(now.grants, sent);
+      const isDecided = response.status !== 307 && response.status !== 503;
+      if (isAllowed === true && isRejected)
+        throw new Violation("rights-are-kept", `${sent.target}: ${JSON.stringify(response.body)}`);
+      if (isAllowed === false && !isRejected && isDecided)
+        throw new Violation("no-rights-no-answer", `${sent.target}: ${JSON.stringify(response.body)}`);
+      if (!isRejected) return response;
+      this.#recorder.count(isAllowed === undefined ? "refused while rights change" : "refused for lack of rights");
+      return { ...response, status: 503 };
+    };
+  }
+
+  #permissionsOf(secret: string | undefined): Permissions {
+    const nothing = { grants: [], changes: 0 };
+    return secret === undefined ? nothing : (this.#permissions.get(secret) ?? nothing);
+  }
+}
+
+/** Returns true for an authorization failure. In a batch, only the first operation counts. */
+function isAuthFailure({ target }: HttpRequestSent, { body }: SimHttpResponse): boolean {
+  const results = target === "/v1/batch" ? body["results"] : undefined;
+  const [first] = (results ?? [{ body }]) as readonly { readonly body: SimHttpResponse["body"] }[];
+  return ["unauthenticated", "forbidden"].includes(String(first?.body["code"]));
+}
+
+/**
+ * Returns whether the grants permit the request, or undefined if that depends on resources that the request
+ * does not name.
+ */
+function isPermitted(grants: readonly SimGrant[], sent: HttpRequestSent): boolean | undefined {
+  const { role, name } = needOf(sent);
+  const fitting = grants.filter((grant) => roles.indexOf(grant.role) >= roles.indexOf(role));
+  if (fitting.length === 0) return false;
+  if (fitting.some(({ names }) => names === "*")) return true;
+  return name === undefined ? undefined : fitting.some(({ names }) => names === name);
+}
+
+function needOf({ method, target, body }: HttpRequestSent): Need {
+  if (target === "/v1/batch") {
+    const [first] = (body as { operations: readonly { lock?: string; semaphore?: string }[] }).operations;
+    return { role: "acquire", name: first?.lock ?? first?.semaphore };
+  }
+  const match = matchRoute(method, target.split("?")[0] ?? "");
+  if (match.kind !== "route") throw new Error(`no route: ${method} ${target}`);
+  const { needs, path } = routeOf(match.id);
+  if (path.includes("{name}")) return { role: needs, name: match.param };
+  return { role: needs, name: needs === "operate" || needs === "admin" ? "*" : undefined };
+}
