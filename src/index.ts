@@ -30,5 +30,12 @@ export type {
   Work,
   WorkOptions,
 } from "./clients/typescript/options.ts";
-export type { LockThing, PermitsThing, Thing } from "./clients/typescript/resources.ts";
+export type {
+  LockResource,
+  LockThing,
+  PermitsResource,
+  PermitsThing,
+  Resource,
+  Thing,
+} from "./clients/typescript/resources.ts";
 export type { LockCallback, LockInfo, LockSnapshot, WebLocks } from "./clients/typescript/web-locks.ts";

@@ -8,10 +8,10 @@ import { guardedNameOf } from "./names.ts";
 /** Each role includes the permissions of the roles before it. `none` allows only health checks. */
 export const roles = ["none", "monitor", "read", "acquire", "operate", "admin"] as const;
 
-export type Role = (typeof roles)[number];
+export type AccessRole = (typeof roles)[number];
 
 /** Returns true if the role `has` includes the role `needed`. */
-export function isAllowed(has: Role, needed: Role): boolean {
+export function isAllowed(has: AccessRole, needed: AccessRole): boolean {
   return roles.indexOf(has) >= roles.indexOf(needed);
 }
 
@@ -19,8 +19,8 @@ export function isAllowed(has: Role, needed: Role): boolean {
  * A role on a set of locks and semaphores. `names` is `*` for all names, a prefix such as `billing/`, or a
  * single name.
  */
-export interface Grant {
-  readonly role: Role;
+export interface RoleGrant {
+  readonly role: AccessRole;
   readonly names: string;
 }
 
@@ -31,7 +31,7 @@ export const firstToken = "admin";
 
 /** The sender of a request, as authenticated by its token. */
 export interface Caller {
-  readonly grants: readonly Grant[];
+  readonly grants: readonly RoleGrant[];
   /** Token name. Undefined for an anonymous caller. */
   readonly name?: string;
   /** Public part of the token, safe to log. */
@@ -54,10 +54,11 @@ export interface Caller {
  * Returns true if the caller has the role on `name`, or on all names if `name` is `*`. If `name` is omitted,
  * the role on any one name suffices.
  */
-export function hasRole({ grants }: Caller, needed: Role, name?: string): boolean {
+export function hasRole({ grants }: Caller, needed: AccessRole, name?: string): boolean {
   const trimmed = name === undefined ? undefined : trimName(name);
   return grants.some(
-    ({ role, names }) => isAllowed(role, needed) && (trimmed === undefined || covers(trimPattern(names), trimmed)),
+    ({ role, names }) =>
+      isAllowed(role, needed) && (trimmed === undefined || covers(trimPattern(names), trimmed)),
   );
 }
 
@@ -65,7 +66,7 @@ export function hasRole({ grants }: Caller, needed: Role, name?: string): boolea
  * Returns a predicate that tests whether the caller has the role on a name. Its cost does not grow with the
  * number of grants.
  */
-export function rightTo({ grants }: Caller, needed: Role): (name: string) => boolean {
+export function createRoleFilter({ grants }: Caller, needed: AccessRole): (name: string) => boolean {
   const granted = grants.filter(({ role }) => isAllowed(role, needed));
   const names = new Set(granted.map((grant) => trimPattern(grant.names)));
   if (names.has(allNames)) return () => true;
@@ -97,7 +98,9 @@ function covers(names: string, name: string): boolean {
  * Returns the distinct names on which the caller has the role, or undefined if a grant covers a prefix or all
  * names.
  */
-export function singleNames({ grants }: Caller, needed: Role): readonly string[] | undefined {
+export function singleNames({ grants }: Caller, needed: AccessRole): readonly string[] | undefined {
   const names = grants.filter(({ role }) => isAllowed(role, needed)).map((grant) => trimPattern(grant.names));
-  return names.some((pattern) => pattern === allNames || pattern.endsWith("/")) ? undefined : [...new Set(names)];
+  return names.some((pattern) => pattern === allNames || pattern.endsWith("/"))
+    ? undefined
+    : [...new Set(names)];
 }

@@ -6,7 +6,7 @@
 import type { ErrorCode } from "./errors.ts";
 
 /** The request fields that identify its target host and the page that sent it. */
-export interface Caller {
+export interface OriginHeaders {
   /** Target host and port, from an absolute URL or else the `Host` header. */
   readonly authority: string | undefined;
   readonly origin: string | undefined;
@@ -14,7 +14,7 @@ export interface Caller {
   readonly fetchSite: string | undefined;
 }
 
-export interface CallerFault {
+export interface OriginRejection {
   readonly code: Extract<ErrorCode, "unknown-host" | "foreign-origin">;
   readonly detail: string;
 }
@@ -27,10 +27,10 @@ const hostsKey = "security.hosts";
  * lowercase host names. IP addresses and `localhost` are always accepted, because DNS rebinding cannot
  * produce them.
  */
-export function callerFault(
-  { authority, origin, fetchSite }: Caller,
+export function originRejectionOf(
+  { authority, origin, fetchSite }: OriginHeaders,
   isKnownHost: (name: string) => boolean,
-): CallerFault | undefined {
+): OriginRejection | undefined {
   const target = readAuthority(authority ?? "");
   if (target === undefined || !(isAddress(target.host) || isLocal(target.host) || isKnownHost(target.host)))
     return { code: "unknown-host", detail: formatUnknownHost(authority, target) };

@@ -17,9 +17,9 @@ export interface ErrorEntry {
   readonly meaning: string;
 }
 
-export type ErrorCode = keyof typeof errorCatalogue;
+export type ErrorCode = keyof typeof errorCatalog;
 
-export const errorCatalogue = {
+export const errorCatalog = {
   "not-leader": {
     status: 307,
     title: "Not the leader",
@@ -36,7 +36,8 @@ export const errorCatalogue = {
     status: 401,
     title: "Authentication required",
     retryable: false,
-    meaning: "The token is `missing`, `malformed` (truncated) or `unknown`; see `reason`. Remedy: Send a valid token in `Holdfast-Token`.",
+    meaning:
+      "The token is `missing`, `malformed` (truncated) or `unknown`; see `reason`. Remedy: Send a valid token in `Holdfast-Token`.",
   },
   forbidden: {
     status: 403,
@@ -49,7 +50,8 @@ export const errorCatalogue = {
     status: 403,
     title: "Claim belongs to another session",
     retryable: false,
-    meaning: "Only the session that created a claim can release, cancel or shrink it. Remedy: Use that session, or revoke the claim.",
+    meaning:
+      "Only the session that created a claim can release, cancel or shrink it. Remedy: Use that session, or revoke the claim.",
   },
   "foreign-origin": {
     status: 403,
@@ -62,7 +64,8 @@ export const errorCatalogue = {
     status: 404,
     title: "Not found",
     retryable: false,
-    meaning: "The route or object does not exist, or the session or claim ended too long ago. Remedy: Check the path and the ID.",
+    meaning:
+      "The route or object does not exist, or the session or claim ended too long ago. Remedy: Check the path and the ID.",
   },
   "method-not-allowed": {
     status: 405,
@@ -80,7 +83,8 @@ export const errorCatalogue = {
     status: 409,
     title: "Session ID in use",
     retryable: false,
-    meaning: "A live session has this ID with a different TTL, lock-delay, label or metadata. Remedy: Use a new ID.",
+    meaning:
+      "A live session has this ID with a different TTL, lock-delay, label or metadata. Remedy: Use a new ID.",
   },
   "claim-conflict": {
     status: 409,
@@ -99,20 +103,21 @@ export const errorCatalogue = {
     status: 409,
     title: "Lock lost",
     retryable: false,
-    meaning: "The hold ended before it was released; see `reason`. Remedy: Stop. Work done under it may have run unprotected.",
+    meaning:
+      "The hold ended before it was released; see `reason`. Remedy: Stop. Work done under it may have run unprotected.",
   },
   "note-conflict": {
     status: 409,
     title: "Note not written",
     retryable: false,
-    meaning:
-      "The claim changed after the revision in `seen`. Remedy: Check its current state in `claim`.",
+    meaning: "The claim changed after the revision in `seen`. Remedy: Check its current state in `claim`.",
   },
   "note-changed": {
     status: 409,
     title: "Note mismatch",
     retryable: false,
-    meaning: "The note differs from `replaces`, so it was not written. Remedy: Check the current note in `claim`.",
+    meaning:
+      "The note differs from `replaces`, so it was not written. Remedy: Check the current note in `claim`.",
   },
   "already-held": {
     status: 409,
@@ -146,13 +151,15 @@ export const errorCatalogue = {
     status: 409,
     title: "Wrong resource type",
     retryable: false,
-    meaning: "A lock and a semaphore cannot share a name; `is` gives the current type. Remedy: Use a different name.",
+    meaning:
+      "A lock and a semaphore cannot share a name; `is` gives the current type. Remedy: Use a different name.",
   },
   "capacity-conflict": {
     status: 409,
     title: "Capacity mismatch",
     retryable: false,
-    meaning: "The semaphore exists with the capacity given in `capacity`. Remedy: Omit the field, match it, or resize with `PUT`.",
+    meaning:
+      "The semaphore exists with the capacity given in `capacity`. Remedy: Omit the field, match it, or resize with `PUT`.",
   },
   "in-use": {
     status: 409,
@@ -194,8 +201,7 @@ export const errorCatalogue = {
     status: 415,
     title: "Unsupported media type",
     retryable: false,
-    meaning:
-      "The body is not declared as JSON. Remedy: Send `Content-Type: application/json`.",
+    meaning: "The body is not declared as JSON. Remedy: Send `Content-Type: application/json`.",
   },
   "unknown-host": {
     status: 421,
@@ -208,8 +214,7 @@ export const errorCatalogue = {
     status: 422,
     title: "Validation failed",
     retryable: false,
-    meaning:
-      "One or more fields are invalid. Remedy: Correct each `path` in `errors`.",
+    meaning: "One or more fields are invalid. Remedy: Correct each `path` in `errors`.",
   },
   "exceeds-capacity": {
     status: 422,
@@ -248,7 +253,8 @@ export const errorCatalogue = {
     title: "Quota exceeded",
     retryable: true,
     retryAfterMs: 1_000,
-    meaning: "The setting named in `limit` has reached `max`. Remedy: Release claims or sessions, or raise the limit.",
+    meaning:
+      "The setting named in `limit` has reached `max`. Remedy: Release claims or sessions, or raise the limit.",
   },
   "headers-too-large": {
     status: 431,
@@ -295,14 +301,14 @@ export const errorCatalogue = {
 } as const satisfies Readonly<Record<string, ErrorEntry>>;
 
 /** All error codes, in catalog order. */
-export const errorCodes = Object.keys(errorCatalogue) as readonly ErrorCode[];
+export const errorCodes = Object.keys(errorCatalog) as readonly ErrorCode[];
 
 /** Codes reserved for future features. This version never returns them. */
-export const laterErrorCodes = ["fence-mismatch", "compacted", "no-quorum"] as const;
+export const reservedErrorCodes = ["fence-mismatch", "compacted", "no-quorum"] as const;
 
 /** Returns the catalog entry for a code, widened to `ErrorEntry`. */
 export function errorEntry(code: ErrorCode): ErrorEntry {
-  return errorCatalogue[code];
+  return errorCatalog[code];
 }
 
 /** Returns the `type` URN of a problem document with this code. */

@@ -39,7 +39,7 @@ export function isClaimId(text: string): boolean {
  * Returns the validation error for a lock name, phrased to follow the field name, or undefined if the name is
  * valid.
  */
-export function lockNameFault(name: string): string | undefined {
+export function lockNameErrorOf(name: string): string | undefined {
   if (name === "") return "must not be empty";
   if (!isWellFormed(name)) return "must be well-formed Unicode (it contains a lone surrogate)";
   if (utf8Length(name) > lockNameBytesMax) return `must be at most ${lockNameBytesMax} bytes of UTF-8`;
@@ -58,7 +58,7 @@ export function lockNameFault(name: string): string | undefined {
  * Normalizes a name to NFC before a client sends it. macOS decomposes accented letters, and both forms must
  * identify the same lock.
  */
-export function oneForm(name: string): string {
+export function toNfc(name: string): string {
   return name.normalize("NFC");
 }
 

@@ -3,10 +3,10 @@
  * catalog. Each verb gets its own path, such as `/v1/locks/{name}:acquire`. Pure.
  */
 
-import { type ErrorCode, errorCatalogue, errorEntry } from "./errors.ts";
+import { type ErrorCode, errorCatalog, errorEntry } from "./errors.ts";
 import { claimIdPattern, lockNameBytesMax, sessionIdPattern } from "./names.ts";
-import { answerSchemas } from "./responses.ts";
-import { codesOf, routeAnswers } from "./route-responses.ts";
+import { responseSchemas } from "./responses.ts";
+import { codesOf, routeResponses } from "./route-responses.ts";
 import { type Route, type RouteId, routeIds, routeOf } from "./routes.ts";
 import type { Schema } from "./schema.ts";
 import { batchMax, batchOperations } from "./schemas.ts";
@@ -79,7 +79,7 @@ export function openApiDocument(): OpenApiDocument {
     },
     servers: [{ url: "/" }],
     paths,
-    components: { schemas: answerSchemas, headers },
+    components: { schemas: responseSchemas, headers },
   };
 }
 
@@ -142,7 +142,7 @@ function queryParameters({ query }: Route): readonly Parameter[] {
 }
 
 function sessionParameters(id: RouteId, { body }: Route): readonly Parameter[] {
-  const { session } = routeAnswers[id];
+  const { session } = routeResponses[id];
   if (session === undefined) return [];
   const isInBody = body?.properties?.["sessionId"] !== undefined;
   const description =
@@ -188,12 +188,21 @@ function batchSchema(body: Schema): Schema {
 
 const headers: OpenApiDocument["components"]["headers"] = {
   Node: { description: "Name of the responding node.", schema: { type: "string" } },
-  RequestId: { description: "Request ID. Also the `instance` of a problem document.", schema: { type: "string" } },
+  RequestId: {
+    description: "Request ID. Also the `instance` of a problem document.",
+    schema: { type: "string" },
+  },
   Term: { description: "Current Raft term, if the node is a cluster member.", schema: { type: "integer" } },
-  Revision: { description: "Index of the last log entry that the node has applied.", schema: { type: "integer" } },
+  Revision: {
+    description: "Index of the last log entry that the node has applied.",
+    schema: { type: "integer" },
+  },
   Location: { description: "URL for the next request.", schema: { type: "string" } },
   Leader: { description: "Public URL of the leader.", schema: { type: "string" } },
-  RetryAfter: { description: "Delay before a retry, in whole seconds. The body gives it in milliseconds.", schema: { type: "integer" } },
+  RetryAfter: {
+    description: "Delay before a retry, in whole seconds. The body gives it in milliseconds.",
+    schema: { type: "integer" },
+  },
   Staleness: {
     description: "For a stale read: time since the node last had contact with a leader.",
     schema: { type: "integer" },
@@ -201,7 +210,7 @@ const headers: OpenApiDocument["components"]["headers"] = {
 };
 
 function responsesOf(id: RouteId): Readonly<Record<string, Response>> {
-  const { ok } = routeAnswers[id];
+  const { ok } = routeResponses[id];
   const responses: Record<string, Response> = {};
   for (const [status, name] of Object.entries(ok)) {
     responses[status] = {
@@ -219,7 +228,7 @@ function responsesOf(id: RouteId): Readonly<Record<string, Response>> {
   }
   for (const [status, codes] of byStatus) {
     responses[String(status)] = {
-      description: codes.map((code) => `${code}: ${errorCatalogue[code].title}`).join("; "),
+      description: codes.map((code) => `${code}: ${errorCatalog[code].title}`).join("; "),
       headers: headersOf(id, status),
       content: { [problemJson]: { schema: problemSchema(codes) } },
     };
@@ -254,7 +263,7 @@ function problemSchema(codes: readonly ErrorCode[]): Schema {
 }
 
 function headersOf(id: RouteId, status: number): Response["headers"] {
-  const { by } = routeAnswers[id];
+  const { by } = routeResponses[id];
   const named: [string, string][] = [
     ["Holdfast-Node", "Node"],
     ["Holdfast-Request-Id", "RequestId"],

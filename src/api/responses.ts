@@ -5,7 +5,7 @@
  */
 import { roles } from "./access.ts";
 import { errorCodes } from "./errors.ts";
-import type { Fields, Schema } from "./schema.ts";
+import type { Schema, SchemaFields } from "./schema.ts";
 
 const text = { type: "string" } as const satisfies Schema;
 const integer = { type: "integer" } as const satisfies Schema;
@@ -51,9 +51,9 @@ function listOf<const Item extends Schema>(items: Item) {
  * fields, so clients must treat them as optional.
  */
 function shape<
-  const RequiredFields extends Fields,
-  const OptionalFields extends Fields = Record<never, Schema>,
-  const NewerFields extends Fields = Record<never, Schema>,
+  const RequiredFields extends SchemaFields,
+  const OptionalFields extends SchemaFields = Record<never, Schema>,
+  const NewerFields extends SchemaFields = Record<never, Schema>,
 >(
   required: RequiredFields,
   optional?: OptionalFields,
@@ -76,7 +76,10 @@ function page<const Name extends string>(item: Name) {
 
 const lease = {
   ttlMs: { ...count, description: "The granted TTL." },
-  leaseMs: { ...count, description: "How long the client may consider its lease valid, measured from when it sent the request." },
+  leaseMs: {
+    ...count,
+    description: "How long the client may consider its lease valid, measured from when it sent the request.",
+  },
   renewAfterMs: count,
 } as const;
 
@@ -93,7 +96,10 @@ const noteOmitted = {
   type: "boolean",
   description: "The note was omitted to limit the response size. Read it with `GET /v1/locks/{name}`.",
 } as const;
-const revoke = { leftMs: count, reason: { ...text, description: "The operator's reason for revoking this hold." } } as const;
+const revoke = {
+  leftMs: count,
+  reason: { ...text, description: "The operator's reason for revoking this hold." },
+} as const;
 const mode = { type: "string", enum: ["exclusive", "shared"] } as const;
 const claimIdentity = { claimId: text, sessionRef } as const;
 const resources = listOf(ref("Resource"));
@@ -121,20 +127,27 @@ const sessionFields = {
   revision,
 } as const;
 
-const slots = { ...listOf(count), description: "Slot numbers of the permits, if the claim requested `slots`." };
+const slots = {
+  ...listOf(count),
+  description: "Slot numbers of the permits, if the claim requested `slots`.",
+};
 const ended = listOf(ref("EndedHold"));
 const revokes = listOf(shape({ claimId: text, ...revoke }));
 
 const mutualExclusion = {
   type: "string",
   enum: ["by fence only"],
-  description: "The caller asserted that the holder has stopped, so the cluster did not wait for its lease to expire.",
+  description:
+    "The caller asserted that the holder has stopped, so the cluster did not wait for its lease to expire.",
 } as const;
 
 /** Keyed by schema name in the OpenAPI document. */
-export const answerSchemas = {
+export const responseSchemas = {
   Session: shape(sessionFields, {
-    sessionId: { type: "string", description: "Present only if the request identified the session by its ID." },
+    sessionId: {
+      type: "string",
+      description: "Present only if the request identified the session by its ID.",
+    },
     lockDelayMs: count,
     claims: listOf(ref("Claim")),
     claimCount: count,
@@ -168,10 +181,14 @@ export const answerSchemas = {
   SessionClaims: shape(
     { sessionRef, revision, claims: listOf(ref("Claim")) },
     {
-      more: { type: "boolean", description: "More results are available. Poll again immediately from this revision." },
+      more: {
+        type: "boolean",
+        description: "More results are available. Poll again immediately from this revision.",
+      },
       forgotten: {
         type: "boolean",
-        description: "Some claims that ended after `since` are no longer retained. Any claim that is neither listed nor live has ended.",
+        description:
+          "Some claims that ended after `since` are no longer retained. Any claim that is neither listed nor live has ended.",
       },
     },
   ),
@@ -243,7 +260,10 @@ export const answerSchemas = {
   Locks: page("Lock"),
   NoteReservation: shape({
     claimId: text,
-    done: { type: "boolean", description: "True if the work is already recorded, in which case nothing was reserved." },
+    done: {
+      type: "boolean",
+      description: "True if the work is already recorded, in which case nothing was reserved.",
+    },
     note: { ...text, description: "The current note, or an empty string if there is none." },
   }),
   Note: shape(
@@ -265,7 +285,10 @@ export const answerSchemas = {
     {
       semaphore: text,
       capacity: count,
-      available: { ...integer, description: "Free permits. Negative if the capacity was reduced below the number held." },
+      available: {
+        ...integer,
+        description: "Free permits. Negative if the capacity was reduced below the number held.",
+      },
       cooling: count,
       isSet: { type: "boolean", description: "True if the semaphore persists until it is deleted." },
       holders: listOf(
@@ -349,7 +372,10 @@ export const answerSchemas = {
       leaving: { type: "boolean", description: "The membership change in progress removes this member." },
       match: count,
       lagEntries: count,
-      fetchedBytes: { ...count, description: "Bytes received of the snapshot that the member is fetching to catch up." },
+      fetchedBytes: {
+        ...count,
+        description: "Bytes received of the snapshot that the member is fetching to catch up.",
+      },
       lastContactMs: count,
       certificateExpiresAt: wallTime,
     },
@@ -376,18 +402,33 @@ export const answerSchemas = {
       clusterTimeMs: count,
       revision,
     },
-    { more: { type: "boolean", description: "A list was truncated before `limit` to limit the response size." } },
-    { closed: { ...inUse, description: "Resources that are not held but are unavailable, because the previous holder may still be active." } },
+    {
+      more: {
+        type: "boolean",
+        description: "A list was truncated before `limit` to limit the response size.",
+      },
+    },
+    {
+      closed: {
+        ...inUse,
+        description:
+          "Resources that are not held but are unavailable, because the previous holder may still be active.",
+      },
+    },
   ),
   Changes: shape(
     { revision, changes: listOf(ref("Change")) },
     {
       revoked: {
         ...listOf(ref("Revoked")),
-        description: "Holds that an operator has revoked and that are in their grace period. Absent if there are none.",
+        description:
+          "Holds that an operator has revoked and that are in their grace period. Absent if there are none.",
       },
       notes: { ...listOf(ref("Noted")), description: "Notes written by holders. Absent if there are none." },
-      more: { type: "boolean", description: "More changes are available. Poll again immediately from this revision." },
+      more: {
+        type: "boolean",
+        description: "More changes are available. Poll again immediately from this revision.",
+      },
       forgotten: {
         type: "boolean",
         description:
@@ -501,7 +542,10 @@ export const answerSchemas = {
       errors: listOf(shape({ path: text, message: text })),
       reason: text,
       claimId: text,
-      sessionId: { type: "string", description: "The session ID that the server generated for this request." },
+      sessionId: {
+        type: "string",
+        description: "The session ID that the server generated for this request.",
+      },
       claim: ref("Claim"),
       ended: ref("EndedSession"),
       blockedBy: listOf(ref("Blocker")),
@@ -525,4 +569,4 @@ export const answerSchemas = {
   ),
 } as const satisfies Readonly<Record<string, Schema>>;
 
-export type AnswerName = keyof typeof answerSchemas;
+export type ResponseName = keyof typeof responseSchemas;

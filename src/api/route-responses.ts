@@ -5,11 +5,11 @@
  */
 
 import type { ErrorCode } from "./errors.ts";
-import type { AnswerName } from "./responses.ts";
+import type { ResponseName } from "./responses.ts";
 import { type RouteId, routeOf } from "./routes.ts";
 
-export interface RouteAnswers {
-  readonly ok: Readonly<Record<number, AnswerName>>;
+export interface RouteResponses {
+  readonly ok: Readonly<Record<number, ResponseName>>;
   /** Error codes in addition to those that `codesOf` adds for this kind of route. */
   readonly codes: readonly ErrorCode[];
   /**
@@ -43,7 +43,7 @@ const acquireCodes = [
 const permitCodes = ["capacity-conflict", "exceeds-capacity"] as const;
 const claimResponses = { 200: "HeldClaim", 202: "WaitingClaim" } as const;
 
-export const routeAnswers: Readonly<Record<RouteId, RouteAnswers>> = {
+export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   "open-session": {
     ok: { 200: "Session", 201: "Session" },
     codes: ["session-conflict", "session-expired", "quota", "config-conflict"],
@@ -188,7 +188,7 @@ const commonCodes = [
 
 /** Returns the distinct error codes that a route can return. */
 export function codesOf(id: RouteId): readonly ErrorCode[] {
-  const { codes, by } = routeAnswers[id];
+  const { codes, by } = routeResponses[id];
   const { body, query, path } = routeOf(id);
   const found = new Set<ErrorCode>([...commonCodes, ...codes]);
   const isValidated = body !== undefined || query.additionalProperties === false || path.includes("{");

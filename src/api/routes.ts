@@ -6,7 +6,7 @@
  *
  * Pure: contains no handler logic.
  */
-import type { Role } from "./access.ts";
+import type { AccessRole } from "./access.ts";
 import { splitVerb } from "./names.ts";
 import type { Schema } from "./schema.ts";
 import {
@@ -61,7 +61,7 @@ export interface Route {
   readonly body?: Schema;
   readonly summary: string;
   /** The role that the caller needs. In a batch or on a WebSocket, it is checked per operation. */
-  readonly needs: Role;
+  readonly needs: AccessRole;
   /**
    * The caller needs the role on all names. Implied for routes that need `admin`, and for routes that need
    * `operate` and have no name in their path.

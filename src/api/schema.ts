@@ -22,7 +22,7 @@ export interface Schema {
   readonly allOf?: readonly Schema[];
 }
 
-export type Fields = Readonly<Record<string, Schema>>;
+export type SchemaFields = Readonly<Record<string, Schema>>;
 
 /** The type of the values that a schema accepts. `Named` holds the schemas that a `$ref` can refer to. */
 export type Value<S, Named = unknown> = S extends {

@@ -5,10 +5,10 @@
  */
 
 import type { ErrorCode } from "./errors.ts";
-import type { AnswerName, answerSchemas } from "./responses.ts";
+import type { ResponseName, responseSchemas } from "./responses.ts";
 import type { Value } from "./schema.ts";
 
-type ResponseOf<Name extends AnswerName> = Value<(typeof answerSchemas)[Name], typeof answerSchemas>;
+type ResponseOf<Name extends ResponseName> = Value<(typeof responseSchemas)[Name], typeof responseSchemas>;
 
 /**
  * An RFC 9457 problem document (`application/problem+json`), plus machine-readable fields specific to each
@@ -65,14 +65,14 @@ export type OldestView = ResponseOf<"Oldest">;
 /** A state change of one claim, as reported by `GET /v1/changes`. */
 export type ChangeView = ResponseOf<"Change">;
 /** A revoked hold that is still in its grace period. */
-export type TakenBackView = ResponseOf<"Revoked">;
+export type RevokedView = ResponseOf<"Revoked">;
 export type NoteView = ResponseOf<"Note">;
 export type NoteReservationView = ResponseOf<"NoteReservation">;
 export type RemovedNotesView = ResponseOf<"RemovedNotes">;
 /** A note written by a holder. */
 export type NotedView = ResponseOf<"Noted">;
 /** Any event in a `GET /v1/changes` response. */
-export type ToldView = ChangeView | TakenBackView | NotedView;
+export type FeedEventView = ChangeView | RevokedView | NotedView;
 export type ChangesView = ResponseOf<"Changes">;
 export type CheckView = ResponseOf<"CheckResult">;
 

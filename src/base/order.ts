@@ -1,5 +1,5 @@
 /** Deterministic string ordering: by UTF-16 code units, never by locale. */
 
-export function compareText(a: string, b: string): number {
+export function compareStrings(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

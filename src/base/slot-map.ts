@@ -47,16 +47,16 @@ export class SlotMap<K extends string | number, V> {
     this.#slots.delete(key);
     this.#values[slot] = undefined;
     this.#free.push(slot);
-    if (this.size === 0 && this.#values.length > idleSlotsMax) this.#forget();
+    if (this.size === 0 && this.#values.length > idleSlotsMax) this.#freeSlots();
     return true;
   }
 
   clear(): void {
     this.#slots.clear();
-    this.#forget();
+    this.#freeSlots();
   }
 
-  #forget(): void {
+  #freeSlots(): void {
     this.#values.length = 0;
     this.#free.length = 0;
   }

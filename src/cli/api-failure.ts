@@ -5,13 +5,13 @@ import type { RefusedError } from "../clients/typescript/errors.ts";
 import { olderLeader } from "../clients/typescript/notes.ts";
 import {
   fieldErrorsOf,
-  type Problem,
+  type ProblemBody,
   parseProblem,
   problemOf,
   viewOf,
 } from "../clients/typescript/responses.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
-import { atLeastText, blockersText } from "./messages.ts";
+import { formatAtLeast, formatBlockers } from "./messages.ts";
 
 /** Maps a request field to its name on the command line. */
 export type FieldName = (path: string) => string;
@@ -21,11 +21,13 @@ export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): C
   const { status, text } = response;
   const body = parseProblem(response.body);
   const unknown = unknownField(body);
-  if (unknown !== undefined) return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
+  if (unknown !== undefined)
+    return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
   const code = typeof body.code === "string" ? body.code : `http-${status}`;
   const fields = invalidFields(body, nameOf);
-  const first = status === 423 ? [formatNotAcquired(body)] : fields.length > 0 ? fields : [detailOf(response)];
-  const detail = [[...first, ...blockersText(body)].join("\n  "), remedyOf(body, code) ?? ""]
+  const first =
+    status === 423 ? [formatNotAcquired(body)] : fields.length > 0 ? fields : [detailOf(response)];
+  const detail = [[...first, ...formatBlockers(body)].join("\n  "), remedyOf(body, code) ?? ""]
     .join("\n")
     .trimEnd();
   return new CliError({ exitCode: exitCodeFor(status, code), code, detail, body: text });
@@ -41,7 +43,7 @@ function flagOf(path: string): string {
 }
 
 /** Returns advice in CLI terms. The server's own message is written for users of the HTTP API. */
-function remedyOf(body: Problem, code: string): string | undefined {
+function remedyOf(body: ProblemBody, code: string): string | undefined {
   switch (code) {
     case "unauthenticated":
       return "Pass a token with --token-file or HOLDFAST_TOKEN_FILE. `holdfast whoami` shows its permissions.";
@@ -88,11 +90,12 @@ function missingRemedy(detail: string): string | undefined {
 }
 
 /** Replaces the server's message, which mentions `waitMs`, a field that CLI users never see. */
-function formatNotAcquired(body: Problem): string {
+function formatNotAcquired(body: ProblemBody): string {
   const { code, reason } = body;
   const inTime = code === "wait-timeout" ? " in time" : "";
   // After a successful run, the API reports the remainder of its `--at-least` as a lock-delay.
-  const omitsReason = typeof reason !== "string" || (reason === "lock-delay" && atLeastText(body) !== undefined);
+  const omitsReason =
+    typeof reason !== "string" || (reason === "lock-delay" && formatAtLeast(body) !== undefined);
   return `not acquired${inTime}${omitsReason ? "" : ` (${reason})`}`;
 }
 
@@ -114,11 +117,11 @@ function exitCodeFor(status: number, code: string): number {
  * Returns the field that the server rejected as unknown, if any. Commands send only fields that their own
  * release supports, so such a server is older.
  */
-function unknownField(body: Problem): string | undefined {
+function unknownField(body: ProblemBody): string | undefined {
   return fieldErrorsOf(body).find(({ message }) => message === "is not a field of this request")?.path;
 }
 
-function invalidFields(body: Problem, nameOf: FieldName): readonly string[] {
+function invalidFields(body: ProblemBody, nameOf: FieldName): readonly string[] {
   return fieldErrorsOf(body).flatMap(({ path: field = "", message }) => {
     if (typeof message !== "string") return [];
     const unit = /Ms(Max)?$/.test(field) && /\d$/.test(message) ? " ms" : "";
@@ -127,19 +130,22 @@ function invalidFields(body: Problem, nameOf: FieldName): readonly string[] {
 }
 
 /** An API response with a typed body. */
-export interface Answer<View> extends Omit<ApiResponse, "body"> {
+export interface TypedResponse<View> extends Omit<ApiResponse, "body"> {
   readonly body: View;
 }
 
 /** Returns the response if its status is 2xx. Throws CliError otherwise. */
-export function mustSucceed<View extends object>(response: ApiResponse, nameOf?: FieldName): Answer<View> {
+export function mustSucceed<View extends object>(
+  response: ApiResponse,
+  nameOf?: FieldName,
+): TypedResponse<View> {
   const body = viewOf<View>(response);
   if (body === undefined) throw apiFailure(response, nameOf);
   return { status: response.status, text: response.text, body };
 }
 
 /** Converts a rejection reported by the client library into a CliError. */
-export function refusedFailure({ problem }: RefusedError): CliError {
+export function rejectionFailure({ problem }: RefusedError): CliError {
   return apiFailure({
     status: Number(parseProblem(problem).status),
     text: JSON.stringify(problem),

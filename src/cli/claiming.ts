@@ -24,13 +24,13 @@ import { machineHost } from "../clients/typescript/host.ts";
 import type { LeaseOver } from "../clients/typescript/lease.ts";
 import { endClaim, longPollQueueing } from "../clients/typescript/long-poll.ts";
 import { parseProblem, problemOf } from "../clients/typescript/responses.ts";
-import { ClientSession, isScopedClaim, type SessionSurroundings } from "../clients/typescript/session.ts";
-import { type Answer, apiFailure, mustSucceed, refusedFailure } from "./api-failure.ts";
+import { type BaseSessionOptions, ClientSession, isScopedClaim } from "../clients/typescript/session.ts";
+import { apiFailure, mustSucceed, rejectionFailure, type TypedResponse } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
-import { type ApiResponse, type HttpClient, unanswered } from "./http-client.ts";
-import { blockersText, lapseText, quoted, sessionEndText } from "./messages.ts";
+import { type ApiResponse, type HttpClient, withOutageAdvice } from "./http-client.ts";
+import { formatBlockers, formatLapse, formatSessionEnd, shellQuote } from "./messages.ts";
 
-export interface SessionOptions {
+export interface CliSessionOptions {
   readonly ttlMs: number | undefined;
   readonly label: string | undefined;
   readonly signal: AbortSignal;
@@ -39,9 +39,11 @@ export interface SessionOptions {
 }
 
 /** Opens a new session. Rejects with CliError, or with the signal's reason. */
-export function openSession(client: HttpClient, options: SessionOptions): Promise<ClientSession> {
+export function openSession(client: HttpClient, options: CliSessionOptions): Promise<ClientSession> {
   const none = { lockDelayMs: undefined, metadata: undefined };
-  return withCliErrors(ClientSession.open({ ...sessionContext(client, options.signal), ...none, ...options }));
+  return withCliErrors(
+    ClientSession.open({ ...sessionContext(client, options.signal), ...none, ...options }),
+  );
 }
 
 /**
@@ -50,7 +52,7 @@ export function openSession(client: HttpClient, options: SessionOptions): Promis
  */
 export async function openNamed(
   client: HttpClient,
-  options: SessionOptions & { readonly name: string },
+  options: CliSessionOptions & { readonly name: string },
 ): Promise<ClientSession> {
   const { name, signal } = options;
   const none = { lockDelayMs: undefined, metadata: undefined };
@@ -59,7 +61,7 @@ export async function openNamed(
   ).catch((error: unknown) => {
     const { ended } = parseProblem(error instanceof CliError ? error.failure.body : undefined);
     if (ended?.lostHolds !== true) throw error;
-    const next = `Acknowledge the loss with \`holdfast release --as ${quoted(name)}\` before using this name again.`;
+    const next = `Acknowledge the loss with \`holdfast release --as ${shellQuote(name)}\` before using this name again.`;
     const detail = `named holder ${printable(name)} lost its locks (session ${ended.reason}); other clients may have acquired them since\n${next}`;
     throw new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail }, error);
   });
@@ -73,7 +75,7 @@ export function borrowSession(client: HttpClient, id: string, signal: AbortSigna
   return withCliErrors(ClientSession.borrow(sessionContext(client, signal), id));
 }
 
-function sessionContext({ plain, timeoutMs }: HttpClient, signal: AbortSignal): SessionSurroundings {
+function sessionContext({ plain, timeoutMs }: HttpClient, signal: AbortSignal): BaseSessionOptions {
   return {
     requests: plain,
     // The signal does not abort these requests, because an interrupted command must still release its claims.
@@ -88,7 +90,7 @@ function sessionContext({ plain, timeoutMs }: HttpClient, signal: AbortSignal): 
 
 function withCliErrors<T>(opening: Promise<T>): Promise<T> {
   return opening.catch((error: unknown) => {
-    throw error instanceof RefusedError ? refusedFailure(error) : unanswered(error);
+    throw error instanceof RefusedError ? rejectionFailure(error) : withOutageAdvice(error);
   });
 }
 
@@ -117,14 +119,14 @@ export interface ClaimRequest
     | "latestNumber"
     | "owner"
     | "isScoped"
-    | "wish"
+    | "waitOrigin"
   > {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly client: HttpClient;
   readonly session: ClientSession;
   readonly signal: AbortSignal;
   /** Called before a claim with this ID is requested. */
-  asking?(claimId: string): void;
+  beforeRequest?(claimId: string): void;
   /** Called for every response that reports the claim as waiting. */
   waiting(claim: Partial<WaitingClaimView>): void;
 }
@@ -135,7 +137,7 @@ export interface HeldClaim {
    * The response that reported `held`. If the owner already holds the lock, it is built from the claim in the
    * 409 response.
    */
-  readonly answer: Answer<HeldClaimView>;
+  readonly response: TypedResponse<HeldClaimView>;
   /**
    * True if the same owner already holds the lock through this claim. Nothing new was acquired, so nothing
    * must be released.
@@ -160,7 +162,7 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
   for (;;) {
     const passedMs = session.clock.now() - startedMs;
     const leftMs = waitMs === undefined ? undefined : Math.max(0, waitMs - passedMs);
-    const result = await claimOnce({ ...request, wish: sharedRequest }, leftMs);
+    const result = await claimOnce({ ...request, waitOrigin: sharedRequest }, leftMs);
     if (result !== "again") return result;
     await sleep(retryDelayMs, request.signal);
   }
@@ -176,13 +178,13 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
       clock: session.clock,
       queueing: longPollQueueing({
         signal,
-        asking: request.asking?.bind(request),
+        beforeRequest: request.beforeRequest?.bind(request),
         waiting: request.waiting.bind(request),
-        answered: (response) => {
+        onResponse: (response) => {
           seen.last = response;
           if (session.isOfName) reportNestedHolder(request, problemOf(response).claim);
         },
-        ask: async (apiRequest) => checkDecisive(await client.request(apiRequest)),
+        send: async (apiRequest) => checkDecisive(await client.request(apiRequest)),
       }),
       session: async () => checkLive(session),
       waitMsMax: async () =>
@@ -190,12 +192,18 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
     };
     const trackCleanup = (work: Promise<unknown>) => void cleanups.push(work);
     const { metadata } = request;
-    const hold = await acquire(context, { ...request, metadata, waitMs, undoing: trackCleanup, isOneOfMany: true });
+    const hold = await acquire(context, {
+      ...request,
+      metadata,
+      waitMs,
+      undoing: trackCleanup,
+      isOneOfMany: true,
+    });
     const response = present(seen.last, "the response that granted the claim");
     const { claim: covering } = problemOf(response);
     return covering?.state === "held"
       ? coveredBy(hold, covering)
-      : { hold, answer: mustSucceed(response), isCovered: false };
+      : { hold, response: mustSucceed(response), isCovered: false };
   } catch (error) {
     // A session opened for this claim is closed afterward, which also ends the claim. In a borrowed session,
     // wait for the claim's release.
@@ -224,7 +232,7 @@ function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined)
 }
 
 export function coveredBy(hold: Hold, body: HeldClaimView): HeldClaim {
-  return { hold, answer: { status: 200, text: JSON.stringify(body), body }, isCovered: true };
+  return { hold, response: { status: 200, text: JSON.stringify(body), body }, isCovered: true };
 }
 
 /**
@@ -237,7 +245,7 @@ function checkDecisive(response: ApiResponse): ApiResponse {
 }
 
 function checkLive(session: ClientSession): ClientSession {
-  const status = session.standingOf(undefined);
+  const status = session.statusOf(undefined);
   if (status.kind === "over") throw sessionLost(status.over);
   return session;
 }
@@ -268,7 +276,7 @@ function failureOf(error: HoldfastError, last: ApiResponse): CliError {
   const detail =
     why === undefined
       ? `not acquired: the claim has ended (${reason})`
-      : [why, ...blockersText(parseProblem(last.body))].join("\n  ");
+      : [why, ...formatBlockers(parseProblem(last.body))].join("\n  ");
   const exitCode = why === undefined ? exitCodes.failed : exitCodes.notAcquired;
   return new CliError({ exitCode, code: reason, detail, body: last.text });
 }
@@ -283,9 +291,9 @@ function lossOf({ lock, reason }: LockLostError): CliError {
 export function sessionLost(over: LeaseOver): CliError {
   const [exitCode, code, why] =
     over.kind === "lapsed"
-      ? [exitCodes.unavailable, "lapsed", `the session ${lapseText(over)}`]
+      ? [exitCodes.unavailable, "lapsed", `the session ${formatLapse(over)}`]
       : over.kind === "session-ended"
-        ? [exitCodes.failed, "session-expired", `the session ${sessionEndText(over)}`]
+        ? [exitCodes.failed, "session-expired", `the session ${formatSessionEnd(over)}`]
         : [exitCodes.lost, "claim-lost", `the claim has ended (${over.reason})`];
   return new CliError({ exitCode, code, detail: `not acquired: ${why}` });
 }

@@ -5,7 +5,7 @@
 import { type Command, Option } from "commander";
 import type { Invocation } from "./declare.ts";
 import { usageError } from "./exit-codes.ts";
-import { quoted } from "./messages.ts";
+import { shellQuote } from "./messages.ts";
 
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];
@@ -59,12 +59,14 @@ function flagOf({ short, long, description, required, argChoices: choices = [] }
 function bash(nodes: readonly Node[]): string {
   const words = nodes.map(
     ({ path, children, options }) =>
-      `    ${quoted(path)}) echo ${quoted([...children.map(({ name }) => name), ...options.flatMap((flag) => flag.words)].join(" "))} ;;`,
+      `    ${shellQuote(path)}) echo ${shellQuote([...children.map(({ name }) => name), ...options.flatMap((flag) => flag.words)].join(" "))} ;;`,
   );
   const values = nodes.flatMap(({ path, options }) =>
     options.flatMap(({ words: flags, choices, takesValue }) =>
       takesValue
-        ? flags.map((flag) => `    ${quoted(`${path} ${flag}`.trim())}) echo ${quoted(choices.join(" "))} ;;`)
+        ? flags.map(
+            (flag) => `    ${shellQuote(`${path} ${flag}`.trim())}) echo ${shellQuote(choices.join(" "))} ;;`,
+          )
         : [],
     ),
   );
@@ -108,14 +110,14 @@ function zsh(nodes: readonly Node[]): string {
     const specs = options.map(({ words, description, takesValue, choices }) => {
       const text = `[${escapeZsh(description)}]`;
       const value = takesValue ? `:value:${choices.length > 0 ? `(${choices.join(" ")})` : "_files"}` : "";
-      if (words.length === 1) return quoted(`${words[0]}${text}${value}`);
-      return `${quoted(`(${words.join(" ")})`)}{${words.join(",")}}${quoted(`${text}${value}`)}`;
+      if (words.length === 1) return shellQuote(`${words[0]}${text}${value}`);
+      return `${shellQuote(`(${words.join(" ")})`)}{${words.join(",")}}${shellQuote(`${text}${value}`)}`;
     });
     const name = functionName(path);
     if (children.length === 0) {
       return `${name}() {\n  _arguments -s \\\n    ${[...specs, "'*::: :_default'"].join(" \\\n    ")}\n}`;
     }
-    const listed = children.map((child) => `    ${quoted(`${child.name}:${escapeZsh(child.summary)}`)}`);
+    const listed = children.map((child) => `    ${shellQuote(`${child.name}:${escapeZsh(child.summary)}`)}`);
     const cases = children.map(
       (child) => `      ${child.name}) ${functionName(`${path} ${child.name}`.trim())} ;;`,
     );
@@ -147,19 +149,19 @@ function functionName(path: string): string {
 
 function fish(nodes: readonly Node[]): string {
   const lines = nodes.flatMap(({ path, children, options }) => {
-    const at = `complete -c holdfast -n ${quoted(`__holdfast_at ${path}`.trim())}`;
+    const at = `complete -c holdfast -n ${shellQuote(`__holdfast_at ${path}`.trim())}`;
     return [
-      ...children.map(({ name, summary }) => `${at} -f -a ${quoted(name)} -d ${quoted(summary)}`),
+      ...children.map(({ name, summary }) => `${at} -f -a ${shellQuote(name)} -d ${shellQuote(summary)}`),
       ...options.map(({ words, description, takesValue, choices }) => {
         const flags = words.map((word) =>
           word.startsWith("--") ? `-l ${word.slice(2)}` : `-s ${word.slice(1)}`,
         );
-        const values = choices.length > 0 ? ` -f -a ${quoted(choices.join(" "))}` : "";
-        return `${at} ${flags.join(" ")}${takesValue ? ` -r${values}` : ""} -d ${quoted(description)}`;
+        const values = choices.length > 0 ? ` -f -a ${shellQuote(choices.join(" "))}` : "";
+        return `${at} ${flags.join(" ")}${takesValue ? ` -r${values}` : ""} -d ${shellQuote(description)}`;
       }),
     ];
   });
-  const paths = nodes.filter(({ path }) => path !== "").map(({ path }) => quoted(path));
+  const paths = nodes.filter(({ path }) => path !== "").map(({ path }) => shellQuote(path));
   return `# fish completion for holdfast: holdfast completion fish | source
 set -g __holdfast_paths ${paths.join(" ")}
 function __holdfast_at

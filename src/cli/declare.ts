@@ -5,12 +5,12 @@
 import type { Command, OutputConfiguration } from "commander";
 import { closest } from "../server/config/closest.ts";
 import {
-  type ConnectionOptions,
+  type ClientFlags,
+  exportCredentialFiles,
   formats,
   type Options,
   optionsOf,
   outputFormatOf,
-  shareFiles,
 } from "./options.ts";
 import { createOutput, type Output } from "./output.ts";
 
@@ -24,7 +24,7 @@ export interface Invocation<CommandOptions = object> {
 }
 
 /** An invocation of a command that connects to a cluster. */
-export type Online<CommandOptions = object> = Invocation<CommandOptions & ConnectionOptions>;
+export type Online<CommandOptions = object> = Invocation<CommandOptions & ClientFlags>;
 
 /**
  * Resolves with the exit code, or with nothing for 0. Throws CliError, or any other error that `asFailure`
@@ -57,17 +57,17 @@ interface Declaration {
 export type CommandTable = Readonly<Record<string, Declaration>>;
 
 /** What the command-line parser needs from the process. */
-export interface Host {
+export interface ProgramHost {
   readonly argv: readonly string[];
   /** Overrides commander's output streams. */
-  readonly talk?: OutputConfiguration;
+  readonly output?: OutputConfiguration;
   ended(exitCode: number): void;
 }
 
 /** Declares a table's commands under a help heading. `shared` is appended to each command's own options. */
 export function declareAll(
   program: Command,
-  host: Host,
+  host: ProgramHost,
   heading: string,
   table: CommandTable,
   shared: Options = {},
@@ -79,7 +79,7 @@ export function declareAll(
   }
 }
 
-function declare(parent: Command, host: Host, words: string, declaration: Declaration): void {
+function declare(parent: Command, host: ProgramHost, words: string, declaration: Declaration): void {
   const [first = "", ...rest] = words.split(" ");
   const above = parent.commands.find((command) => command.name() === first);
   if (above !== undefined) return declare(above, host, rest.join(" "), declaration);
@@ -89,16 +89,19 @@ function declare(parent: Command, host: Host, words: string, declaration: Declar
   if (usage !== undefined) command.usage(usage);
   for (const argument of command.registeredArguments)
     argument.description = operands?.[argument.name()] ?? "";
-  finish(command, examples, load && options);
-  if (load === undefined) return refuseUnknownWords(command);
+  addCommonHelp(command, examples, load && options);
+  if (load === undefined) return rejectUnknownCommands(command);
   command.action(async (...received: unknown[]) => {
     // If a parent command has an option of the same name, commander assigns the value to the parent. This
     // call covers both.
     const options = command.optsWithGlobals();
-    shareFiles(options);
+    exportCredentialFiles(options);
     const hasExplicitTimeout = command.getOptionValueSourceWithGlobals("timeout") === "cli";
     const run = await load();
-    const operandValues = received.slice(0, command.registeredArguments.length).flat() as (string | undefined)[];
+    const operandValues = received.slice(0, command.registeredArguments.length).flat() as (
+      | string
+      | undefined
+    )[];
     const exitCode = await run({
       operands: operandValues,
       argv: host.argv,
@@ -110,7 +113,7 @@ function declare(parent: Command, host: Host, words: string, declaration: Declar
 }
 
 /** Adds what every command has: `-o`, examples, and the hint shown after a usage error. */
-export function finish(command: Command, examples: Examples, options: Options = {}): void {
+export function addCommonHelp(command: Command, examples: Examples, options: Options = {}): void {
   const takesText = command.registeredArguments.some((argument) => argument.name() === "text");
   const hint = command.usage().includes(" -- ")
     ? "Put the command and its own options after --.\n"
@@ -124,7 +127,7 @@ export function finish(command: Command, examples: Examples, options: Options = 
 }
 
 /** Replaces commander's suggestions, which cover neither planned commands nor commands in other groups. */
-export function refuseUnknownWords(group: Command): void {
+export function rejectUnknownCommands(group: Command): void {
   group.on("command:*", ([word]: readonly string[]) => {
     group.error(formatUnknownCommand(group, word ?? ""), { code: "commander.unknownCommand" });
   });
@@ -146,10 +149,10 @@ const commandSynonyms: ReadonlyMap<string, string> = new Map([
   ["start", "server"],
   ["lock", "run or acquire"],
   ["force-release", "revoke"],
-["force-unlock", "revoke"],
-["election", "elect"],
-["campaign", "elect"],
-["tls", "cert"],
+  ["force-unlock", "revoke"],
+  ["election", "elect"],
+  ["campaign", "elect"],
+  ["tls", "cert"],
   ["flock", "run"],
   ["unlock", "release"],
   ["list", "ls"],

@@ -38,7 +38,7 @@ export interface CliFailure {
   readonly detail: string;
   /** The response body, printed unchanged with JSON output. */
   readonly body?: string | undefined;
-  readonly facts?: Readonly<Record<string, unknown>> | undefined;
+  readonly fields?: Readonly<Record<string, unknown>> | undefined;
 }
 
 /** Fails the command. `main.ts` prints the error and exits with its code. */
@@ -68,7 +68,7 @@ export function asFailure(error: unknown): CliFailure {
   };
   if (name === "ConfigError") {
     const detail = message ?? "";
-    return { exitCode: exitCodes.configuration, code: "configuration", detail, facts: { problems } };
+    return { exitCode: exitCodes.configuration, code: "configuration", detail, fields: { problems } };
   }
   if (name === "ListenError" || name === "HttpListenError") {
     const detail = `${message}\nStop the process that is using the address, or change this node's address in the cluster file.`;

@@ -3,15 +3,15 @@
  */
 
 import { localEndpoints } from "../api/endpoints.ts";
-import { errorText } from "../base/error-text.ts";
+import { errorMessageOf } from "../base/error-message.ts";
 import type { ApiRequest, ApiResponse } from "../clients/typescript/attempt.ts";
-import { authorityFor, tokenFor } from "../clients/typescript/credentials.ts";
-import { NoAnswer, unansweredText } from "../clients/typescript/request-failures.ts";
+import { caFor, tokenFor } from "../clients/typescript/credentials.ts";
+import { formatNoResponse, NoResponse } from "../clients/typescript/request-failures.ts";
 import { createRequests, type RequestsOptions } from "../clients/typescript/requests.ts";
-import { type Answer, type FieldName, mustSucceed } from "./api-failure.ts";
+import { type FieldName, mustSucceed, type TypedResponse } from "./api-failure.ts";
 import { CliError, exitCodes, usageError } from "./exit-codes.ts";
 import { age } from "./messages.ts";
-import type { ConnectionOptions } from "./options.ts";
+import type { ClientFlags } from "./options.ts";
 import { createOutput } from "./output.ts";
 
 export type { ApiRequest, ApiResponse } from "../clients/typescript/attempt.ts";
@@ -19,32 +19,37 @@ export type { ApiRequest, ApiResponse } from "../clients/typescript/attempt.ts";
 export type HttpClient = ReturnType<typeof createHttpClient>;
 
 export function connect(
-  options: ConnectionOptions,
+  options: ClientFlags,
   defaultEndpoints: readonly string[] = localEndpoints,
   more: Pick<RequestsOptions, "refusedRounds"> = {},
 ): HttpClient {
   try {
     // Validate the files now. Later, a missing file would look like an unreachable cluster.
-    authorityFor(undefined);
+    caFor(undefined);
     tokenFor(undefined);
   } catch (error) {
-    throw usageError(errorText(error));
+    throw usageError(errorMessageOf(error));
   }
-  const { endpoint: endpoints = defaultEndpoints, timeout: timeoutMs, hasExplicitTimeout = false, output = "text" } = options;
+  const {
+    endpoint: endpoints = defaultEndpoints,
+    timeout: timeoutMs,
+    hasExplicitTimeout = false,
+    output = "text",
+  } = options;
   const text = `no response yet; retrying for up to ${age(timeoutMs)} (--timeout)`;
   const slow = (): void => createOutput(output).note("waiting", text);
-  return createHttpClient({ endpoints, timeoutMs, isPatient: hasExplicitTimeout, ...more }, slow);
+  return createHttpClient({ endpoints, timeoutMs, usesFullTimeout: hasExplicitTimeout, ...more }, slow);
 }
 
 /** Delay before a progress notice is printed, so that the command does not appear to hang. */
 const slowNoticeMs = 3_000;
 
 /** Sends one request and returns its response. Rejects with CliError unless the status is 2xx. */
-export async function ask<View extends object>(
-  options: ConnectionOptions,
+export async function callApi<View extends object>(
+  options: ClientFlags,
   request: ApiRequest,
   nameOf?: FieldName,
-): Promise<Answer<View>> {
+): Promise<TypedResponse<View>> {
   return mustSucceed(await connect(options).request(request), nameOf);
 }
 
@@ -68,7 +73,7 @@ export function createHttpClient(options: RequestsOptions, slow: () => void = ()
       try {
         return await requests.request(request);
       } catch (error) {
-        throw unanswered(error);
+        throw withOutageAdvice(error);
       } finally {
         clearTimeout(timer);
       }
@@ -80,22 +85,22 @@ export function createHttpClient(options: RequestsOptions, slow: () => void = ()
  * Converts the error for an unresponsive cluster into a CliError with advice. Returns any other error
  * unchanged.
  */
-export function unanswered(error: unknown): unknown {
-  return error instanceof NoAnswer ? unavailable(error) : error;
+export function withOutageAdvice(error: unknown): unknown {
+  return error instanceof NoResponse ? unavailable(error) : error;
 }
 
-function unavailable(error: NoAnswer): CliError {
-  const { trouble: failure } = error;
+function unavailable(error: NoResponse): CliError {
+  const { failure } = error;
   const { kind } = failure;
   const failed = (code: string, remedy = ""): CliError => {
-    const detail = `${unansweredText(error)}\n${remedy}`.trimEnd();
+    const detail = `${formatNoResponse(error)}\n${remedy}`.trimEnd();
     return new CliError({ exitCode: exitCodes.unavailable, code, detail });
   };
   if (failure.code === "two-clusters") return failed(failure.code);
-  if (kind === "stranger")
+  if (kind === "foreign")
     return failed("not-holdfast", "Pass a node's `http` address with --endpoint or HOLDFAST_ENDPOINTS.");
   if (failure.code === "tls-required") return failed(failure.code);
-  if (kind === "answered") {
+  if (kind === "responded") {
     // The message from a node that has not joined yet already explains what it is waiting for.
     const remedy =
       failure.isOutside === true

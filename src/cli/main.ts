@@ -18,7 +18,10 @@ export async function main(argv: readonly string[]): Promise<number> {
   // object.
   const messages: string[] = [];
   const commanderOutput = format === "text" ? {} : { writeErr: (text: string) => void messages.push(text) };
-  const program = createProgram({ argv, talk: commanderOutput, ended: (exitCode) => (code = exitCode) }, version());
+  const program = createProgram(
+    { argv, output: commanderOutput, ended: (exitCode) => (code = exitCode) },
+    version(),
+  );
   try {
     await program.parseAsync([...argv], { from: "user" });
     return code;
@@ -31,7 +34,8 @@ export async function main(argv: readonly string[]): Promise<number> {
     if (error.exitCode === 0) return exitCodes.ok;
     if (format !== "text") {
       const text = messages.join("").trim();
-      const detail = error.code === "commander.help" ? formatMissingCommand(text) : text.replace(/^error: /, "");
+      const detail =
+        error.code === "commander.help" ? formatMissingCommand(text) : text.replace(/^error: /, "");
       output.failure({ exitCode: exitCodes.usage, code: "usage", detail });
     }
     return exitCodes.usage;

@@ -3,18 +3,18 @@
 import type {
   BlockerView,
   EndedHolderView,
+  FeedEventView,
   HolderView,
   LockView,
   MemberView,
-  ToldView,
   WaitingClaimView,
   WireMetadata,
 } from "../api/types.ts";
 import { unreachable } from "../base/assert.ts";
 import { formatDuration } from "../base/duration.ts";
 import { printable } from "../base/printable.ts";
-import type { LeaseOver, SessionEnd } from "../clients/typescript/lease.ts";
-import { type Problem } from "../clients/typescript/responses.ts";
+import type { LeaseEnd, LeaseOver } from "../clients/typescript/lease.ts";
+import { type ProblemBody } from "../clients/typescript/responses.ts";
 
 /**
  * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. A key's value
@@ -40,7 +40,7 @@ function formatBlocker(one: HolderView | BlockerView, glue = ", "): string {
   const { label, sessionRef, heldMs, metadata, waitsFor } = one;
   const who =
     sessionRef === keysRef
-      ? `a Redis client (${printable(metadataText(metadata)).slice(0, 80)})`
+      ? `a Redis client (${printable(formatMetadataCell(metadata)).slice(0, 80)})`
       : label === ""
         ? `session ${sessionRef}`
         : `${printable(label)} (session ${sessionRef})`;
@@ -58,21 +58,21 @@ function formatBlocker(one: HolderView | BlockerView, glue = ", "): string {
 }
 
 /** Returns one line for each of the first three blockers in a 423 response or a waiting claim. */
-export function blockersText(obstacles: Obstacles): readonly string[] {
+export function formatBlockers(obstacles: Obstacles): readonly string[] {
   const { blockedBy: blockers = [], availableInMs, delayedBy, reason } = obstacles;
   const lines = blockers
     .slice(0, 3)
     .map((one) => `${one.name === undefined ? "" : `${one.name} `}${formatBlocker(one)}`);
   if (blockers.length > 3) lines.push(`and ${blockers.length - 3} more`);
   if (availableInMs === undefined) return lines;
-  const minHold = atLeastText(obstacles);
+  const minHold = formatAtLeast(obstacles);
   if (minHold !== undefined) return [...lines, minHold];
   const why = reason === "hand-back" ? "hand-back" : "lock-delay";
-  const after = delayedBy === undefined ? "" : `, previously held by ${endedHolderText(delayedBy)}`;
+  const after = delayedBy === undefined ? "" : `, previously held by ${formatEndedHolder(delayedBy)}`;
   return [...lines, `available in ${age(availableInMs)} (${why})${after}`];
 }
 
-type Obstacles = Pick<Problem, "blockedBy" | "availableInMs" | "delayedBy" | "reason">;
+type Obstacles = Pick<ProblemBody, "blockedBy" | "availableInMs" | "delayedBy" | "reason">;
 type Delay = Pick<LockView, "availableInMs" | "delayedBy">;
 
 /** End reasons after which a lock is delayed only for the remainder of its `--at-least`. */
@@ -82,7 +82,7 @@ const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-close
  * Formats `unavailable for another 57s (--at-least of billing@host)`. Returns undefined if the lock is
  * available, or delayed for another reason.
  */
-export function atLeastText({ availableInMs, delayedBy }: Delay): string | undefined {
+export function formatAtLeast({ availableInMs, delayedBy }: Delay): string | undefined {
   if (availableInMs === undefined || delayedBy === undefined || !cleanEndReasons.has(delayedBy.reason))
     return undefined;
   const { label, sessionRef } = delayedBy;
@@ -90,7 +90,7 @@ export function atLeastText({ availableInMs, delayedBy }: Delay): string | undef
 }
 
 /** Formats the previous holder of a delayed lock and why its hold ended: `billing@host (session-expired)`. */
-export function endedHolderText({ label, sessionRef, reason, note }: EndedHolderView): string {
+export function formatEndedHolder({ label, sessionRef, reason, note }: EndedHolderView): string {
   const why = note === undefined ? reason : `${reason}: ${printable(note)}`;
   return `${printable(label) || sessionRef} (${why})`;
 }
@@ -99,14 +99,15 @@ export function endedHolderText({ label, sessionRef, reason, note }: EndedHolder
  * Formats a lock's state: `held by …`, `free`, or `delayed, available in …`. `glue` separates the links of a
  * wait chain.
  */
-export function lockText(lock: LockView, glue?: string): string {
+export function formatLockState(lock: LockView, glue?: string): string {
   const { state, holders, availableInMs, queueLength } = lock;
   const waiting = queueLength > 0 ? `, ${queueLength} waiting` : "";
-  const minHold = atLeastText(lock);
+  const minHold = formatAtLeast(lock);
   if (minHold !== undefined) return `${minHold}${waiting}`;
   const holder = holders[0];
   // A free lock has waiters only if the first one is also waiting for another resource.
-  const free = queueLength > 0 ? "reserved for the first waiter, which is also waiting for another resource" : state;
+  const free =
+    queueLength > 0 ? "reserved for the first waiter, which is also waiting for another resource" : state;
   const words =
     state === "held" && holder !== undefined ? formatBlocker(holder, glue) : state === "free" ? free : state;
   const available = availableInMs === undefined ? "" : `, available in ${age(availableInMs)}`;
@@ -114,19 +115,19 @@ export function lockText(lock: LockView, glue?: string): string {
 }
 
 /** Formats `waiting for NAME at position 2, held by …`. */
-export function waitingText(name: string, claim: Partial<WaitingClaimView>): string {
+export function formatWaiting(name: string, claim: Partial<WaitingClaimView>): string {
   const { position } = claim;
   const suffix = typeof position === "number" ? ` at position ${position}` : "";
-  return [`waiting for ${name}${suffix}`, ...blockersText(claim)].join(", ");
+  return [`waiting for ${name}${suffix}`, ...formatBlockers(claim)].join(", ");
 }
 
 /** Explains why a node without a leader shows no counts. */
-export function uncountedText(node: string): string {
+export function formatUnknownCounts(node: string): string {
   return `unknown until ${node} is contacted by a leader`;
 }
 
 /** Formats metadata as `name=value` pairs for one table cell. */
-export function metadataText(metadata: WireMetadata): string {
+export function formatMetadataCell(metadata: WireMetadata): string {
   return Object.entries(metadata)
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");
@@ -141,34 +142,34 @@ export function lagOf({ lagEntries, fetchedBytes, lastContactMs }: MemberView) {
     lag:
       lagEntries === undefined || fetchedBytes === undefined
         ? lagEntries
-        : `${lagEntries}, ${fetchText(fetchedBytes)}`,
+        : `${lagEntries}, ${formatSnapshotFetch(fetchedBytes)}`,
     contact: lastContactMs === undefined ? undefined : `${age(lastContactMs)} ago`,
   };
 }
 
-export function fetchText(bytes: number): string {
+export function formatSnapshotFetch(bytes: number): string {
   return `receiving a snapshot (${(bytes / 2 ** 20).toFixed(1)} MiB so far)`;
 }
 
 /** Completes the sentence "the session …" for a session that has ended. */
-export function sessionEndText({ reason, note, detail }: SessionEnd): string {
+export function formatSessionEnd({ reason, note, detail }: LeaseEnd): string {
   if (reason === undefined) return `has ended: ${detail}`;
   const suffix = note === undefined ? "" : `: ${printable(note)}`;
   return reason === "expired" ? "has expired" : `was ${reason}${suffix}`;
 }
 
 /** Completes the sentence "the session …" for a session that could not be renewed. */
-export function lapseText({ why }: { readonly why?: string }): string {
+export function formatLapse({ why }: { readonly why?: string }): string {
   return `could not be renewed in time${why === undefined ? "" : `: ${why}`}`;
 }
 
 /** Returns a clause that explains why a claim is no longer valid. */
-export function lossText(over: LeaseOver): string {
+export function formatLeaseLoss(over: LeaseOver): string {
   switch (over.kind) {
     case "lapsed":
-      return `its session ${lapseText(over)}`;
+      return `its session ${formatLapse(over)}`;
     case "session-ended":
-      return `its session ${sessionEndText(over)}`;
+      return `its session ${formatSessionEnd(over)}`;
     case "claim-ended":
       return `the cluster ended the hold (${over.reason}${over.note === undefined ? "" : `: ${printable(over.note)}`})`;
     default:
@@ -177,18 +178,18 @@ export function lossText(over: LeaseOver): string {
 }
 
 /** Formats a change: `2026-11-23T09:55:53.780Z deploy/prod: held by ann after 3.4s`. */
-export function changeText(change: ToldView): string {
+export function formatChangeLine(change: FeedEventView): string {
   const { at, resources, label, sessionRef } = change;
   const names = resources.map((one) => ("lock" in one ? one.lock : one.semaphore)).join(" + ");
   const who = label === "" ? sessionRef : label;
   return printable(`${at} ${names}: ${describeChange(change, who)}`);
 }
 
-function describeChange(change: ToldView, who: string): string {
+function describeChange(change: FeedEventView, who: string): string {
   if (change.state === "noted")
     return change.note === ""
       ? `${who} removed the note`
-      : `${who} wrote the note ${quoted(noteText(change.note))}`;
+      : `${who} wrote the note ${shellQuote(formatNoteLine(change.note))}`;
   if (change.state === "revoked") {
     const { leftMs, reason: why } = change.revoke;
     return `revoking from ${who} in ${age(leftMs)}: ${why}`;
@@ -202,11 +203,11 @@ function describeChange(change: ToldView, who: string): string {
 }
 
 /** Formats a note on one line, with newlines and tabs escaped. */
-export function noteText(note: string): string {
+export function formatNoteLine(note: string): string {
   return printable(note.replaceAll("\n", "\\n").replaceAll("\t", "\\t"));
 }
 
 /** Quotes a string as a single shell word. */
-export function quoted(text: string): string {
+export function shellQuote(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,8 +1,8 @@
 /** Validates names, IDs, paths and claim flags. Each function throws a usage error for an invalid value. */
-import { isClaimId, isSessionId, isWellFormed, lockNameFault, oneForm } from "../api/names.ts";
+import { isClaimId, isSessionId, isWellFormed, lockNameErrorOf, toNfc } from "../api/names.ts";
 import {
-  type LockThing,
-  type PermitsThing,
+  type LockResource,
+  type PermitsResource,
   type RequestedResources,
   withoutRepeats,
 } from "../clients/typescript/resources.ts";
@@ -12,15 +12,17 @@ import { usageError } from "./exit-codes.ts";
 export function lockNameOf(operand = ""): string {
   if (operand === "")
     throw usageError("the name is empty: expected a name such as billing/close (is a variable unset?)");
-  const name = oneForm(operand);
-  const validationError = lockNameFault(name);
-  if (validationError !== undefined) throw usageError(`the name ${JSON.stringify(operand)} ${validationError}`);
+  const name = toNfc(operand);
+  const validationError = lockNameErrorOf(name);
+  if (validationError !== undefined)
+    throw usageError(`the name ${JSON.stringify(operand)} ${validationError}`);
   return name;
 }
 
 /** Parses the name of a named holder, whose holds outlive the processes that use it. */
 export function holderOf(name: string): string {
-  if (name === "") throw usageError("--as is empty: expected a name such as release-42 (is a variable unset?)");
+  if (name === "")
+    throw usageError("--as is empty: expected a name such as release-42 (is a variable unset?)");
   if (isWellFormed(name) && !/\p{Cc}/u.test(name)) return name;
   throw usageError("--as must not contain line breaks or other control characters");
 }
@@ -90,7 +92,7 @@ export function wantedOf(name: string, options: TargetOptions): RequestedResourc
     permits === undefined
       ? ({ lock: name, mode: shared === true ? "shared" : "exclusive" } as const)
       : { semaphore: name, permits, capacity, slots: slots === undefined ? undefined : true };
-  const more: readonly (LockThing | PermitsThing)[] = [
+  const more: readonly (LockResource | PermitsResource)[] = [
     ...also.map((lock) => ({ lock: lockNameOf(lock) })),
     ...alsoShared.map((lock) => ({ lock: lockNameOf(lock), mode: "shared" as const })),
     ...alsoPermits.map(permitsOf),
@@ -99,9 +101,10 @@ export function wantedOf(name: string, options: TargetOptions): RequestedResourc
 }
 
 /** Parses `COUNT:NAME`: `2:pool` is two permits of the semaphore `pool`. */
-function permitsOf(operand: string): PermitsThing {
+function permitsOf(operand: string): PermitsResource {
   const [, count, name] = /^([1-9][0-9]{0,8}):(.*)$/s.exec(operand) ?? [];
-  if (name === undefined) throw usageError(`expected COUNT:NAME, such as 2:pool, got ${JSON.stringify(operand)}`);
+  if (name === undefined)
+    throw usageError(`expected COUNT:NAME, such as 2:pool, got ${JSON.stringify(operand)}`);
   return { semaphore: lockNameOf(name), permits: Number(count) };
 }
 

@@ -10,10 +10,10 @@ import { usageError } from "./exit-codes.ts";
 import { type OutputFormat, outputFormats } from "./output.ts";
 
 /** Configures an option further, for example with a parser or a default. */
-export type Setup = (option: Option) => Option;
+export type OptionSetup = (option: Option) => Option;
 
 /** Each key is an option's flags. A value named `<duration>` is parsed into milliseconds. */
-export type Options = Readonly<Record<string, string | readonly [description: string, ...Setup[]]>>;
+export type Options = Readonly<Record<string, string | readonly [description: string, ...OptionSetup[]]>>;
 
 export function optionsOf(options: Options): readonly Option[] {
   return Object.entries(options).map(([flags, about]) => {
@@ -26,7 +26,7 @@ export function optionsOf(options: Options): readonly Option[] {
 
 /** Returns the options grouped under their own help heading. */
 export function grouped(heading: string, options: Options): Options {
-  const below: Setup = (option) => option.helpGroup(heading);
+  const below: OptionSetup = (option) => option.helpGroup(heading);
   const moved = Object.entries(options).map(([flags, about]): [string, Options[string]] => {
     const [description, ...setups] = typeof about === "string" ? [about] : about;
     return [flags, [description, ...setups, below]];
@@ -34,9 +34,9 @@ export function grouped(heading: string, options: Options): Options {
   return Object.fromEntries(moved);
 }
 
-export const required: Setup = (option) => option.makeOptionMandatory();
+export const required: OptionSetup = (option) => option.makeOptionMandatory();
 
-export function env(name: string): Setup {
+export function env(name: string): OptionSetup {
   return (option) => option.env(name);
 }
 
@@ -44,13 +44,13 @@ export function env(name: string): Setup {
  * Rejects an empty path or name, which usually comes from an unset variable and would resolve to the working
  * directory.
  */
-export const filled: Setup = (option) =>
+export const nonEmpty: OptionSetup = (option) =>
   option.argParser((text: string): string => {
     if (text !== "") return text;
     throw new InvalidArgumentError("The value must not be empty (is a variable unset?).");
   });
 
-export function whole(min: number, max: number): Setup {
+export function integerRange(min: number, max: number): OptionSetup {
   return (option) =>
     option.argParser((text: string): number => {
       const value = /^\d+$/.test(text) ? Number(text) : Number.NaN;
@@ -94,7 +94,7 @@ export const formats: Options = {
 };
 
 /** Options of every command that connects to a cluster. */
-export interface ConnectionOptions {
+export interface ClientFlags {
   readonly endpoint?: readonly string[];
   /** In milliseconds. */
   readonly timeout: number;
@@ -107,7 +107,13 @@ export interface ConnectionOptions {
 }
 
 /** Exports the file paths to the environment, where all requests and child processes find them. */
-export function shareFiles({ ca, tokenFile }: { readonly ca?: string; readonly tokenFile?: string }): void {
+export function exportCredentialFiles({
+  ca,
+  tokenFile,
+}: {
+  readonly ca?: string;
+  readonly tokenFile?: string;
+}): void {
   if (ca !== undefined) process.env["HOLDFAST_CA"] = resolve(ca);
   if (tokenFile !== undefined) process.env["HOLDFAST_TOKEN_FILE"] = resolve(tokenFile);
 }
@@ -118,8 +124,8 @@ export const connection = grouped("Connection:", {
     (option) => option.argParser(collectEndpoints),
     env("HOLDFAST_ENDPOINTS"),
   ],
-  "--ca <file>": ["CA certificate for TLS (the cluster's ca.crt)", filled, env("HOLDFAST_CA")],
-  "--token-file <file>": ["file that contains the access token", filled, env("HOLDFAST_TOKEN_FILE")],
+  "--ca <file>": ["CA certificate for TLS (the cluster's ca.crt)", nonEmpty, env("HOLDFAST_CA")],
+  "--token-file <file>": ["file that contains the access token", nonEmpty, env("HOLDFAST_TOKEN_FILE")],
   "--token <token>": [
     "not supported: the token would be visible in the process list",
     (option) =>
@@ -137,14 +143,16 @@ export const connection = grouped("Connection:", {
 });
 
 /** Makes an option repeatable: its value is the list of all occurrences. */
-const repeated: Setup = (option) =>
+const repeated: OptionSetup = (option) =>
   option.argParser((text, before: readonly string[] = []) => [...before, text]);
 
 /** Rejects 0, which means "no limit" in other tools but would make every request time out here. */
 function timeoutArgument(text: string): number {
   const ms = durationArgument(text);
   if (ms > 0) return ms;
-  throw new InvalidArgumentError("Expected a duration greater than 0, such as 10s. The timeout cannot be disabled.");
+  throw new InvalidArgumentError(
+    "Expected a duration greater than 0, such as 10s. The timeout cannot be disabled.",
+  );
 }
 
 /** Accepts comma-separated endpoints, like the environment variable. */
@@ -167,11 +175,18 @@ export const claimGroup = "What to acquire:";
 export const target = grouped(claimGroup, {
   "-x, --exclusive": "acquire an exclusive (write) lock (the default)",
   "-s, --shared": "acquire a shared (read) lock",
-  "--permits <count>": ["acquire this many semaphore permits instead of a lock", whole(1, 1_000_000_000)],
-  "--slots <count>": ["like --permits, but each permit has a unique number: 0, 1, 2, …", whole(1, 64)],
-  "--capacity <count>": ["capacity of the semaphore, if it does not exist yet", whole(1, 1_000_000_000)],
+  "--permits <count>": [
+    "acquire this many semaphore permits instead of a lock",
+    integerRange(1, 1_000_000_000),
+  ],
+  "--slots <count>": ["like --permits, but each permit has a unique number: 0, 1, 2, …", integerRange(1, 64)],
+  "--capacity <count>": [
+    "capacity of the semaphore, if it does not exist yet",
+    integerRange(1, 1_000_000_000),
+  ],
   "--as <holder>": "hold the lock as a named holder, shared by every command that passes the same name",
-  "--latest <what>": "among waiters for the same resources with the same value here, only the newest keeps waiting",
+  "--latest <what>":
+    "among waiters for the same resources with the same value here, only the newest keeps waiting",
   "--also <name>": ["also acquire this lock, atomically with the first (repeatable)", repeated],
   "--also-shared <name>": ["like --also, but acquire a shared lock", repeated],
   "--also-permits <count:name>": ["like --also, but acquire semaphore permits, such as 2:pool", repeated],
@@ -184,7 +199,7 @@ export interface ConfigOptions {
 }
 
 export const clusterFile: Options = {
-  "--config <file>": ["path of the cluster file", filled, env("HOLDFAST_CONFIG"), required],
+  "--config <file>": ["path of the cluster file", nonEmpty, env("HOLDFAST_CONFIG"), required],
 };
 
 export const overrides: Options = {
@@ -201,11 +216,14 @@ export const overrides: Options = {
 
 /** The ID and data directory of one node. */
 export const ownNode: Options = {
-  "--id <id>": ["this node's ID in the cluster file", filled, env("HOLDFAST_ID"), required],
-  "--data <dir>": ["this node's data directory", filled, env("HOLDFAST_DATA"), required],
+  "--id <id>": ["this node's ID in the cluster file", nonEmpty, env("HOLDFAST_ID"), required],
+  "--data <dir>": ["this node's data directory", nonEmpty, env("HOLDFAST_DATA"), required],
 };
 
 export const page: Options = {
-  "--limit <count>": ["return a single page of this many items (default: all items; 1,000 with -o json)", whole(1, 1000)],
+  "--limit <count>": [
+    "return a single page of this many items (default: all items; 1,000 with -o json)",
+    integerRange(1, 1000),
+  ],
   "--cursor <cursor>": "continue from the cursor of a previous page",
 };

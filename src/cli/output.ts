@@ -62,7 +62,7 @@ function formatFailure({ detail, code }: CliFailure): string {
   return `${paint("red", "holdfast:", process.stderr)} ${detail}`;
 }
 
-function failureJson({ body, code, detail, exitCode, facts: fields }: CliFailure): string {
+function failureJson({ body, code, detail, exitCode, fields }: CliFailure): string {
   return body === undefined
     ? jsonOf({ type: `urn:holdfast:error:${code}`, code, detail, exitCode, ...fields })
     : escaped(body);
@@ -83,19 +83,19 @@ export function paint(
  * One table row: cells keyed by column name. An empty cell is shown as `-`, so that scripts can count
  * columns.
  */
-export type Row = Readonly<Record<string, string | number | undefined>>;
+export type TableRow = Readonly<Record<string, string | number | undefined>>;
 
-function cellsOf(row: Row): readonly string[] {
+function cellsOf(row: TableRow): readonly string[] {
   return Object.values(row).map((cell = "") => (cell === "" ? "-" : printable(String(cell))));
 }
 
 /** Returns the aligned header and rows. */
-export function columns(rows: readonly Row[]): readonly string[] {
+export function columns(rows: readonly TableRow[]): readonly string[] {
   return aligned([Object.keys(rows[0] ?? {}), ...rows.map(cellsOf)]);
 }
 
 /** Formats a table: aligned with a header on a terminal, and otherwise tab-separated without a header. */
-export function table(rows: readonly Row[]): string {
+export function table(rows: readonly TableRow[]): string {
   if (!process.stdout.isTTY) return rows.map((row) => cellsOf(row).join("\t")).join("\n");
   const [head = "", ...lines] = columns(rows);
   return [paint("bold", head.toUpperCase()), ...lines].join("\n");

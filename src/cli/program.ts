@@ -7,21 +7,23 @@ import { accessCommands, clusterCommands } from "./commands/cluster.declare.ts";
 import { agentCommands, lockCommands, semaphoreCommands, sessionCommands } from "./commands/locks.declare.ts";
 import { nodeCommands } from "./commands/nodes.declare.ts";
 import { noteCommands } from "./commands/notes.declare.ts";
-import { declareAll, finish, type Host, refuseUnknownWords } from "./declare.ts";
+import { addCommonHelp, declareAll, type ProgramHost, rejectUnknownCommands } from "./declare.ts";
 import { connection } from "./options.ts";
 
 /**
  * Creates the program, ready to parse `host.argv`. It throws CommanderError instead of exiting the process.
  */
-export function createProgram(host: Host, version: string): Command {
+export function createProgram(host: ProgramHost, version: string): Command {
   const program = new Command("holdfast");
   program
-    .description("A distributed lock service replicated with Raft: locks, semaphores, leader election and fencing tokens.")
+    .description(
+      "A distributed lock service replicated with Raft: locks, semaphores, leader election and fencing tokens.",
+    )
     .version(version, "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")
     .helpCommand("help [command]", "print the help for a command")
     .configureHelp({ showGlobalOptions: false, sortSubcommands: false })
-    .configureOutput(host.talk ?? {})
+    .configureOutput(host.output ?? {})
     .showSuggestionAfterError(true)
     .exitOverride();
   declareAll(program, host, "Nodes:", nodeCommands);
@@ -30,19 +32,20 @@ export function createProgram(host: Host, version: string): Command {
   declareAll(program, host, "Semaphores:", semaphoreCommands, connection);
   declareAll(program, host, "Sessions:", sessionCommands, connection);
   declareAll(program, host, "Cluster:", clusterCommands, connection);
-declareAll(program, host, "Access control:", accessCommands, connection);
-declareAll(program, host, "Coding agents:", agentCommands, connection);
+  declareAll(program, host, "Access control:", accessCommands, connection);
+  declareAll(program, host, "Coding agents:", agentCommands, connection);
   declareAll(program, host, "Other:", {
     "completion <shell>": {
       summary: "print a completion script for bash, zsh or fish",
-      details: "Add eval \"$(holdfast completion bash)\" to ~/.bashrc, or eval \"$(holdfast completion zsh)\" to ~/.zshrc.",
+      details:
+        'Add eval "$(holdfast completion bash)" to ~/.bashrc, or eval "$(holdfast completion zsh)" to ~/.zshrc.',
       operands: { shell: "bash, zsh or fish" },
       examples: { "holdfast completion fish | source": "enable completion in the current fish session" },
       load: async () => (await import("./completion.ts")).completionOf(program),
     },
   });
-  refuseUnknownWords(program);
-  finish(program, {
+  rejectUnknownCommands(program);
+  addCommonHelp(program, {
     "holdfast dev": "start a local three-node cluster",
     "holdfast run nightly -n -- ./backup.sh": "run a command unless it is already running on any host",
     "holdfast acquire billing/close --wait 1m": "acquire a lock, waiting up to a minute",

@@ -150,11 +150,20 @@ function readPresented(
   const sequencer = parseSequencer(presented);
   if (sequencer === undefined) throw new FenceError("malformed", `${name}: the sequencer is malformed`);
   if (clusterId !== undefined && sequencer.clusterId !== clusterId)
-    throw new FenceError("other-cluster", `${name}: the sequencer belongs to another cluster (${sequencer.clusterId})`);
+    throw new FenceError(
+      "other-cluster",
+      `${name}: the sequencer belongs to another cluster (${sequencer.clusterId})`,
+    );
   if (sequencer.name !== name)
-    throw new FenceError("other-lock", `this resource is protected by ${name}, but the sequencer is for ${sequencer.name}`);
+    throw new FenceError(
+      "other-lock",
+      `this resource is protected by ${name}, but the sequencer is for ${sequencer.name}`,
+    );
   if (sequencer.mode === "permits")
-    throw new FenceError("unordered", `${name} is a semaphore, whose holders cannot be ordered by fencing token`);
+    throw new FenceError(
+      "unordered",
+      `${name} is a semaphore, whose holders cannot be ordered by fencing token`,
+    );
   return { fence: sequencer.fence, mode: sequencer.mode };
 }
 

@@ -8,12 +8,12 @@ import { formatAddress } from "../base/host-port.ts";
 import { memberName } from "../base/identity.ts";
 import { addressOf, noMembers, replicasOf } from "../core/raft/configuration.ts";
 import type { Configuration, MemberId } from "../core/raft/types.ts";
-import { hostNamesOf, isFormOf } from "./config/address.ts";
+import { hostNamesOf, isHostOrAlias } from "./config/address.ts";
 import type { ClusterConfig, HostPort } from "./config/types.ts";
-import { memberMeant } from "./node/membership-plan.ts";
+import { resolveMember } from "./node/membership-plan.ts";
 import { parseAddress } from "./transport/address.ts";
 
-export class Addresses {
+export class AddressBook {
   /** The latest configuration in this node's log. */
   configuration: Configuration = noMembers;
   readonly #config: ClusterConfig;
@@ -38,7 +38,7 @@ export class Addresses {
     const members = replicasOf(this.configuration).map(
       (member) => parseAddress(addressOf(this.configuration, member)?.http ?? "")?.host.toLowerCase() ?? "",
     );
-    return [...this.#hosts, ...members].some((host) => isFormOf(name, host));
+    return [...this.#hosts, ...members].some((host) => isHostOrAlias(name, host));
   }
 
   /**
@@ -54,7 +54,7 @@ export class Addresses {
       readonly httpOf: (member: MemberId) => string | undefined;
     },
   ): string | undefined {
-    const member = memberMeant(this.configuration, idOrName, known.leader);
+    const member = resolveMember(this.configuration, idOrName, known.leader);
     const inFile = (name: string): HostPort | undefined =>
       this.#config.members.find(({ id }) => id === name)?.http;
     // A member and its replacement may share a name, so compare IDs when possible.

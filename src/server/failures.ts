@@ -4,7 +4,7 @@
  */
 
 import { InvariantError } from "../base/assert.ts";
-import { errorText } from "../base/error-text.ts";
+import { errorMessageOf } from "../base/error-message.ts";
 import { NewerFormatError } from "../core/codec/entry.ts";
 import { asDirectoryError } from "./storage/failure.ts";
 
@@ -16,7 +16,7 @@ export interface ServerFailure {
 export function diskFailure(error: Error): ServerFailure {
   return {
     exitCode: 70,
-    text: `disk failure: ${errorText(error)}\nThis node stopped immediately; the other members keep running. Fix the disk, then restart the node.`,
+    text: `disk failure: ${errorMessageOf(error)}\nThis node stopped immediately; the other members keep running. Fix the disk, then restart the node.`,
   };
 }
 

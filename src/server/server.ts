@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import { InvariantError, present } from "../base/assert.ts";
-import { errorText } from "../base/error-text.ts";
+import { errorMessageOf } from "../base/error-message.ts";
 import { formatAddress } from "../base/host-port.ts";
 import { identityMember, rosterMembers } from "../base/identity.ts";
 import type { Logger } from "../base/logger.ts";
@@ -24,9 +24,9 @@ import { addressOf, replicasOf } from "../core/raft/configuration.ts";
 import { defaultRaftConfig } from "../core/raft/options.ts";
 import type { ConfigurationAt } from "../core/raft/types.ts";
 import { signSequencer } from "../fencing/signature.ts";
-import { Addresses } from "./addresses.ts";
+import { AddressBook } from "./addresses.ts";
 import { CertificateReloader, type PortTls } from "./certs/reloader.ts";
-import { boundBy } from "./config/address.ts";
+import { bindAddressOf } from "./config/address.ts";
 import { anonymousRole, type ClusterConfig, type MemberConfig } from "./config/types.ts";
 import {
   bugFailure,
@@ -45,17 +45,17 @@ import { EventLog } from "./node/event-log.ts";
 import type { NodeDriver } from "./node/host.ts";
 import { RateLimit } from "./node/rate-limit.ts";
 import { ReachabilityLog } from "./node/reachability-log.ts";
-import { entriesBefore } from "./node/snapshot-loader.ts";
+import { entriesBeforeSnapshot } from "./node/snapshot-loader.ts";
 import { StallDetector } from "./node/stall-detector.ts";
 import { redisOptions } from "./redis-options.ts";
 import { BackupError } from "./snapshots/backup-file.ts";
-import { type Opened, StateLoader } from "./state-loader.ts";
+import { StateLoader, type StateLoadResult } from "./state-loader.ts";
 import { handOver } from "./step-down.ts";
 import { withWrites } from "./storage/contract.ts";
 import { type FoundedDirectory, type NewDirectory, openDataDirectory } from "./storage/data-directory.ts";
 import { recordLate } from "./storage/rejoin.ts";
-import type { TransportRefusal } from "./transport/contract.ts";
-import { removedText } from "./transport/refusal.ts";
+import type { TransportRejection } from "./transport/contract.ts";
+import { removedMemberMessage } from "./transport/rejection.ts";
 import { createTcpTransport, type TcpTransport } from "./transport/tcp-transport.ts";
 
 export type { ServerFailure };
@@ -113,7 +113,11 @@ async function loadFrontendModules(): Promise<FrontendModules> {
   return { ...http, ...redis, ...metrics };
 }
 
-function directoryOptionsOf({ dataPath, config, id }: ServerOptions): Parameters<typeof openDataDirectory>[0] {
+function directoryOptionsOf({
+  dataPath,
+  config,
+  id,
+}: ServerOptions): Parameters<typeof openDataDirectory>[0] {
   return { path: dataPath, expect: { clusterName: config.clusterName, name: id } };
 }
 
@@ -128,7 +132,7 @@ export async function startServer(options: ServerOptions): Promise<Server> {
   const certificates = certificatesOf(options, self.http.host);
   // Opening the directory runs mostly on other threads, so load the modules concurrently.
   const [directory, modules] = await Promise.all([
-    openDataDirectory({ ...directoryOptionsOf(options), entriesBefore }),
+    openDataDirectory({ ...directoryOptionsOf(options), entriesBefore: entriesBeforeSnapshot }),
     loadFrontendModules(),
   ]);
   const server = new RunningServer(options, self, modules, certificates);
@@ -170,9 +174,9 @@ interface Oldest {
 class RunningServer implements Server {
   readonly #options: ServerOptions;
   readonly #self: MemberConfig;
-  readonly #answering: FrontendModules;
-  readonly #addresses: Addresses;
-  readonly #opening: StateLoader;
+  readonly #modules: FrontendModules;
+  readonly #addresses: AddressBook;
+  readonly #loader: StateLoader;
   #transport: TcpTransport | undefined;
   #http: HttpServer | undefined;
   #driver: NodeDriver | undefined;
@@ -180,8 +184,8 @@ class RunningServer implements Server {
   #ticker: NodeJS.Timeout | undefined;
   readonly #certificates: CertificateReloader | undefined;
   /** The timer that checks for new certificates. */
-  readonly #renewer: NodeJS.Timeout | undefined;
-  readonly #refusals = new RateLimit(10, 60_000);
+  readonly #reloadTimer: NodeJS.Timeout | undefined;
+  readonly #rejectionLogLimit = new RateLimit(10, 60_000);
   /** The security settings from the most recent read of the cluster file. */
   #security: ClusterConfig["security"];
   #waitingFor = "waiting for the other initial members";
@@ -196,14 +200,14 @@ class RunningServer implements Server {
   ) {
     this.#options = options;
     this.#self = self;
-    this.#answering = modules;
+    this.#modules = modules;
     this.#security = options.config.security;
     this.#certificates = certificates;
     if (certificates !== undefined)
-      this.#renewer = setInterval(() => certificates.reload(), certificateReloadMs).unref();
-    this.#addresses = new Addresses(options.config);
-    this.#opening = new StateLoader(directoryOptionsOf(options), options.log);
-    this.#metrics = modules.createMetrics({ version: options.version, look: () => this.#sight() });
+      this.#reloadTimer = setInterval(() => certificates.reload(), certificateReloadMs).unref();
+    this.#addresses = new AddressBook(options.config);
+    this.#loader = new StateLoader(directoryOptionsOf(options), options.log);
+    this.#metrics = modules.createMetrics({ version: options.version, readGauges: () => this.#readGauges() });
     certificates?.follow((loaded) => this.#metrics.noteCertificates(loaded));
   }
 
@@ -224,10 +228,16 @@ class RunningServer implements Server {
   #audit({ caller, status, ...fields }: AuditEntry): void {
     // Rate-limit rejections, which can arrive by the thousand.
     const isRejected = status === 401 || status === 403;
-    const suppression = isRejected ? this.#refusals.take(performance.now()) : {};
+    const suppression = isRejected ? this.#rejectionLogLimit.take(performance.now()) : {};
     if (suppression === undefined) return;
     const { name, id } = caller;
-    this.#options.log("info", "audit", { who: name ?? "nobody", token: id, ...fields, status, ...suppression });
+    this.#options.log("info", "audit", {
+      who: name ?? "nobody",
+      token: id,
+      ...fields,
+      status,
+      ...suppression,
+    });
   }
 
   /** Undefined if access control is disabled, in which case every caller has all permissions. */
@@ -263,12 +273,12 @@ class RunningServer implements Server {
       clusterName: config.clusterName,
       name: id,
       members: config.members.map((member) => ({ id: member.id, ...member.peer })),
-      listen: boundBy(config.listen.peer ?? this.#self.peer),
+      listen: bindAddressOf(config.listen.peer ?? this.#self.peer),
       http: formatAddress(this.#self.http),
       identity: directory.identity,
       leaseMs: grantedTtlMs(config.settings, config.settings.defaultTtlMs),
       bootId: randomBytes(12).toString("hex"),
-      step: () => (this.#opening.directory ?? founded)?.storage.step ?? 0,
+      step: () => (this.#loader.directory ?? founded)?.storage.step ?? 0,
       knowsLeader: () => this.#driver?.status().leader !== undefined,
       versions: { known: newestVersion, current: () => this.#driver?.staleView().state.version ?? 1 },
       revision: () => this.#driver?.staleView().revision ?? 0,
@@ -283,9 +293,9 @@ class RunningServer implements Server {
       events: {
         message: (from, message) => this.#guard(() => this.#driver?.message(from, message)),
         leaderLost: (member) => this.#guard(() => this.#driver?.leaderLost(member)),
-        clients: (from, text) => this.#guard(() => this.#http?.hear(from, text)),
-        cut: (member) => this.#http?.cut(member),
-        refused: (rejection) => this.#refused(rejection),
+        clients: (from, text) => this.#guard(() => this.#http?.handlePeerMessage(from, text)),
+        cut: (member) => this.#http?.handlePeerDisconnect(member),
+        refused: (rejection) => this.#handleRejection(rejection),
         notice: (level, text) => {
           if (this.#driver === undefined) this.#waitingFor = text;
           log(level, "peers", { text });
@@ -300,8 +310,8 @@ class RunningServer implements Server {
       starting: () => this.#waitingFor,
       isStopping: () => this.#closing !== undefined,
       metrics: this.#metrics,
-      answered: (route, status, ms) => this.#metrics.noteAnswer(route, status, ms),
-      refused: (code) => this.#metrics.noteProblem(code),
+      onResponse: (route, status, ms) => this.#metrics.noteResponse(route, status, ms),
+      onRejection: (code) => this.#metrics.noteProblem(code),
       urlOf: (name) => this.#urlOf(name),
       tls: this.#tls,
       access: () => this.#access,
@@ -314,9 +324,9 @@ class RunningServer implements Server {
       otherMembers: {
         redirectedClients: config.node.redirectedClients,
         leader: () => this.#otherLeader(),
-        send: (member, text) => this.#transport?.sendOfClients(member, text) === true,
+        send: (member, text) => this.#transport?.sendProxied(member, text) === true,
       },
-      listen: boundBy(config.listen.http ?? this.#self.http),
+      listen: bindAddressOf(config.listen.http ?? this.#self.http),
       bodyBytes: config.node.bodyBytes,
       batchBytes: config.node.batchBytes,
       connections: config.node.connections,
@@ -329,7 +339,7 @@ class RunningServer implements Server {
           });
       },
     };
-    const { createHttpServer, RedisServer } = this.#answering;
+    const { createHttpServer, RedisServer } = this.#modules;
     const others = new RedisServer(redisOptions(clients, log));
     this.#http = await createHttpServer({ ...clients, others });
     void this.#openThenDrive(directory);
@@ -344,7 +354,7 @@ class RunningServer implements Server {
     try {
       const founded = directory.kind === "founded" ? directory : await this.#enterCluster(directory);
       this.#waitingFor = "its snapshot is loading";
-      const opened = await this.#opening.load(founded);
+      const opened = await this.#loader.load(founded);
       if (opened.kind === "closed" || this.#isFailed) return;
       if (opened.kind === "failed") return this.#fail(opened.failure);
       this.#drive(opened);
@@ -352,21 +362,21 @@ class RunningServer implements Server {
     } catch (error) {
       if (error instanceof BackupError && error.kind === "newer")
         return this.#fail(newerVersionFailure(dataPath, error));
-      this.#fail({ exitCode: 70, text: `the node failed to start: ${errorText(error)}` });
+      this.#fail({ exitCode: 70, text: `the node failed to start: ${errorMessageOf(error)}` });
     }
   }
 
   /** Waits until a new node has bootstrapped or joined a cluster, and records that cluster on disk. */
   async #enterCluster(directory: NewDirectory): Promise<FoundedDirectory> {
     const foundation = await present(this.#transport, "the transport").foundation();
-    const founded = await this.#opening.bind(directory, foundation);
+    const founded = await this.#loader.bind(directory, foundation);
     const { clusterId, roster, since } = foundation;
     const fields = since === 0 ? { members: rosterMembers(roster) } : { since };
     this.#options.log("info", founded.identity.state, { clusterId, ...fields });
     return founded;
   }
 
-  #drive({ directory, clusterId, files, maker, start }: Extract<Opened, { kind: "opened" }>): void {
+  #drive({ directory, clusterId, files, maker, start }: Extract<StateLoadResult, { kind: "opened" }>): void {
     const { identity, storage } = directory;
     const { config, id, log } = this.#options;
     const transport = present(this.#transport, "the transport");
@@ -379,12 +389,12 @@ class RunningServer implements Server {
     );
     const monotonicMs = (): number => performance.now();
     const eventLog = new EventLog({
-      say: log,
+      log,
       monotonicMs,
       quietMs: () => this.#driver?.status().quietMs,
     });
     const stallDetector = new StallDetector({
-      say: log,
+      log,
       tickMs,
       slowWriteMs: electionTimeoutMs / 2,
       monotonicMs,
@@ -403,7 +413,7 @@ class RunningServer implements Server {
         electionTicks: Math.ceil(electionTimeoutMs / tickMs),
         heartbeatTicks: Math.ceil(heartbeatMs / tickMs),
       },
-      founders: identity.state === "founded" ? rosterMembers(identity.founders ?? {}) : [],
+      initialMembers: identity.state === "founded" ? rosterMembers(identity.founders ?? {}) : [],
       prng: createPrng(randomBytes(6).readUIntBE(0, 6)),
       storage: withWrites(storage, (step, done) => {
         const startMs = performance.now();
@@ -427,7 +437,7 @@ class RunningServer implements Server {
         snapshotEveryBytes: config.node.snapshotEveryBytes,
         snapshotPartBytes: snapshotPartBytesMax,
         queuedProposals,
-        texts: getHeapStatistics().heap_size_limit * stringsShare,
+        textLength: getHeapStatistics().heap_size_limit * stringsShare,
         claimBytes: getHeapStatistics().heap_size_limit * claimsShare,
       },
       host: {
@@ -455,14 +465,14 @@ class RunningServer implements Server {
         reconfigured: (committed, newest) => this.#reconfigured(committed, newest),
         removed: () => {
           const members = replicasOf(this.#addresses.configuration);
-          void this.#leave(removedText(identityMember(identity), members), this.#sendOnMs());
+          void this.#leave(removedMemberMessage(identityMember(identity), members), this.#redirectMs());
         },
         diverged: (index) => this.#fail(divergedFailure(id, index)),
         storageFailed: (error) => this.#fail(diskFailure(error)),
       },
     });
     this.#driver = driver;
-    const reachabilityLog = new ReachabilityLog({ say: log, monotonicMs });
+    const reachabilityLog = new ReachabilityLog({ log, monotonicMs });
     const ticksPerCheck = Math.max(1, Math.round(reachabilityCheckMs / tickMs));
     let ticks = 0;
     this.#ticker = setInterval(() => {
@@ -485,7 +495,7 @@ class RunningServer implements Server {
     const all = new Set([...replicasOf(newest.configuration), ...ids]);
     const members = [...all].map((id) => {
       const address = addressOf(newest.configuration, id) ?? addressOf(committed?.configuration ?? {}, id);
-      return { id, places: address === undefined ? [] : [address.peer] };
+      return { id, addresses: address === undefined ? [] : [address.peer] };
     });
     this.#transport?.setMembers({ members, committed: committed && { index: committed.index, ids } });
   }
@@ -498,7 +508,7 @@ class RunningServer implements Server {
   }
 
   #urlOf(idOrName: string): string | undefined {
-    const { directory } = this.#opening;
+    const { directory } = this.#loader;
     const id = directory && identityMember(directory.identity);
     return this.#addresses.urlOf(
       idOrName,
@@ -515,7 +525,7 @@ class RunningServer implements Server {
   async #leave(text: string, redirectMs = 0): Promise<void> {
     this.#driver?.stop();
     try {
-      this.#opening.directory?.markRemoved();
+      this.#loader.directory?.markRemoved();
     } catch (error) {
       return this.#fail(diskFailure(error as Error));
     }
@@ -536,14 +546,14 @@ class RunningServer implements Server {
    * Returns how long to keep redirecting clients: long enough for every session to renew once, because its
    * client may know no other node.
    */
-  #sendOnMs(): number {
+  #redirectMs(): number {
     const ttls = this.#driver?.staleView().state.ttlCounts.keys() ?? [];
     return Math.min(Math.ceil(Math.max(0, ...ttls) / 3) + 1_000, redirectMsMax);
   }
 
   #oldest: Oldest = { atMs: -Infinity, hold: undefined, wait: undefined };
 
-  #sight(): Gauges | undefined {
+  #readGauges(): Gauges | undefined {
     const driver = this.#driver;
     if (driver === undefined) return undefined;
     const { state, clusterTimeMs } = driver.leaderView() ?? driver.staleView();
@@ -586,7 +596,7 @@ class RunningServer implements Server {
     }
   }
 
-  #refused(rejection: TransportRefusal): void {
+  #handleRejection(rejection: TransportRejection): void {
     if (rejection.code === "removed") return void this.#leave(rejection.text);
     // These codes are sent only to a node that is trying to bootstrap a cluster.
     if (rejection.code === "reinitialised" || rejection.code === "not-a-member")
@@ -614,12 +624,12 @@ class RunningServer implements Server {
       const { electionTimeoutMs } = config.timing;
       await handOver(driver, { self: this.#self.id, electionTimeoutMs, log, isFailed: () => this.#isFailed });
     }
-    clearInterval(this.#renewer);
+    clearInterval(this.#reloadTimer);
     await this.#http?.close();
     clearInterval(this.#ticker);
     this.#driver?.stop();
     await this.#transport?.close();
-    await this.#opening.close();
+    await this.#loader.close();
     this.#metrics.close();
   }
 }

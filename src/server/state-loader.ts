@@ -19,9 +19,9 @@ import type { SnapshotFiles } from "./storage/contract.ts";
 import { type FoundedDirectory, type NewDirectory, openDataDirectory } from "./storage/data-directory.ts";
 import { DataDirectoryError } from "./storage/failure.ts";
 import { openSnapshotFiles } from "./storage/snapshot-files.ts";
-import type { Foundation } from "./transport/founding.ts";
+import type { ClusterEnrollment } from "./transport/bootstrap-decision.ts";
 
-export type Opened =
+export type StateLoadResult =
   | {
       readonly kind: "opened";
       readonly directory: FoundedDirectory;
@@ -37,16 +37,16 @@ export type Opened =
 export class StateLoader {
   /** The open directory. */
   directory: FoundedDirectory | undefined;
-  readonly #which: Parameters<typeof openDataDirectory>[0];
+  readonly #directoryOptions: Parameters<typeof openDataDirectory>[0];
   readonly #log: Logger;
   #files: SnapshotFiles | undefined;
   #maker: SnapshotMaker | undefined;
   /** Set while the directory is being reopened, which `close` must wait for. */
-  #again: Promise<FoundedDirectory> | undefined;
+  #reopening: Promise<FoundedDirectory> | undefined;
   #isClosed = false;
 
   constructor(directoryOptions: Parameters<typeof openDataDirectory>[0], log: Logger) {
-    this.#which = directoryOptions;
+    this.#directoryOptions = directoryOptions;
     this.#log = log;
   }
 
@@ -55,7 +55,7 @@ export class StateLoader {
    */
   async bind(
     directory: NewDirectory,
-    { clusterId, roster: founders, since }: Foundation,
+    { clusterId, roster: founders, since }: ClusterEnrollment,
   ): Promise<FoundedDirectory> {
     const start = await this.#restore(directory, { clusterId, founders });
     return directory.bind({ clusterId, founders, since }, start);
@@ -78,7 +78,7 @@ export class StateLoader {
     }
   }
 
-  async load(directory: FoundedDirectory): Promise<Opened> {
+  async load(directory: FoundedDirectory): Promise<StateLoadResult> {
     this.directory = directory;
     if (this.#isClosed) {
       await directory.storage.close();
@@ -110,19 +110,19 @@ export class StateLoader {
    * Reopens the directory after the latest snapshot turned out to be unusable. The previous snapshot may
    * work, but needs more of the log than was loaded.
    */
-  async #loadAll(why: string): Promise<Opened> {
+  async #loadAll(why: string): Promise<StateLoadResult> {
     this.#log("warn", "reads-whole-log", { why });
     try {
       await this.#closeFiles();
       if (this.#isClosed) return { kind: "closed" };
-      this.#again = openDataDirectory(this.#which).then((directory) => {
+      this.#reopening = openDataDirectory(this.#directoryOptions).then((directory) => {
         assert(directory.kind === "founded", "a bootstrapped directory stays bootstrapped");
         this.directory = directory;
         return directory;
       });
-      return await this.load(await this.#again);
+      return await this.load(await this.#reopening);
     } catch (error) {
-      return failed(directoryFailure(this.#which.path, error));
+      return failed(directoryFailure(this.#directoryOptions.path, error));
     }
   }
 
@@ -135,11 +135,11 @@ export class StateLoader {
   async close(): Promise<void> {
     this.#isClosed = true;
     // `#loadAll` reports a failure to reopen.
-    await this.#again?.catch(() => undefined);
+    await this.#reopening?.catch(() => undefined);
     await this.#closeFiles();
   }
 }
 
-function failed(failure: ServerFailure): Opened {
+function failed(failure: ServerFailure): StateLoadResult {
   return { kind: "failed", failure };
 }

@@ -4,10 +4,10 @@
  */
 import { createHoldfastOn, type Holdfast } from "../clients/typescript/holdfast.ts";
 import type { ClientHost } from "../clients/typescript/host.ts";
-import type { HttpAnswer, HttpRequest } from "../clients/typescript/http-types.ts";
+import type { ClientHttpRequest, ClientHttpResponse } from "../clients/typescript/http-types.ts";
 import { checkOptions, type HoldfastOptions, warnOnce } from "../clients/typescript/options.ts";
 import { defaultSettings, type Settings } from "../core/locks/settings.ts";
-import { idOf, type TestAnswer, TestMember, urlOf } from "./member.ts";
+import { idOf, TestMember, type TestResponse, urlOf } from "./member.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
 export interface TestClusterOptions {
@@ -91,7 +91,7 @@ class Cluster implements TestCluster {
       (name) =>
         new TestMember({
           name,
-          founders: names.map(idOf),
+          initialMembers: names.map(idOf),
           time: this.#time,
           seed,
           settings: { ...defaultSettings, ...settings },
@@ -147,11 +147,11 @@ class Cluster implements TestCluster {
   }
 
   partition(holdfast: Holdfast): void {
-    this.#of(holdfast).isCut = true;
+    this.#of(holdfast).isPartitioned = true;
   }
 
   heal(holdfast: Holdfast): void {
-    this.#of(holdfast).isCut = false;
+    this.#of(holdfast).isPartitioned = false;
   }
 
   pause(holdfast: Holdfast): void {
@@ -197,7 +197,7 @@ class Cluster implements TestCluster {
 
 /** The simulated machine of one client. */
 class Client implements ClientHost {
-  isCut = false;
+  isPartitioned = false;
   wallAheadMs = 0;
   sessionRef: string | undefined;
   readonly #time: VirtualTime;
@@ -250,14 +250,14 @@ class Client implements ClientHost {
 
   exchange(
     url: string,
-    { method = "GET", headers = {}, body, ending = {} }: HttpRequest,
-  ): Promise<HttpAnswer> {
+    { method = "GET", headers = {}, body, ending = {} }: ClientHttpRequest,
+  ): Promise<ClientHttpResponse> {
     const { origin, pathname, search } = new URL(url);
     const sentAtMs = this.#time.nowMs;
     const warningTimer = setTimeout(() => {
       if (this.#time.nowMs === sentAtMs) warnOnce(stallWarning);
     }, stallWarningMs).unref();
-    const pending = new Promise<HttpAnswer>((resolve, reject) => {
+    const pending = new Promise<ClientHttpResponse>((resolve, reject) => {
       let hangUp = (): void => undefined;
       let isAborted = false;
       ending.end = () => {
@@ -266,11 +266,11 @@ class Client implements ClientHost {
         reject(new Error("aborted"));
       };
       const failed = (code: string): void => {
-        if (!this.isCut) this.#run(() => reject(Object.assign(new Error(code), { code })));
+        if (!this.isPartitioned) this.#run(() => reject(Object.assign(new Error(code), { code })));
       };
       this.#time.after(0, () => {
         // A partitioned client gets neither a connection error nor a response.
-        if (this.isCut || isAborted) return;
+        if (this.isPartitioned || isAborted) return;
         const member = this.#members.find(({ id }) => urlOf(id) === origin);
         if (member?.isUp !== true) return failed("ECONNREFUSED");
         const request = {
@@ -279,9 +279,9 @@ class Client implements ClientHost {
           headers,
           body: body === undefined ? {} : (JSON.parse(body) as unknown),
         };
-        const onResponse = (response: TestAnswer): void => {
+        const onResponse = (response: TestResponse): void => {
           this.#time.after(0, () => {
-            if (!this.isCut) this.#run(() => resolve(this.#heard(response)));
+            if (!this.isPartitioned) this.#run(() => resolve(this.#handleResponse(response)));
           });
         };
         hangUp = member.request(request, onResponse, () => failed("ECONNRESET"));
@@ -290,7 +290,7 @@ class Client implements ClientHost {
     return pending.finally(() => clearTimeout(warningTimer));
   }
 
-  #heard({ status, headers, text }: TestAnswer): HttpAnswer {
+  #handleResponse({ status, headers, text }: TestResponse): ClientHttpResponse {
     if (status === 201) this.sessionRef = (JSON.parse(text) as { readonly sessionRef?: string }).sessionRef;
     // `expire` uses a kill, the only way to end a session early. Rewrite the response so that the client sees
     // an expiry instead.

@@ -25,7 +25,7 @@ const boundless: NodeLimits = {
   snapshotEveryBytes: Number.MAX_SAFE_INTEGER,
   snapshotPartBytes: 1_000,
   queuedProposals: 100_000,
-  texts: Infinity,
+  textLength: Infinity,
   claimBytes: Infinity,
 };
 
@@ -50,7 +50,7 @@ const alone = {
 export function createTestNode({ raft, settings, limits, host, ...more }: TestNodeOptions): NodeDriver {
   return createNode({
     name: memberName(raft.self),
-    founders: [raft.self],
+    initialMembers: [raft.self],
     prng: createPrng(1),
     tickMs: 50,
     clusterId: "testing",

@@ -28,7 +28,7 @@ export class VirtualTime {
    * True if an event has woken a client since `#settle` last finished, so the client may still have work to
    * do.
    */
-  #isAnybodyAwake = false;
+  #isClientAwake = false;
 
   get nowMs(): number {
     return this.#nowMs;
@@ -49,7 +49,7 @@ export class VirtualTime {
 
   /** Must be called by any event that wakes a client. */
   noteAwake(): void {
-    this.#isAnybodyAwake = true;
+    this.#isClientAwake = true;
   }
 
   #pump(): void {
@@ -78,7 +78,7 @@ export class VirtualTime {
       await new Promise((resolve) => setImmediate(resolve));
       if (this.#runDue()) quiet = -1;
     }
-    this.#isAnybodyAwake = false;
+    this.#isClientAwake = false;
   }
 
   /** Advances the time. Concurrent calls run sequentially. */
@@ -95,7 +95,7 @@ export class VirtualTime {
       for (let next = this.#events[0]; next !== undefined && next.atMs <= untilMs; next = this.#events[0]) {
         this.#nowMs = next.atMs;
         this.#runDue();
-        if (this.#isAnybodyAwake) await this.#settle();
+        if (this.#isClientAwake) await this.#settle();
       }
       this.#nowMs = untilMs;
     } finally {

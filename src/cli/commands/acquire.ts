@@ -24,7 +24,7 @@ import {
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
-import { age, lossText, noteText, quoted, waitingText } from "../messages.ts";
+import { age, formatLeaseLoss, formatNoteLine, formatWaiting, shellQuote } from "../messages.ts";
 import { checkTarget, holderOf, lockNameOf, sessionIdOf, type TargetOptions, wantedOf } from "../operands.ts";
 import { type Output, properties } from "../output.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
@@ -67,13 +67,13 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
       // Permits have no owner: they belong to the named holder as a whole, so all of its steps share them.
       owner: holder === undefined || isOnlyPermits(wanted) ? undefined : ownerOf(holder),
       signal,
-      asking: (claimId) => file?.write({ ...ids, claimId, endpoints: client.endpoints }),
+      beforeRequest: (claimId) => file?.write({ ...ids, claimId, endpoints: client.endpoints }),
       waiting: onFirst((waiting) => {
-        output.note("waiting", waitingText(name, waiting), waiting);
+        output.note("waiting", formatWaiting(name, waiting), waiting);
         void client.learnMembers();
       }),
     });
-    output.data(held.answer, formatHeld(held, name));
+    output.data(held.response, formatHeld(held, name));
     const { claimId, fence } = held.hold;
     if (options.keep !== true) {
       await refresh(session, claimId);
@@ -111,12 +111,12 @@ function checkOptions(options: AcquireOptions): void {
   if (as !== undefined && session !== undefined && session !== process.env["HOLDFAST_SESSION"])
     throw usageError("--as cannot be combined with --session: a named holder has its own session");
   if (as !== undefined && claimFile !== undefined)
-    throw usageError("--as cannot be combined with --claim-file: release with `holdfast release --as` instead");
+    throw usageError(
+      "--as cannot be combined with --claim-file: release with `holdfast release --as` instead",
+    );
   if (as !== undefined) return;
   if (session !== undefined && (ttl !== undefined || label !== undefined))
-    throw usageError(
-      "--ttl and --label apply only to a new session and cannot be combined with --session",
-    );
+    throw usageError("--ttl and --label apply only to a new session and cannot be combined with --session");
   if (keep === true && claimFile !== undefined)
     throw usageError("--keep cannot be combined with --claim-file: it releases the claim itself");
   if (session !== undefined) sessionIdOf(session, "pass it with --session");
@@ -128,7 +128,7 @@ const staleMs = 1000;
 /** Renews the session before the command exits, to leave the caller as much of the lease as possible. */
 async function refresh(session: ClientSession, claimId: string): Promise<void> {
   if (session.clock.now() - session.lease().renewedAtMs > staleMs) await session.verify();
-  const status = session.standingOf(claimId);
+  const status = session.statusOf(claimId);
   if (status.kind === "over") throw sessionLost(status.over);
 }
 
@@ -141,7 +141,7 @@ function reportTimeLeft(
   const leftMs = session.leftMs();
   const releaseArgs =
     holder !== undefined
-      ? `--as ${quoted(holder)}`
+      ? `--as ${shellQuote(holder)}`
       : claimFile === undefined
         ? `${claimId} --session ${session.id}`
         : `--claim-file ${claimFile}`;
@@ -175,29 +175,31 @@ async function keep(holding: {
   await untilAborted(untilAborted(never, hold.signal), signal).catch(() => undefined);
   const loss = hold.checkLoss();
   if (loss !== undefined) {
-    const status = session.standingOf(claimId);
+    const status = session.statusOf(claimId);
     // The client detects an expired max-hold before the cluster reports it.
     const over =
       status.kind === "over" ? status.over : ({ kind: "claim-ended", reason: loss.reason } as const);
-    const detail = `${name} was lost: ${lossText(over)}\nStop all work that relies on it immediately.`;
+    const detail = `${name} was lost: ${formatLeaseLoss(over)}\nStop all work that relies on it immediately.`;
     output.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail });
     return exitCodes.lost;
   }
   if (!isOurs) return exitCodes.ok;
-  const response = await endClaim(client.request, session.id, claimId, releaseMsMax).catch((error: unknown) => {
-    if (!(error instanceof CliError)) throw error;
-    const { failure } = error;
-    const leftMs = session.lease().ttlUntilMs - session.clock.now();
-    const detail = `could not release ${name}; it expires within ${age(leftMs)}: ${failure.detail}`;
-    throw new CliError({ ...failure, detail }, error);
-  });
+  const response = await endClaim(client.request, session.id, claimId, releaseMsMax).catch(
+    (error: unknown) => {
+      if (!(error instanceof CliError)) throw error;
+      const { failure } = error;
+      const leftMs = session.lease().ttlUntilMs - session.clock.now();
+      const detail = `could not release ${name}; it expires within ${age(leftMs)}: ${failure.detail}`;
+      throw new CliError({ ...failure, detail }, error);
+    },
+  );
   if (response.status !== 200) throw apiFailure(response);
   await session.close();
   output.note("released", `released ${name}`);
   return exitCodes.ok;
 }
 
-function formatHeld({ hold, answer: response }: HeldClaim, name: string): string {
+function formatHeld({ hold, response }: HeldClaim, name: string): string {
   const { fence, waitedMs, maxHoldLeftMs, resources } = response.body;
   const [held] = resources;
   const isSemaphore = held !== undefined && "semaphore" in held;
@@ -206,7 +208,7 @@ function formatHeld({ hold, answer: response }: HeldClaim, name: string): string
       ? { "locks and permits": resources.map(formatResource).join(", ") }
       : isSemaphore
         ? { semaphore: name, permits: held.permits, slots: held.slots?.join(", ") }
-        : { lock: name, mode: held?.mode, note: held?.note && noteText(held.note) };
+        : { lock: name, mode: held?.mode, note: held?.note && formatNoteLine(held.note) };
   return properties({
     ...what,
     claim: hold.claimId,

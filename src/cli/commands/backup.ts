@@ -7,19 +7,19 @@ import { existsSync, mkdirSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join, resolve } from "node:path";
 import type { SnapshotView } from "../../api/types.ts";
-import { open, wholeOf } from "../../clients/typescript/http.ts";
+import { open, readResponse } from "../../clients/typescript/http.ts";
 import { parseObject, problemOf } from "../../clients/typescript/responses.ts";
 import { countSessions } from "../../core/locks/records.ts";
 import type { Backup, BackupError } from "../../server/snapshots/backup-file.ts";
 import { apiFailure, mustSucceed } from "../api-failure.ts";
 import type { Invocation, Online } from "../declare.ts";
 import type { Examination } from "../doctor/examine.ts";
-import type { Found } from "../doctor/salvage.ts";
+import type { RecoverySource } from "../doctor/salvage.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { type ApiResponse, connect } from "../http-client.ts";
 import { pathOf } from "../operands.ts";
 import { properties, table } from "../output.ts";
-import { loadNodeConfig, type NodeOptions } from "./server.ts";
+import { loadNodeConfig, type NodeCommandOptions } from "./server.ts";
 
 /** Time allowed for a node to write a large snapshot. */
 const snapshotTimeoutMs = 290_000;
@@ -105,7 +105,7 @@ async function requestBackup(endpoint: string): Promise<IncomingMessage> {
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
     const message = await openStream(url);
     if (message.statusCode === 200) return message;
-    const { status, headers, text } = await wholeOf(message);
+    const { status, headers, text } = await readResponse(message);
     const { location } = headers;
     if (status !== 307 || typeof location !== "string") {
       const response = responseOf(status, text);
@@ -145,7 +145,7 @@ function checkClock(backupMs: number, ignoresClock: boolean): void {
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "clock-behind", detail });
 }
 
-export async function restore({ operands, options, output }: Invocation<NodeOptions>): Promise<void> {
+export async function restore({ operands, options, output }: Invocation<NodeCommandOptions>): Promise<void> {
   const path = pathOf(operands[0], "file");
   const { clusterName, members } = loadNodeConfig(options, output);
   const { BackupError, readBackup } = await import("../../server/snapshots/backup-file.ts");
@@ -194,13 +194,17 @@ export async function recover({
     throw usageError("the same data directory was given more than once");
   const { to } = options;
   checkFree(to, options.force);
-  const [{ createWorkshop }, { BackupError }, { examineDirectory }, { furthest, lookFor, salvage }] =
-    await Promise.all([
-      import("../doctor/copy.ts"),
-      import("../../server/snapshots/backup-file.ts"),
-      import("../doctor/examine.ts"),
-      import("../doctor/salvage.ts"),
-    ]);
+  const [
+    { createTempDirectory: createWorkshop },
+    { BackupError },
+    { examineDirectory },
+    { mostUpToDate: furthest, findRecoverable: lookFor, salvage },
+  ] = await Promise.all([
+    import("../doctor/copy.ts"),
+    import("../../server/snapshots/backup-file.ts"),
+    import("../doctor/examine.ts"),
+    import("../doctor/salvage.ts"),
+  ]);
   const failed = (error: unknown): never => {
     throw error instanceof BackupError ? unusableFileFailure(error) : error;
   };
@@ -215,7 +219,7 @@ export async function recover({
     const newer = examined.find(({ report }) => report.verdict.kind === "newer-format");
     if (newer !== undefined) throw newerFormatFailure(newer);
     checkOneCluster(examined);
-    const found: Found[] = [];
+    const found: RecoverySource[] = [];
     for (const one of examined) found.push(await lookFor(one).catch(failed));
     const directories = found.map(directoryOf);
     const best = furthest(found);
@@ -245,13 +249,13 @@ export async function recover({
 }
 
 /** Describes a directory that no node can start from. */
-function formatUnusableSource({ report: { verdict } }: Found): string {
+function formatUnusableSource({ report: { verdict } }: RecoverySource): string {
   return verdict.kind === "removed"
     ? "That directory belongs to a removed member: it lacks everything committed after the removal."
     : "That directory is corrupt: its entries after that index are lost.";
 }
 
-function directoryOf({ report, last: { term, index } = { term: 0, index: 0 } }: Found) {
+function directoryOf({ report, last: { term, index } = { term: 0, index: 0 } }: RecoverySource) {
   const node = report.identity?.readable === true ? report.identity.name : "?";
   return { path: report.path, node, term, index, verdict: report.verdict.kind };
 }

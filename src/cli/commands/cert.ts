@@ -1,7 +1,7 @@
 /** `holdfast cert`: creates a cluster's TLS certificates and renews those that are due. */
 import { dirname, join, resolve } from "node:path";
 import { formatAddress } from "../../base/host-port.ts";
-import { type Renewal, type Rotation, renewCertificates } from "../../server/certs/authority.ts";
+import { type CertificateRenewal, type Rotation, renewCertificates } from "../../server/certs/authority.ts";
 import type { MemberNames } from "../../server/certs/issue.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import type { ClusterConfig, MemberConfig } from "../../server/config/types.ts";
@@ -45,8 +45,14 @@ export async function cert({ options, output }: Invocation<CertOptions>): Promis
       : [
           `Copy each directory with a new certificate to its node, into the directory that security.tls points to on that node.`,
           ...(rotation === undefined ? [] : [rotationMessages[rotation]]),
-          ...(isNew ? [`${join(folder, "ca.key")} is the CA's private key: keep it here, and do not copy it to any node.`] : []),
-          ...(isNewAdmin ? [`${join(folder, "admin.token")} is the initial admin token: it has full access.`] : []),
+          ...(isNew
+            ? [
+                `${join(folder, "ca.key")} is the CA's private key: keep it here, and do not copy it to any node.`,
+              ]
+            : []),
+          ...(isNewAdmin
+            ? [`${join(folder, "admin.token")} is the initial admin token: it has full access.`]
+            : []),
           ...(config.security.tls === undefined
             ? [
                 "For a new cluster, add to the cluster file:  security: { tls: tls }",
@@ -68,7 +74,7 @@ function renew(
   folder: string,
   members: readonly MemberNames[],
   { renew: isForced = false, newAdmin: isNewAdmin = false, rotate: isRotating = false }: CertOptions,
-): Renewal {
+): CertificateRenewal {
   try {
     return renewCertificates(folder, members, { now: new Date(), isForced, isNewAdmin, isRotating });
   } catch (error) {

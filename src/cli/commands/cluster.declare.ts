@@ -1,19 +1,23 @@
 /** Declares the commands for cluster administration and access control. */
 import type { CommandTable } from "../declare.ts";
-import { clusterFile, type Options, overrides, ownNode, whole } from "../options.ts";
+import { clusterFile, integerRange, type Options, overrides, ownNode } from "../options.ts";
 
-const limit = whole(0, 100_000_000);
+const limit = integerRange(0, 100_000_000);
 
 /** Options shared by membership changes. */
 const changeOptions: Options = {
   "--dry-run": "show the resulting quorum without changing anything",
   "--no-wait": "do not wait for the change to complete",
-  "--within <duration>": ["how long to wait for the change to complete", (option) => option.default(300_000, "5m")],
+  "--within <duration>": [
+    "how long to wait for the change to complete",
+    (option) => option.default(300_000, "5m"),
+  ],
 };
 
 /** Options that identify a joining node. */
 const joining: Options = {
-  "--incarnation <hex>": "incarnation of the node's data directory, if two nodes with this ID are waiting to join",
+  "--incarnation <hex>":
+    "incarnation of the node's data directory, if two nodes with this ID are waiting to join",
   "--peer <host:port>": "address for peer traffic (default: the one the node advertises)",
   "--http <host:port>": "address for client traffic; must be given with --peer",
   "--unchecked": "skip checking that the node is reachable at these addresses",
@@ -41,7 +45,10 @@ export const accessCommands: CommandTable = {
       "for one name, read:* for all. Each role includes the preceding ones: monitor, read, acquire, operate, admin. The secret is",
       "printed only once, when it is created.",
     ],
-    operands: { name: "token name, such as billing or ci", grant: "ROLE:NAMES, such as acquire:billing/ (default: keep the current grants)" },
+    operands: {
+      name: "token name, such as billing or ci",
+      grant: "ROLE:NAMES, such as acquire:billing/ (default: keep the current grants)",
+    },
     options: {
       "--to <file>": "write a new secret to this file, readable only by its owner (default: stdout)",
       "--expires <duration>":
@@ -79,36 +86,37 @@ export const accessCommands: CommandTable = {
 };
 
 export const clusterCommands: CommandTable = {
-"top [prefix]": {
-summary: "live dashboard of nodes, leader, claims and the most contended locks",
-details: [
-"Shows each node's role, replication lag and disk status, and the locks and semaphores with the longest queues. Press q",
-"to quit. Keeps running while nodes are down or there is no leader. If stdout is not a terminal, or with JSON output, it",
-"prints a single sample and exits, with code 69 if there is no leader.",
-],
-operands: { prefix: "show only locks and semaphores whose names start with this prefix" },
-options: {
-"--interval <duration>": ["refresh interval", (option) => option.default(2_000, "2s")],
-"--once": "print a single sample and exit",
-},
-examples: {
-"holdfast top": "monitor the local cluster",
-"holdfast top billing/ --interval 500ms": "show only locks under billing/, and refresh faster",
-"holdfast top -o json | jq '.nodes[] | {id, role, lagEntries}'": "print a single sample as JSON",
-},
-load: async () => (await import("./top.ts")).top,
-},
-cluster: {
-summary: "manage the cluster: status, membership, backup and restore, settings",
-examples: {
-"holdfast cluster status": "show the members, the leader and replication lag",
-"holdfast cluster add n4": "add a running node that was initialized with `init --join`",
-"holdfast cluster transfer-leadership --to n2": "make n2 the leader",
-},
-},
+  "top [prefix]": {
+    summary: "live dashboard of nodes, leader, claims and the most contended locks",
+    details: [
+      "Shows each node's role, replication lag and disk status, and the locks and semaphores with the longest queues. Press q",
+      "to quit. Keeps running while nodes are down or there is no leader. If stdout is not a terminal, or with JSON output, it",
+      "prints a single sample and exits, with code 69 if there is no leader.",
+    ],
+    operands: { prefix: "show only locks and semaphores whose names start with this prefix" },
+    options: {
+      "--interval <duration>": ["refresh interval", (option) => option.default(2_000, "2s")],
+      "--once": "print a single sample and exit",
+    },
+    examples: {
+      "holdfast top": "monitor the local cluster",
+      "holdfast top billing/ --interval 500ms": "show only locks under billing/, and refresh faster",
+      "holdfast top -o json | jq '.nodes[] | {id, role, lagEntries}'": "print a single sample as JSON",
+    },
+    load: async () => (await import("./top.ts")).top,
+  },
+  cluster: {
+    summary: "manage the cluster: status, membership, backup and restore, settings",
+    examples: {
+      "holdfast cluster status": "show the members, the leader and replication lag",
+      "holdfast cluster add n4": "add a running node that was initialized with `init --join`",
+      "holdfast cluster transfer-leadership --to n2": "make n2 the leader",
+    },
+  },
   "cluster status": {
     summary: "show cluster health: members, leader and replication lag",
-    details: "Reports the leader's view if it is reachable, and otherwise that of any node. Exits with 69 if there is no leader.",
+    details:
+      "Reports the leader's view if it is reachable, and otherwise that of any node. Exits with 69 if there is no leader.",
     examples: {
       "holdfast cluster status": "query the local node",
       "holdfast cluster status --endpoint http://10.0.3.7:7400 -o json": "query another node and print JSON",
@@ -117,7 +125,8 @@ examples: {
   },
   "cluster members": {
     summary: "list members and nodes waiting to join",
-    details: "Reports the leader's view if it is reachable, and otherwise that of any node. Only the leader's list of joining nodes is authoritative.",
+    details:
+      "Reports the leader's view if it is reachable, and otherwise that of any node. Only the leader's list of joining nodes is authoritative.",
     examples: { "holdfast cluster members": "show each member's ID, role and data directory incarnation" },
     load: async () => (await import("./members.ts")).members,
   },
@@ -168,7 +177,8 @@ examples: {
     details:
       "Nodes take snapshots automatically (node.snapshotEveryBytes). This command takes one now, on the node given by --endpoint.",
     examples: {
-      "holdfast cluster snapshot --endpoint http://10.0.3.7:7400": "take a snapshot before copying that node's disk",
+      "holdfast cluster snapshot --endpoint http://10.0.3.7:7400":
+        "take a snapshot before copying that node's disk",
     },
     load: async () => (await import("./backup.ts")).snapshot,
   },
@@ -229,7 +239,10 @@ examples: {
   "cluster settings set <key> <value>": {
     summary: "change a setting on all nodes",
     details: "Existing grants are not affected: a lower limit only rejects new requests.",
-    operands: { key: "setting name, such as lockDelayMs", value: "an integer, or for durations a value such as 250ms, 10s or 1h" },
+    operands: {
+      key: "setting name, such as lockDelayMs",
+      value: "an integer, or for durations a value such as 250ms, 10s or 1h",
+    },
     examples: { "holdfast cluster settings set defaultTtlMs 30s": "set the default session TTL" },
     load: async () => (await import("./cluster.ts")).setSetting,
   },

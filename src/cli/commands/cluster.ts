@@ -9,16 +9,16 @@ import { exchange } from "../../clients/typescript/http.ts";
 import { viewOf } from "../../clients/typescript/responses.ts";
 import { isSettingName, type SettingName, settingBounds, settingNames } from "../../core/locks/settings.ts";
 import { closest } from "../../server/config/closest.ts";
-import { type Answer, apiFailure, mustSucceed } from "../api-failure.ts";
+import { apiFailure, mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { ask, connect, createHttpClient, type HttpClient } from "../http-client.ts";
-import { lagOf, uncountedText } from "../messages.ts";
+import { callApi, connect, createHttpClient, type HttpClient } from "../http-client.ts";
+import { formatUnknownCounts, lagOf } from "../messages.ts";
 import { properties, table } from "../output.ts";
 
 /** Prints the cluster status. Returns 69 if the cluster has no leader. */
 export async function status({ options, output }: Online): Promise<number> {
-  const response = await leadersView(connect(options));
+  const response = await fetchLeaderView(connect(options));
   const { name, clusterId, node, leader, term, revision, counts, members } = response.body;
   const isCounted = await hasCounts(response.body);
   const fields = {
@@ -30,7 +30,7 @@ export async function status({ options, output }: Online): Promise<number> {
     sessions: isCounted ? counts.sessions : "?",
     claims: isCounted
       ? `${counts.claimsHeld} held, ${counts.claimsWaiting} waiting`
-      : `? (${uncountedText(node)})`,
+      : `? (${formatUnknownCounts(node)})`,
     ...(isCounted && counts.notes !== undefined ? { notes: formatNoteUsage(counts) } : {}),
     log: `${counts.logBytes} bytes`,
   };
@@ -50,7 +50,7 @@ export async function status({ options, output }: Online): Promise<number> {
 }
 
 export async function whoami({ options, output }: Online): Promise<void> {
-  const response = await ask<WhoamiView>(options, { method: "GET", path: "/v1/whoami" });
+  const response = await callApi<WhoamiView>(options, { method: "GET", path: "/v1/whoami" });
   const { name = "anonymous (no token)", id, grants, expiresAt } = response.body;
   const permissions = grants.map(({ role, names }) => `${role} ${names}`);
   output.data(response, properties({ name, token: id, permissions, expires: expiresAt }));
@@ -60,7 +60,10 @@ export async function whoami({ options, output }: Online): Promise<void> {
  * Returns the leader's view, because only the leader knows each member's replication progress. If the leader
  * is unreachable, returns the view of the node that responded.
  */
-export async function leadersView(client: HttpClient, signal?: AbortSignal): Promise<Answer<ClusterView>> {
+export async function fetchLeaderView(
+  client: HttpClient,
+  signal?: AbortSignal,
+): Promise<TypedResponse<ClusterView>> {
   const request = { method: "GET", path: "/v1/cluster", signal } as const;
   const response = mustSucceed<ClusterView>(await client.request(request));
   const { node, leader, members } = response.body;
@@ -132,7 +135,7 @@ async function waitForLeader(client: HttpClient, target: string): Promise<string
 const settingsPath = "/v1/cluster/settings";
 
 export async function showSettings({ options, output }: Online): Promise<void> {
-  const response = await ask<SettingsView>(options, { method: "GET", path: settingsPath });
+  const response = await callApi<SettingsView>(options, { method: "GET", path: settingsPath });
   const rows = settingNames.map((name) => {
     return { setting: name, value: response.body.settings[name], description: settingBounds[name].doc };
   });
@@ -143,12 +146,17 @@ export async function setSetting({ operands, options, output }: Online): Promise
   const [name = "", text = ""] = operands;
   if (!isSettingName(name)) {
     const guess = closest(name, settingNames);
-    const known = guess === undefined ? `valid settings are ${settingNames.join(", ")}` : `did you mean ${guess}?`;
+    const known =
+      guess === undefined ? `valid settings are ${settingNames.join(", ")}` : `did you mean ${guess}?`;
     throw usageError(`unknown setting ${JSON.stringify(name)}: ${known}`);
   }
-  const request = { method: "PUT", path: settingsPath, body: { [name]: parseSettingValue(name, text) } } as const;
+  const request = {
+    method: "PUT",
+    path: settingsPath,
+    body: { [name]: parseSettingValue(name, text) },
+  } as const;
   // Report errors under the setting's field name, even if another command has a flag for that field.
-  const response = await ask<SettingsView>(options, request, (field) => field.replace(/^\//, ""));
+  const response = await callApi<SettingsView>(options, request, (field) => field.replace(/^\//, ""));
   output.data(response, `${name} set to ${response.body.settings[name]}`);
 }
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { formatAddress } from "../../base/host-port.ts";
 import { CertificateError, readNodeFolder } from "../../server/certs/folder.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
-import { clusterFileSchema, clusterFileSchemaText } from "../../server/config/json-schema.ts";
+import { clusterFileSchema, formatClusterFileSchema } from "../../server/config/json-schema.ts";
 import { ConfigError, formatOrigin, formatProblem } from "../../server/config/problems.ts";
 import type { ClusterConfig } from "../../server/config/types.ts";
 import type { FieldValue } from "../../server/config/values.ts";
@@ -99,5 +99,5 @@ function shownValue(value: FieldValue): string | number | boolean {
 }
 
 export async function configSchema({ output }: Invocation): Promise<void> {
-  output.data({ text: clusterFileSchemaText(), body: clusterFileSchema() }, clusterFileSchemaText());
+  output.data({ text: formatClusterFileSchema(), body: clusterFileSchema() }, formatClusterFileSchema());
 }

@@ -16,7 +16,7 @@ import {
 import { hasKeys, watchKeys } from "../dev/keys.ts";
 import { type NodeExit, NodeProcess } from "../dev/node-process.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { shareFiles } from "../options.ts";
+import { exportCredentialFiles } from "../options.ts";
 import { columns, type Output, paint } from "../output.ts";
 
 /** Interval between polls for the leader. */
@@ -30,7 +30,8 @@ export async function dev({ options, output }: Invocation<DevDirectoryOptions>):
   const directory = await prepareDevDirectory(options);
   const { tls } = directory;
   // Credentials for the requests that this command sends to its nodes.
-  if (tls !== undefined) shareFiles({ ca: join(tls, "ca.crt"), tokenFile: join(tls, "admin.token") });
+  if (tls !== undefined)
+    exportCredentialFiles({ ca: join(tls, "ca.crt"), tokenFile: join(tls, "admin.token") });
   return new DevCluster(directory, output).run();
 }
 
@@ -104,7 +105,7 @@ class DevCluster {
   }
 
   async #watch(sinceMs: number): Promise<void> {
-    const views = await Promise.all(this.#running().map((running) => running.look()));
+    const views = await Promise.all(this.#running().map((running) => running.pollStatus()));
     if (this.#isStopping) return;
     // npm forwards a termination signal only to its shell, so exit when reparented.
     if (process.env["npm_lifecycle_event"] !== undefined && process.ppid !== this.#parent)
@@ -212,6 +213,9 @@ export function nextCommands(endpoints: readonly string[], tls?: string): readon
     `  ${post} '{"sessionId":"${id}","claimId":"${id}"}' ${endpoint}/v1/locks/try-it:acquire`,
     ...(isDefaultEndpoints
       ? []
-      : ["To point clients and the CLI at this cluster:", `  export HOLDFAST_ENDPOINTS=${endpoints.join(",")}${files}`]),
+      : [
+          "To point clients and the CLI at this cluster:",
+          `  export HOLDFAST_ENDPOINTS=${endpoints.join(",")}${files}`,
+        ]),
   ];
 }

@@ -4,12 +4,12 @@
  */
 
 import { once } from "node:events";
-import { errorText } from "../../base/error-text.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 import { printable } from "../../base/printable.ts";
 import type { Invocation } from "../declare.ts";
 import type { DumpLine } from "../doctor/dump.ts";
 import type { Examination } from "../doctor/examine.ts";
-import type { DoctorReport, PlaceFacts, SnapshotFacts } from "../doctor/report.ts";
+import type { DoctorReport, EntryPosition, SnapshotReport } from "../doctor/report.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { pathOf } from "../operands.ts";
 import { jsonOf, paint, properties } from "../output.ts";
@@ -20,7 +20,7 @@ async function withExamination<Result>(
   inspect: (examination: Examination) => Promise<Result>,
 ): Promise<Result> {
   const path = pathOf(operand, "data directory");
-  const [{ createWorkshop }, { examineDirectory }] = await Promise.all([
+  const [{ createTempDirectory: createWorkshop }, { examineDirectory }] = await Promise.all([
     import("../doctor/copy.ts"),
     import("../doctor/examine.ts"),
   ]);
@@ -72,7 +72,14 @@ function refusedLines({ text, without }: NonNullable<DoctorReport["refused"]>): 
 function identityLines({ identity }: DoctorReport): string {
   if (identity === undefined) return "missing";
   if (!identity.readable) return printable(identity.why);
-  const { clusterName: cluster, name: node, incarnation, state, clusterId, founders: initialMembers } = identity;
+  const {
+    clusterName: cluster,
+    name: node,
+    incarnation,
+    state,
+    clusterId,
+    founders: initialMembers,
+  } = identity;
   const members = Object.entries(initialMembers ?? {}).map(([name, one]) => `${name}@${one}`);
   return properties({
     cluster,
@@ -111,16 +118,16 @@ function storeLines({ store }: DoctorReport): string {
   });
 }
 
-function formatPosition({ index, term }: PlaceFacts): string {
+function formatPosition({ index, term }: EntryPosition): string {
   return index === 0 ? "none (nothing compacted)" : `entry ${index} of term ${term}`;
 }
 
-function snapshotLines(snapshots: readonly SnapshotFacts[]): string {
+function snapshotLines(snapshots: readonly SnapshotReport[]): string {
   if (snapshots.length === 0) return "none";
   return snapshots.flatMap((one) => [snapshotLine(one), ...snapshotDetails(one)]).join("\n");
 }
 
-function snapshotLine({ file, bytes, whole, why, place }: SnapshotFacts): string {
+function snapshotLine({ file, bytes, whole, why, place }: SnapshotReport): string {
   const state = whole ? "intact" : `unusable: ${printable(why ?? "")}`;
   return `${file}  ${bytes} bytes, ${state}${place === undefined ? "" : `; ${snapshotRoles[place]}`}`;
 }
@@ -129,9 +136,9 @@ const snapshotRoles = {
   newest: "the latest snapshot recorded in the log",
   older: "an older snapshot, kept as a fallback",
   unknown: "not recorded in the log; removed on the next start",
-} as const satisfies Record<NonNullable<SnapshotFacts["place"]>, string>;
+} as const satisfies Record<NonNullable<SnapshotReport["place"]>, string>;
 
-function snapshotDetails(snapshot: SnapshotFacts): readonly string[] {
+function snapshotDetails(snapshot: SnapshotReport): readonly string[] {
   const { term, time, voters, outgoing, wished, stateHash } = snapshot;
   const lines = properties({
     term,
@@ -189,7 +196,7 @@ async function print(
     }
     if (undecodable > 0) failure = `${undecodable} of the entries cannot be decoded`;
   } catch (error) {
-    failure = errorText(error);
+    failure = errorMessageOf(error);
   }
   return { isClosed: signal.aborted, fault: failure };
 }

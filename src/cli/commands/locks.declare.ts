@@ -4,7 +4,17 @@
  */
 import type { CommandTable, Online } from "../declare.ts";
 import type { McpCommandOptions } from "../mcp-options.ts";
-import { claimGroup, env, filled, grouped, type Options, page, required, target, whole } from "../options.ts";
+import {
+  claimGroup,
+  env,
+  grouped,
+  integerRange,
+  nonEmpty,
+  type Options,
+  page,
+  required,
+  target,
+} from "../options.ts";
 import { endSignals, type ForwardedName, forwardedSignals, parseSignal } from "../signals.ts";
 
 /** Options shared by the commands that run a child process under a lock. */
@@ -14,7 +24,8 @@ const lossOptions: Options = {
     (option) => option.argParser((text) => parseSignal(text, endSignals)),
   ],
   "--grace <duration>": "time between that signal and KILL (default: 5s)",
-  "--lock-delay <duration>": "how long the lock stays unavailable if this process dies (default: the session's)",
+  "--lock-delay <duration>":
+    "how long the lock stays unavailable if this process dies (default: the session's)",
   "--ignore <signal>": [
     "ignore this signal here and in the command; HUP replaces nohup (repeatable)",
     (option) =>
@@ -56,7 +67,7 @@ export const lockCommands: CommandTable = {
         "-w, --wait <duration>": "give up after waiting this long",
         "-E, --conflict-exit-code <code>": [
           "exit code if the lock is not acquired (default: 75)",
-          whole(0, 255),
+          integerRange(0, 255),
         ],
         "--if-held <what>": [
           "do not wait: skip exits with 0, fail exits with 75",
@@ -64,14 +75,15 @@ export const lockCommands: CommandTable = {
         ],
       }),
       ...grouped("Limits and lock loss:", {
-        "--max-hold <duration>": "terminate the command before the lock has been held this long (exit code 91)",
+        "--max-hold <duration>":
+          "terminate the command before the lock has been held this long (exit code 91)",
         "--at-least <duration>":
           "keep the lock unavailable for at least this long, even if the command finishes sooner (for cron on hosts with clock skew)",
         "--once <key>":
           "skip the command and exit with 0 if this key is among the last 400 that succeeded on any host",
         "--newer <number>": [
           "run only if no run with this or a higher number (such as a build number) has succeeded; with --latest, the highest number keeps waiting",
-          whole(0, Number.MAX_SAFE_INTEGER),
+          integerRange(0, Number.MAX_SAFE_INTEGER),
         ],
         ...lossOptions,
       }),
@@ -122,10 +134,7 @@ export const lockCommands: CommandTable = {
       ...target,
       "-w, --wait <duration>": "give up after waiting this long (exit code 75)",
       "-n, --nonblock": "fail immediately instead of waiting",
-      "--session <id>": [
-        "use this existing session, and renew it while waiting",
-        env("HOLDFAST_SESSION"),
-      ],
+      "--session <id>": ["use this existing session, and renew it while waiting", env("HOLDFAST_SESSION")],
       "--ttl <duration>": "TTL of the new session (default: the cluster's, 15s)",
       "--lock-delay <duration>":
         "how long the lock stays unavailable if its holder dies (default: the session's)",
@@ -139,7 +148,8 @@ export const lockCommands: CommandTable = {
         "protect a command that takes at most ten minutes",
       "holdfast acquire billing/close --wait 1m --keep": "hold the lock until Ctrl-C",
       "holdfast acquire gpu --permits 2 --keep": "hold two permits of a semaphore",
-      "holdfast acquire deploy/prod --as release-42 --ttl 2h": "hold a lock across all steps of a pipeline, on any host",
+      "holdfast acquire deploy/prod --as release-42 --ttl 2h":
+        "hold a lock across all steps of a pipeline, on any host",
     },
     load: async () => (await import("./acquire.ts")).acquire,
   },
@@ -149,7 +159,8 @@ export const lockCommands: CommandTable = {
     options: {
       "--as <holder>": "release everything that this named holder holds, instead of one claim",
       "--session <id>": ["the session that holds the claim", env("HOLDFAST_SESSION")],
-      "--claim-file <file>": "file written by acquire --claim-file; also closes the session it opened and deletes the file",
+      "--claim-file <file>":
+        "file written by acquire --claim-file; also closes the session it opened and deletes the file",
     },
     examples: {
       "holdfast release --claim-file c": "release the claim saved in the file c",
@@ -189,60 +200,61 @@ export const lockCommands: CommandTable = {
     examples: { "holdfast show billing/close": "inspect billing/close" },
     load: async () => (await import("./resources.ts")).showLock,
   },
-"watch [prefix]": {
-summary: "stream changes to locks and semaphores, one per line",
-details: [
-"Each change is delivered exactly once and in order, even across node failures. With -o json or ndjson, each line is a JSON",
-"object whose `revision` can be passed to --since. A node retains its latest 50,000 changes; if requested changes are no",
-"longer available, a warning is printed to stderr.",
-],
-operands: { prefix: "watch only locks and semaphores whose names start with this prefix" },
-options: {
-"--since <revision>": [
-"start after this revision; 0 replays all retained changes (default: now)",
-whole(0, Number.MAX_SAFE_INTEGER),
-],
-},
-examples: {
-"holdfast watch deploy/": "follow the holders and waiters of the locks under deploy/",
-"holdfast watch -o ndjson >> audit.ndjson": "write an audit log",
-},
-load: async () => (await import("./watch.ts")).watch,
-},
-"check <sequencer...>": {
-summary: "validate sequencers (fencing tokens): exit 0 if all are current, 1 if not",
-details: [
-"For scripts that receive a holder's sequencer ($HOLDFAST_SEQUENCER). Treat any status other than `current` as invalid. The",
-"hold may end before the response arrives, so where possible compare fencing tokens in the resource that you write to.",
-],
-operands: { sequencer: "from acquire or $HOLDFAST_SEQUENCER; up to 64" },
-examples: {
-'holdfast check "$HOLDFAST_SEQUENCER" && ./write-the-report': "run only if the lock is still held",
-},
-load: async () => (await import("./resources.ts")).check,
-},
-"revoke <name>": {
-summary: "force-unlock one lock, now or after a grace period",
-details: [
-"The holder keeps its other locks and is notified on its next renewal. `holdfast run` and the Holdfast client libraries stop",
-"in time, and the lock becomes available as soon as they have. Without --in, the hold ends immediately, but the lock is not",
-"granted again until the holder has been notified or its lease has expired. With --holder-is-gone, it becomes available after",
-"its lock-delay. If the holder is in fact alive, two clients run concurrently until it is notified, and only fencing tokens",
-"protect their writes.",
-],
-operands: { name: "lock or semaphore name" },
-options: {
-"--reason <text>": ["reason shown to the holder", required],
-"--in <duration>": "grace period for the holder (default: none)",
-"--claim <id>": "the claim to revoke, if there are several holders",
-"--holder-is-gone": "assert that the holder is dead, and do not wait for its lease to expire",
-},
-examples: {
-"holdfast revoke deploy/prod --in 5m --reason 'hotfix first'": "give the holder five minutes to finish",
-"holdfast revoke deploy/prod --reason 'on vacation' --holder-is-gone": "lift an abandoned deploy freeze",
-},
-load: async () => (await import("./revoke.ts")).revoke,
-},
+  "watch [prefix]": {
+    summary: "stream changes to locks and semaphores, one per line",
+    details: [
+      "Each change is delivered exactly once and in order, even across node failures. With -o json or ndjson, each line is a JSON",
+      "object whose `revision` can be passed to --since. A node retains its latest 50,000 changes; if requested changes are no",
+      "longer available, a warning is printed to stderr.",
+    ],
+    operands: { prefix: "watch only locks and semaphores whose names start with this prefix" },
+    options: {
+      "--since <revision>": [
+        "start after this revision; 0 replays all retained changes (default: now)",
+        integerRange(0, Number.MAX_SAFE_INTEGER),
+      ],
+    },
+    examples: {
+      "holdfast watch deploy/": "follow the holders and waiters of the locks under deploy/",
+      "holdfast watch -o ndjson >> audit.ndjson": "write an audit log",
+    },
+    load: async () => (await import("./watch.ts")).watch,
+  },
+  "check <sequencer...>": {
+    summary: "validate sequencers (fencing tokens): exit 0 if all are current, 1 if not",
+    details: [
+      "For scripts that receive a holder's sequencer ($HOLDFAST_SEQUENCER). Treat any status other than `current` as invalid. The",
+      "hold may end before the response arrives, so where possible compare fencing tokens in the resource that you write to.",
+    ],
+    operands: { sequencer: "from acquire or $HOLDFAST_SEQUENCER; up to 64" },
+    examples: {
+      'holdfast check "$HOLDFAST_SEQUENCER" && ./write-the-report': "run only if the lock is still held",
+    },
+    load: async () => (await import("./resources.ts")).check,
+  },
+  "revoke <name>": {
+    summary: "force-unlock one lock, now or after a grace period",
+    details: [
+      "The holder keeps its other locks and is notified on its next renewal. `holdfast run` and the Holdfast client libraries stop",
+      "in time, and the lock becomes available as soon as they have. Without --in, the hold ends immediately, but the lock is not",
+      "granted again until the holder has been notified or its lease has expired. With --holder-is-gone, it becomes available after",
+      "its lock-delay. If the holder is in fact alive, two clients run concurrently until it is notified, and only fencing tokens",
+      "protect their writes.",
+    ],
+    operands: { name: "lock or semaphore name" },
+    options: {
+      "--reason <text>": ["reason shown to the holder", required],
+      "--in <duration>": "grace period for the holder (default: none)",
+      "--claim <id>": "the claim to revoke, if there are several holders",
+      "--holder-is-gone": "assert that the holder is dead, and do not wait for its lease to expire",
+    },
+    examples: {
+      "holdfast revoke deploy/prod --in 5m --reason 'hotfix first'": "give the holder five minutes to finish",
+      "holdfast revoke deploy/prod --reason 'on vacation' --holder-is-gone":
+        "lift an abandoned deploy freeze",
+    },
+    load: async () => (await import("./revoke.ts")).revoke,
+  },
 };
 
 export const agentCommands: CommandTable = {
@@ -258,22 +270,22 @@ export const agentCommands: CommandTable = {
         "run as an agent's pre-tool hook and block edits to files locked by others; with pre-commit, run as a git hook and block such commits",
         (option) => option.choices(["pre-commit"]),
       ],
-      "--root <dir>": [
-        "a directory inside the repository (default: the working directory)",
-        filled,
-      ],
+      "--root <dir>": ["a directory inside the repository (default: the working directory)", nonEmpty],
       "--prefix <name>": [
         "lock name prefix for the repository; must be the same for all agents (default: its remote URL)",
-        filled,
+        nonEmpty,
       ],
-      "--label <text>": "identifies this agent to other clients (default: MCP client name, user, host and pid)",
-      "--ttl <duration>": "session TTL: how long locks outlive a crash (default: the cluster's, 15s; 10m with --hook)",
+      "--label <text>":
+        "identifies this agent to other clients (default: MCP client name, user, host and pid)",
+      "--ttl <duration>":
+        "session TTL: how long locks outlive a crash (default: the cluster's, 15s; 10m with --hook)",
       "--max-hold <duration>": "end each hold after this long, in case the agent forgets to unlock",
     },
     examples: {
       "holdfast mcp --endpoint http://10.0.3.7:7400": "the command to configure in an MCP client",
       "claude mcp add holdfast -- holdfast mcp": "register the server with Claude Code",
-      "holdfast mcp --hook pre-commit || exit": "in .git/hooks/pre-commit: block commits of files locked by others",
+      "holdfast mcp --hook pre-commit || exit":
+        "in .git/hooks/pre-commit: block commits of files locked by others",
     },
     load: async () => async (invocation: Online<McpCommandOptions>) => {
       // The hook runs before every edit while the agent waits, so load only what it needs.
@@ -298,7 +310,7 @@ export const semaphoreCommands: CommandTable = {
       "revokes held permits, but rejects waiters that need more than the new capacity. Capacity 0 blocks all new grants.",
     ],
     operands: { name: "semaphore name, such as gpu or db/connections" },
-    options: { "--capacity <permits>": ["total number of permits", whole(0, 1000000000), required] },
+    options: { "--capacity <permits>": ["total number of permits", integerRange(0, 1000000000), required] },
     examples: {
       "holdfast semaphore set db/connections --capacity 20": "create or resize a semaphore",
       "holdfast semaphore set db/connections --capacity 0": "temporarily block new grants",
@@ -343,7 +355,8 @@ export const sessionCommands: CommandTable = {
     ],
     options: {
       "--ttl <duration>": "how long the session lives without a renewal (default: the cluster's, 15s)",
-      "--lock-delay <duration>": "how long its locks stay unavailable if it expires (default: the cluster's, 5s)",
+      "--lock-delay <duration>":
+        "how long its locks stay unavailable if it expires (default: the cluster's, 5s)",
       "--label <text>": "human-readable label, shown to other clients",
       "--id <id>": "session ID: 16 to 64 letters, digits and .-_~ (default: random)",
     },
@@ -384,7 +397,7 @@ export const sessionCommands: CommandTable = {
       "--reason <text>": ["reason shown to the session's owner", required],
       "--of-token <name>": [
         "kill all sessions of this token (even a deleted one) instead of one session",
-        filled,
+        nonEmpty,
       ],
       "--holder-is-gone": "assert that the holder is dead, and do not wait for its TTL to expire",
     },

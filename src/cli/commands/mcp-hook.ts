@@ -8,7 +8,7 @@ import { resolve, sep } from "node:path";
 import type { HolderView, SessionView } from "../../api/types.ts";
 import { formatDuration } from "../../base/duration.ts";
 import type { ApiRequest, ApiResponse } from "../../clients/typescript/attempt.ts";
-import { whoAndWhere } from "../../clients/typescript/default-label.ts";
+import { defaultLabel } from "../../clients/typescript/default-label.ts";
 import { closeNamed } from "../../clients/typescript/named-session.ts";
 import { viewOf } from "../../clients/typescript/responses.ts";
 import { mustSucceed } from "../api-failure.ts";
@@ -17,16 +17,16 @@ import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { explain } from "../explain.ts";
 import { connect } from "../http-client.ts";
 import { canShareFiles, editorOf } from "../mcp/agent-names.ts";
-import { EditLocks, type Refusal } from "../mcp/edit-locks.ts";
-import { Others } from "../mcp/holders.ts";
-import { eventIn, type HookEvent } from "../mcp/hook-event.ts";
+import { EditLocks, type EditRejection } from "../mcp/edit-locks.ts";
+import { HolderLookup } from "../mcp/holders.ts";
+import { type HookEvent, parseHookEvent } from "../mcp/hook-event.ts";
 import { narrowIgnored } from "../mcp/ignored-files.ts";
-import { type Thing, type Things, thingsFrom } from "../mcp/lock-names.ts";
+import { type AgentResource, createResourceResolver, type ResourceResolver } from "../mcp/lock-names.ts";
 import { namedMax, otherLines, situationLines } from "../mcp/messages.ts";
 import { NameError } from "../mcp/path-input.ts";
 import { plain, quoted } from "../mcp/quoting.ts";
 import { checkoutOf, cloneName } from "../mcp/repository.ts";
-import { type McpCommandOptions, thingsOf } from "../mcp-options.ts";
+import { type McpCommandOptions, resolverOf } from "../mcp-options.ts";
 import { jsonOf } from "../output.ts";
 
 type HookInvocation = Online<McpCommandOptions>;
@@ -41,7 +41,9 @@ const defaultTtlMs = 600_000;
 
 export async function hook(invocation: HookInvocation): Promise<number> {
   if (invocation.options.maxHold !== undefined)
-    throw usageError("--max-hold cannot be combined with --hook: hook locks are released when the agent finishes");
+    throw usageError(
+      "--max-hold cannot be combined with --hook: hook locks are released when the agent finishes",
+    );
   if (invocation.options.hook === "pre-commit") return commit(invocation);
   const event = await readEvent();
   if (event === undefined)
@@ -68,7 +70,7 @@ async function readEvent(): Promise<HookEvent | undefined> {
   for await (const part of process.stdin.setEncoding("utf8")) {
     text += part;
     // An event that contains a large file arrives in many chunks, so parse only at a closing brace.
-    const event = /\}\s*$/.test(text.slice(-10)) ? eventIn(text) : undefined;
+    const event = /\}\s*$/.test(text.slice(-10)) ? parseHookEvent(text) : undefined;
     if (event !== undefined) return event;
   }
   return undefined;
@@ -87,7 +89,7 @@ function formatNameHint(name: string): string {
   return `Call this tool again with \`agent\`: ${JSON.stringify(name)}, and use that name in every call. Under any other name, your own locks would block your edits.`;
 }
 
-// ---- edits ----
+// ---- edits ------------------------------------------------------------------------------------------------
 
 async function edit(
   invocation: HookInvocation,
@@ -96,7 +98,7 @@ async function edit(
   const { options, output } = invocation;
   try {
     const workDir = existsSync(folder) ? folder : process.cwd();
-    const resolver = thingsOf(options, workDir);
+    const resolver = resolverOf(options, workDir);
     const absolutePaths = paths.map((path) => resolve(workDir, path));
     const lockable = absolutePaths.flatMap((path) => {
       const file = fileAt(resolver, path);
@@ -107,7 +109,7 @@ async function edit(
     if (files.length === 0) return exitCodes.ok;
     const requester = createRequester(invocation, editMsMax);
     const name = editorOf(agent);
-    const { label = `${name} of ${whoAndWhere()} in ${resolver.root}`, ttl: ttlMs = defaultTtlMs } = options;
+    const { label = `${name} of ${defaultLabel()} in ${resolver.root}`, ttl: ttlMs = defaultTtlMs } = options;
     const others = await othersFor(requester, resolver, [agent]);
     const metadata = { why: "edits it", agent, clone: cloneName(checkoutOf(first) ?? resolver.root) };
     const locks = new EditLocks({ ...requester, name, label: plain(label), ttlMs, metadata, others });
@@ -130,19 +132,19 @@ async function edit(
  * Returns the lock for a file, or undefined if no agent can lock it because it is outside both the agent's
  * working directory and any repository.
  */
-function fileAt(resolver: Things, path: string): Thing | undefined {
+function fileAt(resolver: ResourceResolver, path: string): AgentResource | undefined {
   try {
     return resolver.exactly(path);
   } catch (error) {
     if (!(error instanceof NameError)) throw error;
     const root = checkoutOf(path);
-    if (root !== undefined) return thingsFrom({ folder: root }).exactly(path);
+    if (root !== undefined) return createResourceResolver({ folder: root }).exactly(path);
     if (path.startsWith(resolver.root + sep)) throw error;
     return undefined;
   }
 }
 
-function formatRejection(rejection: Refusal): string {
+function formatRejection(rejection: EditRejection): string {
   if (rejection.kind === "ended") {
     const why = rejection.note === "" ? "" : `: ${quoted(rejection.note)}`;
     return `An operator revoked your locks${why}. Others may have modified these files since. Review the changes, then retry the edit.`;
@@ -156,10 +158,10 @@ function formatRejection(rejection: Refusal): string {
   ].join("\n");
 }
 
-function conflictLines(rejection: Exclude<Refusal, { kind: "ended" }>): readonly string[] {
+function conflictLines(rejection: Exclude<EditRejection, { kind: "ended" }>): readonly string[] {
   if (rejection.kind === "taken")
     return [
-      `You do NOT hold the lock on ${plain(rejection.thing.shown)}, so this edit was blocked.`,
+      `You do NOT hold the lock on ${plain(rejection.resource.shown)}, so this edit was blocked.`,
       ...situationLines(rejection.situation),
     ];
   const { files, availableInMs } = rejection;
@@ -175,15 +177,18 @@ function conflictLines(rejection: Exclude<Refusal, { kind: "ended" }>): readonly
 
 async function end(invocation: HookInvocation, session: string): Promise<number> {
   try {
-    const { answer: response } = await closeNamed(createRequester(invocation, endMsMax).send, editorOf(session));
+    const { response } = await closeNamed(createRequester(invocation, endMsMax).send, editorOf(session));
     if (response.status !== 404) mustSucceed(response);
   } catch (error) {
-    invocation.output.note("unreleased", `holdfast: could not release the agent's locks; they will expire: ${reasonOf(error)}`);
+    invocation.output.note(
+      "unreleased",
+      `holdfast: could not release the agent's locks; they will expire: ${reasonOf(error)}`,
+    );
   }
   return exitCodes.ok;
 }
 
-// ---- commits ----
+// ---- commits ----------------------------------------------------------------------------------------------
 
 async function commit(invocation: HookInvocation): Promise<number> {
   try {
@@ -192,8 +197,13 @@ async function commit(invocation: HookInvocation): Promise<number> {
     if (staged === undefined) throw new NameError("git did not report the staged files");
     const { root, paths } = staged;
     if (paths.length === 0) return exitCodes.ok;
-    const resolver = thingsOf(invocation.options, root);
-    const others = await othersFor(createRequester(invocation, editMsMax), resolver, enclosingAgents(), cloneName(root));
+    const resolver = resolverOf(invocation.options, root);
+    const others = await othersFor(
+      createRequester(invocation, editMsMax),
+      resolver,
+      enclosingAgents(),
+      cloneName(root),
+    );
     const found = await others.ofFiles(paths);
     if (found.length === 0) return exitCodes.ok;
     const lines = otherLines(found, namedMax);
@@ -223,7 +233,7 @@ function enclosingAgents(): readonly string[] {
   return names.flatMap((name) => process.env[name] || []);
 }
 
-// ---- cluster requests ----
+// ---- cluster requests -------------------------------------------------------------------------------------
 
 interface Requester {
   readonly send: (request: ApiRequest) => Promise<ApiResponse>;
@@ -250,24 +260,25 @@ function createRequester({ options }: HookInvocation, limitMs: number): Requeste
  */
 async function othersFor(
   { send }: Requester,
-  resolver: Things,
+  resolver: ResourceResolver,
   agents: readonly string[],
   clone?: string,
-): Promise<Others> {
+): Promise<HolderLookup> {
   const session = process.env["HOLDFAST_SESSION"];
   const enclosingRef =
     session === undefined
       ? undefined
-      : viewOf<SessionView>(await send({ method: "GET", path: `/v1/sessions/${encodeURIComponent(session)}` }))
-          ?.sessionRef;
+      : viewOf<SessionView>(
+          await send({ method: "GET", path: `/v1/sessions/${encodeURIComponent(session)}` }),
+        )?.sessionRef;
   const isOwn = ({ sessionRef, metadata, owner }: HolderView): boolean =>
     sessionRef === enclosingRef ||
     agents.some((agent) => owner === editorOf(agent) || canShareFiles(agent, metadata["agent"] ?? "")) ||
     (agents.length === 0 && clone !== undefined && metadata["clone"] === clone);
-  return new Others({
+  return new HolderLookup({
     read: async <View extends object>(path: string) =>
       mustSucceed<View>(await send({ method: "GET", path })).body,
-    things: resolver,
+    resolver,
     holdings: { agent: "", awaited: [], isOwnSession: () => false, isOwn },
   });
 }

@@ -3,16 +3,16 @@
  * stdio. The locks live as long as this process.
  */
 import { sleep } from "../../clients/typescript/abort.ts";
-import { whoAndWhere } from "../../clients/typescript/default-label.ts";
+import { defaultLabel } from "../../clients/typescript/default-label.ts";
 import { createHoldfast } from "../../clients/typescript/holdfast.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { explain } from "../explain.ts";
 import { connect } from "../http-client.ts";
 import { Agents } from "../mcp/agents.ts";
-import { lossText } from "../mcp/messages.ts";
+import { formatLostLocks } from "../mcp/messages.ts";
 import { McpServer } from "../mcp/server.ts";
-import { type McpCommandOptions, thingsOf } from "../mcp-options.ts";
+import { type McpCommandOptions, resolverOf } from "../mcp-options.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
 import { version } from "../version.ts";
 
@@ -29,13 +29,13 @@ const closeTimeoutMs = 3_000;
 const parentPollMs = 500;
 
 export async function mcp({ options, output }: Online<McpCommandOptions>): Promise<number> {
-  const resolver = thingsOf(options);
+  const resolver = resolverOf(options);
   const client = connect(options);
   const stop = watchForStop();
   let agents: Agents | undefined;
   const start = (clientName: string): Agents => {
     const {
-      label = `${clientName} (${whoAndWhere()}, pid ${process.pid})`,
+      label = `${clientName} (${defaultLabel()}, pid ${process.pid})`,
       ttl,
       maxHold,
       timeout,
@@ -50,13 +50,13 @@ export async function mcp({ options, output }: Online<McpCommandOptions>): Promi
     });
     return new Agents({
       holdfast,
-      things: resolver,
+      resolver,
       read: async <View extends object>(path: string) =>
         mustSucceed<View>(await client.request({ method: "GET", path })).body,
       explain,
       lost: (losses) => {
-        output.note("lost", lossText(losses));
-        server.tellLoss(losses);
+        output.note("lost", formatLostLocks(losses));
+        server.notifyLoss(losses);
       },
       ...(maxHold === undefined ? {} : { maxHoldMs: maxHold }),
     });

@@ -12,13 +12,13 @@ import { exchange } from "../../clients/typescript/http.ts";
 import { problemOf } from "../../clients/typescript/responses.ts";
 import { readAddress } from "../../server/config/address.ts";
 import type { HostPort } from "../../server/config/types.ts";
-import { type Answer, mustSucceed } from "../api-failure.ts";
+import { mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { type ApiRequest, connect, createHttpClient, type HttpClient } from "../http-client.ts";
-import { fetchText, lagOf } from "../messages.ts";
+import { formatSnapshotFetch, lagOf } from "../messages.ts";
 import { type Output, table } from "../output.ts";
-import { leadersView } from "./cluster.ts";
+import { fetchLeaderView } from "./cluster.ts";
 
 export interface ChangeOptions {
   readonly dryRun?: boolean;
@@ -28,7 +28,7 @@ export interface ChangeOptions {
   readonly within: number;
 }
 
-export interface ComingOptions extends ChangeOptions {
+export interface JoinOptions extends ChangeOptions {
   readonly incarnation?: string;
   readonly peer?: string;
   readonly http?: string;
@@ -46,7 +46,7 @@ const notReadyMsMax = 10_000;
 const stableMsMax = 3_000;
 
 export async function members({ options, output }: Online): Promise<void> {
-  const response = await leadersView(connect(options));
+  const response = await fetchLeaderView(connect(options));
   const { members: all, joining = [] } = response.body;
   const rows = all.map((member) => {
     const { id, incarnation, role, leaving, state, http } = member;
@@ -72,16 +72,16 @@ interface RequestedChange {
   readonly request: ApiRequest;
 }
 
-export function add(invocation: Online<ComingOptions>): Promise<void> {
+export function add(invocation: Online<JoinOptions>): Promise<void> {
   return addMember(invocation, invocation.operands[0]);
 }
 
-export function replace(invocation: Online<ComingOptions>): Promise<void> {
+export function replace(invocation: Online<JoinOptions>): Promise<void> {
   const [old] = invocation.operands;
   return addMember(invocation, invocation.options.by ?? old, old);
 }
 
-async function addMember(invocation: Online<ComingOptions>, joiningId = "", leavingId?: string): Promise<void> {
+async function addMember(invocation: Online<JoinOptions>, joiningId = "", leavingId?: string): Promise<void> {
   const { incarnation, peer, http, unchecked, timeout } = invocation.options;
   if (peer !== undefined && http !== undefined && unchecked !== true)
     await checkReachable(joiningId, { peer, http }, timeout);
@@ -100,14 +100,14 @@ export function remove(invocation: Online<ChangeOptions>): Promise<void> {
   return change({ leavingId, request }, invocation);
 }
 
-async function change(requested: RequestedChange, { options, output }: Online<ComingOptions>): Promise<void> {
+async function change(requested: RequestedChange, { options, output }: Online<JoinOptions>): Promise<void> {
   const first = connect(options);
-  const { body: view } = await leadersView(first);
+  const { body: view } = await fetchLeaderView(first);
   // The change may remove the member that responded, so give the client the addresses of all members.
   const endpoints = [...new Set([...first.endpoints, ...view.members.flatMap(({ http }) => http ?? [])])];
   const client = createHttpClient({ endpoints, timeoutMs: options.timeout });
   const operation = new MembershipChange(client, requested, view, options.incarnation);
-  const response = await operation.answer(options.dryRun);
+  const response = await operation.submit(options.dryRun);
   const { state, before, after } = response.body;
   if (state === "dry-run")
     return output.data(response, `before: ${formatQuorum(before)}\nafter:  ${formatQuorum(after)}`);
@@ -118,7 +118,7 @@ async function change(requested: RequestedChange, { options, output }: Online<Co
 
 class MembershipChange {
   readonly #client: HttpClient;
-  readonly #wish: RequestedChange;
+  readonly #requested: RequestedChange;
   readonly #before: ClusterView;
   /**
    * The incarnation of the joining node, if it is already waiting. Only this distinguishes it from an old
@@ -126,9 +126,14 @@ class MembershipChange {
    */
   readonly #incarnation: string | undefined;
 
-  constructor(client: HttpClient, requested: RequestedChange, before: ClusterView, incarnation: string | undefined) {
+  constructor(
+    client: HttpClient,
+    requested: RequestedChange,
+    before: ClusterView,
+    incarnation: string | undefined,
+  ) {
     this.#client = client;
-    this.#wish = requested;
+    this.#requested = requested;
     this.#before = before;
     const waiting = before.joining?.find(({ id }) => id === requested.joiningId);
     this.#incarnation = waiting && (incarnation ?? waiting.incarnation);
@@ -138,16 +143,16 @@ class MembershipChange {
    * Submits the change, retrying until the leader is ready for it. If a response is lost, the retry is
    * rejected because the membership has changed. That counts as success if it changed as requested.
    */
-  async answer(dryRun: boolean | undefined): Promise<Answer<MembersChange>> {
+  async submit(dryRun: boolean | undefined): Promise<TypedResponse<MembersChange>> {
     const startedMs = performance.now();
-    const { request } = this.#wish;
+    const { request } = this.#requested;
     const body = { ...request.body, dryRun, configuration: this.#before.configuration.index };
     for (;;) {
       const response = await this.#client.request({ ...request, body });
       const reason = response.status === 409 ? problemOf(response).reason : undefined;
       if (reason === "stale" && dryRun !== true) {
-        const { body: now } = await leadersView(this.#client);
-        if (this.#isGranted(now)) return synthesizeResponse(this.#before, now);
+        const { body: now } = await fetchLeaderView(this.#client);
+        if (this.#isApplied(now)) return synthesizeResponse(this.#before, now);
       }
       if (reason !== "not-ready" || performance.now() - startedMs > notReadyMsMax)
         return mustSucceed(response, nameOf);
@@ -159,20 +164,22 @@ class MembershipChange {
    * Returns true if the membership has changed, or is changing, as requested. Returns false if the request
    * adds an existing member, because that may only change its addresses.
    */
-  #isGranted(now: ClusterView): boolean {
-    const { joiningId, leavingId } = this.#wish;
+  #isApplied(now: ClusterView): boolean {
+    const { joiningId, leavingId } = this.#requested;
     const names = new Set(namesOf(this.#before).filter((name) => name !== leavingId));
     if (joiningId !== undefined) {
       // If the new node reuses the old node's ID, the IDs alone do not show that it was replaced.
       if (names.has(joiningId) || (joiningId === leavingId && this.#incarnation === undefined)) return false;
       names.add(joiningId);
     }
-    return namesOf(now).join() === [...names].sort().join() && this.#isThere(now);
+    return namesOf(now).join() === [...names].sort().join() && this.#hasJoined(now);
   }
 
-  #isThere({ members: all }: ClusterView): boolean {
-    const [joiningId, known] = [this.#wish.joiningId, this.#incarnation];
-    return known === undefined || all.some(({ id, incarnation }) => id === joiningId && incarnation === known);
+  #hasJoined({ members: all }: ClusterView): boolean {
+    const [joiningId, known] = [this.#requested.joiningId, this.#incarnation];
+    return (
+      known === undefined || all.some(({ id, incarnation }) => id === joiningId && incarnation === known)
+    );
   }
 
   /** Waits until the membership equals `members`, reporting progress on stderr. */
@@ -181,14 +188,14 @@ class MembershipChange {
     let lastMessage = "";
     let stableSinceMs: number | undefined;
     for (;;) {
-      const { body: view } = await leadersView(this.#client);
+      const { body: view } = await fetchLeaderView(this.#client);
       const isLeaders = view.leader === view.node;
       const text = isLeaders ? formatProgress(view) : "no leader at the moment";
       if (text !== lastMessage) output.note("progress", text);
       lastMessage = text;
       if (isLeaders && view.configuration.phase === "at-rest" && view.configuration.committed) {
         const current = view.members.map(({ id }) => id).sort();
-        if (current.join() === [...wanted].sort().join() && this.#isThere(view)) return;
+        if (current.join() === [...wanted].sort().join() && this.#hasJoined(view)) return;
         // A new leader may not know of the change yet. If it is still missing after `stableMsMax`, it was
         // rolled back.
         stableSinceMs ??= performance.now();
@@ -201,7 +208,7 @@ class MembershipChange {
 }
 
 /** Synthesizes a response from the current membership, to replace one that was lost. */
-function synthesizeResponse(before: ClusterView, now: ClusterView): Answer<MembersChange> {
+function synthesizeResponse(before: ClusterView, now: ClusterView): TypedResponse<MembersChange> {
   const { index, phase, committed } = now.configuration;
   const state = phase === "at-rest" && committed ? "done" : "started";
   const body = { state, configuration: index, before: quorumOf(before), after: quorumOf(now) } as const;
@@ -221,12 +228,16 @@ function namesOf({ members: all }: ClusterView): readonly string[] {
 /** Maps a request field to its name on the command line. */
 function nameOf(field: string): string {
   const name = field.replace(/^\//, "");
-  return name === "id" ? "the node ID" : name === "replaces" ? "the ID of the member to replace" : `--${name}`;
+  return name === "id"
+    ? "the node ID"
+    : name === "replaces"
+      ? "the ID of the member to replace"
+      : `--${name}`;
 }
 
 function formatQuorum({ members: names, quorum, mayFail }: QuorumView): string {
   const summary = `${names.length} ${names.length === 1 ? "member" : "members"} (${names.join(", ")})`;
-const tolerance = `tolerates ${mayFail} ${mayFail === 1 ? "failure" : "failures"}`;
+  const tolerance = `tolerates ${mayFail} ${mayFail === 1 ? "failure" : "failures"}`;
   return `${summary}, quorum ${quorum}, ${tolerance}`;
 }
 
@@ -247,7 +258,7 @@ function formatLearner({ id, state, match, lagEntries, fetchedBytes }: MemberVie
   // A node that was just added is not connected yet.
   if (state === "down") return match === 0 ? `connecting to ${id}` : `${id} is not connected`;
   if (fetchedBytes === undefined) return `${id} is ${lagEntries ?? "?"} entries behind`;
-  return `${id} is ${fetchText(fetchedBytes)}`;
+  return `${id} is ${formatSnapshotFetch(fetchedBytes)}`;
 }
 
 function rolledBackFailure(current: readonly string[]): CliError {
@@ -280,7 +291,8 @@ async function checkReachable(
     isListening(peer.address, probeTimeoutMs),
   ]);
   const advice = `Start ${id} at that address and retry. If this host cannot reach the address, pass --unchecked.`;
-  if (respondingId === undefined) throw unreachableFailure(`no node responded at --http ${addresses.http}\n${advice}`);
+  if (respondingId === undefined)
+    throw unreachableFailure(`no node responded at --http ${addresses.http}\n${advice}`);
   if (respondingId !== id) {
     const detail = `the node at --http ${addresses.http} is ${respondingId}, not ${id}\nPass the address of ${id}: clients are redirected there when it is the leader.`;
     throw new CliError({ exitCode: exitCodes.usage, code: "another-node", detail });

@@ -3,7 +3,7 @@
  * `config …`.
  */
 import type { CommandTable } from "../declare.ts";
-import { clusterFile, filled, overrides, ownNode, required, whole } from "../options.ts";
+import { clusterFile, integerRange, nonEmpty, overrides, ownNode, required } from "../options.ts";
 
 export const nodeCommands: CommandTable = {
   dev: {
@@ -14,9 +14,19 @@ export const nodeCommands: CommandTable = {
       "HTTP ports start at PORT, and peer ports at PORT + 10.",
     ],
     options: {
-      "--nodes <count>": ["number of nodes (default: 3, or as many as in the existing data)", whole(1, 9)],
-      "--data <dir>": ["directory for the nodes' data", filled, (option) => option.default("./.holdfast-dev")],
-      "--port <port>": ["HTTP port of the first node (default: 7400, or the port of the previous run)", whole(1, 65500)],
+      "--nodes <count>": [
+        "number of nodes (default: 3, or as many as in the existing data)",
+        integerRange(1, 9),
+      ],
+      "--data <dir>": [
+        "directory for the nodes' data",
+        nonEmpty,
+        (option) => option.default("./.holdfast-dev"),
+      ],
+      "--port <port>": [
+        "HTTP port of the first node (default: 7400, or the port of the previous run)",
+        integerRange(1, 65500),
+      ],
       "--secure": "enable TLS and create an admin token, as in production; persists with the data",
       "--fresh": "delete the data of earlier `dev` runs first",
     },
@@ -43,8 +53,10 @@ export const nodeCommands: CommandTable = {
       ...overrides,
     },
     examples: {
-      "holdfast init --join --config cluster.yaml --id n4 --data /var/lib/holdfast": "initialize a fourth node that will join the cluster",
-      "holdfast init --config cluster.yaml --id n1 --data /var/lib/holdfast": "initialize the data directory of n1",
+      "holdfast init --join --config cluster.yaml --id n4 --data /var/lib/holdfast":
+        "initialize a fourth node that will join the cluster",
+      "holdfast init --config cluster.yaml --id n1 --data /var/lib/holdfast":
+        "initialize the data directory of n1",
     },
     load: async () => (await import("./server.ts")).init,
   },
@@ -78,11 +90,11 @@ export const nodeCommands: CommandTable = {
     ],
     options: {
       ...clusterFile,
-      "--to <dir>": ["output directory (default: security.tls, or tls next to the cluster file)", filled],
+      "--to <dir>": ["output directory (default: security.tls, or tls next to the cluster file)", nonEmpty],
       "--renew": "renew all member certificates, even if they are not due",
-      "--rotate":
-        "rotate the CA without downtime: run three times, copying the directories after each run",
-      "--new-admin": "replace the initial admin token; a node rejects the old one once it has its new directory",
+      "--rotate": "rotate the CA without downtime: run three times, copying the directories after each run",
+      "--new-admin":
+        "replace the initial admin token; a node rejects the old one once it has its new directory",
       ...overrides,
     },
     examples: {
@@ -115,10 +127,13 @@ export const nodeCommands: CommandTable = {
     ],
     operands: { data: "all surviving data directories" },
     options: {
-      "--to <file>": ["backup file to write", filled, required],
+      "--to <file>": ["backup file to write", nonEmpty, required],
       "--force": "overwrite an existing file",
     },
-    examples: { "holdfast recover --to saved.backup n1-data n2-data": "recover from two of three directories, even if one is corrupt" },
+    examples: {
+      "holdfast recover --to saved.backup n1-data n2-data":
+        "recover from two of three directories, even if one is corrupt",
+    },
     load: async () => (await import("./backup.ts")).recover,
   },
   log: {
@@ -133,12 +148,16 @@ export const nodeCommands: CommandTable = {
     ],
     operands: { data: "data directory" },
     options: {
-      "--from <index>": ["first index to print (default: the first retained entry)", whole(0, 9007199254740991)],
-      "--to <index>": ["last index to print (default: the last entry)", whole(0, 9007199254740991)],
+      "--from <index>": [
+        "first index to print (default: the first retained entry)",
+        integerRange(0, 9007199254740991),
+      ],
+      "--to <index>": ["last index to print (default: the last entry)", integerRange(0, 9007199254740991)],
     },
     examples: {
       "holdfast log dump /var/lib/holdfast": "print all retained entries",
-      "holdfast log dump /var/lib/holdfast --from 120 --to 140 | jq .command": "print the commands of entries 120 to 140",
+      "holdfast log dump /var/lib/holdfast --from 120 --to 140 | jq .command":
+        "print the commands of entries 120 to 140",
     },
     load: async () => (await import("./doctor.ts")).logDump,
   },

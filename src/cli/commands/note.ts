@@ -9,7 +9,7 @@ import { readClaimFile } from "../claim-file.ts";
 import type { Online } from "../declare.ts";
 import { usageError } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
-import { noteText } from "../messages.ts";
+import { formatNoteLine } from "../messages.ts";
 import { claimIdOf, lockNameOf, noteOf, sessionIdOf } from "../operands.ts";
 import { enclosingHolds, lockNamesOf } from "../run/nesting.ts";
 
@@ -28,9 +28,7 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
   const { HOLDFAST_CLAIM: enclosingClaim, HOLDFAST_LOCK: enclosingLock } = process.env;
   const claimId = named ?? enclosingClaim;
   if (claimId === undefined)
-    throw usageError(
-      "no claim given: run this inside `holdfast run`, or pass --claim or --claim-file",
-    );
+    throw usageError("no claim given: run this inside `holdfast run`, or pass --claim or --claim-file");
   const lock = options.lock ?? (named === undefined ? enclosingLock : undefined);
   const client = connect(options, record?.endpoints);
   const outer =
@@ -51,7 +49,7 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
     );
   mustSucceed(response);
   // Print only to a terminal: jobs write notes in a loop, and cron would email the output.
-  const message = text === "" ? "note removed" : `note set to ${noteText(text)}`;
+  const message = text === "" ? "note removed" : `note set to ${formatNoteLine(text)}`;
   output.data(response, process.stdout.isTTY ? message : "");
 }
 

@@ -1,34 +1,34 @@
 /** Declares `holdfast note` and `holdfast notes`. */
 import type { CommandTable } from "../declare.ts";
-import { env, filled, type Options, page } from "../options.ts";
+import { env, nonEmpty, type Options, page } from "../options.ts";
 
 const filters: Options = {
-  "--lock <name>": ["match only the note of this lock", filled],
-  "--of-token <name>": ["match only notes last written with this token (even a deleted one)", filled],
+  "--lock <name>": ["match only the note of this lock", nonEmpty],
+  "--of-token <name>": ["match only notes last written with this token (even a deleted one)", nonEmpty],
   "--older-than <duration>": "match only notes written at least this long ago",
 };
 
 export const noteCommands: CommandTable = {
-"note <text>": {
-summary: "write a held lock's note, which is passed to its next holder",
-details: [
-"Only the holder can write the note, which persists after the lock is released. The next command that runs under the lock",
-"receives it in HOLDFAST_NOTE. Inside `holdfast run`, no options are needed. Exit code 90 means that the lock was lost.",
-],
-operands: { text: "the new note; '' removes it" },
-options: {
-"--lock <name>": "a lock held by any enclosing `run` (default: the innermost run's first lock)",
-"--claim <id>": "the claim that holds the lock (default: the enclosing run's)",
-"--session <id>": ["the session that holds the claim", env("HOLDFAST_SESSION")],
-"--claim-file <file>": "read the claim and session from a file written by acquire --claim-file",
-},
-examples: {
-"holdfast run import -c './import --from \"$HOLDFAST_NOTE\"'": "resume from the last run's checkpoint",
-'holdfast note "row 5000"': "inside ./import: save a checkpoint",
-'holdfast note -- "$LINE"': "write a note that may start with -",
-},
-load: async () => (await import("./note.ts")).note,
-},
+  "note <text>": {
+    summary: "write a held lock's note, which is passed to its next holder",
+    details: [
+      "Only the holder can write the note, which persists after the lock is released. The next command that runs under the lock",
+      "receives it in HOLDFAST_NOTE. Inside `holdfast run`, no options are needed. Exit code 90 means that the lock was lost.",
+    ],
+    operands: { text: "the new note; '' removes it" },
+    options: {
+      "--lock <name>": "a lock held by any enclosing `run` (default: the innermost run's first lock)",
+      "--claim <id>": "the claim that holds the lock (default: the enclosing run's)",
+      "--session <id>": ["the session that holds the claim", env("HOLDFAST_SESSION")],
+      "--claim-file <file>": "read the claim and session from a file written by acquire --claim-file",
+    },
+    examples: {
+      "holdfast run import -c './import --from \"$HOLDFAST_NOTE\"'": "resume from the last run's checkpoint",
+      'holdfast note "row 5000"': "inside ./import: save a checkpoint",
+      'holdfast note -- "$LINE"': "write a note that may start with -",
+    },
+    load: async () => (await import("./note.ts")).note,
+  },
   notes: {
     summary: "list and remove lock notes",
     examples: { "holdfast notes ls invoice/": "show which invoices were sent, and when" },

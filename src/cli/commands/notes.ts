@@ -4,7 +4,7 @@ import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { usageError } from "../exit-codes.ts";
 import { connect } from "../http-client.ts";
-import { noteText } from "../messages.ts";
+import { formatNoteLine } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { type ListOptions, listAll } from "./resources.ts";
 
@@ -18,7 +18,7 @@ export function list(invocation: Online<ListOptions & Filters>): Promise<void> {
   const { lock, ofToken, olderThan } = invocation.options;
   const filters = { lock: lock && lockNameOf(lock), token: ofToken, olderThanMs: olderThan?.toString() };
   const row = ({ lock: name, noteAt, token, keys, bytes, note }: NoteView) => {
-    return { lock: name, written: noteAt, token, keys, bytes, note: noteText(note) };
+    return { lock: name, written: noteAt, token, keys, bytes, note: formatNoteLine(note) };
   };
   return listAll(invocation, "/v1/notes", row, filters);
 }

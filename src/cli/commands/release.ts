@@ -4,7 +4,7 @@
  */
 
 import { rmSync } from "node:fs";
-import { isClaimId, lockNameFault, oneForm } from "../../api/names.ts";
+import { isClaimId, lockNameErrorOf, toNfc } from "../../api/names.ts";
 import type { EndedClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { endClaim } from "../../clients/typescript/long-poll.ts";
@@ -29,13 +29,16 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
   const { claimFile, as } = options;
   if (as !== undefined) {
     if (operand !== undefined || claimFile !== undefined)
-      throw usageError("--as releases everything that the named holder holds and cannot be combined with a claim ID or --claim-file");
+      throw usageError(
+        "--as releases everything that the named holder holds and cannot be combined with a claim ID or --claim-file",
+      );
     return releaseAll({ options, output }, holderOf(as));
   }
   if ((operand === undefined) === (claimFile === undefined)) {
     throw usageError("pass either a claim ID or --claim-file");
   }
-  if (operand !== undefined && isLockName(operand, options.session)) throw usageError(formatLockNameHint(operand));
+  if (operand !== undefined && isLockName(operand, options.session))
+    throw usageError(formatLockNameHint(operand));
   const record = claimFile === undefined ? undefined : readClaimFile(claimFile);
   const claimId = record?.claimId ?? claimIdOf(operand ?? "");
   const sessionId = record?.sessionId ?? sessionIdOf(options.session, "pass it with --session");
@@ -48,7 +51,10 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
   if (hasEnded && claimFile !== undefined) rmSync(claimFile, { force: true });
   if (response.status !== 200) throw failureOf(apiFailure(response), claimFile);
   const { reason } = viewOf<EndedClaimView>(response) ?? {};
-  output.data(response, properties({ lock: record?.lock, claim: claimId, state: `ended (${String(reason)})` }));
+  output.data(
+    response,
+    properties({ lock: record?.lock, claim: claimId, state: `ended (${String(reason)})` }),
+  );
   // The cluster also responds `cancelled` for an unknown ID, so that a delayed copy of its acquire is never
   // granted.
   if (reason === "cancelled") {
@@ -66,7 +72,7 @@ const usualClaimId = /^[0-9a-f]+_[0-9]+$|^c_[0-9a-f]{32}$/;
  */
 function isLockName(operand: string, session = process.env["HOLDFAST_SESSION"] ?? ""): boolean {
   const isClaim = usualClaimId.test(operand) || (session !== "" && isClaimId(operand));
-  return !isClaim && !operand.startsWith("key:") && lockNameFault(oneForm(operand)) === undefined;
+  return !isClaim && !operand.startsWith("key:") && lockNameErrorOf(toNfc(operand)) === undefined;
 }
 
 function formatLockNameHint(operand: string): string {
@@ -74,8 +80,7 @@ function formatLockNameHint(operand: string): string {
     `${operand} looks like a lock name, but \`release\` takes the claim ID that \`acquire\` printed.`,
     "To release without a claim ID, acquire as a named holder (`holdfast acquire NAME --as me`), then run `holdfast release --as me`.",
   ];
-  const forClaims =
-    "If it is a claim ID, pass its session with --session or HOLDFAST_SESSION.";
+  const forClaims = "If it is a claim ID, pass its session with --session or HOLDFAST_SESSION.";
   return (isClaimId(operand) ? [...lines, forClaims] : lines).join("\n");
 }
 
@@ -87,7 +92,7 @@ async function releaseAll(
   { options, output }: Pick<Online<ReleaseOptions>, "options" | "output">,
   holder: string,
 ): Promise<void> {
-  const { answer: response, lost } = await closeNamed(connect(options).request, holder);
+  const { response, lost } = await closeNamed(connect(options).request, holder);
   const name = printable(holder);
   if (lost !== undefined) {
     const detail = `${printable(lost.what)} had already been lost (${lost.reason}) and other clients may have acquired it since; ${name} now holds no locks`;

@@ -6,23 +6,23 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { ChangesView, CheckView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { toldIn } from "../../clients/typescript/changes.ts";
+import { orderedChanges } from "../../clients/typescript/changes.ts";
 import { viewOf } from "../../clients/typescript/responses.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { ask, connect, type HttpClient } from "../http-client.ts";
+import { callApi, connect, type HttpClient } from "../http-client.ts";
 import {
   age,
-  atLeastText,
-  changeText,
-  endedHolderText,
-  lockText,
-  metadataText,
-  noteText,
+  formatAtLeast,
+  formatChangeLine,
+  formatEndedHolder,
+  formatLockState,
+  formatMetadataCell,
+  formatNoteLine,
 } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
-import { columns, properties, type Row, table } from "../output.ts";
+import { columns, properties, type TableRow, table } from "../output.ts";
 
 export function lockPath(operand: string | undefined): string {
   return `/v1/locks/${encodeLockName(lockNameOf(operand))}`;
@@ -34,22 +34,24 @@ export function semaphorePath(operand: string | undefined): string {
 
 /** Returns 0 if an acquire would succeed right now, and 75 otherwise. */
 export async function tryLock({ operands, options, output }: Online): Promise<number> {
-  const response = await ask<LockView>(options, { method: "GET", path: lockPath(operands[0]) });
+  const response = await callApi<LockView>(options, { method: "GET", path: lockPath(operands[0]) });
   const { lock, state, queueLength } = response.body;
-  output.data(response, `${printable(lock)} is ${lockText(response.body)}`);
+  output.data(response, `${printable(lock)} is ${formatLockState(response.body)}`);
   return state === "free" && queueLength === 0 ? exitCodes.ok : exitCodes.notAcquired;
 }
 
 export async function showLock({ operands, options, output }: Online): Promise<void> {
   const client = connect(options);
-  const response = mustSucceed<LockView>(await client.request({ method: "GET", path: lockPath(operands[0]) }));
+  const response = mustSucceed<LockView>(
+    await client.request({ method: "GET", path: lockPath(operands[0]) }),
+  );
   const { lock, state, mode, availableInMs, delayedBy, queueLength, note, noteAt, revision } = response.body;
-  const isMinHold = atLeastText(response.body) !== undefined;
-  const after = delayedBy === undefined || isMinHold ? undefined : endedHolderText(delayedBy);
+  const isMinHold = formatAtLeast(response.body) !== undefined;
+  const after = delayedBy === undefined || isMinHold ? undefined : formatEndedHolder(delayedBy);
   const opening = { "available in": age(availableInMs), "delayed by": after };
-  const left = { note: note && noteText(note), "written at": noteAt };
+  const left = { note: note && formatNoteLine(note), "written at": noteAt };
   const fields = { lock, state, mode, ...opening, waiting: queueLength, ...left, revision };
-  const summary = `${printable(lock)} is ${lockText(response.body, ",\n  ")}`;
+  const summary = `${printable(lock)} is ${formatLockState(response.body, ",\n  ")}`;
   const last = await lastChanges(client, lock, output);
   output.data(response, [summary, "", properties(fields), ...claimants(response.body), ...last].join("\n"));
 }
@@ -83,8 +85,10 @@ async function lastChanges(
   if (format !== "text") return [];
   const path = `/v1/changes?name=${encodeURIComponent(name)}&last=${changesShown}`;
   const changes = viewOf<ChangesView>(await client.request({ method: "GET", path }));
-  const events = changes === undefined ? [] : toldIn(changes);
-  return events.length === 0 ? [] : ["", "recent changes", ...events.map((one) => `  ${changeText(one)}`)];
+  const events = changes === undefined ? [] : orderedChanges(changes);
+  return events.length === 0
+    ? []
+    : ["", "recent changes", ...events.map((one) => `  ${formatChangeLine(one)}`)];
 }
 
 /** Formats the tables of holders and waiters. */
@@ -98,7 +102,7 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
     ...(isNumbered && "permits" in one ? { slots: one.slots?.join(",") } : {}),
     fence: one.fence,
     for: age(one.heldMs),
-    metadata: one.metadataOmitted === true ? "(too long to show)" : metadataText(one.metadata),
+    metadata: one.metadataOmitted === true ? "(too long to show)" : formatMetadataCell(one.metadata),
   }));
   const waiting = queue.map((one, index) => ({
     position: index + 1,
@@ -111,9 +115,7 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
   const rest = queueLength - queue.length;
   const revocations = holders.flatMap(({ label, sessionRef, revoke }) => {
     const who = label === "" ? sessionRef : label;
-    return revoke === undefined
-      ? []
-      : [`  revoking from ${who} in ${age(revoke.leftMs)}: ${revoke.reason}`];
+    return revoke === undefined ? [] : [`  revoking from ${who} in ${age(revoke.leftMs)}: ${revoke.reason}`];
   });
   return [
     ...section("held by", held),
@@ -123,7 +125,7 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
   ];
 }
 
-function section(title: string, rows: readonly Row[]): readonly string[] {
+function section(title: string, rows: readonly TableRow[]): readonly string[] {
   return rows.length === 0 ? [] : ["", title, ...columns(rows).map((line) => `  ${line}`)];
 }
 
@@ -135,13 +137,13 @@ export interface ListOptions {
 }
 
 export function listLocks(invocation: Online<ListOptions>): Promise<void> {
-  const row = (one: LockView): Row => {
+  const row = (one: LockView): TableRow => {
     const { lock, state, availableInMs, queueLength } = one;
     const [holder] = one.holders;
     const opening = availableInMs === undefined ? state : `${state}, available in ${age(availableInMs)}`;
     return {
       lock,
-      state: atLeastText(one) ?? opening,
+      state: formatAtLeast(one) ?? opening,
       holder: holder?.label,
       session: holder?.sessionRef,
       for: age(holder?.heldMs),
@@ -154,7 +156,14 @@ export function listLocks(invocation: Online<ListOptions>): Promise<void> {
 }
 
 export function listSemaphores(invocation: Online<ListOptions>): Promise<void> {
-  const row = ({ semaphore, capacity, available, cooling, holders, queueLength }: SemaphoreView): Row => {
+  const row = ({
+    semaphore,
+    capacity,
+    available,
+    cooling,
+    holders,
+    queueLength,
+  }: SemaphoreView): TableRow => {
     return { semaphore, capacity, available, cooling, holders: holders.length, waiting: queueLength };
   };
   return listAll(invocation, "/v1/semaphores", row);
@@ -169,13 +178,13 @@ const pageItems = 1000;
 export async function listAll<Item extends object>(
   { operands: [prefix], options, output }: Online<ListOptions>,
   path: string,
-  row: (item: Item) => Row,
+  row: (item: Item) => TableRow,
   filters: Readonly<Record<string, string | undefined>> = {},
 ): Promise<void> {
   const client = connect(options);
   const { limit = pageItems, state } = options;
   const isOnePage = options.limit !== undefined || output.format === "json";
-  const rows: Row[] = [];
+  const rows: TableRow[] = [];
   let { cursor } = options;
   do {
     const query = Object.entries({ prefix, state, ...filters, limit: String(limit), cursor });
@@ -201,26 +210,27 @@ export async function setSemaphore({
 }: Online<{ readonly capacity: number }>): Promise<void> {
   const body = { capacity: options.capacity };
   const request = { method: "PUT", path: semaphorePath(operands[0]), body } as const;
-  const response = await ask<SemaphoreView>(options, request);
+  const response = await callApi<SemaphoreView>(options, request);
   const { semaphore, capacity, available, queueLength } = response.body;
   const waiting = queueLength > 0 ? `, ${queueLength} waiting` : "";
   output.data(response, `${printable(semaphore)} has ${capacity} permits, ${available} available${waiting}`);
 }
 
 export async function deleteSemaphore({ operands, options, output }: Online): Promise<void> {
-  const response = await ask(options, { method: "DELETE", path: semaphorePath(operands[0]) });
+  const response = await callApi(options, { method: "DELETE", path: semaphorePath(operands[0]) });
   output.data(response, `deleted ${printable(operands[0] ?? "")}`);
 }
 
 /** Validates sequencers for scripts. Returns 0 only if all of them are current. */
 export async function check({ operands, options, output }: Online): Promise<number> {
   const request = { method: "POST", path: "/v1/sequencers:check", body: { sequencers: operands } } as const;
-  const response = await ask<{ readonly results: readonly CheckView[] }>(options, request);
+  const response = await callApi<{ readonly results: readonly CheckView[] }>(options, request);
   const { results } = response.body;
   if (output.format === "json") output.data(response, "");
   else for (const result of results) output.line(result, formatCheck(result));
   if (results.some(({ status }) => status === "malformed")) {
-    const text = "pass each sequencer exactly as it appears in the output of `acquire` or in $HOLDFAST_SEQUENCER";
+    const text =
+      "pass each sequencer exactly as it appears in the output of `acquire` or in $HOLDFAST_SEQUENCER";
     output.note("malformed", text);
   }
   return results.every(({ status }) => status === "current") ? exitCodes.ok : exitCodes.failed;

@@ -44,7 +44,10 @@ export async function revoke({ operands, options, output }: Online<RevokeOptions
       : holderIsGone === true
         ? "The lock becomes available after its lock-delay."
         : "The lock becomes available once the holder is notified or its lease expires. If you know that the holder is dead, repeat this command with --holder-is-gone.";
-  output.data(response, `${left === undefined ? "revoked" : "revoking"} ${printable(name)} from ${who}${when}\n${availability}`);
+  output.data(
+    response,
+    `${left === undefined ? "revoked" : "revoking"} ${printable(name)} from ${who}${when}\n${availability}`,
+  );
 }
 
 async function holdersOf(client: HttpClient, name: string): Promise<readonly Holder[]> {

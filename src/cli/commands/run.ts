@@ -14,12 +14,12 @@ import { type HeldClaim, sessionLost } from "../claiming.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
-import { age, noteText, quoted } from "../messages.ts";
-import { Acquisition, holderAround, type RunParts, staysWithName } from "../run/acquisition.ts";
+import { age, formatNoteLine, shellQuote } from "../messages.ts";
+import { Acquisition, enclosingHolder, isKeptByNamedHolder, type RunParts } from "../run/acquisition.ts";
 import { checkCommand, isOnTerminal, startGroup, startWitness } from "../run/child-group.ts";
 import { CoverWatch } from "../run/cover-watch.ts";
 import { isDue } from "../run/once.ts";
-import { childExitCode, planRun, type RunOptions, type RunPlan, refusalExitCode } from "../run/plan.ts";
+import { childExitCode, exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
 import { createRunReport } from "../run/report.ts";
 import { retryUntilDecided } from "../run/retry.ts";
 import { type Acquired, childEnvironment } from "../run/session.ts";
@@ -27,7 +27,7 @@ import { type SupervisionEnd, supervise } from "../run/supervise.ts";
 import { type StopReason, signalExitCode, watchRunSignals } from "../signals.ts";
 
 export async function run(invocation: Invocation<RunOptions>): Promise<number> {
-  return runUnder(invocation, (parts) => new Run(parts).toTheEnd());
+  return runUnder(invocation, (parts) => new Run(parts).execute());
 }
 
 /**
@@ -41,7 +41,7 @@ export async function elect(invocation: Invocation<RunOptions>): Promise<number>
     for (let isKnown = false; ; ) {
       const attempt = new Run(parts);
       try {
-        const exitCode = await attempt.toTheEnd();
+        const exitCode = await attempt.execute();
         if (!attempt.isLost) return exitCode;
         report.warn("again", `${plan.name}: lost leadership; campaigning again`);
         isOutageReported = false;
@@ -81,7 +81,7 @@ async function runUnder(
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;
-    const exitCode = refusalExitCode(failure, plan?.refusalCodes);
+    const exitCode = exitCodeBeforeStart(failure, plan?.refusalCodes);
     // Always warn on `superseded`: a skipped deploy must not look like a completed one.
     const log = failure.code === "superseded" ? report.warn : report.hint;
     if (exitCode === exitCodes.ok) log("skipped", `skipped: ${failure.detail.replace(/\n\s*/g, ", ")}`);
@@ -121,7 +121,7 @@ class Run {
     return this.#acquisition.hasSession;
   }
 
-  async toTheEnd(): Promise<number> {
+  async execute(): Promise<number> {
     const { plan, signals, report } = this.#parts;
     // With a min-hold, check the command first: if it cannot run on this host, the lock must stay available
     // to a host where it can.
@@ -129,15 +129,19 @@ class Run {
     const stopped = signals.untilStopped();
     try {
       const acquired = await this.#acquisition.acquire(stopped);
-      if (await this.#isDue(acquired, stopped)) return await this.#under(acquired, stopped);
-      if (staysWithName(this.#parts) && !acquired.held.isCovered) this.#tellKept(plan.name, acquired.session);
+      if (await this.#isDue(acquired, stopped)) return await this.#runCommand(acquired, stopped);
+      if (isKeptByNamedHolder(this.#parts) && !acquired.held.isCovered)
+        this.#reportKept(plan.name, acquired.session);
       await this.#acquisition.abandon();
       return exitCodes.ok;
     } catch (error) {
       if (!this.#isStarted) await this.#acquisition.abandon();
       if (!stopped.aborted) throw error;
       const { signal, exitCode } = stopped.reason as StopReason;
-      report.info("cancelled", `cancelled by ${signal}; the command was not run`, { signal, lock: plan.name });
+      report.info("cancelled", `cancelled by ${signal}; the command was not run`, {
+        signal,
+        lock: plan.name,
+      });
       return exitCode;
     } finally {
       await this.#acquisition.releaseGuard();
@@ -152,7 +156,7 @@ class Run {
     return isDue({ request, report, hold, job: plan.once, isShared: guard !== undefined });
   }
 
-  async #under(acquired: Acquired, stopped: AbortSignal): Promise<number> {
+  async #runCommand(acquired: Acquired, stopped: AbortSignal): Promise<number> {
     const { plan, client, signals, report } = this.#parts;
     const { held, session, isNested, lockDelayMs, guard } = acquired;
     const { hold, isCovered } = held;
@@ -166,10 +170,12 @@ class Run {
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));
     stopped.throwIfAborted();
-    for (const status of [session.standingOf(hold.claimId), guard?.()])
+    for (const status of [session.statusOf(hold.claimId), guard?.()])
       if (status?.kind === "over") throw sessionLost(status.over);
     const watch =
-      isCovered || staysWithName(this.#parts) ? new CoverWatch(client, session, hold.claimId) : undefined;
+      isCovered || isKeptByNamedHolder(this.#parts)
+        ? new CoverWatch(client, session, hold.claimId)
+        : undefined;
     const isOwnGroup = !isTerminal && !isNested;
     const group = await startGroup({ file, args, ignored, environment, isOwnGroup });
     this.#isStarted = true;
@@ -178,7 +184,7 @@ class Run {
       group,
       session,
       hold,
-      alsoNeeds: [() => guard?.(), () => watch?.standing],
+      alsoNeeds: [() => guard?.(), () => watch?.status],
       plan,
       lockDelayMs,
       maxHoldUntilMs,
@@ -202,10 +208,10 @@ class Run {
         throw error;
       })
       .finally(() => clearInterval(pollTimer));
-    return await this.#afterwards(held, end, watch);
+    return await this.#finish(held, end, watch);
   }
 
-  async #afterwards(held: HeldClaim, end: SupervisionEnd, watch: CoverWatch | undefined): Promise<number> {
+  async #finish(held: HeldClaim, end: SupervisionEnd, watch: CoverWatch | undefined): Promise<number> {
     const { client, report, signals } = this.#parts;
     const stopped = signals.untilStopped();
     const { hold, isCovered } = held;
@@ -235,16 +241,17 @@ class Run {
     this.isLost = cause?.kind === "revoked";
     const endCode = cause === undefined ? childExitCode(end.child) : endedCodes[cause.kind];
     // The lease may expire during the requests below. The command no longer needs it by then.
-    const status = watch?.standing ?? session.standingOf(claimId);
+    const status = watch?.status ?? session.statusOf(claimId);
     const isSuccess = cause === undefined && endCode === exitCodes.ok;
-    const ownCode = isSuccess ? await this.#noteDone(hold, session, { stopSignal, stopped }) : endCode;
+    const ownCode = isSuccess ? await this.#recordDone(hold, session, { stopSignal, stopped }) : endCode;
     if (typeof ownCode !== "number") {
       if (!isKept) await session.close();
-      return this.#unprotected(ownCode.lost);
+      return this.#reportUnprotected(ownCode.lost);
     }
     if (isKept) {
-      if (status.kind !== "held") return this.#unprotected(`${holderAround(this.#parts)} lost ${name}`);
-      if (!isCovered) this.#tellKept(name, session);
+      if (status.kind !== "held")
+        return this.#reportUnprotected(`${enclosingHolder(this.#parts)} lost ${name}`);
+      if (!isCovered) this.#reportKept(name, session);
       return ownCode;
     }
     const outcome = await retryUntilDecided(session, stopped, ({ timeoutMs, signal }) =>
@@ -252,10 +259,10 @@ class Run {
     );
     if (outcome.kind === "lost") {
       await session.close();
-      return cause === undefined ? this.#unprotected(outcome.detail) : ownCode;
+      return cause === undefined ? this.#reportUnprotected(outcome.detail) : ownCode;
     }
     if (outcome.kind === "undecided") {
-      if (status.kind === "over") return this.#unprotected(outcome.detail);
+      if (status.kind === "over") return this.#reportUnprotected(outcome.detail);
       const text = `could not release ${name}; it expires within ${age(outcome.leftMs)}: ${outcome.detail}`;
       report.warn("unreleased", text, { lock: name, leftMs: Math.floor(outcome.leftMs) });
       return ownCode;
@@ -269,10 +276,13 @@ class Run {
    * Records a `--once` or `--newer` job as done. Returns the exit code for a command that succeeded, or the
    * reason why the lock was lost.
    */
-  async #noteDone(
+  async #recordDone(
     hold: Hold,
     session: ClientSession,
-    { stopSignal, stopped }: { readonly stopSignal: NodeJS.Signals | undefined; readonly stopped: AbortSignal },
+    {
+      stopSignal,
+      stopped,
+    }: { readonly stopSignal: NodeJS.Signals | undefined; readonly stopped: AbortSignal },
   ): Promise<number | { readonly lost: string }> {
     const { client, plan, report } = this.#parts;
     const { once } = plan;
@@ -281,7 +291,7 @@ class Run {
     if (stopSignal !== undefined) {
       // Many programs exit with 0 when they are signaled to stop, such as at shutdown, even if their work is
       // incomplete.
-      const text = `${name}: the command exited with 0 but was interrupted by ${stopSignal}, so ${noteText(once.note)} is not recorded as done`;
+      const text = `${name}: the command exited with 0 but was interrupted by ${stopSignal}, so ${formatNoteLine(once.note)} is not recorded as done`;
       report.warn("unnoted", text, { lock: name, signal: stopSignal });
       return signalExitCode(stopSignal);
     }
@@ -299,18 +309,18 @@ class Run {
    * Reports that the claim stays held. Another command of the same named holder may be working under it, so
    * only `holdfast release --as` releases it.
    */
-  #tellKept(name: string, session: ClientSession): void {
+  #reportKept(name: string, session: ClientSession): void {
     const leftMs = session.leftMs();
     const { as = "" } = this.#parts.options;
-    const text = `${name} remains held by ${printable(as)} for ${age(leftMs)}: release it with \`holdfast release --as ${quoted(as)}\``;
+    const text = `${name} remains held by ${printable(as)} for ${age(leftMs)}: release it with \`holdfast release --as ${shellQuote(as)}\``;
     this.#parts.report.info("kept", text, { lock: name, leftMs: Math.floor(leftMs) });
   }
 
-  #unprotected(why: string): number {
+  #reportUnprotected(why: string): number {
     const { plan, report } = this.#parts;
     const { name } = plan;
     const detail = `${name} was lost while the command was running, so it ran unprotected: ${why}`;
-    report.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail, facts: { lock: name } });
+    report.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail, fields: { lock: name } });
     return exitCodes.lost;
   }
 }

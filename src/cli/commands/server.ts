@@ -19,7 +19,7 @@ import type { Output } from "../output.ts";
 import { createServerLog } from "../server-log.ts";
 import { version } from "../version.ts";
 
-export interface NodeOptions extends ConfigOptions {
+export interface NodeCommandOptions extends ConfigOptions {
   readonly config: string;
   readonly id: string;
   readonly data: string;
@@ -35,7 +35,7 @@ export interface NodeOptions extends ConfigOptions {
 /**
  * Loads the cluster file. Throws ConfigError if it is invalid, or CliError (78) if it does not list the node.
  */
-export function loadNodeConfig(options: NodeOptions, output: Output): ClusterConfig {
+export function loadNodeConfig(options: NodeCommandOptions, output: Output): ClusterConfig {
   const flags = options.set ?? new Map();
   const { config, warnings } = loadClusterFile(options.config, { environment: process.env, flags });
   for (const warning of warnings) output.note("warning", `warning: ${warning}`);
@@ -47,7 +47,7 @@ export function loadNodeConfig(options: NodeOptions, output: Output): ClusterCon
   throw new CliError({ exitCode: exitCodes.configuration, code: "configuration", detail });
 }
 
-export async function init({ options, output }: Invocation<NodeOptions>): Promise<void> {
+export async function init({ options, output }: Invocation<NodeCommandOptions>): Promise<void> {
   const { clusterName } = loadNodeConfig(options, output);
   const { initDataDirectory } = await import("../../server/storage/data-directory.ts");
   const { config, id, data, join: joins = false, ifNeeded = false } = options;
@@ -73,7 +73,9 @@ export async function init({ options, output }: Invocation<NodeOptions>): Promis
     isUnattended: ifNeeded,
   });
   const next = `holdfast server --config ${config} --id ${id} --data ${data}`;
-  const then = joins ? `\nThe node then waits to join. Admit it through an existing member:\n  holdfast cluster add ${id}` : "";
+  const then = joins
+    ? `\nThe node then waits to join. Admit it through an existing member:\n  holdfast cluster add ${id}`
+    : "";
   output.line(
     { ...fields, incarnation, joins },
     `Initialized ${data} for node ${id}. Start it with:\n  ${next}${then}`,
@@ -87,7 +89,7 @@ type StopCause =
   | { readonly kind: "stop"; readonly why: string }
   | { readonly kind: "failed"; readonly failure: ServerFailure };
 
-export async function server({ options, output }: Invocation<NodeOptions>): Promise<void> {
+export async function server({ options, output }: Invocation<NodeCommandOptions>): Promise<void> {
   const config = loadNodeConfig(options, output);
   const log = createServerLog(output.format);
   const { startServer } = await import("../../server/server.ts");
@@ -132,7 +134,11 @@ function optimizeSooner(): void {
   if (process.versions.v8.startsWith("11.")) setFlagsFromString("--interrupt-budget=20000");
 }
 
-function watchForShutdown(options: NodeOptions, end: (cause: StopCause) => void, reload: () => void): void {
+function watchForShutdown(
+  options: NodeCommandOptions,
+  end: (cause: StopCause) => void,
+  reload: () => void,
+): void {
   process.on("SIGTERM", () => end({ kind: "stop", why: "SIGTERM" }));
   // Node.js does not preserve the ignored SIGHUP that `nohup` sets up, so detect `nohup` by the absence of a
   // terminal.

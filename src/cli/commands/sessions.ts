@@ -9,7 +9,7 @@ import { viewOf } from "../../clients/typescript/responses.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { usageError } from "../exit-codes.ts";
-import { type ApiResponse, ask, connect } from "../http-client.ts";
+import { type ApiResponse, callApi, connect } from "../http-client.ts";
 import { age } from "../messages.ts";
 import { sessionIdOf } from "../operands.ts";
 import { aligned, jsonOf, properties } from "../output.ts";
@@ -27,7 +27,7 @@ export async function create({ options, output }: Online<CreateOptions>): Promis
   const { id, ttl: ttlMs, lockDelay: lockDelayMs, label } = options;
   const sessionId = id === undefined ? randomBytes(16).toString("hex") : sessionIdOf(id, "");
   const body = { sessionId, ttlMs, lockDelayMs, label };
-  const response = await ask<SessionView>(options, { method: "POST", path: "/v1/sessions", body });
+  const response = await callApi<SessionView>(options, { method: "POST", path: "/v1/sessions", body });
   const { sessionRef: ref, ttlMs: granted } = response.body;
   output.data(response, properties({ session: sessionId, ref, ttl: age(granted) }));
 }
@@ -46,7 +46,7 @@ export async function show({ operands, options, output }: Online): Promise<void>
   const id = operands[0] ?? process.env["HOLDFAST_SESSION"] ?? "";
   if (!/^[A-Za-z0-9._~-]{1,64}$/.test(id))
     throw usageError("pass a session ID or ref, or set HOLDFAST_SESSION");
-  const response = await ask<SessionView>(options, { method: "GET", path: `/v1/sessions/${id}` });
+  const response = await callApi<SessionView>(options, { method: "GET", path: `/v1/sessions/${id}` });
   const { sessionRef, label, ttlMs, expiresInMs, lockDelayMs, createdAt, claims = [] } = response.body;
   const fields = {
     ref: sessionRef,
@@ -71,7 +71,7 @@ function claimRow(claim: ClaimView): readonly string[] {
 /** Closes a session cleanly, which releases its locks without a lock-delay. */
 export async function close({ operands, options, output }: Online): Promise<void> {
   const path = `/v1/sessions/${sessionIdOf(operands[0], "pass its ID")}`;
-  const response = await ask<Partial<EndedSessionView>>(options, { method: "DELETE", path });
+  const response = await callApi<Partial<EndedSessionView>>(options, { method: "DELETE", path });
   const { sessionRef, reason = "closed" } = response.body;
   output.data(response, `session ${sessionRef} ${reason}`);
 }
@@ -90,8 +90,7 @@ export async function kill(invocation: Online<KillOptions>): Promise<void> {
   const { operands, options, output } = invocation;
   const [ref = ""] = operands;
   if (options.ofToken !== undefined) {
-    if (ref !== "")
-      throw usageError("pass either a session ref or --of-token, not both");
+    if (ref !== "") throw usageError("pass either a session ref or --of-token, not both");
     return killOfToken(invocation, options.ofToken);
   }
   if (!/^[0-9a-f]{16}$/.test(ref))
@@ -102,7 +101,9 @@ export async function kill(invocation: Online<KillOptions>): Promise<void> {
   const before = await client.request({ method: "GET", path });
   const request = { method: "POST", path: `${path}:kill`, body: { reason, holderIsGone } } as const;
   const response = mustSucceed<EndedSessionView>(await client.request(request));
-  const availability = holderIsGone ? "\nIts locks become available after their lock-delay." : formatAvailability(before);
+  const availability = holderIsGone
+    ? "\nIts locks become available after their lock-delay."
+    : formatAvailability(before);
   output.data(response, `session ${response.body.sessionRef} killed${availability}`);
 }
 

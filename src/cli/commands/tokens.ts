@@ -2,7 +2,7 @@
 
 import { accessSync, chmodSync, constants, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { firstToken, type Role, roles } from "../../api/access.ts";
+import { type AccessRole, firstToken, roles } from "../../api/access.ts";
 import { isToken } from "../../api/tokens.ts";
 import type { TokenView, WhoamiView } from "../../api/types.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
@@ -11,7 +11,7 @@ import { problemOf } from "../../clients/typescript/responses.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { type ApiResponse, ask, connect, createHttpClient, type HttpClient } from "../http-client.ts";
+import { type ApiResponse, callApi, connect, createHttpClient, type HttpClient } from "../http-client.ts";
 import { table } from "../output.ts";
 
 export async function setToken({
@@ -37,7 +37,8 @@ export async function setToken({
     client.request({ method: "PUT", path: pathOf(name), body: { ...body, ...more } });
   let rawResponse = await put();
   // Older nodes reject this field, and always invalidate the old secret immediately.
-  if (rawResponse.status === 422 && oldSecretMs !== undefined) rawResponse = await put({ oldSecretMs: undefined });
+  if (rawResponse.status === 422 && oldSecretMs !== undefined)
+    rawResponse = await put({ oldSecretMs: undefined });
   // A freshly started cluster rejects tokens until it knows that all its members support them.
   for (let i = 0; problemOf(rawResponse).reason === "version" && i < triesMax; i++) {
     await sleep(250);
@@ -49,14 +50,20 @@ export async function setToken({
   output.data(response, options.to === undefined ? (token ?? "") : "");
   if (output.format !== "text") return;
   const permissions = granted.map(({ role, names }) => `${role} ${names}`).join(", ");
-  const shown = options.to === undefined ? "The secret is shown only once" : `The secret was written to ${options.to}`;
+  const shown =
+    options.to === undefined ? "The secret is shown only once" : `The secret was written to ${options.to}`;
   const secret = token === undefined ? "The secret is unchanged; rotate it with --new-secret" : shown;
   const bare = grantArgs.find((word) => word === "read" || word === "acquire" || word === "operate");
   if (bare !== undefined)
-    output.note("all-names", `${bare} without names applies to all of them: use ${bare}:billing/ to limit it to a prefix`);
+    output.note(
+      "all-names",
+      `${bare} without names applies to all of them: use ${bare}:billing/ to limit it to a prefix`,
+    );
   const { oldSecretUntil } = response.body;
   const old =
-    oldSecretUntil === undefined ? "" : ` The old secret stays valid until ${oldSecretUntil}; invalidate it immediately with --now.`;
+    oldSecretUntil === undefined
+      ? ""
+      : ` The old secret stays valid until ${oldSecretUntil}; invalidate it immediately with --now.`;
   output.note(
     "token",
     `Token ${name} grants: ${permissions}${until === undefined ? "" : `; expires ${until}`}. ${secret}.${old}`,
@@ -84,7 +91,9 @@ async function checkFile(file: string, name: string, client: HttpClient): Promis
     other === undefined
       ? ["a token that this cluster does not recognize", ", or delete this one if its token was deleted"]
       : [`token ${other}, not ${name}`, ""];
-  throw fileError(`${file} contains ${whose}; nothing was changed\nChoose another file with --to${orRemove}.`);
+  throw fileError(
+    `${file} contains ${whose}; nothing was changed\nChoose another file with --to${orRemove}.`,
+  );
 }
 
 /**
@@ -123,7 +132,7 @@ function writeSecret(file: string, token: string): void {
   }
 }
 
-function parseGrant(text: string): { readonly role: Role; readonly names: string } {
+function parseGrant(text: string): { readonly role: AccessRole; readonly names: string } {
   const colon = text.indexOf(":");
   const [word, names] = colon < 0 ? [text, "*"] : [text.slice(0, colon), text.slice(colon + 1)];
   const role = roles.find((one) => one === word && one !== "none");
@@ -134,7 +143,7 @@ function parseGrant(text: string): { readonly role: Role; readonly names: string
 }
 
 export async function listTokens({ options, output }: Online): Promise<void> {
-  const response = await ask<{ readonly items: readonly TokenView[] }>(options, {
+  const response = await callApi<{ readonly items: readonly TokenView[] }>(options, {
     method: "GET",
     path: "/v1/tokens",
   });
@@ -154,7 +163,7 @@ export async function deleteToken({ operands: [name = ""], options, output }: On
     const detail = `${firstToken} is the initial admin token and cannot be deleted\nTo invalidate it, run \`holdfast cert --config FILE --new-admin\` and copy the directories to the nodes.`;
     throw new CliError({ exitCode: exitCodes.failed, code: "not-found", detail });
   }
-  const response = await ask(options, { method: "DELETE", path: pathOf(name) });
+  const response = await callApi(options, { method: "DELETE", path: pathOf(name) });
   const ending = `To end them now, run \`holdfast session kill --of-token ${name} --reason TEXT\`.`;
   output.data(response, `deleted token ${name}; its sessions end when their leases expire\n${ending}`);
 }

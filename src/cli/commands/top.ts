@@ -5,7 +5,7 @@
 
 import type { ChangesView } from "../../api/types.ts";
 import { deriveController, sleep } from "../../clients/typescript/abort.ts";
-import { type Ask, askForChanges } from "../../clients/typescript/changes.ts";
+import { type LongPollGet, pollChanges } from "../../clients/typescript/changes.ts";
 import { viewOf } from "../../clients/typescript/responses.ts";
 import type { Online } from "../declare.ts";
 import { watchKeys } from "../dev/keys.ts";
@@ -14,8 +14,8 @@ import { connect, type HttpClient } from "../http-client.ts";
 import { age } from "../messages.ts";
 import type { Output } from "../output.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
-import { createLook, type Look, type Picture } from "../top/collect.ts";
-import { linesOf, objectOf } from "../top/draw.ts";
+import { type Collector, createCollector, type TopSample } from "../top/collect.ts";
+import { renderJson, renderLines } from "../top/draw.ts";
 
 export interface TopOptions {
   readonly interval: number;
@@ -37,36 +37,37 @@ export async function top({ operands, options, output }: Online<TopOptions>): Pr
   const isLive = options.once !== true && output.format === "text" && process.stdout.isTTY === true;
   const timeout = isLive ? Math.min(options.timeout, liveTimeoutMs) : options.timeout;
   const client = connect({ ...options, timeout });
-  const collect = createLook(client, operands[0]);
+  const collect = createCollector(client, operands[0]);
   return isLive ? watch(collect, client, options.interval) : once(collect, output);
 }
 
-async function once(collect: Look, output: Output): Promise<number> {
+async function once(collect: Collector, output: Output): Promise<number> {
   const sample = await collect(undefined);
-  const lines = linesOf(sample, {
+  const lines = renderLines(sample, {
     width: process.stdout.isTTY ? process.stdout.columns || 80 : Infinity,
     height: Infinity,
-    trouble: undefined,
-    foot: undefined,
+    failure: undefined,
+    footer: undefined,
   });
-  output.line(objectOf(sample), lines.join("\n"));
+  output.line(renderJson(sample), lines.join("\n"));
   if (sample.cluster.leader !== undefined) return exitCodes.ok;
   output.note("no-leader", "this node reports that the cluster has no leader");
   return exitCodes.unavailable;
 }
 
-async function watch(collect: Look, client: HttpClient, intervalMs: number): Promise<number> {
+async function watch(collect: Collector, client: HttpClient, intervalMs: number): Promise<number> {
   const stop = watchForStop();
   const { controller, release } = deriveController(stop.signal);
   const { signal } = controller;
-  const poll = (path: string, heldMs: number) => client.plain.request({ method: "GET", path, heldMs, signal });
-  let sample: Picture | undefined;
+  const poll = (path: string, heldMs: number) =>
+    client.plain.request({ method: "GET", path, heldMs, signal });
+  let sample: TopSample | undefined;
   let failure: string | undefined;
   const screen = openScreen(() => draw());
   const draw = (): void => {
     const { width, height } = screen;
     const footer = `refreshes at most every ${age(intervalMs)}; press q to quit`;
-    screen.show(linesOf(sample, { width, height, trouble: failure, foot: footer }));
+    screen.show(renderLines(sample, { width, height, failure, footer }));
   };
   const quit: StopReason = { signal: undefined, exitCode: exitCodes.ok };
   const releaseKeys = watchKeys({ q: () => controller.abort(quit) });
@@ -80,7 +81,8 @@ async function watch(collect: Look, client: HttpClient, intervalMs: number): Pro
         failure = asFailure(error).detail.split("\n")[0];
       }
       draw();
-      const isHealthy = failure === undefined && sample?.nodes.every(({ answers: isReachable }) => isReachable) === true;
+      const isHealthy =
+        failure === undefined && sample?.nodes.every(({ answers: isReachable }) => isReachable) === true;
       // Long-poll only while the cluster is healthy. Otherwise its state can change without any lock
       // changing.
       const changed = isHealthy && sample !== undefined && awaitChange(poll, sample).catch(() => undefined);
@@ -97,10 +99,10 @@ async function watch(collect: Look, client: HttpClient, intervalMs: number): Pro
 }
 
 /** Resolves when a new sample may differ from this one. Rates keep changing until they reach 0. */
-async function awaitChange(poll: Ask, { cluster, rates }: Picture): Promise<void> {
+async function awaitChange(poll: LongPollGet, { cluster, rates }: TopSample): Promise<void> {
   const isAtRest = rates !== undefined && rates.proposals + rates.reads + rates.refusals === 0;
   for (let isSame = true; isSame; ) {
-    const response = await askForChanges(poll, "prefix=", cluster.revision);
+    const response = await pollChanges(poll, "prefix=", cluster.revision);
     isSame = isAtRest && viewOf<ChangesView>(response)?.unchanged === true;
   }
 }

@@ -2,14 +2,14 @@
 
 import type { ChangesView } from "../../api/types.ts";
 import { deriveController } from "../../clients/typescript/abort.ts";
-import { follow, toldIn } from "../../clients/typescript/changes.ts";
-import { NoAnswer, unansweredText } from "../../clients/typescript/request-failures.ts";
+import { follow, orderedChanges } from "../../clients/typescript/changes.ts";
+import { formatNoResponse, NoResponse } from "../../clients/typescript/request-failures.ts";
 import { type RawResponse, viewOf } from "../../clients/typescript/responses.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { connect, unanswered } from "../http-client.ts";
-import { changeText } from "../messages.ts";
+import { connect, withOutageAdvice } from "../http-client.ts";
+import { formatChangeLine } from "../messages.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
 
 export interface WatchOptions {
@@ -28,7 +28,7 @@ export async function watch({ operands, options, output }: Online<WatchOptions>)
     prefix: operands[0] ?? "",
     since: options.since,
     signal,
-    ask: async (path, heldMs) => {
+    get: async (path, heldMs) => {
       // A node that was down may lack changes that other nodes still retain.
       const isEnough = (response: RawResponse): boolean => viewOf<ChangesView>(response)?.forgotten !== true;
       const response = await client.plain.request({ method: "GET", path, heldMs, signal, isEnough });
@@ -39,8 +39,8 @@ export async function watch({ operands, options, output }: Online<WatchOptions>)
       return response;
     },
     failed: (error) => {
-      if (!hasConnected || !(error instanceof NoAnswer)) throw unanswered(error);
-      if (!isOutageReported) output.note("silent", `${unansweredText(error)}; retrying`);
+      if (!hasConnected || !(error instanceof NoResponse)) throw withOutageAdvice(error);
+      if (!isOutageReported) output.note("silent", `${formatNoResponse(error)}; retrying`);
       isOutageReported = true;
     },
   });
@@ -48,7 +48,7 @@ export async function watch({ operands, options, output }: Online<WatchOptions>)
     const { forgotten, revision } = response;
     if (forgotten === true)
       output.note("missed", "some changes were missed: no node retains them anymore", { revision });
-    output.lines(toldIn(response), changeText);
+    output.lines(orderedChanges(response), formatChangeLine);
   }
   return (signal.reason as StopReason).exitCode;
 }

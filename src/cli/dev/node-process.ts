@@ -120,13 +120,13 @@ export class NodeProcess {
    * Polls the node's status. `leader` is undefined if the node knows of none, and `term` if the node did not
    * respond.
    */
-  async look() {
-    const [cluster, ready] = await Promise.all([this.#ask("/v1/cluster"), this.#ask("/readyz")]);
+  async pollStatus() {
+    const [cluster, ready] = await Promise.all([this.#get("/v1/cluster"), this.#get("/readyz")]);
     return { leader: cluster?.leader, term: cluster?.term, isReady: ready !== undefined };
   }
 
   /** Returns the response body, or undefined on an error or timeout. */
-  async #ask(path: string): Promise<Partial<ClusterView> | undefined> {
+  async #get(path: string): Promise<Partial<ClusterView> | undefined> {
     // Not `AbortSignal.timeout`: Node 20 may garbage-collect that signal, and the request to an unresponsive
     // node would then hang forever.
     const timeout = new AbortController();

@@ -18,15 +18,15 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removedAtTheEnd } from "../../server/snapshots/backup-file.ts";
+import { removeOnExit } from "../../server/snapshots/backup-file.ts";
 import { anchorFileName } from "../../server/storage/anchor.ts";
 import { storeDirectoryName } from "../../server/storage/data-directory.ts";
 import {
   type DataDirectoryError,
   failure,
+  formatStorageError,
   isEnvironmentError,
   isLocked,
-  storageErrorText,
 } from "../../server/storage/failure.ts";
 import { identityFileName } from "../../server/storage/identity.ts";
 import { openDatabase } from "../../server/storage/store-check.ts";
@@ -41,13 +41,13 @@ export interface TempDirectory {
  * Creates a temporary directory that only this user can read (`mkdtemp` ensures that), because the log
  * contains session IDs.
  */
-export function createWorkshop(): TempDirectory {
+export function createTempDirectory(): TempDirectory {
   let path: string | undefined;
   const remove = (): void => {
     if (path !== undefined) removeFolder(path);
   };
   // Register the cleanup first, or a signal right after the directory is created would leave it behind.
-  const unregister = removedAtTheEnd(remove);
+  const unregister = removeOnExit(remove);
   try {
     path = createFolder();
   } catch (error) {
@@ -87,7 +87,7 @@ function createFolder(): string {
   try {
     return mkdtempSync(join(tmpdir(), "holdfast-doctor-"));
   } catch (error) {
-    const what = `cannot create a temporary directory in ${tmpdir()} (TMPDIR): ${storageErrorText(error)}`;
+    const what = `cannot create a temporary directory in ${tmpdir()} (TMPDIR): ${formatStorageError(error)}`;
     throw failure("unusable", tmpdir(), what, error);
   }
 }
@@ -107,7 +107,7 @@ export async function checkNotHeld(path: string, tempDir: TempDirectory): Promis
     if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
     // On a read-only file system, no process can hold the lock. Errors other than environment errors come
     // from opening the empty directory, so the lock was free.
-    const text = storageErrorText(error).replaceAll(probe, join(path, storeDirectoryName));
+    const text = formatStorageError(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
       throw failure("unusable", path, `cannot use ${path}: ${text}`, error);
   }
@@ -139,15 +139,15 @@ function copyOne(from: string, to: string): void {
   try {
     cpSync(from, to, { recursive: true, dereference: true, mode: constants.COPYFILE_FICLONE });
   } catch (error) {
-    throw isRoomError(storageErrorText(error)) ? noRoom(storageErrorText(error)) : error;
+    throw isOutOfSpace(formatStorageError(error)) ? outOfSpaceError(formatStorageError(error)) : error;
   }
 }
 
-export function isRoomError(text: string): boolean {
+export function isOutOfSpace(text: string): boolean {
   return /no space left|quota exceeded|file too large/i.test(text);
 }
 
-export function noRoom(text: string): DataDirectoryError {
+export function outOfSpaceError(text: string): DataDirectoryError {
   const what = `not enough space for a copy of the store in ${tmpdir()} (TMPDIR): ${text}`;
   return failure("unusable", tmpdir(), what);
 }

@@ -4,7 +4,7 @@
  */
 
 import { unreachable } from "../../base/assert.ts";
-import { errorText } from "../../base/error-text.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 import { decodeCommand } from "../../core/codec/command.ts";
 import { entryBytes } from "../../core/codec/entry.ts";
 import type { Command } from "../../core/locks/commands.ts";
@@ -13,17 +13,17 @@ import { readConfiguration } from "../../core/raft/configuration.ts";
 import type { Configuration, Entry, EntryKind, LogIndex } from "../../core/raft/types.ts";
 import { refOf } from "../../server/frontend/handlers/request/session-ref.ts";
 import { openDatabase } from "../../server/storage/store-check.ts";
-import type { PlaceFacts, SnapshotFacts } from "./report.ts";
-import { placeOf, recordsOf, type SeenRecord } from "./survey.ts";
+import type { EntryPosition, SnapshotReport } from "./report.ts";
+import { entryPositionOf, recordsOf, type SeenRecord } from "./survey.ts";
 
 /** The first line is a LogHead, followed by one line per entry. */
 export type DumpLine = LogHead | DumpedEntry | UnreadableEntry;
 
 export interface LogHead {
   /** The log starts after this entry. Index 0 if nothing has been compacted yet. */
-  readonly boundary: PlaceFacts;
+  readonly boundary: EntryPosition;
   /** The latest snapshot recorded in the store. */
-  readonly snapshot?: PlaceFacts;
+  readonly snapshot?: EntryPosition;
 }
 
 interface DumpedEntry {
@@ -49,9 +49,9 @@ interface UnreadableEntry {
   readonly bytes: number;
 }
 
-export type ShownConfiguration = Pick<SnapshotFacts, "voters" | "outgoing" | "wished">;
+export type ShownConfiguration = Pick<SnapshotReport, "voters" | "outgoing" | "wished">;
 
-export const emptyHead: LogHead = { boundary: placeOf(emptyBoundary) };
+export const emptyHead: LogHead = { boundary: entryPositionOf(emptyBoundary) };
 
 /**
  * Yields the log's entries. `path` must be a copy of a store, because opening modifies it. Throws the
@@ -67,7 +67,7 @@ export async function* dumpLog(
     for await (const record of recordsOf(db, range)) {
       if (record.kind === "start") {
         const { boundary, last } = record.start;
-        head = { boundary: placeOf(boundary), snapshot: placeOf(last) };
+        head = { boundary: entryPositionOf(boundary), snapshot: entryPositionOf(last) };
       }
       const line = lineOf(record);
       if (line === undefined) continue;
@@ -99,7 +99,7 @@ function content({ kind, data }: Entry): Pick<DumpedEntry, "command" | "configur
   try {
     return { command: redactCommand(decodeCommand(data)) };
   } catch (error) {
-    return { undecodable: redactIds(errorText(error)) };
+    return { undecodable: redactIds(errorMessageOf(error)) };
   }
 }
 

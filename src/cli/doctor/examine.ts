@@ -8,38 +8,38 @@ import type { Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { assert } from "../../base/assert.ts";
-import { isSamePlace } from "../../core/raft/chain.ts";
+import { isSamePrefix } from "../../core/raft/chain.ts";
 import type { LogBoundary } from "../../core/raft/types.ts";
 import { anchorFileName } from "../../server/storage/anchor.ts";
-import { readSlots, type Slot } from "../../server/storage/anchor-slots.ts";
+import { type AnchorSlot, readSlots } from "../../server/storage/anchor-slots.ts";
 import {
-  checkRefusal,
-  refusalFileName,
+  checkNotRejected,
+  rejectionFileName,
   snapshotsDirectoryName,
   storeDirectoryName,
 } from "../../server/storage/data-directory.ts";
-import { asDirectoryError, DamageError, failure, storageErrorText } from "../../server/storage/failure.ts";
+import { asDirectoryError, DamageError, failure, formatStorageError } from "../../server/storage/failure.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import {
   checkNotHeld,
   copyDirectory,
   type DirectoryCopy,
   isDirectory,
-  isRoomError,
-  noRoom,
+  isOutOfSpace,
+  outOfSpaceError,
   type TempDirectory,
 } from "./copy.ts";
 import type {
-  AnchorFacts,
+  AnchorReport,
+  AnchorSlotReport,
   DoctorReport,
-  IdentityFacts,
-  Readable,
-  SlotFacts,
-  SnapshotFacts,
-  StoreFacts,
-  Verdict,
+  DoctorVerdict,
+  IdentityReport,
+  ReadResult,
+  SnapshotReport,
+  StoreReport,
 } from "./report.ts";
-import { type LookedAt, lookAtSnapshots } from "./snapshot-check.ts";
+import { type ExaminedSnapshot, examineSnapshots } from "./snapshot-check.ts";
 import type { StoreTask, TriedStart } from "./store-child.ts";
 import type { Survey } from "./survey.ts";
 
@@ -82,7 +82,7 @@ async function examineCopy(path: string, copy: DirectoryCopy): Promise<Examinati
   const clusterId = identity?.readable === true ? identity.clusterId : undefined;
   const snapshotsPath = join(path, snapshotsDirectoryName);
   const scope = clusterId === undefined ? undefined : { clusterId };
-  const { whole, unfinished } = await lookAtSnapshots(snapshotsPath, scope);
+  const { whole, unfinished } = await examineSnapshots(snapshotsPath, scope);
   const indexes = whole.map(({ index }) => index);
   const { tried, survey } = await tryStart(path, {
     copy: copy.path,
@@ -108,49 +108,55 @@ async function examineCopy(path: string, copy: DirectoryCopy): Promise<Examinati
 }
 
 /** Returns a component's details, or the reason it is unreadable. Returns undefined if it does not exist. */
-function readable<Details extends object>(read: () => Details | undefined): Readable<Details> | undefined {
+function readable<Details extends object>(read: () => Details | undefined): ReadResult<Details> | undefined {
   try {
     const details = read();
     return details && { readable: true, ...details };
   } catch (error) {
-    return { readable: false, why: storageErrorText(error) };
+    return { readable: false, why: formatStorageError(error) };
   }
 }
 
-function describeIdentity(path: string): IdentityFacts | undefined {
+function describeIdentity(path: string): IdentityReport | undefined {
   const identity = readIdentity(path);
   if (identity === undefined) return undefined;
   const { clusterName, name, incarnation, state, clusterId, founders: initialMembers } = identity;
   return { clusterName, name, incarnation, state, clusterId, founders: initialMembers };
 }
 
-function describeAnchor(path: string): AnchorFacts | undefined {
+function describeAnchor(path: string): AnchorReport | undefined {
   if (!existsSync(path)) return undefined;
   const slots = readSlots(readFileSync(path));
   const newest = slots.filter((slot) => slot !== undefined).sort((a, b) => b.sequence - a.sequence)[0];
   if (newest === undefined) throw new Error("neither anchor slot is valid");
   const { clusterId, memberId } = newest.state;
-  const shown = slots.map((slot): Readable<SlotFacts> => {
+  const shown = slots.map((slot): ReadResult<AnchorSlotReport> => {
     if (slot === undefined) return { readable: false, why: "torn or corrupt" };
     return { readable: true, ...describeSlot(slot) };
   });
   return { ...describeSlot(newest), clusterId, memberId, slots: shown };
 }
 
-function describeSlot({ state: { step, term, vote } }: Slot): SlotFacts {
+function describeSlot({ state: { step, term, vote } }: AnchorSlot): AnchorSlotReport {
   return { step, term, vote };
 }
 
-function describeStore(copy: DirectoryCopy, survey: Survey | undefined): Readable<StoreFacts> | undefined {
-  if (survey !== undefined) return { readable: true, ...survey.facts };
-  return copy.store !== undefined ? { readable: false, why: "reading the store crashes the process" } : undefined;
+function describeStore(copy: DirectoryCopy, survey: Survey | undefined): ReadResult<StoreReport> | undefined {
+  if (survey !== undefined) return { readable: true, ...survey.summary };
+  return copy.store !== undefined
+    ? { readable: false, why: "reading the store crashes the process" }
+    : undefined;
 }
 
 /** Checks a snapshot against the log, as startup does. */
-function describeSnapshot({ loaded, ...details }: LookedAt, survey: Survey | undefined): SnapshotFacts {
-  if (survey?.facts.step === undefined) return details;
-  const { boundary, snapshot } = survey.facts;
-  const isKnown = snapshot !== undefined && details.index >= boundary.index && details.index <= snapshot.index;
+function describeSnapshot(
+  { loaded, ...details }: ExaminedSnapshot,
+  survey: Survey | undefined,
+): SnapshotReport {
+  if (survey?.summary.step === undefined) return details;
+  const { boundary, snapshot } = survey.summary;
+  const isKnown =
+    snapshot !== undefined && details.index >= boundary.index && details.index <= snapshot.index;
   if (!isKnown) return { ...details, place: "unknown" };
   const place = details.index === snapshot.index ? "newest" : "older";
   if (loaded === undefined || isOfLog(loaded, survey)) return { ...details, place };
@@ -158,14 +164,14 @@ function describeSnapshot({ loaded, ...details }: LookedAt, survey: Survey | und
 }
 
 /** Returns true if the snapshot belongs to this log, or if a corrupt log lacks the entry needed to decide. */
-function isOfLog(last: LogBoundary, { places: positions, facts: details }: Survey): boolean {
+function isOfLog(last: LogBoundary, { positions, summary: details }: Survey): boolean {
   const held = positions.find(({ index }) => index === last.index);
-  return held === undefined ? details.faults.length > 0 : isSamePlace(held, last);
+  return held === undefined ? details.faults.length > 0 : isSamePrefix(held, last);
 }
 
-function refusalVerdictOf(path: string): Verdict | undefined {
+function refusalVerdictOf(path: string): DoctorVerdict | undefined {
   try {
-    checkRefusal(path);
+    checkNotRejected(path);
     return undefined;
   } catch (error) {
     const { code, exitCode, message } = asDirectoryError(path, error);
@@ -175,9 +181,9 @@ function refusalVerdictOf(path: string): Verdict | undefined {
 
 function readRefusalFile(path: string): string {
   try {
-    return readFileSync(join(path, refusalFileName), "utf8").trim();
+    return readFileSync(join(path, rejectionFileName), "utf8").trim();
   } catch (error) {
-    return storageErrorText(error);
+    return formatStorageError(error);
   }
 }
 
@@ -195,8 +201,8 @@ function unwritable(path: string): readonly string[] {
  * Warns about corruption that the trial start did not hit. Startup reads little of the log before the latest
  * snapshot.
  */
-function latentCorruption({ kind }: Verdict, survey: Survey | undefined): readonly string[] {
-  if (kind !== "sound" || survey === undefined || survey.facts.faults.length === 0) return [];
+function latentCorruption({ kind }: DoctorVerdict, survey: Survey | undefined): readonly string[] {
+  if (kind !== "sound" || survey === undefined || survey.summary.faults.length === 0) return [];
   return [
     "the log is corrupt in a section that is read only if the latest snapshot is unusable: check the disk",
   ];
@@ -207,7 +213,7 @@ function latentCorruption({ kind }: Verdict, survey: Survey | undefined): readon
  * crashed the child.
  */
 async function tryStart(path: string, task: StoreTask) {
-  const { lines, code, signal, talk: stderr } = await runStoreTask(task);
+  const { lines, code, signal, stderr } = await runStoreTask(task);
   assert(signal !== null || code === 0, "the trial start exits cleanly or by a signal", { talk: stderr });
   const own = restorePaths(path, task);
   const parseLine = <Parsed>(line: string): Parsed =>
@@ -216,8 +222,8 @@ async function tryStart(path: string, task: StoreTask) {
   const tried = first === undefined ? aborted(path, signal, own(stderr)) : parseLine<TriedStart>(first);
   // The disk that holds the copy is full. That says nothing about the original directory, which was only
   // read.
-  if (first !== undefined && tried.verdict.kind === "unusable" && isRoomError(tried.verdict.text))
-    throw noRoom((JSON.parse(first) as TriedStart).verdict.text);
+  if (first !== undefined && tried.verdict.kind === "unusable" && isOutOfSpace(tried.verdict.text))
+    throw outOfSpaceError((JSON.parse(first) as TriedStart).verdict.text);
   return { tried, survey: second === undefined ? undefined : parseLine<Survey>(second) };
 }
 
@@ -248,7 +254,7 @@ interface ChildResult {
   /** The exit code, or 0 if the process is still running. */
   readonly code: number | null;
   readonly signal: string | null;
-  readonly talk: string;
+  readonly stderr: string;
 }
 
 let idle: ChildProcessWithoutNullStreams | undefined;
@@ -274,11 +280,11 @@ function runStoreTask(task: StoreTask): Promise<ChildResult> {
       child.off("error", reject).off("close", close);
       setRef(child, false);
       idle = child;
-      resolve({ lines: lines(), code: 0, signal: null, talk: stderr });
+      resolve({ lines: lines(), code: 0, signal: null, stderr });
     };
     const onStderr = (text: string): void => void (stderr += text);
     const close = (code: number | null, signal: string | null): void =>
-      resolve({ lines: lines(), code, signal, talk: stderr });
+      resolve({ lines: lines(), code, signal, stderr });
     child.stdout.on("data", onStdout);
     child.stderr.on("data", onStderr);
     child.on("error", reject).on("close", close);

@@ -8,14 +8,14 @@ import type { DataDirectoryCode } from "../../server/storage/failure.ts";
 
 export interface DoctorReport {
   readonly path: string;
-  readonly verdict: Verdict;
+  readonly verdict: DoctorVerdict;
   /** Warnings that startup would log before continuing, and anything that `doctor` could not verify. */
   readonly warnings: readonly string[];
-  readonly identity?: Readable<IdentityFacts> | undefined;
-  readonly anchor?: Readable<AnchorFacts> | undefined;
-  readonly store?: Readable<StoreFacts> | undefined;
+  readonly identity?: ReadResult<IdentityReport> | undefined;
+  readonly anchor?: ReadResult<AnchorReport> | undefined;
+  readonly store?: ReadResult<StoreReport> | undefined;
   /** The complete snapshot files in index order, including corrupt ones. */
-  readonly snapshots: readonly SnapshotFacts[];
+  readonly snapshots: readonly SnapshotReport[];
   /**
    * Partial files from a snapshot transfer or from snapshot creation. Startup resumes the former and deletes
    * the latter.
@@ -29,47 +29,47 @@ export interface DoctorReport {
  * The result of a trial start. The node starts on `sound` and `new`. Any other kind is a failure, with the
  * node's own message and exit code.
  */
-export interface Verdict {
+export interface DoctorVerdict {
   readonly kind: "sound" | "new" | DataDirectoryCode;
   readonly exitCode: number;
   /** The first line says what happened; any further lines say what to do. */
   readonly text: string;
 }
 
-export type Readable<Details> =
+export type ReadResult<Details> =
   | ({ readonly readable: true } & Details)
   | { readonly readable: false; readonly why: string };
 
-export type IdentityFacts = Pick<
+export type IdentityReport = Pick<
   Identity,
   "clusterName" | "name" | "incarnation" | "state" | "clusterId" | "founders"
 >;
 
 /** The anchor's contents, taken from its newest slot. */
-export interface AnchorFacts extends SlotFacts {
+export interface AnchorReport extends AnchorSlotReport {
   readonly clusterId: string;
   readonly memberId: string;
   /** Both slots, in file order. */
-  readonly slots: readonly Readable<SlotFacts>[];
+  readonly slots: readonly ReadResult<AnchorSlotReport>[];
 }
 
-export interface SlotFacts {
+export interface AnchorSlotReport {
   readonly step: number;
   readonly term: number;
   readonly vote?: string | undefined;
 }
 
 /** Everything that could be read from the store. `faults` lists what is missing or unreadable. */
-export interface StoreFacts {
+export interface StoreReport {
   readonly step?: number | undefined;
   readonly term?: number | undefined;
   readonly vote?: string | undefined;
   /** The log starts after this entry. */
-  readonly boundary: PlaceFacts;
+  readonly boundary: EntryPosition;
   /** The latest snapshot recorded in the store. */
-  readonly snapshot?: PlaceFacts | undefined;
-  readonly first?: PlaceFacts | undefined;
-  readonly last?: PlaceFacts | undefined;
+  readonly snapshot?: EntryPosition | undefined;
+  readonly first?: EntryPosition | undefined;
+  readonly last?: EntryPosition | undefined;
   readonly entries: number;
   /** Total size of the entries, as counted against `node.logBytes`. */
   readonly logBytes: number;
@@ -83,9 +83,9 @@ export interface StoreFacts {
 }
 
 /** An entry's position, without its data. `time` is cluster time in milliseconds. */
-export type PlaceFacts = LogBoundary;
+export type EntryPosition = LogBoundary;
 
-export interface SnapshotFacts {
+export interface SnapshotReport {
   readonly file: string;
   readonly index: number;
   readonly bytes: number;
@@ -115,5 +115,5 @@ interface RefusedFileReport {
    * The verdict if that file is ignored. `sound` proves nothing, because the startup that found the
    * corruption may have erased the evidence.
    */
-  readonly without: Verdict;
+  readonly without: DoctorVerdict;
 }

@@ -23,15 +23,15 @@ import { BackupError, receiveBackup } from "../../server/snapshots/backup-file.t
 import { snapshotsDirectoryName } from "../../server/storage/data-directory.ts";
 import { DamageError } from "../../server/storage/failure.ts";
 import { openDatabase } from "../../server/storage/store-check.ts";
-import { misfitOf } from "../../server/storage/store-reader.ts";
+import { discontinuityOf } from "../../server/storage/store-reader.ts";
 import type { Examination } from "./examine.ts";
-import type { IdentityFacts } from "./report.ts";
+import type { IdentityReport } from "./report.ts";
 import { loadSnapshot } from "./snapshot-check.ts";
 import { startAs } from "./start.ts";
 import { recordsOf } from "./survey.ts";
 
 /** A directory and the state that can be recovered from it. */
-export interface Found extends Examination {
+export interface RecoverySource extends Examination {
   /** The last recoverable entry. Undefined if nothing can be recovered. */
   readonly last: Pick<LogBoundary, "index" | "term"> | undefined;
   /** The verified part of a directory that a node would not start from. */
@@ -42,7 +42,7 @@ export interface Found extends Examination {
  * Determines what can be recovered from a directory. Rejects with BackupError if only a newer release can
  * read it.
  */
-export async function lookFor(examination: Examination): Promise<Found> {
+export async function findRecoverable(examination: Examination): Promise<RecoverySource> {
   const { verdict, store } = examination.report;
   if (verdict.kind === "new") return { ...examination, last: undefined, remains: undefined };
   if (verdict.kind !== "sound") {
@@ -59,8 +59,8 @@ export async function lookFor(examination: Examination): Promise<Found> {
  * Returns the directory with the most up-to-date log, or undefined if nothing can be recovered from any of
  * them.
  */
-export function furthest(found: readonly Found[]): Found | undefined {
-  return found.reduce<Found | undefined>((best, one) => {
+export function mostUpToDate(found: readonly RecoverySource[]): RecoverySource | undefined {
+  return found.reduce<RecoverySource | undefined>((best, one) => {
     const [a, b] = [best?.last, one.last];
     if (b === undefined) return best;
     return a === undefined || b.term > a.term || (b.term === a.term && b.index > a.index) ? one : best;
@@ -71,7 +71,7 @@ export function furthest(found: readonly Found[]): Found | undefined {
  * Writes the state as of the last entry of `best` to `path`. Rejects with DamageError, BackupError or a
  * system error.
  */
-export async function salvage(best: Found, found: readonly Found[], path: string) {
+export async function salvage(best: RecoverySource, found: readonly RecoverySource[], path: string) {
   const { clusterId = "" } = identityOf(best) ?? {};
   const { state, last, configuration } = best.remains ?? (await replayLog(best));
   if (state.settings === undefined)
@@ -90,7 +90,7 @@ export async function salvage(best: Found, found: readonly Found[], path: string
 }
 
 /** Returns the state that a node would have after starting and applying its entire log. */
-async function replayLog(found: Found): Promise<Replay> {
+async function replayLog(found: RecoverySource): Promise<Replay> {
   const { copy, report } = found;
   const { clusterName = "", name = "", founders: initialMembers = {} } = identityOf(found) ?? {};
   const snapshotsPath = join(report.path, snapshotsDirectoryName);
@@ -108,7 +108,7 @@ async function replayLog(found: Found): Promise<Replay> {
   }
 }
 
-function identityOf({ report: { identity } }: Found): IdentityFacts | undefined {
+function identityOf({ report: { identity } }: RecoverySource): IdentityReport | undefined {
   return identity?.readable === true ? identity : undefined;
 }
 
@@ -172,7 +172,7 @@ async function* entriesAfter(storeCopy: string, last: LogBoundary): AsyncGenerat
     for await (const record of recordsOf(db, { from: last.index + 1, to: Number.MAX_SAFE_INTEGER })) {
       if (record.kind === "unreadable" && record.index !== undefined) return;
       if (record.kind !== "entry") continue;
-      if (misfitOf(before, record.entry) !== undefined) return;
+      if (discontinuityOf(before, record.entry) !== undefined) return;
       yield record.entry;
       before = record.entry;
     }

@@ -10,12 +10,12 @@ import {
   SnapshotReader,
   type SnapshotScope,
 } from "../../server/node/snapshot-reader.ts";
-import { storageErrorText } from "../../server/storage/failure.ts";
+import { formatStorageError } from "../../server/storage/failure.ts";
 import { shownConfiguration } from "./dump.ts";
-import type { SnapshotFacts } from "./report.ts";
+import type { SnapshotReport } from "./report.ts";
 
 /** The details of one snapshot, before it is checked against the log. */
-export type LookedAt = Omit<SnapshotFacts, "place"> & {
+export type ExaminedSnapshot = Omit<SnapshotReport, "place"> & {
   readonly loaded: LoadedSnapshot["last"] | undefined;
 };
 
@@ -25,12 +25,12 @@ const readOptions = { highWaterMark: 256 * 1024 };
  * Examines all snapshots in a directory. `scope` is the cluster that they should belong to; if it is
  * undefined, each file's own header is used.
  */
-export async function lookAtSnapshots(path: string, scope: SnapshotScope | undefined) {
+export async function examineSnapshots(path: string, scope: SnapshotScope | undefined) {
   const names = namesIn(path);
   const unfinished = names
     .filter((name) => /\.(part|tmp)$/.test(name))
     .map((file) => ({ file, bytes: statSync(join(path, file)).size }));
-  const whole: LookedAt[] = [];
+  const whole: ExaminedSnapshot[] = [];
   for (const file of names) {
     const index = /^(\d{1,16})\.snap$/.exec(file)?.[1];
     if (index !== undefined) whole.push(await examineSnapshot(join(path, file), Number(index), scope));
@@ -47,11 +47,15 @@ function namesIn(path: string): readonly string[] {
   }
 }
 
-async function examineSnapshot(path: string, index: LogIndex, scope: SnapshotScope | undefined): Promise<LookedAt> {
+async function examineSnapshot(
+  path: string,
+  index: LogIndex,
+  scope: SnapshotScope | undefined,
+): Promise<ExaminedSnapshot> {
   const file = basename(path);
   let bytes = 0;
   let header: SnapshotHeader | undefined;
-  const described = (): Partial<SnapshotFacts> => {
+  const described = (): Partial<SnapshotReport> => {
     if (header === undefined) return {};
     const { term, time } = header.last;
     return { term, time, ...shownConfiguration(header.configuration.configuration) };
@@ -62,7 +66,7 @@ async function examineSnapshot(path: string, index: LogIndex, scope: SnapshotSco
     const { last, state } = await loadSnapshot(path, scope ?? header ?? { clusterId: "" }, index);
     return { file, index, bytes, whole: true, ...described(), stateHash: stateHash(state), loaded: last };
   } catch (error) {
-    const why = error instanceof SnapshotDamage ? error.message : storageErrorText(error);
+    const why = error instanceof SnapshotDamage ? error.message : formatStorageError(error);
     return { file, index, bytes, whole: false, why, ...described(), loaded: undefined };
   }
 }

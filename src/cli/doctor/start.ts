@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { NewerFormatError } from "../../core/codec/entry.ts";
 import {
-  entriesBefore,
+  entriesBeforeSnapshot,
   loadStart,
   type StartLoad,
   type StartState,
@@ -19,7 +19,7 @@ import {
 import { DamageError } from "../../server/storage/failure.ts";
 import { openSnapshotFiles } from "../../server/storage/snapshot-files.ts";
 
-export type Started =
+export type TrialStart =
   | { readonly directory: NewDirectory; readonly start: undefined }
   | { readonly directory: FoundedDirectory; readonly start: StartState };
 
@@ -30,10 +30,10 @@ export type Started =
 export async function startAs(
   target: Pick<Parameters<typeof openDataDirectory>[0], "path" | "expect">,
   snapshotsPath: string,
-): Promise<Started> {
+): Promise<TrialStart> {
   const files = readOnlyFiles(snapshotsPath);
   try {
-    return await startWith(target, files, entriesBefore);
+    return await startWith(target, files, entriesBeforeSnapshot);
   } finally {
     await files.close();
   }
@@ -43,7 +43,7 @@ async function startWith(
   target: Parameters<typeof startAs>[0],
   files: SnapshotFiles,
   before: number,
-): Promise<Started> {
+): Promise<TrialStart> {
   const directory = await openDataDirectory({ ...target, entriesBefore: before });
   if (directory.kind === "new") return { directory, start: undefined };
   const scope = { clusterId: directory.identity.clusterId ?? "" };

@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import type { LogIndex } from "../../core/raft/types.ts";
 import { asDirectoryError } from "../../server/storage/failure.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
-import type { Verdict } from "./report.ts";
+import type { DoctorVerdict } from "./report.ts";
 import { startAs } from "./start.ts";
 import { type Survey, surveyStore } from "./survey.ts";
 
@@ -25,7 +25,7 @@ export interface StoreTask {
 
 /** The result of a trial start. Its messages refer to the path of the copy. */
 export interface TriedStart {
-  readonly verdict: Verdict;
+  readonly verdict: DoctorVerdict;
   /** Warnings that startup would log before continuing. */
   readonly warnings: readonly string[];
 }

@@ -8,22 +8,22 @@ import { join } from "node:path";
 import { decodeEntry } from "../../core/codec/entry.ts";
 import { emptyBoundary } from "../../core/raft/chain.ts";
 import type { Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
-import { storageErrorText } from "../../server/storage/failure.ts";
+import { formatStorageError } from "../../server/storage/failure.ts";
 import { checkLevelLogs, type TornFiles } from "../../server/storage/level-log.ts";
 import { decodeHead, decodeKey, decodeStart, type LogStart } from "../../server/storage/records.ts";
 import { openDatabase, readComplaints, type StoreDatabase } from "../../server/storage/store-check.ts";
-import { misfitOf } from "../../server/storage/store-reader.ts";
-import type { PlaceFacts, SlotFacts, StoreFacts } from "./report.ts";
+import { discontinuityOf } from "../../server/storage/store-reader.ts";
+import type { AnchorSlotReport, EntryPosition, StoreReport } from "./report.ts";
 
 export interface Survey {
-  readonly facts: StoreFacts;
+  readonly summary: StoreReport;
   /** The positions of the entries at the requested indexes. */
-  readonly places: readonly LogBoundary[];
+  readonly positions: readonly LogBoundary[];
 }
 
 /** One decoded store record. An entry's data is a view that is valid only until the next record. */
 export type SeenRecord =
-  | { readonly kind: "head"; readonly facts: SlotFacts }
+  | { readonly kind: "head"; readonly head: AnchorSlotReport }
   | { readonly kind: "start"; readonly start: LogStart }
   | { readonly kind: "entry"; readonly entry: Entry; readonly bytes: number }
   /** An entry that was not requested or has been compacted. It is not decoded. */
@@ -41,15 +41,15 @@ const faultsMax = 5;
 export async function surveyStore(path: string, indexes: readonly LogIndex[]): Promise<Survey> {
   const faults: string[] = [];
   const positions: LogBoundary[] = [];
-  const seen: { head?: SlotFacts; start?: LogStart; first?: LogBoundary; last?: LogBoundary } = {};
+  const seen: { head?: AnchorSlotReport; start?: LogStart; first?: LogBoundary; last?: LogBoundary } = {};
   const counts = { entries: 0, logBytes: 0, unreadable: 0 };
   /** The previous entry, or the start of the log. */
-  let before: Parameters<typeof misfitOf>[0] = emptyBoundary;
+  let before: Parameters<typeof discontinuityOf>[0] = emptyBoundary;
   let torn: TornFiles = [];
   let complaints: readonly string[] = [];
   const fileBytes = bytesBelow(path);
   const take = (record: SeenRecord): void => {
-    if (record.kind === "head") seen.head = record.facts;
+    if (record.kind === "head") seen.head = record.head;
     else if (record.kind === "start") {
       seen.start = record.start;
       before = record.start.boundary;
@@ -57,10 +57,10 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
       if (++counts.unreadable <= faultsMax) faults.push(record.why);
       if (record.index !== undefined) before = { index: record.index };
     } else if (record.kind === "entry") {
-      const misfit = misfitOf(before, record.entry);
+      const misfit = discontinuityOf(before, record.entry);
       if (misfit !== undefined && faults.length < 2 * faultsMax) faults.push(misfit);
       before = record.entry;
-      const position = placeOf(record.entry);
+      const position = entryPositionOf(record.entry);
       seen.last = position;
       seen.first ??= position;
       counts.entries++;
@@ -69,7 +69,7 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
     }
   };
   const collectErrors = (step: () => Promise<void>): Promise<void> =>
-    step().catch((error: unknown) => void faults.push(storageErrorText(error)));
+    step().catch((error: unknown) => void faults.push(formatStorageError(error)));
 
   await collectErrors(async () => void (torn = checkLevelLogs(path)));
   await collectErrors(async () => {
@@ -84,12 +84,12 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
   const { entries, logBytes, unreadable } = counts;
   if (unreadable > faultsMax) faults.push(`${unreadable - faultsMax} more records are unreadable`);
   const { head, start, first, last } = seen;
-  const boundary = placeOf(start?.boundary ?? emptyBoundary);
+  const boundary = entryPositionOf(start?.boundary ?? emptyBoundary);
   if (indexes.includes(boundary.index)) positions.push(boundary);
-  const summary: StoreFacts = {
+  const summary: StoreReport = {
     ...head,
     boundary,
-    snapshot: start?.last && placeOf(start.last),
+    snapshot: start?.last && entryPositionOf(start.last),
     first,
     last,
     entries,
@@ -99,7 +99,7 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
     complaints: [...complaints],
     faults,
   };
-  return { facts: summary, places: positions };
+  return { summary, positions };
 }
 
 /**
@@ -133,7 +133,7 @@ function recordOf(
     if (decoded.kind === "head") {
       const { step, hardState } = decodeHead(value);
       const { currentTerm: term, votedFor: vote } = hardState;
-      return { kind: "head", facts: { step, term, vote } };
+      return { kind: "head", head: { step, term, vote } };
     }
     if (decoded.index < range.from || decoded.index > range.to) return { kind: "ignored" };
     index = decoded.index;
@@ -141,12 +141,12 @@ function recordOf(
     if (entry.index === index) return { kind: "entry", entry, bytes };
     return { kind: "unreadable", index, bytes, why: `entry ${entry.index} is stored at index ${index}` };
   } catch (error) {
-    const why = `${index === undefined ? "" : `entry ${index}: `}${storageErrorText(error)}`;
+    const why = `${index === undefined ? "" : `entry ${index}: `}${formatStorageError(error)}`;
     return { kind: "unreadable", index, bytes, why };
   }
 }
 
-export function placeOf({ index, term, time, chain }: LogBoundary): PlaceFacts {
+export function entryPositionOf({ index, term, time, chain }: LogBoundary): EntryPosition {
   return { index, term, time, chain };
 }
 

@@ -7,16 +7,16 @@ import { randomBytes } from "node:crypto";
 import type { ClusterView } from "../../api/types.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
-import { Others, type Read } from "./holders.ts";
+import { type ClusterRead, HolderLookup } from "./holders.ts";
 import { Holdings, type HoldingsOptions } from "./holdings.ts";
-import type { Things } from "./lock-names.ts";
+import type { ResourceResolver } from "./lock-names.ts";
 import { cloneName } from "./repository.ts";
-import { type Agent, type Cluster, hasAnything } from "./tools.ts";
+import { type Agent, type ClusterAddress, holdsOrAwaits } from "./tools.ts";
 
 export interface AgentsOptions extends Pick<Agent, "explain">, Omit<HoldingsOptions, "agent"> {
   readonly holdfast: Holdfast;
-  readonly things: Things;
-  readonly read: Read;
+  readonly resolver: ResourceResolver;
+  readonly read: ClusterRead;
 }
 
 /** The longest that a response waits for the cluster's name. */
@@ -25,7 +25,7 @@ const clusterTimeoutMs = 2_000;
 export class Agents {
   readonly #options: AgentsOptions;
   readonly #agents = new Map<string, Agent>();
-  #isClusterTold = false;
+  #isClusterReported = false;
 
   constructor(options: AgentsOptions) {
     this.#options = options;
@@ -39,7 +39,7 @@ export class Agents {
     if (name !== "") return this.#agents.get(name) ?? this.#create(name, name);
     const assignedName = `agent-${randomBytes(3).toString("hex")}`;
     const agent = this.#create(assignedName, this.#freeLabel());
-    const isBusy = (other: Agent): boolean => other.holdings !== agent.holdings && hasAnything(other);
+    const isBusy = (other: Agent): boolean => other.holdings !== agent.holdings && holdsOrAwaits(other);
     return {
       ...agent,
       newcomer: {
@@ -48,7 +48,7 @@ export class Agents {
         leave: async () => {
           this.#agents.delete(assignedName);
           const { holdings } = agent;
-          const resources = [...holdings.held.map(({ thing: resource }) => resource), ...holdings.awaited];
+          const resources = [...holdings.held.map(({ resource }) => resource), ...holdings.awaited];
           await Promise.all(resources.map((resource) => holdings.release(resource).catch(() => undefined)));
         },
       },
@@ -59,13 +59,13 @@ export class Agents {
    * The label is visible to other clients. An assigned name must not be, because it authenticates the caller.
    */
   #create(name: string, label: string): Agent {
-    const { holdfast, things: resolver, read, explain } = this.#options;
+    const { holdfast, resolver, read, explain } = this.#options;
     const holdings = new Holdings(holdfast, {
       ...this.#options,
       agent: label,
       clone: cloneName(resolver.root),
     });
-    const others = new Others({ read, things: resolver, holdings });
+    const others = new HolderLookup({ read, resolver, holdings });
     const agent = { holdings, others, resolver, explain, cluster: () => this.#cluster() };
     this.#agents.set(name, agent);
     return agent;
@@ -84,9 +84,9 @@ export class Agents {
   }
 
   /** Returns the cluster's name and address on the first call only. */
-  async #cluster(): Promise<Cluster | undefined> {
-    if (this.#isClusterTold) return undefined;
-    this.#isClusterTold = true;
+  async #cluster(): Promise<ClusterAddress | undefined> {
+    if (this.#isClusterReported) return undefined;
+    this.#isClusterReported = true;
     const view = this.#options.read<ClusterView>("/v1/cluster").catch(() => undefined);
     const { name, node, members } = (await Promise.race([view, sleep(clusterTimeoutMs)])) ?? {};
     const address = members?.find(({ id }) => id === node)?.http;

@@ -10,8 +10,8 @@ import { RefusedError } from "../../clients/typescript/errors.ts";
 import { machineHost, randomHex } from "../../clients/typescript/host.ts";
 import { closeNamed, namedSessionId } from "../../clients/typescript/named-session.ts";
 import { problemOf, viewOf } from "../../clients/typescript/responses.ts";
-import type { Others, Situation } from "./holders.ts";
-import type { Thing } from "./lock-names.ts";
+import type { HolderLookup, ResourceStatus } from "./holders.ts";
+import type { AgentResource } from "./lock-names.ts";
 
 export interface EditLocksOptions {
   readonly name: string;
@@ -21,23 +21,23 @@ export interface EditLocksOptions {
   readonly ttlMs: number;
   /** Details of the edit that other clients can read. */
   readonly metadata: Readonly<Record<string, string>>;
-  readonly others: Others;
+  readonly others: HolderLookup;
   /** Sends a request. Rejects if no node responds. */
-  readonly ask: (request: ApiRequest) => Promise<ApiResponse>;
+  readonly send: (request: ApiRequest) => Promise<ApiResponse>;
   /** The timeout of one request. */
   readonly timeoutMs: number;
 }
 
 /** Why an edit is blocked. */
-export type Refusal =
-  | { readonly kind: "taken"; readonly thing: Thing; readonly situation: Situation }
+export type EditRejection =
+  | { readonly kind: "taken"; readonly resource: AgentResource; readonly situation: ResourceStatus }
   /**
    * The cluster rejected the claim but there is no holder to report, for example during a directory's
    * lock-delay.
    */
   | {
       readonly kind: "unavailable";
-      readonly files: readonly Thing[];
+      readonly files: readonly AgentResource[];
       readonly availableInMs: number | undefined;
     }
   /** An operator revoked the agent's locks. Reported once. */
@@ -61,7 +61,7 @@ export class EditLocks {
    * Locks the files, or renews the agent's existing locks. Returns undefined if the agent may edit all of
    * them. Rejects with RefusedError if the cluster rejects the request itself.
    */
-  async take(files: readonly Thing[]): Promise<Refusal | undefined> {
+  async take(files: readonly AgentResource[]): Promise<EditRejection | undefined> {
     const note = await this.#open();
     if (note !== undefined) return { kind: "ended", note };
     for (const batch of batchesOf(files)) {
@@ -76,7 +76,7 @@ export class EditLocks {
    * killed.
    */
   async #open(): Promise<string | undefined> {
-    const { ask: send, name, label, ttlMs } = this.#options;
+    const { send, name, label, ttlMs } = this.#options;
     // No lock-delay is needed: a dead agent has no in-flight writes to local files.
     const body = { sessionId: this.#sessionId, ttlMs, lockDelayMs: 0, label };
     const open = (): Promise<ApiResponse> => send({ method: "POST", path: "/v1/sessions", body });
@@ -95,13 +95,13 @@ export class EditLocks {
    * Locks all files atomically, so that a blocked edit holds nothing. A conflict blocks the edit unless it is
    * caused solely by the agent's own holds.
    */
-  async #takeAll(files: readonly Thing[], tries = 1): Promise<Refusal | undefined> {
+  async #takeAll(files: readonly AgentResource[], tries = 1): Promise<EditRejection | undefined> {
     const response = await this.#claim(files);
     if (response === undefined) return undefined;
     const { code, availableInMs } = problemOf(response);
-    if (code === "claim-lost") return { kind: "ended", note: await this.#giveUp().catch(() => "") };
+    if (code === "claim-lost") return { kind: "ended", note: await this.#releaseAll().catch(() => "") };
     if (response.status !== 423 && code !== "deadlock") throw new RefusedError(problemOf(response));
-    const unexplained: Refusal = {
+    const unexplained: EditRejection = {
       kind: "unavailable",
       files,
       availableInMs: typeof availableInMs === "number" ? availableInMs : undefined,
@@ -118,10 +118,10 @@ export class EditLocks {
    * through a tool.
    */
   async #takeRest(
-    files: readonly Thing[],
+    files: readonly AgentResource[],
     tries: number,
-    unexplained: Refusal,
-  ): Promise<Refusal | undefined> {
+    unexplained: EditRejection,
+  ): Promise<EditRejection | undefined> {
     const found = await Promise.all(
       files.map(async (resource) => ({ resource, situation: await this.#options.others.around(resource) })),
     );
@@ -130,14 +130,16 @@ export class EditLocks {
       ({ situation: { others, freeInMs } }) => others.length > 0 || freeInMs !== undefined,
     );
     if (taken !== undefined) return { kind: "taken", ...taken };
-    const missing = rest.flatMap(({ resource, situation }) => (situation.isOwnInside === true ? [] : resource));
+    const missing = rest.flatMap(({ resource, situation }) =>
+      situation.isOwnInside === true ? [] : resource,
+    );
     if (missing.length < files.length) return this.#takeAll(missing, tries);
     return tries < triesMax ? this.#takeAll(files, tries + 1) : unexplained;
   }
 
   /** Returns undefined if the named holder now holds the files, and otherwise the error response. */
-  async #claim(files: readonly Thing[]): Promise<ApiResponse | undefined> {
-    const { ask: send, timeoutMs, name: owner, metadata } = this.#options;
+  async #claim(files: readonly AgentResource[]): Promise<ApiResponse | undefined> {
+    const { send, timeoutMs, name: owner, metadata } = this.#options;
     const claims = createClaims({ requests: { request: send }, host: machineHost, timeoutMs });
     const names = new Set(files.map(({ lock }) => lock));
     const folders = new Set(files.flatMap(({ above }) => above).filter((folder) => !names.has(folder)));
@@ -172,8 +174,8 @@ export class EditLocks {
    * Releases all locks and returns the reason given by the operator who revoked one. Until then the cluster
    * keeps the revoked lock unavailable, because the agent might still be using it.
    */
-  async #giveUp(): Promise<string> {
-    const { ask: send, name } = this.#options;
+  async #releaseAll(): Promise<string> {
+    const { send, name } = this.#options;
     const response = await send({ method: "GET", path: `/v1/sessions/${this.#sessionId}` });
     const { ended = [] } = viewOf<SessionView>(response) ?? {};
     await closeNamed(send, name);
@@ -182,8 +184,8 @@ export class EditLocks {
 }
 
 /** Splits the files into batches that each fit into one claim, together with their parent directories. */
-function batchesOf(files: readonly Thing[]): readonly (readonly Thing[])[] {
-  const batches: Thing[][] = [];
+function batchesOf(files: readonly AgentResource[]): readonly (readonly AgentResource[])[] {
+  const batches: AgentResource[][] = [];
   let locks = new Set<string>();
   for (const file of files) {
     const needed = [file.lock, ...file.above];

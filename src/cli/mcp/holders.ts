@@ -6,14 +6,14 @@ import { encodeLockName } from "../../api/names.ts";
 import type { HolderView, ListView, LockView } from "../../api/types.ts";
 import { canShareFiles, editorOf } from "./agent-names.ts";
 import type { Holdings } from "./holdings.ts";
-import type { Thing, Things } from "./lock-names.ts";
+import type { AgentResource, ResourceResolver } from "./lock-names.ts";
 import { plain, quoted } from "./quoting.ts";
 
 /** Sends one GET request to the cluster. Rejects with an actionable error. */
-export type Read = <View extends object>(path: string) => Promise<View>;
+export type ClusterRead = <View extends object>(path: string) => Promise<View>;
 
 /** Another client that holds a resource, or is first in its queue. */
-export interface Other {
+export interface OtherHolder {
   /** The resource, as shown to agents. */
   readonly what: string;
   /** The holder's name, quoted. */
@@ -28,12 +28,12 @@ export interface Other {
   readonly isByEdit?: true;
 }
 
-export interface Situation {
+export interface ResourceStatus {
   /** The caller holds the resource or a parent directory. */
   readonly isOwn: boolean;
   /** The resource is a directory in which only the caller holds files. */
   readonly isOwnInside?: boolean;
-  readonly others: readonly Other[];
+  readonly others: readonly OtherHolder[];
   /** The number of waiters for the resource itself. */
   readonly waiting: number;
   /** Time until the lock becomes available. Present during the lock-delay that follows a holder's failure. */
@@ -49,9 +49,9 @@ interface Caller extends Pick<Holdings, "agent" | "awaited" | "isOwnSession"> {
   isOwn(holder: HolderView): boolean;
 }
 
-export interface OthersOptions {
-  readonly read: Read;
-  readonly things: Things;
+export interface HolderLookupOptions {
+  readonly read: ClusterRead;
+  readonly resolver: ResourceResolver;
   readonly holdings: Caller;
 }
 
@@ -61,10 +61,10 @@ const formerSelf = "your own lost session (it expires within seconds)";
 /** Shown as the holder if the calling agent locked the resource by editing it. */
 const ownEdit = "your own edit";
 
-export class Others {
-  readonly #options: OthersOptions;
+export class HolderLookup {
+  readonly #options: HolderLookupOptions;
 
-  constructor(options: OthersOptions) {
+  constructor(options: HolderLookupOptions) {
     this.#options = options;
   }
 
@@ -72,7 +72,7 @@ export class Others {
     return this.#options.read(`/v1/locks/${encodeLockName(lock)}`);
   }
 
-  async around({ lock, above }: Thing): Promise<Situation> {
+  async around({ lock, above }: AgentResource): Promise<ResourceStatus> {
     const [own, ...folders] = await Promise.all([lock, ...above].map((name) => this.#view(name)));
     if (own === undefined) return { isOwn: false, others: [], waiting: 0 };
     const isShared = own.state === "held" && own.mode === "shared";
@@ -97,7 +97,7 @@ export class Others {
   }
 
   /** Returns the number of other clients waiting for each of this agent's resources, keyed by lock name. */
-  async waitingFor(resources: readonly Thing[]): Promise<ReadonlyMap<string, number>> {
+  async waitingFor(resources: readonly AgentResource[]): Promise<ReadonlyMap<string, number>> {
     const names = [...new Set(resources.flatMap(({ lock, above }) => [lock, ...above]))];
     const views = new Map(
       await Promise.all(names.map(async (name) => [name, await this.#view(name)] as const)),
@@ -113,16 +113,16 @@ export class Others {
     );
   }
 
-  async inRepository(): Promise<{ readonly others: readonly Other[]; readonly isAll: boolean }> {
-    return this.#below(this.#options.things.prefix);
+  async inRepository(): Promise<{ readonly others: readonly OtherHolder[]; readonly isAll: boolean }> {
+    return this.#below(this.#options.resolver.prefix);
   }
 
   /**
    * Returns other clients' holds on these files and their parent directories. Paths are relative to the root
    * and separated by `/`.
    */
-  async ofFiles(paths: readonly string[]): Promise<readonly Other[]> {
-    const { things: resolver } = this.#options;
+  async ofFiles(paths: readonly string[]): Promise<readonly OtherHolder[]> {
+    const { resolver } = this.#options;
     const { lock: root, above } = resolver.exactly(resolver.root);
     // Listing silently omits forbidden locks. Get the root first, so that missing permissions cause an error.
     const around = await Promise.all([...above, root].map((name) => this.#view(name)));
@@ -140,7 +140,7 @@ export class Others {
     return others.filter(({ lock }) => names.has(lock)).flatMap((one) => this.#holders(one));
   }
 
-  async #below(lock: string): Promise<{ readonly others: readonly Other[]; readonly isAll: boolean }> {
+  async #below(lock: string): Promise<{ readonly others: readonly OtherHolder[]; readonly isAll: boolean }> {
     const { exclusive, cursor } = await this.#heldBelow(lock);
     return { others: exclusive.flatMap((one) => this.#holders(one)), isAll: cursor === undefined };
   }
@@ -157,18 +157,18 @@ export class Others {
   /**
    * A parent directory blocks a resource if another client holds or is waiting for an exclusive lock on it.
    */
-  #above(folder: LockView): readonly Other[] {
+  #above(folder: LockView): readonly OtherHolder[] {
     if (folder.mode === "exclusive") return this.#holders(folder);
     const first = folder.queue?.find(({ mode }) => mode === "exclusive");
     const isOwn = this.#options.holdings.awaited.some(({ lock }) => lock === folder.lock);
     if (first === undefined || isOwn) return [];
     const { label, sessionRef: session, waitedMs } = first;
-    const what = plain(this.#options.things.shownOf(folder.lock));
+    const what = plain(this.#options.resolver.shownOf(folder.lock));
     return [{ what, who: nameOf(label, session), session, seconds: secondsOf(waitedMs), isWaiting: true }];
   }
 
-  #holders({ lock, holders }: LockView): readonly Other[] {
-    const { things: resolver, holdings } = this.#options;
+  #holders({ lock, holders }: LockView): readonly OtherHolder[] {
+    const { resolver, holdings } = this.#options;
     return holders
       .filter((holder) => !holdings.isOwn(holder))
       .map(({ label, sessionRef: session, heldMs, metadata, owner }) => {

@@ -8,18 +8,18 @@ import { untilAborted } from "../../clients/typescript/abort.ts";
 import { ClosedError, LockLostError, NotAcquiredError } from "../../clients/typescript/errors.ts";
 import type { Lock } from "../../clients/typescript/hold.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
-import type { Thing } from "./lock-names.ts";
+import type { AgentResource } from "./lock-names.ts";
 import { quoted } from "./quoting.ts";
 
 export interface Holding {
-  readonly thing: Thing;
+  readonly resource: AgentResource;
   readonly why: string;
   readonly sinceMs: number;
   readonly lock: Lock;
 }
 
 /** An in-flight acquire of a resource. Several calls may share it. */
-interface PendingAcquire extends Pick<Holding, "thing" | "why"> {
+interface PendingAcquire extends Pick<Holding, "resource" | "why"> {
   readonly waits: boolean;
   readonly controller: AbortController;
   readonly result: Promise<Holding>;
@@ -30,7 +30,7 @@ interface PendingAcquire extends Pick<Holding, "thing" | "why"> {
   lapse?: NodeJS.Timeout;
 }
 
-export interface Request extends Pick<Holding, "thing" | "why"> {
+export interface TakeRequest extends Pick<Holding, "resource" | "why"> {
   /** True to wait in the queue, false for a try-lock. */
   readonly waits: boolean;
   /** The call's timeout. */
@@ -38,19 +38,19 @@ export interface Request extends Pick<Holding, "thing" | "why"> {
   readonly signal: AbortSignal;
 }
 
-export type Outcome =
+export type TakeOutcome =
   | { readonly kind: "taken"; readonly holding: Holding }
   /** The agent already holds the resource, or a parent directory, from an earlier call. */
   | { readonly kind: "had"; readonly holding: Holding }
   /**
    * The agent holds or is waiting for a parent or child of the resource, so it would deadlock with itself.
    */
-  | { readonly kind: "own"; readonly thing: Thing; readonly isHeld: boolean }
+  | { readonly kind: "own"; readonly resource: AgentResource; readonly isHeld: boolean }
   /** Another client blocks the resource. A waiting request keeps its queue position for `keptMs`. */
   | { readonly kind: "waiting" };
 
-export interface Loss {
-  readonly thing: Thing;
+export interface LostHolding {
+  readonly resource: AgentResource;
   readonly why: string;
   readonly reason: string;
 }
@@ -63,7 +63,7 @@ export interface HoldingsOptions {
   /** The cluster ends each hold after this long, in case the agent forgets to release it. */
   readonly maxHoldMs?: number;
   /** Called when the agent loses locks. */
-  readonly lost: (losses: readonly Loss[]) => void;
+  readonly lost: (losses: readonly LostHolding[]) => void;
 }
 
 /** How long a queue position is kept for an agent that does not call again. */
@@ -73,9 +73,9 @@ export class Holdings {
   readonly #holdfast: Holdfast;
   readonly #options: HoldingsOptions;
   readonly #held = new Map<string, Holding>();
-  readonly #taking = new Map<string, PendingAcquire>();
+  readonly #pending = new Map<string, PendingAcquire>();
   readonly #sessions = new Set<string>();
-  #losses: Loss[] = [];
+  #losses: LostHolding[] = [];
 
   constructor(holdfast: Holdfast, options: HoldingsOptions) {
     this.#holdfast = holdfast;
@@ -88,7 +88,7 @@ export class Holdings {
 
   /** Resources that were granted between two calls. They are kept for the next call. */
   get granted(): readonly Holding[] {
-    const granted = [...this.#taking.values()].flatMap((pending) => pending.granted ?? []);
+    const granted = [...this.#pending.values()].flatMap((pending) => pending.granted ?? []);
     return granted.filter((holding) => !isLost(holding));
   }
 
@@ -107,23 +107,23 @@ export class Holdings {
   }
 
   /** The resources that this agent is waiting for, excluding try-locks. */
-  get awaited(): readonly Thing[] {
-    return [...this.#taking.values()].filter(({ waits }) => waits).map(({ thing: resource }) => resource);
+  get awaited(): readonly AgentResource[] {
+    return [...this.#pending.values()].filter(({ waits }) => waits).map(({ resource }) => resource);
   }
 
   /** Acquires a resource. Rejects like the library's `lock`, or with the signal's reason. */
-  async take(request: Request): Promise<Outcome> {
-    const { thing: resource, waits, limitMs } = request;
+  async take(request: TakeRequest): Promise<TakeOutcome> {
+    const { resource, waits, limitMs } = request;
     const untilMs = performance.now() + limitMs;
     for (;;) {
-      this.look();
+      this.detectLosses();
       const had = [resource.lock, ...resource.above].map((lock) => this.#held.get(lock)).find((one) => one);
       if (had !== undefined) return { kind: "had", holding: had };
-      const own = this.#inTheWay(resource);
+      const own = this.#selfConflict(resource);
       if (own !== undefined) return own;
-      const known = this.#taking.get(resource.lock);
+      const known = this.#pending.get(resource.lock);
       const pending = known ?? this.#begin(request);
-      const holding = await this.#attend(pending, {
+      const holding = await this.#awaitResult(pending, {
         ...request,
         // A try-lock on a queued request only checks whether it was granted in the meantime.
         limitMs: known?.waits === true && !waits ? 0 : Math.max(0, untilMs - performance.now()),
@@ -138,20 +138,20 @@ export class Holdings {
     }
   }
 
-  #inTheWay(resource: Thing): Outcome | undefined {
-    const isRelated = ({ lock, above }: Thing): boolean =>
+  #selfConflict(resource: AgentResource): TakeOutcome | undefined {
+    const isRelated = ({ lock, above }: AgentResource): boolean =>
       above.includes(resource.lock) || resource.above.includes(lock);
-    const held = this.held.find((one) => isRelated(one.thing));
-    const related = held ?? [...this.#taking.values()].find((one) => isRelated(one.thing));
-    return related && { kind: "own", thing: related.thing, isHeld: held !== undefined };
+    const held = this.held.find((one) => isRelated(one.resource));
+    const related = held ?? [...this.#pending.values()].find((one) => isRelated(one.resource));
+    return related && { kind: "own", resource: related.resource, isHeld: held !== undefined };
   }
 
-  #begin({ thing: resource, why, waits }: Request): PendingAcquire {
+  #begin({ resource, why, waits }: TakeRequest): PendingAcquire {
     const controller = new AbortController();
     const { signal } = controller;
-    const result = this.#acquire({ thing: resource, why }, { waits, signal });
-    const pending: PendingAcquire = { thing: resource, why, waits, controller, result, calls: 0 };
-    this.#taking.set(resource.lock, pending);
+    const result = this.#acquire({ resource, why }, { waits, signal });
+    const pending: PendingAcquire = { resource, why, waits, controller, result, calls: 0 };
+    this.#pending.set(resource.lock, pending);
     result.then(
       (holding) => (pending.granted = holding),
       () => this.#forget(pending),
@@ -160,7 +160,10 @@ export class Holdings {
   }
 
   /** Waits for a pending acquire. Returns undefined if the call times out. */
-  async #attend(pending: PendingAcquire, { limitMs, signal }: Request): Promise<Holding | undefined> {
+  async #awaitResult(
+    pending: PendingAcquire,
+    { limitMs, signal }: TakeRequest,
+  ): Promise<Holding | undefined> {
     pending.calls++;
     clearTimeout(pending.lapse);
     let timer: NodeJS.Timeout | undefined;
@@ -178,26 +181,26 @@ export class Holdings {
       return holding;
     } finally {
       clearTimeout(timer);
-      if (--pending.calls === 0 && this.#taking.get(pending.thing.lock) === pending) {
+      if (--pending.calls === 0 && this.#pending.get(pending.resource.lock) === pending) {
         const leftMs = pending.waits && !signal.aborted ? keptMs : 0;
-        pending.lapse = setTimeout(() => this.#giveUp(pending), leftMs).unref();
+        pending.lapse = setTimeout(() => this.#cancel(pending), leftMs).unref();
       }
     }
   }
 
   #keep(holding: Holding): void {
-    if (isLost(holding) || this.#held.get(holding.thing.lock) === holding) return;
-    this.#held.set(holding.thing.lock, holding);
+    if (isLost(holding) || this.#held.get(holding.resource.lock) === holding) return;
+    this.#held.set(holding.resource.lock, holding);
     // All locks of a session are lost together, so `detectLosses` reports them as one batch.
-    holding.lock.signal.addEventListener("abort", () => this.look());
+    holding.lock.signal.addEventListener("abort", () => this.detectLosses());
   }
 
   #forget(pending: PendingAcquire): void {
     clearTimeout(pending.lapse);
-    if (this.#taking.get(pending.thing.lock) === pending) this.#taking.delete(pending.thing.lock);
+    if (this.#pending.get(pending.resource.lock) === pending) this.#pending.delete(pending.resource.lock);
   }
 
-  async #giveUp(pending: PendingAcquire): Promise<void> {
+  async #cancel(pending: PendingAcquire): Promise<void> {
     this.#forget(pending);
     pending.controller.abort(new ClosedError("the wait was cancelled"));
     const holding = await pending.result.catch(() => undefined);
@@ -205,47 +208,50 @@ export class Holdings {
   }
 
   async #acquire(
-    { thing: resource, why }: Pick<Holding, "thing" | "why">,
+    { resource, why }: Pick<Holding, "resource" | "why">,
     { waits, signal }: { readonly waits: boolean; readonly signal: AbortSignal },
   ): Promise<Holding> {
     const { maxHoldMs, agent, clone } = this.#options;
     const folders = resource.above.map((lock) => ({ lock, mode: "shared" as const }));
-    const lock = await this.#holdfast.lock(folders.length === 0 ? resource.lock : [resource.lock, ...folders], {
-      metadata: { why, ...(agent === "" ? {} : { agent }), ...(clone === undefined ? {} : { clone }) },
-      signal,
-      // A client that is waiting for a whole directory waits for this agent to release everything inside. The
-      // agent must not queue behind that client, or they would deadlock.
-      beside: [...this.held, ...this.granted][0]?.lock,
-      ...(waits ? {} : { waitMs: 0 }),
-      ...(maxHoldMs === undefined ? {} : { maxHoldMs }),
-    });
+    const lock = await this.#holdfast.lock(
+      folders.length === 0 ? resource.lock : [resource.lock, ...folders],
+      {
+        metadata: { why, ...(agent === "" ? {} : { agent }), ...(clone === undefined ? {} : { clone }) },
+        signal,
+        // A client that is waiting for a whole directory waits for this agent to release everything inside. The
+        // agent must not queue behind that client, or they would deadlock.
+        beside: [...this.held, ...this.granted][0]?.lock,
+        ...(waits ? {} : { waitMs: 0 }),
+        ...(maxHoldMs === undefined ? {} : { maxHoldMs }),
+      },
+    );
     // A claim ID starts with the ref of its session.
     this.#sessions.add(lock.claimId.slice(0, lock.claimId.lastIndexOf("_")));
-    return { thing: resource, why, sinceMs: performance.now(), lock };
+    return { resource, why, sinceMs: performance.now(), lock };
   }
 
   /** Releases a resource, or cancels the wait for it. Rejects like the library's `release`. */
-  async release(resource: Thing): Promise<"released" | "not-held" | "no-longer-waiting"> {
+  async release(resource: AgentResource): Promise<"released" | "not-held" | "no-longer-waiting"> {
     const holding = this.#held.get(resource.lock);
     if (holding !== undefined) {
       this.#held.delete(resource.lock);
       await holding.lock.release();
       return "released";
     }
-    const pending = this.#taking.get(resource.lock);
+    const pending = this.#pending.get(resource.lock);
     if (pending === undefined) return "not-held";
-    await this.#giveUp(pending);
+    await this.#cancel(pending);
     return "no-longer-waiting";
   }
 
   /** Detects lost locks and reports them. */
-  look(): void {
+  detectLosses(): void {
     // A lock that detects its loss calls its listeners synchronously, which re-enters this method. Skip
     // resources that the inner call already reported.
-    const lostHoldings = this.held.filter(isLost).filter((one) => this.#held.get(one.thing.lock) === one);
-    const losses = lostHoldings.map((holding): Loss => {
-      this.#held.delete(holding.thing.lock);
-      return { thing: holding.thing, why: holding.why, reason: reasonOf(holding) };
+    const lostHoldings = this.held.filter(isLost).filter((one) => this.#held.get(one.resource.lock) === one);
+    const losses = lostHoldings.map((holding): LostHolding => {
+      this.#held.delete(holding.resource.lock);
+      return { resource: holding.resource, why: holding.why, reason: reasonOf(holding) };
     });
     if (losses.length === 0) return;
     this.#losses.push(...losses);
@@ -254,8 +260,8 @@ export class Holdings {
 
   /** Cancels all waiting claims. */
   async stopWaiting(): Promise<void> {
-    const waiting = [...this.#taking.values()].filter(({ waits }) => waits);
-    await Promise.all(waiting.map((pending) => this.#giveUp(pending)));
+    const waiting = [...this.#pending.values()].filter(({ waits }) => waits);
+    await Promise.all(waiting.map((pending) => this.#cancel(pending)));
   }
 
   /** Call this before closing the session, so that its locks are not reported as lost. */
@@ -264,8 +270,8 @@ export class Holdings {
   }
 
   /** Returns the losses since the last call. */
-  takeLosses(): readonly Loss[] {
-    this.look();
+  takeLosses(): readonly LostHolding[] {
+    this.detectLosses();
     const losses = this.#losses;
     this.#losses = [];
     return losses;

@@ -31,7 +31,7 @@ const changing = /edit|write|replace|patch|create|insert|delete|remove|move|rena
 const locking = /(?:^|[_:])(?:take|wait_for|release)_lock$/;
 
 /** Returns undefined if the string is not a hook event. */
-export function eventIn(text: string): HookEvent | undefined {
+export function parseHookEvent(text: string): HookEvent | undefined {
   const event = tryParseJson(text.replace(/^\uFEFF/, ""));
   if (!isObject(event)) return undefined;
   const first = (...names: readonly string[]): string =>

@@ -2,16 +2,16 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { dirname, relative } from "node:path";
-import type { Thing } from "./lock-names.ts";
-import { cloneName, topOf } from "./repository.ts";
+import type { AgentResource } from "./lock-names.ts";
+import { cloneName, repositoryRootOf } from "./repository.ts";
 
 /**
  * Given file locks keyed by absolute path, narrows those of ignored files to their clone. The narrowed lock
  * is nested under the file's usual one, so an explicit lock on the file or a parent directory still blocks
  * the edit. Without git, nothing is narrowed.
  */
-export function narrowIgnored(files: ReadonlyMap<string, Thing>): readonly Thing[] {
-  const topOfFile = new Map([...files.keys()].map((path) => [path, topOf(dirname(path))]));
+export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readonly AgentResource[] {
+  const topOfFile = new Map([...files.keys()].map((path) => [path, repositoryRootOf(dirname(path))]));
   const narrowed = new Map(files);
   for (const top of new Set(topOfFile.values())) {
     if (top === undefined) continue;

@@ -6,21 +6,21 @@
 import { existsSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
-import { lockNameFault, oneForm } from "../../api/names.ts";
-import { asStored, bare, NameError, pathIn } from "./path-input.ts";
-import { addressOf, foldersAbove, ignoresCase, topOf } from "./repository.ts";
+import { lockNameErrorOf, toNfc } from "../../api/names.ts";
+import { asStored, NameError, parsePathInput, stripQuotes } from "./path-input.ts";
+import { foldersAbove, ignoresCase, repositoryNameOf, repositoryRootOf } from "./repository.ts";
 
-export interface Thing {
+export interface AgentResource {
   /** The form shown to agents: a path relative to the root, or the name. */
   readonly shown: string;
   readonly lock: string;
   /** The locks of the parent directories, outermost first. */
   readonly above: readonly string[];
   /** A warning sent with the grant if the agent may have meant a different resource. */
-  readonly doubt?: string;
+  readonly warning?: string;
 }
 
-export interface ThingsOptions {
+export interface ResourceResolverOptions {
   /** The absolute path of the repository root. */
   readonly root: string;
   /** The repository's name. */
@@ -33,7 +33,7 @@ export interface ThingsOptions {
   readonly ignoresCase?: boolean;
 }
 
-export interface Start {
+export interface ResolverLocation {
   /** The working directory of the process. */
   readonly folder: string;
   /** Overrides `folder` as the starting point of the search for the repository. Must exist. */
@@ -46,12 +46,16 @@ export interface Start {
  * Creates a resolver that yields the same names from anywhere in a repository, even if it was reached through
  * a symlink.
  */
-export function thingsFrom({ folder, root = folder, prefix }: Start): Things {
+export function createResourceResolver({
+  folder,
+  root = folder,
+  prefix,
+}: ResolverLocation): ResourceResolver {
   const start = realpathSync.native(root);
-  const top = topOf(start) ?? start;
+  const top = repositoryRootOf(start) ?? start;
   const here = realpathSync.native(folder);
-  const name = prefix ?? addressOf(top);
-  return new Things({
+  const name = prefix ?? repositoryNameOf(top);
+  return new ResourceResolver({
     root: top,
     prefix: name,
     folder: inside(start, here) === undefined ? start : here,
@@ -61,14 +65,20 @@ export function thingsFrom({ folder, root = folder, prefix }: Start): Things {
   });
 }
 
-export class Things {
+export class ResourceResolver {
   readonly root: string;
   readonly prefix: string;
   readonly #folder: string;
   readonly #above: readonly string[];
   readonly #ignoresCase: boolean;
 
-  constructor({ root, prefix, folder, above = [], ignoresCase: isCaseInsensitive = false }: ThingsOptions) {
+  constructor({
+    root,
+    prefix,
+    folder,
+    above = [],
+    ignoresCase: isCaseInsensitive = false,
+  }: ResourceResolverOptions) {
     this.root = root;
     this.prefix = prefix;
     this.#folder = inside(root, folder) === undefined ? root : folder;
@@ -77,34 +87,37 @@ export class Things {
   }
 
   /** Resolves the path of a file or directory, which need not exist yet. */
-  atPath(given: string): Thing {
-    if (bare(given) === "")
+  atPath(given: string): AgentResource {
+    if (stripQuotes(given) === "")
       throw new NameError("The path is empty. To lock the whole repository, pass its root directory.");
     if (given.includes("*"))
-      throw new NameError("Wildcards are not supported: pass one file or directory. A lock on a directory covers everything in it.");
+      throw new NameError(
+        "Wildcards are not supported: pass one file or directory. A lock on a directory covers everything in it.",
+      );
     const absoluteOf = (path: string): string => resolve(this.#folder, path.replace(/^~(?=\/|$)/, homedir()));
-    return this.#at(given, absoluteOf(pathIn(given, (path) => existsSync(absoluteOf(path)))));
+    return this.#at(given, absoluteOf(parsePathInput(given, (path) => existsSync(absoluteOf(path)))));
   }
 
   /**
    * Like `atPath`, but takes the path literally. For paths that come from software rather than a model, since
    * a file may have any name.
    */
-  exactly(path: string): Thing {
+  exactly(path: string): AgentResource {
     return this.#at(path, resolve(this.#folder, path));
   }
 
-  #at(given: string, absolute: string): Thing {
-    const { root, path } = this.#placeOf(given, absolute);
+  #at(given: string, absolute: string): AgentResource {
+    const { root, path } = this.#locate(given, absolute);
     const written = path.split(sep).filter(Boolean);
     const parts = this.#ignoresCase ? asStored(root, written) : written;
     const locks = this.locksAlong(parts);
     const lock = locks.pop() ?? this.prefix;
-    const validationError = lockNameFault(lock);
-    if (validationError !== undefined) throw new NameError(`${given} cannot be locked: a lock name ${validationError}.`);
+    const validationError = lockNameErrorOf(lock);
+    if (validationError !== undefined)
+      throw new NameError(`${given} cannot be locked: a lock name ${validationError}.`);
     const above = parts.length === 0 ? this.#above : [...this.#above, this.prefix, ...locks];
     const resource = { shown: this.shownOf(lock), lock, above };
-    return existsSync(join(root, ...parts)) ? resource : { ...resource, doubt: missingPathWarning };
+    return existsSync(join(root, ...parts)) ? resource : { ...resource, warning: missingPathWarning };
   }
 
   /**
@@ -121,12 +134,12 @@ export class Things {
    * Returns the checkout that contains `absolute`, and the path relative to it. All worktrees and clones of a
    * repository share their locks.
    */
-  #placeOf(given: string, absolute: string): { readonly root: string; readonly path: string } {
+  #locate(given: string, absolute: string): { readonly root: string; readonly path: string } {
     const own = inside(this.root, absolute) ?? inside(this.root, physical(absolute));
     const there = own === undefined ? physical(absolute) : join(this.root, own);
-    const top = topOf(there) ?? this.root;
+    const top = repositoryRootOf(there) ?? this.root;
     const path = inside(top, there);
-    if (top !== this.root && addressOf(top) !== addressOf(this.root))
+    if (top !== this.root && repositoryNameOf(top) !== repositoryNameOf(this.root))
       throw new NameError(
         `${given} is in the repository ${top}, but this server manages locks for ${this.root}. The user can start another server there, or with --root ${top}.`,
       );
@@ -135,11 +148,13 @@ export class Things {
     return { root: top, path };
   }
 
-  named(text: string): Thing {
-    const given = oneForm(bare(text));
-    const validationError = lockNameFault(given);
+  named(text: string): AgentResource {
+    const given = toNfc(stripQuotes(text));
+    const validationError = lockNameErrorOf(given);
     if (validationError !== undefined)
-      throw new NameError(`A lock name ${validationError}. Pass a file or directory as \`path\`, not as \`name\`.`);
+      throw new NameError(
+        `A lock name ${validationError}. Pass a file or directory as \`path\`, not as \`name\`.`,
+      );
     const own = { shown: given, lock: given, above: [] };
     const exists = existsSync(join(this.root, given));
     // Reject only what is clearly a file: `deploy` may also be the name of a script, and `v1.2` that of a
@@ -149,7 +164,7 @@ export class Things {
       throw new NameError(`${given} is a file: pass it as \`path\`, not as \`name\`.`);
     if (!exists) return own;
     const warning = `A file or directory named ${given} also exists, and this lock does not cover it. To modify it, lock it by \`path\`.`;
-    return { ...own, doubt: warning };
+    return { ...own, warning };
   }
 
   /** Returns the path or name that a lock represents. */
@@ -165,7 +180,9 @@ const missingPathWarning =
 /** Returns `path` relative to `root`: empty for `root` itself, and undefined for a path outside it. */
 function inside(root: string, path: string): string | undefined {
   const relativePath = relative(root, path);
-  return relativePath === ".." || relativePath.startsWith(`..${sep}`) || isAbsolute(relativePath) ? undefined : relativePath;
+  return relativePath === ".." || relativePath.startsWith(`..${sep}`) || isAbsolute(relativePath)
+    ? undefined
+    : relativePath;
 }
 
 /** Resolves the symlinks in the longest existing prefix of the path. */

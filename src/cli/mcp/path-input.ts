@@ -12,7 +12,7 @@ export class NameError extends Error {
 }
 
 /** Strips surrounding quotes and whitespace. */
-export function bare(given: string): string {
+export function stripQuotes(given: string): string {
   return given
     .trim()
     .replace(/^(["'`])((?:(?!\1).)*)\1$/, "$2")
@@ -20,9 +20,9 @@ export function bare(given: string): string {
 }
 
 /** Returns the path that a model meant. The path of an existing file is returned unchanged. */
-export function pathIn(given: string, exists: (path: string) => boolean): string {
+export function parsePathInput(given: string, exists: (path: string) => boolean): string {
   if (exists(given)) return given;
-  const path = /^file:/i.test(bare(given)) ? pathOfUrl(bare(given)) : bare(given);
+  const path = /^file:/i.test(stripQuotes(given)) ? pathOfUrl(stripQuotes(given)) : stripQuotes(given);
   if (exists(path)) return path;
   if (/^[a-z][a-z0-9+.-]*:[\\/]/i.test(path) && !isAbsolute(path))
     throw new NameError(
@@ -31,15 +31,17 @@ export function pathIn(given: string, exists: (path: string) => boolean): string
   const pieces = path.replace(/^\[(.*)\]$/, "$1").split(/[\s,;"'`]+/);
   const named = pieces.filter(Boolean);
   if (named.length > 1 && named.every((piece) => /\.\w+$/.test(piece) || exists(piece)))
-    throw new NameError(`${given} refers to several files. Lock each in a separate call, or lock their directory.`);
+    throw new NameError(
+      `${given} refers to several files. Lock each in a separate call, or lock their directory.`,
+    );
   const [line] = /(?::\d+(?:[:-]\d+)*|#L\d.*)$/.exec(path) ?? [];
   if (line !== undefined)
-    throw new NameError(
-      `A lock covers the whole file. Pass ${path.slice(0, -line.length)} without ${line}.`,
-    );
+    throw new NameError(`A lock covers the whole file. Pass ${path.slice(0, -line.length)} without ${line}.`);
   const [first = ""] = path.split("/");
   if (first.startsWith("@") && !exists(first))
-    throw new NameError(`Pass ${path.slice(1)} without the @, or ./${path} for a new file with exactly that name.`);
+    throw new NameError(
+      `Pass ${path.slice(1)} without the @, or ./${path} for a new file with exactly that name.`,
+    );
   return path;
 }
 

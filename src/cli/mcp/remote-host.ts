@@ -10,7 +10,7 @@ import { basename, dirname, join, resolve } from "node:path";
 const forges = ["github.com", "gitlab.com", "bitbucket.org"];
 
 /** Returns the canonical host for `written`, the host in an SSH remote URL. */
-export function hostBehind(written: string, home = homedir()): string {
+export function resolveSshHost(written: string, home = homedir()): string {
   const host = written.toLowerCase();
   const own = forgeOf(host);
   if (own !== undefined) return own;

@@ -6,12 +6,12 @@ import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { homedir, hostname } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { hostBehind } from "./remote-host.ts";
+import { resolveSshHost } from "./remote-host.ts";
 
 /** Returns the root of the repository that contains `dir`, or undefined outside a repository. */
-export function topOf(dir: string): string | undefined {
+export function repositoryRootOf(dir: string): string | undefined {
   if (existsSync(join(dir, ".git"))) return dir;
-  return dirname(dir) === dir ? undefined : topOf(dirname(dir));
+  return dirname(dir) === dir ? undefined : repositoryRootOf(dirname(dir));
 }
 
 /**
@@ -19,7 +19,7 @@ export function topOf(dir: string): string | undefined {
  * exist.
  */
 export function checkoutOf(file: string): string | undefined {
-  const top = topOf(dirname(file));
+  const top = repositoryRootOf(dirname(file));
   return top === undefined ? undefined : realpathSync.native(top);
 }
 
@@ -42,7 +42,7 @@ export function foldersAbove(address: string): readonly string[] {
  * of a local directory takes that directory's name. A repository without a remote is named by its host and
  * path.
  */
-export function addressOf(root: string): string {
+export function repositoryNameOf(root: string): string {
   let dir = root;
   // Bounded, because two directories may have each other as their remote.
   for (let steps = 0; steps < 10; steps++) {
@@ -52,7 +52,9 @@ export function addressOf(root: string): string {
     const config = tryReadFile(join(common, "config")) ?? "";
     const url = originIn(config);
     if (url === undefined) return localName(own);
-    const remote = remoteName(longForm(url, `${config}\n${tryReadFile(join(homedir(), ".gitconfig")) ?? ""}`));
+    const remote = remoteName(
+      longForm(url, `${config}\n${tryReadFile(join(homedir(), ".gitconfig")) ?? ""}`),
+    );
     if (remote !== undefined) return remote;
     dir = resolve(own, url.startsWith("file:") ? fileURLToPath(url) : url);
   }
@@ -126,5 +128,5 @@ export function remoteName(url: string): string | undefined {
     .split("/")
     .filter(Boolean);
   const isSsh = !url.includes("://") || /^(?:git\+)?ssh/i.test(url);
-  return [isSsh ? hostBehind(host) : host, ...parts].join("/").toLowerCase().normalize("NFC");
+  return [isSsh ? resolveSshHost(host) : host, ...parts].join("/").toLowerCase().normalize("NFC");
 }

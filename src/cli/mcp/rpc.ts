@@ -2,7 +2,7 @@
  * Newline-delimited JSON-RPC 2.0. Dispatches requests to their methods and writes the responses. A cancelled
  * request is aborted and gets no response. Independent of what the methods do.
  */
-import { errorText } from "../../base/error-text.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 
 /**
  * An error response for an invalid request. Any other error thrown by a handler is reported as an internal
@@ -32,13 +32,13 @@ export const errorCodes = {
 export type Params = Readonly<Record<string, unknown>>;
 
 /** `signal` is aborted when the caller cancels the request. */
-export type Method = (params: Params, signal: AbortSignal) => unknown;
+export type RpcMethod = (params: Params, signal: AbortSignal) => unknown;
 
 type Id = string | number;
 type Reply = Readonly<Record<string, unknown>>;
 
 export interface RpcOptions {
-  readonly methods: ReadonlyMap<string, Method>;
+  readonly methods: ReadonlyMap<string, RpcMethod>;
   /** Writes one line, including its newline. */
   readonly write: (line: string) => void;
 }
@@ -46,7 +46,7 @@ export interface RpcOptions {
 export class Rpc {
   readonly #options: RpcOptions;
   readonly #running = new Map<Id, AbortController>();
-  readonly #answering = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   /** The incomplete last line received so far. */
   #rest = "";
 
@@ -64,8 +64,8 @@ export class Rpc {
     this.#rest = lines.pop() ?? "";
     for (const line of lines) {
       if (line.trim() === "") continue;
-      const handling = this.#answer(line).finally(() => this.#answering.delete(handling));
-      this.#answering.add(handling);
+      const handling = this.#handleLine(line).finally(() => this.#inFlight.delete(handling));
+      this.#inFlight.add(handling);
     }
   }
 
@@ -75,7 +75,7 @@ export class Rpc {
 
   /** Resolves once all in-flight requests have completed. */
   async settled(): Promise<void> {
-    await Promise.all(this.#answering);
+    await Promise.all(this.#inFlight);
   }
 
   /** Aborts all in-flight requests without responding to them. */
@@ -87,7 +87,7 @@ export class Rpc {
     this.#options.write(`${JSON.stringify(message)}\n`);
   }
 
-  async #answer(line: string): Promise<void> {
+  async #handleLine(line: string): Promise<void> {
     let message: unknown;
     try {
       message = JSON.parse(line);
@@ -107,7 +107,7 @@ export class Rpc {
 
   async #replyTo(message: unknown): Promise<Reply | undefined> {
     if (!isObject(message) || message["jsonrpc"] !== "2.0")
-      return failure(null, errorCodes.invalidRequest, "A message must be an object with \"jsonrpc\": \"2.0\".");
+      return failure(null, errorCodes.invalidRequest, 'A message must be an object with "jsonrpc": "2.0".');
     const { id, method, params = {} } = message;
     if (typeof method !== "string") {
       // Ignore responses, because this side never sends requests.
@@ -138,7 +138,7 @@ export class Rpc {
     } catch (error) {
       if (controller.signal.aborted) return undefined;
       if (error instanceof RpcError) return failure(id, error.code, error.message, error.data);
-      return failure(id, errorCodes.internal, errorText(error));
+      return failure(id, errorCodes.internal, errorMessageOf(error));
     } finally {
       if (this.#running.get(id) === controller) this.#running.delete(id);
     }

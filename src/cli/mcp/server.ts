@@ -3,15 +3,21 @@
  * `initialize`. From 2026-07-28 on, every request specifies its version. Both styles are supported
  * concurrently.
  */
-import type { Loss } from "./holdings.ts";
-import { agentNameMax, lossText } from "./messages.ts";
+import type { LostHolding } from "./holdings.ts";
+import { agentNameMax, formatLostLocks } from "./messages.ts";
 import { errorCodes, isObject, type Params, Rpc, RpcError } from "./rpc.ts";
 import { type Agent, callTool, isTool, toolList } from "./tools.ts";
 
 /** Versions negotiated with `initialize`, newest first. */
-export const agreedVersions = ["2025-11-25", "2025-06-18", "2025-03-26", "2024-11-05", "2024-10-07"] as const;
+export const negotiatedVersions = [
+  "2025-11-25",
+  "2025-06-18",
+  "2025-03-26",
+  "2024-11-05",
+  "2024-10-07",
+] as const;
 /** Versions specified per request. */
-export const namedVersions = ["2026-07-28"] as const;
+export const perRequestVersions = ["2026-07-28"] as const;
 /** The first version in which results have structured content. */
 const structuredSince = "2025-06-18";
 
@@ -72,9 +78,9 @@ export class McpServer {
    * Notifies the client of lost locks immediately; the next tool result reports them too. Newer protocol
    * versions have no notification for this.
    */
-  tellLoss(losses: readonly Loss[]): void {
+  notifyLoss(losses: readonly LostHolding[]): void {
     if (this.#client === undefined || levels.indexOf("error") < this.#level) return;
-    const data = lossText(losses);
+    const data = formatLostLocks(losses);
     this.rpc.notify("notifications/message", { level: "error", logger: "holdfast", data });
   }
 
@@ -86,10 +92,10 @@ export class McpServer {
     const meta = isObject(params["_meta"]) ? params["_meta"] : {};
     const requested = meta[`${metaPrefix}protocolVersion`];
     if (requested === undefined && method !== "server/discover")
-      return handler(params, this.#client ?? { name: "agent", version: agreedVersions[0] }, signal);
-    const version = namedVersions.find((one) => one === requested);
+      return handler(params, this.#client ?? { name: "agent", version: negotiatedVersions[0] }, signal);
+    const version = perRequestVersions.find((one) => one === requested);
     if (typeof requested === "string" && version === undefined) {
-      const data = { supported: namedVersions, requested };
+      const data = { supported: perRequestVersions, requested };
       throw new RpcError(unsupportedVersion, "Unsupported protocol version.", data);
     }
     if (version === undefined || !isObject(meta[`${metaPrefix}clientCapabilities`])) {
@@ -103,19 +109,20 @@ export class McpServer {
   }
 
   #initialize({ protocolVersion, clientInfo }: Params): Params {
-    const version = agreedVersions.find((one) => one === protocolVersion) ?? agreedVersions[0];
+    const version = negotiatedVersions.find((one) => one === protocolVersion) ?? negotiatedVersions[0];
     this.#client = { name: nameIn(clientInfo), version };
     const capabilities = { tools: {}, logging: {} };
     return { protocolVersion: version, capabilities, serverInfo: this.#info, instructions };
   }
 
   #discover(): Params {
-    return { supportedVersions: namedVersions, capabilities: { tools: {} }, instructions };
+    return { supportedVersions: perRequestVersions, capabilities: { tools: {} }, instructions };
   }
 
   #setLevel(level: unknown): Params {
     const at = levels.findIndex((one) => one === level);
-    if (at < 0) throw new RpcError(errorCodes.invalidParams, `The level must be one of ${levels.join(", ")}.`);
+    if (at < 0)
+      throw new RpcError(errorCodes.invalidParams, `The level must be one of ${levels.join(", ")}.`);
     this.#level = at;
     return {};
   }
@@ -127,7 +134,7 @@ export class McpServer {
       throw new RpcError(errorCodes.invalidParams, `Unknown tool: ${String(name)}.`);
     const named = typeof args["agent"] === "string" ? args["agent"].trim().slice(0, agentNameMax) : "";
     const agent = this.#options.agentOf(named, client.name);
-    const { text, facts: fields, isError } = await callTool(agent, name, { given: args, signal });
+    const { text, fields, isError } = await callTool(agent, name, { given: args, signal });
     // Some clients show an agent only the text content, others only the structured content.
     const structuredContent = { message: text, ...fields };
     return {

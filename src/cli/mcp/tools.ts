@@ -5,18 +5,18 @@
 import { formatDuration } from "../../base/duration.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
 import { LockLostError, NotAcquiredError } from "../../clients/typescript/errors.ts";
-import type { Other, Others } from "./holders.ts";
+import type { HolderLookup, OtherHolder } from "./holders.ts";
 import { type Holding, type Holdings, keptMs } from "./holdings.ts";
-import type { Thing, Things } from "./lock-names.ts";
-import { lossText, namedMax, otherLines, situationLines } from "./messages.ts";
+import type { AgentResource, ResourceResolver } from "./lock-names.ts";
+import { formatLostLocks, namedMax, otherLines, situationLines } from "./messages.ts";
 import { NameError } from "./path-input.ts";
 import { plain, quoted } from "./quoting.ts";
 import type { Params } from "./rpc.ts";
 
 /** A tool result: a message for the agent, and the same information as structured fields. */
-export interface Said {
+export interface ToolResult {
   readonly text: string;
-  readonly facts: Params;
+  readonly fields: Params;
   /** The call itself failed. A denied lock is not an error. */
   readonly isError?: true;
 }
@@ -30,23 +30,23 @@ interface Tool {
   /** True for a tool that takes no resource argument. */
   readonly isGeneral?: true;
   readonly changes: boolean;
-  readonly run: (agent: Agent, call: Call) => Promise<Said>;
+  readonly run: (agent: Agent, call: Call) => Promise<ToolResult>;
 }
 
 /** The state and services that one agent's tool calls use. */
 export interface Agent {
   readonly holdings: Holdings;
-  readonly others: Others;
-  readonly things: Things;
+  readonly others: HolderLookup;
+  readonly resolver: ResourceResolver;
   /** Formats a library or cluster error, with advice. */
   readonly explain: (error: unknown) => string;
   /** Returns the cluster that manages the locks, on the first call only. */
-  readonly cluster: () => Promise<Cluster | undefined>;
+  readonly cluster: () => Promise<ClusterAddress | undefined>;
   /** Present if the call did not identify its agent. */
   readonly newcomer?: UnnamedCaller;
 }
 
-export interface Cluster {
+export interface ClusterAddress {
   readonly name: string;
   readonly address: string;
 }
@@ -74,7 +74,8 @@ const resourceArguments = {
   path: { type: "string", description: "A file or directory in the repository, such as src/api/routes.ts." },
   name: {
     type: "string",
-    description: "Any other resource or task, such as deploy or db/migrations. Pass either path or name, not both.",
+    description:
+      "Any other resource or task, such as deploy or db/migrations. Pass either path or name, not both.",
   },
 };
 
@@ -87,7 +88,10 @@ const agentArgument = {
 };
 
 const why = {
-  why: { type: "string", description: "What you are about to do, in a few words. Shown to others who are waiting for the lock." },
+  why: {
+    type: "string",
+    description: "What you are about to do, in a few words. Shown to others who are waiting for the lock.",
+  },
 };
 
 const tools: Readonly<Record<string, Tool>> = {
@@ -106,7 +110,12 @@ const tools: Readonly<Record<string, Tool>> = {
       "Queue for a lock that take_lock could not acquire, and acquire it when it becomes free. Each call waits up to 50 seconds. If it returns without the lock, your queue position is kept for one minute: call it again to keep waiting.",
     more: {
       ...why,
-      seconds: { type: "integer", minimum: 1, maximum: waitSecondsMax, description: "How long to wait. Default: 50." },
+      seconds: {
+        type: "integer",
+        minimum: 1,
+        maximum: waitSecondsMax,
+        description: "How long to wait. Default: 50.",
+      },
     },
     required: ["why"],
     changes: true,
@@ -162,14 +171,14 @@ export function isTool(name: string): boolean {
 }
 
 /** Runs the tool `name`, which must exist. Rejects only with the reason of an aborted signal. */
-export async function callTool(agent: Agent, name: string, call: Call): Promise<Said> {
+export async function callTool(agent: Agent, name: string, call: Call): Promise<ToolResult> {
   try {
     const result = withName(agent, await run(agent, name, call));
     call.signal.throwIfAborted();
     const cluster = result.isError ? undefined : await agent.cluster();
     if (cluster === undefined) return result;
     const text = `These locks are managed by cluster ${quoted(cluster.name)} at ${cluster.address}.`;
-    return { ...result, text: `${result.text}\n${text}`, facts: { ...result.facts, cluster } };
+    return { ...result, text: `${result.text}\n${text}`, fields: { ...result.fields, cluster } };
   } catch (error) {
     // An error response does not carry the assigned name, so the caller could never release its locks.
     await agent.newcomer?.leave();
@@ -177,20 +186,20 @@ export async function callTool(agent: Agent, name: string, call: Call): Promise<
   }
 }
 
-export function hasAnything({ holdings }: Pick<Agent, "holdings">): boolean {
+export function holdsOrAwaits({ holdings }: Pick<Agent, "holdings">): boolean {
   return holdings.held.length + holdings.awaited.length > 0;
 }
 
 /**
  * For an unnamed caller, appends the name that it was assigned, or explains why no lock counts as its own.
  */
-function withName(agent: Agent, result: Said): Said {
+function withName(agent: Agent, result: ToolResult): ToolResult {
   const { newcomer } = agent;
   if (newcomer === undefined) return result;
-  if (hasAnything(agent)) {
+  if (holdsOrAwaits(agent)) {
     const { name } = newcomer;
     const text = `Pass \`agent\`: "${name}" in every later call. Without it, this lock is not recognized as yours.`;
-    return { ...result, text: `${result.text}\n${text}`, facts: { ...result.facts, agent: name } };
+    return { ...result, text: `${result.text}\n${text}`, fields: { ...result.fields, agent: name } };
   }
   void newcomer.leave();
   if (!newcomer.hasCompany()) return result;
@@ -199,30 +208,38 @@ function withName(agent: Agent, result: Said): Said {
   return { ...result, text: `${result.text}\n${text}` };
 }
 
-async function run(agent: Agent, name: string, call: Call): Promise<Said> {
-  agent.holdings.look();
-  const result = await (tools[name] as Tool).run(agent, call).catch((error: unknown): Said => {
+async function run(agent: Agent, name: string, call: Call): Promise<ToolResult> {
+  agent.holdings.detectLosses();
+  const result = await (tools[name] as Tool).run(agent, call).catch((error: unknown): ToolResult => {
     call.signal.throwIfAborted();
     const text = error instanceof NameError ? error.message : agent.explain(error);
-    return { text, facts: { state: "failed" }, isError: true };
+    return { text, fields: { state: "failed" }, isError: true };
   });
   const losses = agent.holdings.takeLosses();
   if (losses.length === 0) return result;
-  const lost = losses.map(({ thing: resource }) => resource.shown);
-  return { ...result, text: `${lossText(losses)}\n\n${result.text}`, facts: { ...result.facts, lost } };
+  const lost = losses.map(({ resource }) => resource.shown);
+  return {
+    ...result,
+    text: `${formatLostLocks(losses)}\n\n${result.text}`,
+    fields: { ...result.fields, lost },
+  };
 }
 
-// ---- arguments ----
+// ---- arguments --------------------------------------------------------------------------------------------
 
-function resourceIn({ things: resolver }: Agent, { path, name }: Params): Thing {
+function resourceIn({ resolver }: Agent, { path, name }: Params): AgentResource {
   if (typeof path === "string" && name === undefined) return resolver.atPath(path);
   if (typeof name === "string" && path === undefined) return resolver.named(name);
-  throw new NameError("Pass exactly one of `path` (for a file or directory) or `name` (for anything else), as a string.");
+  throw new NameError(
+    "Pass exactly one of `path` (for a file or directory) or `name` (for anything else), as a string.",
+  );
 }
 
 function whyIn({ why: given }: Params): string {
   if (typeof given !== "string" || given.trim() === "")
-    throw new NameError("`why` is required: describe in a few words what you are about to do. It is shown to others who are waiting.");
+    throw new NameError(
+      "`why` is required: describe in a few words what you are about to do. It is shown to others who are waiting.",
+    );
   return [...given.trim()].slice(0, whyMax).join("");
 }
 
@@ -238,16 +255,16 @@ function secondsIn({ seconds: given = waitSecondsMax }: Params): number {
   throw new NameError(`\`seconds\` must be a number from 1 to ${waitSecondsMax}.`);
 }
 
-// ---- tool implementations ----
+// ---- tool implementations ---------------------------------------------------------------------------------
 
 async function take(
   agent: Agent,
   { given, signal }: Call,
   { waits, seconds }: { readonly waits: boolean; readonly seconds: number },
-): Promise<Said> {
+): Promise<ToolResult> {
   const untilMs = performance.now() + callMsMax;
   const resource = resourceIn(agent, given);
-  const request = { thing: resource, why: whyIn(given), waits, limitMs: seconds * 1000, signal };
+  const request = { resource, why: whyIn(given), waits, limitMs: seconds * 1000, signal };
   // If the agent's own edit locks block the resource, waiting would deadlock.
   const edited = waits ? await editedBefore(agent, resource) : undefined;
   if (edited !== undefined) return edited;
@@ -256,34 +273,40 @@ async function take(
     if (error instanceof NotAcquiredError) return { kind: "refused" } as const;
     return { kind: "failed", reason: agent.explain(error) } as const;
   });
-  const { shown, doubt: warning } = resource;
+  const { shown, warning } = resource;
   switch (outcome.kind) {
     case "failed": {
       const text = `You do NOT hold the lock on ${shown}. Do not touch it.\n${outcome.reason}`;
-      return { text, facts: { state: "failed", what: shown }, isError: true };
+      return { text, fields: { state: "failed", what: shown }, isError: true };
     }
     case "taken": {
       const text = `You now hold the lock on ${shown}. Release it with release_lock when you are done.`;
       return {
         text: warning === undefined ? text : `${text}\n${warning}`,
-        facts: { state: "yours", what: shown },
+        fields: { state: "yours", what: shown },
       };
     }
     case "had":
-      return { text: formatAlreadyHeld(resource, outcome.holding), facts: { state: "yours", what: shown } };
+      return { text: formatAlreadyHeld(resource, outcome.holding), fields: { state: "yours", what: shown } };
     case "own": {
-      const other = outcome.thing.shown;
+      const other = outcome.resource.shown;
       const text = outcome.isHeld
         ? `You hold ${other}, which is inside ${shown}. Release that lock first, then lock ${shown}.`
         : `You are waiting for ${other}, which overlaps with ${shown}. Keep waiting, or cancel the wait with release_lock.`;
-      return { text: `You do NOT hold the lock on ${shown}. ${text}`, facts: { state: "refused", what: shown } };
+      return {
+        text: `You do NOT hold the lock on ${shown}. ${text}`,
+        fields: { state: "refused", what: shown },
+      };
     }
     default:
       return deniedResult(agent, resource, untilMs);
   }
 }
 
-function formatAlreadyHeld({ shown, lock }: Thing, { thing: resource, why: task, sinceMs }: Holding): string {
+function formatAlreadyHeld(
+  { shown, lock }: AgentResource,
+  { resource, why: task, sinceMs }: Holding,
+): string {
   const since = `for ${formatDuration(Math.floor((performance.now() - sinceMs) / 1000) * 1000)}: ${JSON.stringify(task)}`;
   return lock === resource.lock
     ? `You already hold the lock on ${shown}, and have held it ${since}. If you did not acquire it yourself, another agent of your client did and is working on it: agents that share a client must pass different \`agent\` names.`
@@ -293,7 +316,7 @@ function formatAlreadyHeld({ shown, lock }: Thing, { thing: resource, why: task,
 /** How long a wait may be delayed to look up the agent's edit locks. */
 const lookupMsMax = 2_000;
 
-async function editedBefore({ others }: Agent, resource: Thing): Promise<Said | undefined> {
+async function editedBefore({ others }: Agent, resource: AgentResource): Promise<ToolResult | undefined> {
   const lookup = others.around(resource).catch(() => undefined);
   const situation = await Promise.race([lookup, sleep(lookupMsMax).then(() => undefined)]);
   return situation && ownEditResult(resource, situation.others);
@@ -303,18 +326,18 @@ async function editedBefore({ others }: Agent, resource: Thing): Promise<Said | 
  * Returns the result for a resource that is blocked by the agent's own edit locks. The agent keeps those
  * until it finishes, so a wait would never end.
  */
-function ownEditResult({ shown }: Thing, others: readonly Other[]): Said | undefined {
+function ownEditResult({ shown }: AgentResource, others: readonly OtherHolder[]): ToolResult | undefined {
   const files = others.flatMap(({ what, isByEdit }) => (isByEdit ? what : []));
   if (files.length === 0) return undefined;
   if (files.includes(plain(shown))) {
     const text = `You already hold the lock on ${shown}, because you edited it. You keep it until you finish.`;
-    return { text, facts: { state: "yours", what: shown } };
+    return { text, fields: { state: "yours", what: shown } };
   }
   const text = `You do NOT hold the lock on all of ${shown}, because you already locked files in it by editing them: ${files.slice(0, namedMax).join(", ")}. You do not need it: each edit locks its file automatically.`;
-  return { text, facts: { state: "refused", what: shown } };
+  return { text, fields: { state: "refused", what: shown } };
 }
 
-async function deniedResult(agent: Agent, resource: Thing, untilMs: number): Promise<Said> {
+async function deniedResult(agent: Agent, resource: AgentResource, untilMs: number): Promise<ToolResult> {
   const { shown } = resource;
   const isAwaited = agent.holdings.awaited.some(({ lock }) => lock === resource.lock);
   const timeout = sleep(untilMs - performance.now()).then(() => undefined);
@@ -334,17 +357,17 @@ async function deniedResult(agent: Agent, resource: Thing, untilMs: number): Pro
   ].join("\n");
   return {
     text,
-    facts: { state: isAwaited ? "waiting" : "refused", what: shown, others: others.slice(0, namedMax) },
+    fields: { state: isAwaited ? "waiting" : "refused", what: shown, others: others.slice(0, namedMax) },
   };
 }
 
 /** Looks up why a lock was denied, if the cluster responds in time. The denial stands either way. */
 async function reasonsFor(
   { holdings, others, explain }: Agent,
-  resource: Thing,
+  resource: AgentResource,
   { isAwaited, late: timeout }: { readonly isAwaited: boolean; readonly late: Promise<undefined> },
 ) {
-  const own = holdings.held.map((holding) => holding.thing).slice(0, listedMax);
+  const own = holdings.held.map((holding) => holding.resource).slice(0, listedMax);
   const lookups = Promise.all([others.around(resource), others.waitingFor(own)]);
   try {
     const found = await Promise.race([lookups, timeout]);
@@ -359,67 +382,73 @@ async function reasonsFor(
   }
 }
 
-async function release(agent: Agent, { given }: Call): Promise<Said> {
+async function release(agent: Agent, { given }: Call): Promise<ToolResult> {
   const { holdings } = agent;
   if (given["all"] === true) {
-    const resources = [...holdings.held.map(({ thing: resource }) => resource), ...holdings.awaited];
+    const resources = [...holdings.held.map(({ resource }) => resource), ...holdings.awaited];
     const results = await Promise.all(resources.map((resource) => releaseOne(agent, resource)));
     const text = results.map((one) => one.text).join("\n") || "You hold no locks.";
-    return { text, facts: { state: "free", what: resources.map(({ shown }) => shown) } };
+    return { text, fields: { state: "free", what: resources.map(({ shown }) => shown) } };
   }
   return releaseOne(agent, resourceIn(agent, given));
 }
 
-async function releaseOne({ holdings, explain }: Agent, resource: Thing): Promise<Said> {
+async function releaseOne({ holdings, explain }: Agent, resource: AgentResource): Promise<ToolResult> {
   const { shown } = resource;
   const fields = { state: "free", what: shown };
   try {
     const outcome = await holdings.release(resource);
-    if (outcome === "released") return { text: `Released ${shown}.`, facts: fields };
-    if (outcome === "no-longer-waiting") return { text: `You are no longer waiting for ${shown}.`, facts: fields };
-    const around = holdings.held.find((one) => resource.above.includes(one.thing.lock));
-    const more = around === undefined ? "" : ` You hold ${around.thing.shown}, which covers it.`;
-    return { text: `You did not hold the lock on ${shown}.${more}`, facts: { ...fields, state: "not-held" } };
+    if (outcome === "released") return { text: `Released ${shown}.`, fields };
+    if (outcome === "no-longer-waiting") return { text: `You are no longer waiting for ${shown}.`, fields };
+    const around = holdings.held.find((one) => resource.above.includes(one.resource.lock));
+    const more = around === undefined ? "" : ` You hold ${around.resource.shown}, which covers it.`;
+    return {
+      text: `You did not hold the lock on ${shown}.${more}`,
+      fields: { ...fields, state: "not-held" },
+    };
   } catch (error) {
     if (error instanceof LockLostError) {
       const text = `The lock on ${shown} was LOST before you released it, so others may have modified it. Check it for changes.`;
-      return { text, facts: { ...fields, lost: [shown] } };
+      return { text, fields: { ...fields, lost: [shown] } };
     }
-    return { text: `${shown} will be released as soon as the cluster is reachable again. ${explain(error)}`, facts: fields };
+    return {
+      text: `${shown} will be released as soon as the cluster is reachable again. ${explain(error)}`,
+      fields,
+    };
   }
 }
 
-async function showHolder(agent: Agent, { given }: Call): Promise<Said> {
+async function showHolder(agent: Agent, { given }: Call): Promise<ToolResult> {
   const resource = resourceIn(agent, given);
   const { shown } = resource;
   const { holdings, others } = agent;
-  const covers = ({ thing: { lock } }: Holding): boolean => lock === resource.lock || resource.above.includes(lock);
+  const covers = ({ resource: { lock } }: Holding): boolean =>
+    lock === resource.lock || resource.above.includes(lock);
   const own = holdings.held.find(covers);
-  if (own !== undefined) return { text: formatAlreadyHeld(resource, own), facts: { state: "yours", what: shown } };
-  const next = holdings.granted.find(covers)?.thing.shown;
+  if (own !== undefined)
+    return { text: formatAlreadyHeld(resource, own), fields: { state: "yours", what: shown } };
+  const next = holdings.granted.find(covers)?.resource.shown;
   if (next !== undefined) {
     const text = `It is your turn: ${next} is reserved for you. Call wait_for_lock on it before you use it.`;
-    return { text, facts: { state: "your-turn", what: shown } };
+    return { text, fields: { state: "your-turn", what: shown } };
   }
   const situation = await others.around(resource);
   const isFree = situation.others.length === 0 && situation.freeInMs === undefined;
-  const text = isFree
-    ? `${shown} is not locked. Call take_lock before you use it.`
-    : `${shown} is locked.`;
-  const warnings = isFree && resource.doubt !== undefined ? [resource.doubt] : [];
+  const text = isFree ? `${shown} is not locked. Call take_lock before you use it.` : `${shown} is locked.`;
+  const warnings = isFree && resource.warning !== undefined ? [resource.warning] : [];
   return {
     text: [text, ...warnings, ...situationLines(situation)].join("\n"),
-    facts: { state: isFree ? "free" : "taken", what: shown, others: situation.others.slice(0, namedMax) },
+    fields: { state: isFree ? "free" : "taken", what: shown, others: situation.others.slice(0, namedMax) },
   };
 }
 
-async function list({ holdings, others, things: resolver }: Agent): Promise<Said> {
+async function list({ holdings, others, resolver }: Agent): Promise<ToolResult> {
   const { held } = holdings;
   const [waiting, found] = await Promise.all([
-    others.waitingFor(held.slice(0, listedMax).map(({ thing: resource }) => resource)),
+    others.waitingFor(held.slice(0, listedMax).map(({ resource }) => resource)),
     others.inRepository(),
   ]);
-  const own = held.map(({ thing: resource, why: task, sinceMs }) => {
+  const own = held.map(({ resource, why: task, sinceMs }) => {
     const seconds = Math.floor((performance.now() - sinceMs) / 1000);
     return { what: resource.shown, why: task, seconds, waiting: waiting.get(resource.lock) ?? 0 };
   });
@@ -430,7 +459,7 @@ async function list({ holdings, others, things: resolver }: Agent): Promise<Said
       return `- ${one.what}, for ${formatDuration(one.seconds * 1000)}: ${JSON.stringify(one.why)}${queue}`;
     }),
     ...holdings.awaited.map((resource) => {
-      const isNext = holdings.granted.some((one) => one.thing === resource);
+      const isNext = holdings.granted.some((one) => one.resource === resource);
       return `- a queue position for ${resource.shown}${isNext ? ". It is your turn: call wait_for_lock" : ""}`;
     }),
     found.others.length === 0
@@ -441,6 +470,6 @@ async function list({ holdings, others, things: resolver }: Agent): Promise<Said
   ];
   return {
     text: lines.join("\n"),
-    facts: { state: "listed", yours: own, others: found.others.slice(0, listedMax) },
+    fields: { state: "listed", yours: own, others: found.others.slice(0, listedMax) },
   };
 }

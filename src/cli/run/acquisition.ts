@@ -13,7 +13,7 @@ import type { ClientSession } from "../../clients/typescript/session.ts";
 import { abandon, type ClaimRequest, claim, type HeldClaim, openSession } from "../claiming.ts";
 import { CliError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
-import { age, waitingText } from "../messages.ts";
+import { age, formatWaiting } from "../messages.ts";
 import type { RunSignals } from "../signals.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
 import { freeGuardOf } from "./once.ts";
@@ -33,12 +33,12 @@ export interface RunParts {
  * Returns true if the claim stays with a named holder after the run. Permits are always released with the
  * command that acquired them.
  */
-export function staysWithName({ plan, options }: RunParts): boolean {
+export function isKeptByNamedHolder({ plan, options }: RunParts): boolean {
   return options.as !== undefined && !isOnlyPermits(plan.wanted);
 }
 
 /** Describes the holder of a lock that this run does not hold itself. */
-export function holderAround({ options: { as } }: RunParts): string {
+export function enclosingHolder({ options: { as } }: RunParts): string {
   return as === undefined ? "the enclosing run" : printable(as);
 }
 
@@ -81,7 +81,7 @@ export class Acquisition {
    * be working under it.
    */
   async abandon(): Promise<void> {
-    const held = staysWithName(this.#parts) ? undefined : this.#held;
+    const held = isKeptByNamedHolder(this.#parts) ? undefined : this.#held;
     if (this.#session !== undefined) await abandon(this.#parts.client, this.#session, held);
   }
 
@@ -134,13 +134,13 @@ export class Acquisition {
     const { wanted, maxHoldMs, minHoldMs } = plan;
     const { latest, newer } = options;
     const rank = { latest, latestNumber: latest === undefined ? undefined : newer };
-    const isScoped = !staysWithName(this.#parts);
+    const isScoped = !isKeptByNamedHolder(this.#parts);
     const request = { session, wanted, lockDelayMs, maxHoldMs, minHoldMs, ...rank, isScoped, signal };
     const { owner, ...held } = await this.#wait(plan.name, (waiting) =>
       claimNested({ ...request, ...waiting, owner: opened.owner }, { holds, sentAtMs }),
     );
     this.#held = held;
-    this.#tellAcquired(held);
+    this.#reportAcquired(held);
     const claimIds = [...new Set([...holds, held.hold].map(({ claimId }) => claimId))];
     const acquired = { ...opened, owner, held, lockDelayMs, claimIds, guard: undefined };
     const isShared = held.isCovered || !isScoped;
@@ -171,7 +171,7 @@ export class Acquisition {
       signal,
     };
     const { claimId } = (await this.#wait(name, (waiting) => claim({ ...request, ...waiting }))).hold;
-    return { ...acquired, claimIds: [...claimIds, claimId], guard: () => session.standingOf(claimId) };
+    return { ...acquired, claimIds: [...claimIds, claimId], guard: () => session.statusOf(claimId) };
   }
 
   /** Sends a claim with the remainder of `--wait`, and reports while it waits. */
@@ -181,7 +181,7 @@ export class Acquisition {
     let last: { readonly claim: Partial<WaitingClaimView>; readonly atMs: number } = { claim: {}, atMs: 0 };
     const stopReminders = remind((passedMs) => {
       const aged = agedBy(last.claim, performance.now() - last.atMs);
-      const text = `${waitingText(name, aged)}; waited ${age(passedMs)} so far`;
+      const text = `${formatWaiting(name, aged)}; waited ${age(passedMs)} so far`;
       // With --once, all hosts but one wait under cron, which would email the output of each.
       const log = options.once === undefined ? report.warn : report.hint;
       log("still-waiting", text, aged);
@@ -191,7 +191,7 @@ export class Acquisition {
       const progress = JSON.stringify([queued.position, queued.blockedBy?.[0]?.claimId]);
       if (progress === lastReported) return;
       lastReported = progress;
-      report.info("waiting", waitingText(name, queued), queued);
+      report.info("waiting", formatWaiting(name, queued), queued);
     };
     const nowMs = performance.now();
     this.#waitingSinceMs ??= nowMs;
@@ -220,13 +220,16 @@ export class Acquisition {
     report.warn("grace", `warning: ${text}`, fields);
   }
 
-  #tellAcquired({ hold, isCovered }: HeldClaim): void {
+  #reportAcquired({ hold, isCovered }: HeldClaim): void {
     const { name, claimId, fence } = hold;
     const waitedMs = performance.now() - this.#startedMs;
     const fields = { lock: name, claimId, fence, waitedMs: Math.round(waitedMs) };
-    const holder = holderAround(this.#parts);
+    const holder = enclosingHolder(this.#parts);
     const [event, text] = isCovered
-      ? ["covered", `${name} is already held by ${holder} (fence ${fence}); running under that hold without releasing it`]
+      ? [
+          "covered",
+          `${name} is already held by ${holder} (fence ${fence}); running under that hold without releasing it`,
+        ]
       : ["acquired", `acquired ${name} after ${age(waitedMs)} (fence ${fence})`];
     this.#parts.report.info(event, text, fields);
   }

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { isatty } from "node:tty";
 import { CliError } from "../exit-codes.ts";
 import { spawnExitCode } from "./plan.ts";
-import { type Delivery, isGroupGone, livingIn, membersOf, readProcesses } from "./processes.ts";
+import { isGroupGone, livingIn, membersOf, readProcesses, type SignalDelivery } from "./processes.ts";
 
 export interface ChildEnd {
   readonly code: number | null;
@@ -111,11 +111,7 @@ function cannotExecute(file: string, { code, message }: NodeJS.ErrnoException): 
   const isEmpty = file === "";
   const exitCode = spawnExitCode(isEmpty ? "ENOENT" : code);
   const why =
-    isEmpty || code === "ENOENT"
-      ? "command not found"
-      : code === "EACCES"
-        ? "permission denied"
-        : message;
+    isEmpty || code === "ENOENT" ? "command not found" : code === "EACCES" ? "permission denied" : message;
   const isMissing = exitCode === 127;
   const remedy = isMissing
     ? "Check the command name after -- and your PATH. To run a shell command line, use -c."
@@ -132,7 +128,7 @@ function ownGroup(pid: number, ended: Promise<ChildEnd>): ChildGroup {
     signal: (signal) => void kill(-pid, signal),
     isGone: () => {
       const delivery = kill(-pid, 0);
-      return delivery === "nobody" || isGroupGone(delivery, readProcesses(), pid);
+      return delivery === "no-process" || isGroupGone(delivery, readProcesses(), pid);
     },
     members: () => livingIn(readProcesses() ?? [], pid),
   };
@@ -175,12 +171,12 @@ function sharedGroup(
 }
 
 /** Signals one process, or a group if `pid` is negative. Signal 0 only checks for existence. */
-function kill(pid: number, signal: NodeJS.Signals | 0): Delivery {
+function kill(pid: number, signal: NodeJS.Signals | 0): SignalDelivery {
   try {
     process.kill(pid, signal);
     return "sent";
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "ESRCH" ? "nobody" : "refused";
+    return (error as NodeJS.ErrnoException).code === "ESRCH" ? "no-process" : "refused";
   }
 }
 
@@ -290,6 +286,6 @@ function sharesCgroup(pid: number): boolean {
     const [own, its] = ["self", pid].map((who) => readFileSync(`/proc/${who}/cgroup`, "utf8"));
     return own === its && statSync(`/proc/${pid}`).uid === process.getuid?.();
   } catch {
-    return kill(pid, 0) === "nobody";
+    return kill(pid, 0) === "no-process";
   }
 }

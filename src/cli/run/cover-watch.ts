@@ -12,7 +12,7 @@ import type { HttpClient } from "../http-client.ts";
 
 export class CoverWatch {
   /** Undefined until the hold is known to have been released. */
-  standing: ClaimStatus | undefined;
+  status: ClaimStatus | undefined;
   readonly #client: HttpClient;
   readonly #session: ClientSession;
   readonly #claimId: string;
@@ -37,7 +37,7 @@ export class CoverWatch {
     // For any other end reason, renew the session, which also reports how long the command has to stop.
     if (reason !== "released" && reason !== "forgotten") return void (await this.#session.verify(timeoutMs));
     const knownUntilMs = this.#session.clock.now();
-    this.standing ??= { kind: "over", over: { kind: "claim-ended", reason }, knownUntilMs };
+    this.status ??= { kind: "over", over: { kind: "claim-ended", reason }, knownUntilMs };
   }
 
   stop(): void {

@@ -9,7 +9,7 @@ import { checkJob, type Job, type JobHold } from "../../clients/typescript/jobs.
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
-import { noteText, quoted } from "../messages.ts";
+import { formatNoteLine, shellQuote } from "../messages.ts";
 import { lockNamesOf } from "./nesting.ts";
 import type { RunReport } from "./report.ts";
 
@@ -42,16 +42,16 @@ export async function isDue(check: {
   const { request, report, hold, job, isShared } = check;
   const { lock } = hold;
   if (/\$\(|`/.test(job.note)) {
-    const text = `warning: the key ${quoted(noteText(job.note))} looks like an unexpanded command substitution, so it will never change`;
+    const text = `warning: the key ${shellQuote(formatNoteLine(job.note))} looks like an unexpanded command substitution, so it will never change`;
     report.warn("unexpanded", text, { lock });
   }
   const found = await checkJob(request, hold, job);
   if (found.kind === "due") return true;
   if (found.kind === "rejected") throw notStarted(apiFailure(found.response));
   const { kind, note } = found;
-  const reset = `holdfast run ${quoted(lock)} -- holdfast note ''`;
+  const reset = `holdfast run ${shellQuote(lock)} -- holdfast note ''`;
   if (kind === "not-a-number") {
-    const detail = `--newer requires a numeric note, but the note of ${printable(lock)} is ${quoted(noteText(note))}.\nIf the note is no longer needed, remove it: ${reset}`;
+    const detail = `--newer requires a numeric note, but the note of ${printable(lock)} is ${shellQuote(formatNoteLine(note))}.\nIf the note is no longer needed, remove it: ${reset}`;
     throw new CliError({ exitCode: exitCodes.usage, code: "invalid", detail });
   }
   if (kind === "superseded") {
@@ -59,11 +59,15 @@ export async function isDue(check: {
     throw new CliError({ exitCode: exitCodes.notAcquired, code: "superseded", detail });
   }
   const isUsual = note === job.note && job.number === undefined && !isShared;
-  const later = note === job.note || note === "" ? "" : ` (the note is now ${noteText(note)})`;
-  (isUsual ? report.hint : report.warn)("skipped", `skipped: ${noteText(job.note)} is already done${later}`, {
-    lock,
-    note,
-  });
+  const later = note === job.note || note === "" ? "" : ` (the note is now ${formatNoteLine(note)})`;
+  (isUsual ? report.hint : report.warn)(
+    "skipped",
+    `skipped: ${formatNoteLine(job.note)} is already done${later}`,
+    {
+      lock,
+      note,
+    },
+  );
   return false;
 }
 

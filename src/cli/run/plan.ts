@@ -8,12 +8,12 @@ import type { Job } from "../../clients/typescript/jobs.ts";
 import type { ClaimStatus } from "../../clients/typescript/lease.ts";
 import { type RequestedResources, wantedName } from "../../clients/typescript/resources.ts";
 import { type CliFailure, exitCodes, usageError } from "../exit-codes.ts";
-import { quoted } from "../messages.ts";
+import { shellQuote } from "../messages.ts";
 import { checkTarget, lockNameOf, noteOf, type TargetOptions, wantedOf } from "../operands.ts";
-import type { ConnectionOptions } from "../options.ts";
+import type { ClientFlags } from "../options.ts";
 import { type EndSignal, type ForwardedName, signalExitCode } from "../signals.ts";
 
-export interface RunOptions extends ConnectionOptions, TargetOptions {
+export interface RunOptions extends ClientFlags, TargetOptions {
   readonly conflictExitCode?: number;
   readonly ifHeld?: "fail" | "skip";
   readonly ttl?: number;
@@ -42,7 +42,7 @@ export interface RunPlan {
   readonly args: readonly string[];
   /** In milliseconds. 0 is a try-lock; undefined waits indefinitely. */
   readonly waitMs: number | undefined;
-  readonly refusalCodes: RefusalCodes;
+  readonly refusalCodes: NotAcquiredCodes;
   readonly onLost: EndSignal;
   /** Signals ignored by this process, the command and all its descendants. */
   readonly ignored: readonly ForwardedName[];
@@ -54,7 +54,7 @@ export interface RunPlan {
 }
 
 /** The exit codes that replace 75 if the claim is not acquired. */
-export interface RefusalCodes {
+export interface NotAcquiredCodes {
   /** Another client holds the lock or the permits. */
   readonly held: number;
   /** The claim was not acquired for another reason, such as a deadlock. */
@@ -119,7 +119,7 @@ function onceOf(options: RunOptions): Job | undefined {
     );
   if (newer !== undefined) return { note: String(newer), number: newer };
   if (once === "")
-    throw usageError("--once needs a key that distinguishes this run from the next, such as \"$(date +%F)\"");
+    throw usageError('--once needs a key that distinguishes this run from the next, such as "$(date +%F)"');
   if (utf8Length(once ?? "") > noteBytesMax) throw usageError(`--once must be at most ${noteBytesMax} bytes`);
   return { note: noteOf(once ?? "", "--once"), number: undefined };
 }
@@ -144,7 +144,7 @@ function commandOf(
   if (first !== undefined) {
     if (dashes >= 0)
       throw usageError(
-        `expected one name before --, got ${before.length}: ${before.map(quoted).join(" and ")}`,
+        `expected one name before --, got ${before.length}: ${before.map(shellQuote).join(" and ")}`,
       );
     const [mark, what] = /\s/.test(first) ? ["-c", "a shell command line"] : ["--", "the command"];
     // Without `--`, the command's flags were parsed as flags of `run`, so recover them from the original
@@ -165,7 +165,7 @@ function commandOf(
 }
 
 function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : quoted(word);
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : shellQuote(word);
 }
 
 /**
@@ -228,7 +228,7 @@ export function spawnExitCode(code: string | undefined): number {
   return code === "ENOENT" || code === "ENOTDIR" ? exitCodes.notFound : exitCodes.notExecutable;
 }
 
-const defaultCodes: RefusalCodes = { held: exitCodes.notAcquired, other: exitCodes.notAcquired };
+const defaultCodes: NotAcquiredCodes = { held: exitCodes.notAcquired, other: exitCodes.notAcquired };
 
 /** Rejections that persist until the request is changed. */
 const invalidRequestCodes: ReadonlySet<string> = new Set([
@@ -245,7 +245,10 @@ const heldByOthers: ReadonlySet<string> = new Set(["locked", "wait-timeout", "re
  * Returns the exit code for a failure before the command ran. -E replaces only 75. Never returns 1, which
  * would be indistinguishable from the command's own 1.
  */
-export function refusalExitCode({ exitCode, code }: CliFailure, codes: RefusalCodes = defaultCodes): number {
+export function exitCodeBeforeStart(
+  { exitCode, code }: CliFailure,
+  codes: NotAcquiredCodes = defaultCodes,
+): number {
   // The session or claim ended before the command started, so nothing relied on it.
   if (code === "session-expired" || code === "claim-lost") return exitCodes.notAcquired;
   if (exitCode === exitCodes.notAcquired) return heldByOthers.has(code) ? codes.held : codes.other;

@@ -14,9 +14,9 @@ export interface ProcessRow {
 }
 
 /**
- * The result of sending a signal: `sent`, `refused` (another user's process), or `nobody` (no such process).
+ * The result of sending a signal: `sent`, `refused` (another user's process), or `no-process`.
  */
-export type Delivery = "sent" | "refused" | "nobody";
+export type SignalDelivery = "sent" | "refused" | "no-process";
 
 /** Returns all visible processes, or undefined if neither /proc nor ps is available. */
 export function readProcesses(): readonly ProcessRow[] | undefined {
@@ -107,11 +107,11 @@ export function membersOf(
  * group exists but has no member in the table, `/proc` is hiding processes (`hidepid`), which may be alive.
  */
 export function isGroupGone(
-  delivery: Delivery,
+  delivery: SignalDelivery,
   rows: readonly ProcessRow[] | undefined,
   pgid: number,
 ): boolean {
-  if (delivery === "nobody") return true;
+  if (delivery === "no-process") return true;
   const members = rows?.filter((row) => row.pgid === pgid) ?? [];
   return members.length > 0 && members.every((row) => row.isZombie && !hasHiddenParent(row, rows ?? []));
 }

@@ -28,7 +28,7 @@ export function createRunReport(
   const hint: Log = process.stderr.isTTY ? warn : info;
   const failure = (failed: CliFailure): void => {
     if (!isJson) return events.failure(failed);
-    const { code, exitCode, detail, facts: fields } = failed;
+    const { code, exitCode, detail, fields } = failed;
     const { reason, blockedBy } = parseProblem(failed.body);
     events.note("failed", detail, { code, exitCode, detail, reason, blockedBy, ...fields });
   };

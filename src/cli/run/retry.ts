@@ -9,9 +9,9 @@ import type { ClientSession } from "../../clients/typescript/session.ts";
 import { detailOf } from "../api-failure.ts";
 import { CliError } from "../exit-codes.ts";
 import type { ApiResponse } from "../http-client.ts";
-import { lossText } from "../messages.ts";
+import { formatLeaseLoss } from "../messages.ts";
 
-export type Outcome =
+export type RetryOutcome =
   /** The request succeeded, so the claim was held until then. */
   | { readonly kind: "done" }
   /** The claim had already ended, so the command ran unprotected for at least part of the time. */
@@ -20,7 +20,7 @@ export type Outcome =
   | { readonly kind: "undecided"; readonly detail: string; readonly leftMs: number };
 
 /** The limits of one attempt. */
-export interface Limits {
+export interface RetryLimits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
@@ -53,13 +53,13 @@ function soonAfter(stopped: AbortSignal): AbortSignal {
 export async function retryUntilDecided(
   session: ClientSession,
   stopped: AbortSignal,
-  send: (limits: Limits) => Promise<ApiResponse>,
-): Promise<Outcome> {
+  send: (limits: RetryLimits) => Promise<ApiResponse>,
+): Promise<RetryOutcome> {
   const signal = soonAfter(stopped);
   const { clock } = session;
   const untilMs = Math.max(session.lease().ttlUntilMs, clock.now() + tryMsMin);
   let detail = "no node responded";
-  const undecided = (): Outcome => {
+  const undecided = (): RetryOutcome => {
     // Renewals continued during the retries and stop now, so the remaining time is measured from the last
     // one.
     return { kind: "undecided", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
@@ -90,7 +90,7 @@ export async function retryUntilDecided(
 async function lossReason(session: ClientSession, response: ApiResponse): Promise<string> {
   const { reason, code } = problemOf(response);
   if (String(reason ?? code).startsWith("session-")) await session.verify(tryMsMin);
-  const status = session.standingOf(undefined);
+  const status = session.statusOf(undefined);
   const isSessionEnded = status.kind === "over" && status.over.kind === "session-ended";
-  return isSessionEnded ? lossText(status.over) : detailOf(response);
+  return isSessionEnded ? formatLeaseLoss(status.over) : detailOf(response);
 }

@@ -159,7 +159,7 @@ export async function lockDelayOf(
  * enclosing run would be wrong.
  */
 export function childEnvironment(
-  { held: { hold, answer: response }, session, owner, claimIds }: Acquired,
+  { held: { hold, response }, session, owner, claimIds }: Acquired,
   client: HttpClient,
 ): NodeJS.ProcessEnv {
   const { names, sequencers } = hold;

@@ -10,9 +10,9 @@
 
 import { printable } from "../../base/printable.ts";
 import type { Hold } from "../../clients/typescript/hold.ts";
-import type { ClaimStatus, LeaseOver, Revoke, SessionEnd } from "../../clients/typescript/lease.ts";
+import type { ClaimStatus, LeaseEnd, LeaseOver, Revoke } from "../../clients/typescript/lease.ts";
 import type { ClientSession } from "../../clients/typescript/session.ts";
-import { age, lossText } from "../messages.ts";
+import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
 import type { ChildEnd, ChildGroup, Witness } from "./child-group.ts";
 import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
@@ -89,10 +89,10 @@ class Supervision {
   #ending: { readonly cause: EndCause; readonly killAtMs: number } | undefined;
   #isKilled = false;
   #isInJeopardy = false;
-  #isOver = false;
+  #isFinished = false;
   #goneEveryMs = goneMsMin;
   #wake = () => {};
-  #callOff = () => {};
+  #stopReminders = () => {};
 
   constructor(parts: Supervised) {
     this.#parts = parts;
@@ -119,23 +119,23 @@ class Supervision {
     for (;;) {
       // The group has exited. The response to the release will show whether it was protected until the end.
       if (this.#child !== undefined && group.isGone()) {
-        this.#callOff();
-        this.#isOver = true;
+        this.#stopReminders();
+        this.#isFinished = true;
         await this.#parts.witness?.end();
         return { child: this.#child, cause: this.#ending?.cause, session: this.#session };
       }
-      this.#look();
-      this.#letGoOn();
+      this.#check();
+      this.#continueGroup();
       await this.#pause();
     }
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#isResuming) return;
     const { hold, plan, lockDelayMs } = this.#parts;
     const session = this.#session;
-    const own = session.standingOf(hold.claimId);
-    const status = [own, ...this.#otherStandings()].find(({ kind }) => kind === "over") ?? own;
+    const own = session.statusOf(hold.claimId);
+    const status = [own, ...this.#otherStatuses()].find(({ kind }) => kind === "over") ?? own;
     const isOwnLease = status === own;
     const nowMs = session.clock.now();
     if (status.kind === "over") {
@@ -151,7 +151,7 @@ class Supervision {
       }
     } else {
       this.#jumps.sawGood();
-      this.#tellJeopardy(status.phase === "jeopardy", status.untilMs - nowMs);
+      this.#reportJeopardy(status.phase === "jeopardy", status.untilMs - nowMs);
       this.#noteRevoke(nowMs);
       if (this.#ending === undefined && this.#maxHold !== undefined && nowMs >= this.#maxHold.signalAtMs) {
         const cause =
@@ -162,7 +162,7 @@ class Supervision {
     if (this.#ending !== undefined && nowMs >= this.#ending.killAtMs) this.#kill();
   }
 
-  #otherStandings(): readonly ClaimStatus[] {
+  #otherStatuses(): readonly ClaimStatus[] {
     return (this.#parts.alsoNeeds ?? []).flatMap((status) => status() ?? []);
   }
 
@@ -201,7 +201,7 @@ class Supervision {
       // ends the hold itself.
       if (signalAtMs !== undefined && killAt !== undefined)
         this.#maxHold = { signalAtMs: signalAtMs + jumpedMs, killAtMs: killAt + jumpedMs };
-      const text = `${jumpText(jumpedMs)}; the session holding ${hold.name} is still live`;
+      const text = `${formatClockJump(jumpedMs)}; the session holding ${hold.name} is still live`;
       report.info("clock-jumped", text, { lock: hold.name, jumpedMs: Math.round(jumpedMs) });
     } catch {
       // Whatever the cause, no node confirmed that the session is live.
@@ -215,7 +215,7 @@ class Supervision {
    * Resumes a stopped group. Called after `#check`, so that a group that must terminate is signaled before it
    * resumes.
    */
-  #letGoOn(): void {
+  #continueGroup(): void {
     if (!this.#isGroupStopped || this.#isResuming) return;
     this.#isGroupStopped = false;
     this.#parts.group.signal("SIGCONT");
@@ -230,10 +230,10 @@ class Supervision {
     const then = `sending ${onLost} to the command, then KILL in ${age(leftMs)}`;
     if (cause.kind === "lost") {
       const { over } = cause;
-      const { reason, note } = over as Partial<SessionEnd>;
+      const { reason, note } = over as Partial<LeaseEnd>;
       const jumpedMs = this.#fatalJumpMs;
-      const jump = jumpedMs === undefined ? "" : `${jumpText(jumpedMs)}, and `;
-      report.warn("lost", `${name} was lost: ${jump}${lossText(over)}; ${then}`, {
+      const jump = jumpedMs === undefined ? "" : `${formatClockJump(jumpedMs)}, and `;
+      report.warn("lost", `${name} was lost: ${jump}${formatLeaseLoss(over)}; ${then}`, {
         cause: over.kind,
         jumpedMs: jumpedMs && Math.round(jumpedMs),
         reason,
@@ -252,12 +252,13 @@ class Supervision {
   /** Called repeatedly, because a process may have been forked since the last KILL. */
   #kill(): void {
     const { group, report } = this.#parts;
-    if (!this.#isKilled) report.info("killed", "the command did not exit in time; sending KILL", { pid: group.pid });
+    if (!this.#isKilled)
+      report.info("killed", "the command did not exit in time; sending KILL", { pid: group.pid });
     this.#isKilled = true;
     group.signal("SIGKILL");
   }
 
-  #tellJeopardy(isNow: boolean, leftMs: number): void {
+  #reportJeopardy(isNow: boolean, leftMs: number): void {
     if (isNow === this.#isInJeopardy) return;
     this.#isInJeopardy = isNow;
     const { plan, report } = this.#parts;
@@ -269,25 +270,29 @@ class Supervision {
 
   async #forward(signal: ForwardedSignal): Promise<void> {
     const { group, isOnTerminal, witness, report } = this.#parts;
-    this.#look();
+    this.#check();
     // The terminal has already sent this signal to the command, and many programs abort on a second Ctrl-C.
     // To stop the command from elsewhere, send TERM.
     if (isOnTerminal && (signal === "SIGINT" || signal === "SIGQUIT")) {
       // Processes that a shell started in the background ignore both signals.
       if (this.#child !== undefined && !group.isGone())
-        this.#tellLingering(performance.now() - this.#childEndedAtMs);
+        this.#reportLingering(performance.now() - this.#childEndedAtMs);
       return;
     }
     if (await witness?.hasGot(group.members()))
-      return report.info("signal", `${signal} was sent to all processes, including the command; not forwarding it`, { signal });
-    if (this.#isOver) return;
+      return report.info(
+        "signal",
+        `${signal} was sent to all processes, including the command; not forwarding it`,
+        { signal },
+      );
+    if (this.#isFinished) return;
     report.info("signal", `forwarding ${signal} to the command`, { signal });
     group.signal(signal);
   }
 
   #continued(): void {
     const { group, isOnTerminal } = this.#parts;
-    this.#look();
+    this.#check();
     if (!isOnTerminal && !this.#isGroupStopped) group.signal("SIGCONT");
   }
 
@@ -299,9 +304,11 @@ class Supervision {
     if (!group.isGone()) {
       const count = Math.max(1, group.members().length);
       const others =
-        count === 1 ? "one process in its group is still running" : `${count} processes in its group are still running`;
+        count === 1
+          ? "one process in its group is still running"
+          : `${count} processes in its group are still running`;
       report.info("lingering", `${others}; holding ${hold.name} until the group has exited`, { count });
-      this.#callOff = remind((passedMs) => this.#tellLingering(passedMs));
+      this.#stopReminders = remind((passedMs) => this.#reportLingering(passedMs));
     }
     this.#wake();
   }
@@ -310,7 +317,7 @@ class Supervision {
    * Reports leftover processes even without -v, because a finished job whose processes keep running appears
    * to hang.
    */
-  #tellLingering(passedMs: number): void {
+  #reportLingering(passedMs: number): void {
     const { group, hold, report } = this.#parts;
     const processes = group.members().map((pid) => ({ pid, program: programOf(pid) }));
     const named = processes
@@ -318,14 +325,15 @@ class Supervision {
       .map(({ pid, program = "unknown" }) => `${pid} (${printable(program)})`);
     const rest = processes.length > 3 ? ` and ${processes.length - 3} more` : "";
     const who = named.length === 0 ? "a hidden process" : `process ${named.join(", ")}${rest}`;
-    const remedy = named.length === 0 ? "" : `. To release it, run: kill ${processes.map(({ pid }) => pid).join(" ")}`;
+    const remedy =
+      named.length === 0 ? "" : `. To release it, run: kill ${processes.map(({ pid }) => pid).join(" ")}`;
     const text = `the command exited ${age(passedMs)} ago, but ${hold.name} is still held because of what it left running in the background: ${who}${remedy}`;
     report.warn("still-lingering", text, { lock: hold.name, passedMs: Math.round(passedMs), processes });
   }
 
   async #pause(): Promise<void> {
     const { hold } = this.#parts;
-    const statuses = [this.#session.standingOf(hold.claimId), ...this.#otherStandings()];
+    const statuses = [this.#session.statusOf(hold.claimId), ...this.#otherStatuses()];
     const nowMs = this.#session.clock.now();
     const dues = [
       ...statuses.map((status) => (status.kind === "held" ? status.untilMs : undefined)),
@@ -368,7 +376,7 @@ export function watchJumps(clock: ClientSession["clock"]) {
 }
 
 /** Formats a clock jump in whole seconds, because the two clocks are not read at the same instant. */
-export function jumpText(jumpedMs: number): string {
+export function formatClockJump(jumpedMs: number): string {
   return `the system clock jumped by ${age(1000 * Math.round(jumpedMs / 1000))}`;
 }
 

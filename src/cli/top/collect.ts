@@ -8,21 +8,21 @@ import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from 
 import { deriveController } from "../../clients/typescript/abort.ts";
 import { exchange } from "../../clients/typescript/http.ts";
 import { mustSucceed } from "../api-failure.ts";
-import { hasCounts, leadersView } from "../commands/cluster.ts";
+import { fetchLeaderView, hasCounts } from "../commands/cluster.ts";
 import { CliError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 
-export interface Picture {
+export interface TopSample {
   readonly cluster: ClusterView;
   /** False if the counts in `cluster` are not valid yet. */
   readonly isCounted: boolean;
-  readonly nodes: readonly NodePicture[];
+  readonly nodes: readonly NodeSample[];
   /** The rates since the previous sample. Undefined in the first sample. */
   readonly rates: ReturnType<typeof ratesOf> | undefined;
   readonly contended: Contention;
 }
 
-export type NodePicture = ReturnType<typeof nodeSampleOf>;
+export type NodeSample = ReturnType<typeof nodeSampleOf>;
 export type Contended = ReturnType<typeof contended>;
 
 interface Contention {
@@ -46,16 +46,16 @@ const nodeMs = 1_000;
 const listMs = 3_000;
 
 /** Collects one sample. */
-export type Look = (signal: AbortSignal | undefined) => Promise<Picture>;
+export type Collector = (signal: AbortSignal | undefined) => Promise<TopSample>;
 
 /**
  * Creates a collector that computes rates from the difference to its previous sample. It rejects with
  * CliError if no node responds, or with the reason of an aborted signal.
  */
-export function createLook(client: HttpClient, prefix: string | undefined): Look {
+export function createCollector(client: HttpClient, prefix: string | undefined): Collector {
   let before: { readonly atMs: number; readonly scrapes: Scrapes } | undefined;
   return async (signal) => {
-    const { body: cluster } = await leadersView(client, signal);
+    const { body: cluster } = await fetchLeaderView(client, signal);
     const [scrapes, contended, isCounted] = await Promise.all([
       scrapeAll(cluster, signal),
       contention({ client, prefix, signal }, cluster),
@@ -70,10 +70,10 @@ export function createLook(client: HttpClient, prefix: string | undefined): Look
   };
 }
 
-type Scrapes = ReadonlyMap<string, Samples>;
+type Scrapes = ReadonlyMap<string, ScrapedMetrics>;
 
 async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefined): Promise<Scrapes> {
-  const scrapes = new Map<string, Samples>();
+  const scrapes = new Map<string, ScrapedMetrics>();
   const { controller, release } = deriveController(signal);
   // Every member's request listens to this signal, so lift the listener limit.
   setMaxListeners(0, controller.signal);
@@ -82,7 +82,7 @@ async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefin
     if (http === undefined) return;
     try {
       const { status, text } = await exchange(`${http}/metrics`, { signal: controller.signal });
-      if (status === 200) scrapes.set(id, new Samples(text));
+      if (status === 200) scrapes.set(id, new ScrapedMetrics(text));
     } catch {
       // The sample reports this node as not responding.
     }
@@ -171,7 +171,10 @@ async function contention(lists: Lists, { counts }: ClusterView): Promise<Conten
       .filter(({ waiting, holders }) => waiting > 0 || holders > 0)
       .sort((a, b) => b.waiting - a.waiting || (b.heldMs ?? 0) - (a.heldMs ?? 0))
       .slice(0, itemsMax);
-    const why = locks.isAll && semaphores.isAll ? undefined : "first pages by name only; pass a prefix to narrow the scan";
+    const why =
+      locks.isAll && semaphores.isAll
+        ? undefined
+        : "first pages by name only; pass a prefix to narrow the scan";
     return { items: busiest, looked: items.length, known, why };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
@@ -209,7 +212,7 @@ function contended(kind: "lock" | "semaphore", name: string, one: LockView | Sem
 }
 
 /** The values of one `GET /metrics` response. Unparsable lines are skipped; never throws. */
-export class Samples {
+export class ScrapedMetrics {
   /** Keyed by metric name, then by the raw label string. */
   readonly #values = new Map<string, Map<string, number>>();
 
@@ -247,7 +250,11 @@ function boundOf(labels: string): number {
  * Returns a counter's increase since `before`. Without an earlier sample, or after a process restart, returns
  * the full value.
  */
-export function increase(now: Samples, before: Samples | undefined, name: string): number | undefined {
+export function increase(
+  now: ScrapedMetrics,
+  before: ScrapedMetrics | undefined,
+  name: string,
+): number | undefined {
   const value = now.sum(name);
   const earlier = before?.sum(name);
   if (value === undefined || earlier === undefined || earlier > value) return value;
@@ -259,8 +266,8 @@ export function increase(now: Samples, before: Samples | undefined, name: string
  * bucket bound, so it is only as precise as the buckets. Returns undefined if there were no observations.
  */
 export function quantile(
-  now: Samples,
-  before: Samples | undefined,
+  now: ScrapedMetrics,
+  before: ScrapedMetrics | undefined,
   name: string,
   share: number,
 ): number | undefined {

@@ -3,24 +3,24 @@
  * control characters in untrusted strings never reach the terminal.
  */
 import { printable } from "../../base/printable.ts";
-import { age, uncountedText } from "../messages.ts";
-import { columns, paint, type Row } from "../output.ts";
-import type { NodePicture, Picture } from "./collect.ts";
+import { age, formatUnknownCounts } from "../messages.ts";
+import { columns, paint, type TableRow } from "../output.ts";
+import type { NodeSample, TopSample } from "./collect.ts";
 
-export interface Frame {
+export interface TopFrame {
   /** The terminal width, or Infinity without a terminal. */
   readonly width: number;
   readonly height: number;
   /** The error that explains why the sample is stale. */
-  readonly trouble: string | undefined;
+  readonly failure: string | undefined;
   /** The last line on the screen. */
-  readonly foot: string | undefined;
+  readonly footer: string | undefined;
 }
 
 /** Returns the lines that fit the terminal, with table headers in bold. */
-export function linesOf(
-  sample: Picture | undefined,
-  { width, height, trouble: failure, foot: footer }: Frame,
+export function renderLines(
+  sample: TopSample | undefined,
+  { width, height, failure, footer }: TopFrame,
 ): readonly string[] {
   const last = [
     ...(failure === undefined ? [] : [paint("red", cut(printable(failure), width))]),
@@ -37,7 +37,7 @@ export function linesOf(
   return [...above, ...contended(sample, rowsMax, width), ...last].slice(0, height);
 }
 
-function withHeader(rows: readonly Row[], width: number): readonly string[] {
+function withHeader(rows: readonly TableRow[], width: number): readonly string[] {
   const [head = "", ...lines] = columns(rows).map((line) => cut(`  ${line}`, width));
   return [paint("bold", head.toUpperCase()), ...lines];
 }
@@ -52,14 +52,14 @@ export function cut(line: string, width: number): string {
   return characters.length <= width ? line : `${characters.slice(0, Math.max(0, width - 1)).join("")}…`;
 }
 
-function summary({ cluster, isCounted, rates }: Picture): readonly string[] {
+function summary({ cluster, isCounted, rates }: TopSample): readonly string[] {
   const { name, leader, node, term, revision, counts } = cluster;
   const who = leader === undefined ? "NO LEADER" : `leader ${leader}`;
   const lines = [
     `${printable(name ?? "holdfast")}  ${who}  term ${term}  revision ${revision}  reported by ${node}`,
     isCounted
       ? `sessions ${counts.sessions}  claims ${counts.claimsHeld} held, ${counts.claimsWaiting} waiting  locks ${counts.locks}  semaphores ${counts.semaphores}`
-      : `sessions ?  claims ?  locks ?  semaphores ?  (${uncountedText(node)})`,
+      : `sessions ?  claims ?  locks ?  semaphores ?  (${formatUnknownCounts(node)})`,
   ];
   if (rates === undefined) return lines;
   const { grants, proposals, reads, refusals: errors } = rates;
@@ -69,7 +69,7 @@ function summary({ cluster, isCounted, rates }: Picture): readonly string[] {
   ];
 }
 
-function nodeRow(node: NodePicture): Row {
+function nodeRow(node: NodeSample): TableRow {
   const { id, role, state, answers: isReachable, fsyncP99Ms: fsync, logBytes, lastContactMs } = node;
   return {
     node: id,
@@ -86,7 +86,7 @@ function nodeRow(node: NodePicture): Row {
 }
 
 function contended(
-  { isCounted, contended: { items, looked: scanned, known, why } }: Picture,
+  { isCounted, contended: { items, looked: scanned, known, why } }: TopSample,
   rowsMax: number,
   width: number,
 ) {
@@ -134,12 +134,12 @@ function bytes(count: number): string {
 }
 
 /** Converts a sample for JSON output. Unknown values are omitted. */
-export function objectOf({
+export function renderJson({
   cluster,
   nodes,
   rates,
   contended: { items, ...scanned },
-}: Picture): Readonly<Record<string, unknown>> {
+}: TopSample): Readonly<Record<string, unknown>> {
   const { settings: _, members: __, ...rest } = cluster;
   return {
     ...rest,

@@ -37,7 +37,7 @@ export function sleep(ms: number, signal?: AbortSignal, host: ClientHost = machi
 /**
  * A sleep that `wake` can end early. It does not keep the process alive. Supports only one sleep at a time.
  */
-export class Nap {
+export class WakeableSleep {
   #end = (): void => undefined;
   readonly wake = (): void => this.#end();
 

@@ -34,7 +34,7 @@ export interface AcquireRequest {
    */
   readonly isScoped?: boolean | undefined;
   /** Lets a caller that retries `acquire` keep the age of its original request. */
-  readonly wish?: Wish;
+  readonly waitOrigin?: WaitOrigin;
   readonly signal: AbortSignal | undefined;
   readonly undoing: Undoing;
   readonly onEvent?: ((event: LockEvent) => void) | undefined;
@@ -44,7 +44,7 @@ export interface AcquireRequest {
  * The revision at which a call's first claim started waiting. Later claims of the same call send it, so that
  * they do not count as newer for `latest`.
  */
-export interface Wish {
+export interface WaitOrigin {
   since: number | undefined;
 }
 

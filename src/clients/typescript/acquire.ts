@@ -8,7 +8,7 @@ import { unreachable } from "../../base/assert.ts";
 import { sleep, untilAborted } from "./abort.ts";
 import type { AcquireContext, AcquireRequest } from "./acquire-request.ts";
 import { ClaimAttempt } from "./claim-attempt.ts";
-import { type Denial, denialOf, errorOf } from "./denials.ts";
+import { type ClientDenial, denialOf, errorOf } from "./denials.ts";
 import { AlreadyHeldError, LockLostError, NotAcquiredError } from "./errors.ts";
 import { grantedName, Hold, hasResource } from "./hold.ts";
 import { namesIn, type RequestedResources, resourcesIn, wantedName } from "./resources.ts";
@@ -52,7 +52,7 @@ type Next = "retry" | "fail" | Hold;
  */
 export async function acquire(context: AcquireContext, request: AcquireRequest): Promise<Hold> {
   const call: Call = { context, request, startedMs: context.clock.now(), limitMs: claimWaitMsMax };
-  const waitOrigin = request.wish ?? { since: undefined };
+  const waitOrigin = request.waitOrigin ?? { since: undefined };
   for (;;) {
     const session = await untilAborted(context.session(), request.signal);
     const waitMs = Math.floor(Math.min(Math.max(0, leftMsOf(call)), call.limitMs));
@@ -81,7 +81,7 @@ function leftMsOf({ context, request, startedMs }: Call): number {
 async function afterDenial(
   call: Call,
   session: ClientSession,
-  denial: Denial,
+  denial: ClientDenial,
   sentAtMs: number,
 ): Promise<Next> {
   const { context, request } = call;
@@ -98,7 +98,9 @@ async function afterDenial(
       call.limitMs = await untilAborted(context.waitMsMax(), request.signal);
       return "retry";
     case "unsupported":
-      return context.clock.now() - call.startedMs < unsupportedRetryMs ? retryAfter(call, unsupportedPauseMs) : "fail";
+      return context.clock.now() - call.startedMs < unsupportedRetryMs
+        ? retryAfter(call, unsupportedPauseMs)
+        : "fail";
     case "wait-over":
       return leftMsOf(call) > 0 ? "retry" : "fail";
     case "lost":
@@ -147,7 +149,7 @@ async function retryAfter({ context, request }: Call, ms: number): Promise<"retr
  * that name.
  */
 function checkClosed(session: ClientSession, { wanted }: AcquireRequest): void {
-  const status = session.standingOf(undefined);
+  const status = session.statusOf(undefined);
   if (!session.isOfName || status.kind !== "over") return;
   const { over } = status;
   if (over.kind !== "session-ended" || over.reason !== "closed") return;

@@ -1,6 +1,6 @@
 /** A single attempt of a request against one node. Redirects and retries are left to `requests.ts`. */
 import type { ClientHost } from "./host.ts";
-import type { Ending, HttpAnswer, HttpFailure, HttpRequest } from "./http-types.ts";
+import type { ClientHttpRequest, ClientHttpResponse, Ending, HttpFailure } from "./http-types.ts";
 import { parseObject, parseProblem, type RawResponse } from "./responses.ts";
 
 export interface ApiRequest {
@@ -39,10 +39,10 @@ export interface ApiResponse extends RawResponse {
 }
 
 export type Attempt =
-  | { readonly kind: "response"; readonly answer: ApiResponse }
+  | { readonly kind: "response"; readonly response: ApiResponse }
   /** 307: another node is the leader, and the request had no effect. */
   | { readonly kind: "redirect"; readonly origin: string }
-  | { readonly kind: "failure"; readonly trouble: AttemptFailure };
+  | { readonly kind: "failure"; readonly failure: AttemptFailure };
 
 /** Why an attempt did not get a definitive response. Another attempt may follow. */
 export interface AttemptFailure {
@@ -51,10 +51,10 @@ export interface AttemptFailure {
    * - `late`: the attempt timed out.
    * - `broken`: the connection failed.
    * - `untrusted`: certificate verification failed.
-   * - `answered`: a node or proxy returned a transient error, such as 503.
-   * - `stranger`: the endpoint is not a Holdfast node, so retrying it is pointless.
+   * - `responded`: a node or proxy returned a transient error, such as 503.
+   * - `foreign`: the endpoint is not a Holdfast node, so retrying it is pointless.
    */
-  readonly kind: "refused" | "late" | "broken" | "untrusted" | "answered" | "stranger";
+  readonly kind: "refused" | "late" | "broken" | "untrusted" | "responded" | "foreign";
   readonly text: string;
   /** The response's error code. */
   readonly code: string | undefined;
@@ -76,7 +76,7 @@ export interface AttemptFailure {
  * Transient statuses, which are unrelated to the request's content. 502 and 504 come from a proxy in front of
  * a node.
  */
-export const passing: ReadonlySet<number> = new Set([408, 502, 503, 504]);
+export const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
 
 /** A node that takes longer than this to respond is probably overloaded or hung. */
 const silentMs = 1_000;
@@ -124,7 +124,7 @@ export async function attempt(
     if (isHeld) held();
     return result;
   };
-  const httpRequest: HttpRequest = {
+  const httpRequest: ClientHttpRequest = {
     method: request.method,
     ending,
     headers: headersOf(request),
@@ -145,7 +145,7 @@ export async function attempt(
     return result.kind === "response" ? result : undecided(result);
   } catch (error) {
     signal?.throwIfAborted();
-    return undecided({ kind: "failure", trouble: failureFromError(origin, error as HttpFailure, isLate) });
+    return undecided({ kind: "failure", failure: failureFromError(origin, error as HttpFailure, isLate) });
   } finally {
     hasEnded = true;
     cancelTimer();
@@ -161,7 +161,7 @@ function headersOf({ body, sessionId }: ApiRequest): Record<string, string> {
   };
 }
 
-function classify(origin: string, received: HttpAnswer): Attempt {
+function classify(origin: string, received: ClientHttpResponse): Attempt {
   const { status, headers } = received;
   const { location } = headers;
   if (status === 307 && typeof location === "string") {
@@ -171,40 +171,42 @@ function classify(origin: string, received: HttpAnswer): Attempt {
   const { detail, code, retryAfterMs, reason } = parseProblem(body);
   // `tls-required` is also unrelated to the request's content: the node now requires TLS, and another of the
   // client's endpoints may use https.
-  if (passing.has(status) || code === "tls-required") {
+  if (transientStatuses.has(status) || code === "tls-required") {
     const seconds = Number(headers["retry-after"] ?? Number.NaN);
     const failure: AttemptFailure = {
-      kind: "answered",
+      kind: "responded",
       text: typeof detail === "string" ? detail : `${origin} responded with status ${status}`,
       code: typeof code === "string" ? code : undefined,
       retryAfterMs:
         typeof retryAfterMs === "number" ? retryAfterMs : seconds >= 0 ? seconds * 1000 : undefined,
       isOutside: reason === "not-started",
     };
-    return { kind: "failure", trouble: failure };
+    return { kind: "failure", failure };
   }
   // Every node response has this header. Without the check, JSON from another service would be mistaken for
   // data.
   if (body === undefined || headers["holdfast-node"] === undefined) {
     const text = `${origin} responded with status ${status}, but is not a Holdfast node`;
     const failure: AttemptFailure = {
-      kind: "stranger",
+      kind: "foreign",
       text,
       code: undefined,
       retryAfterMs: undefined,
       status,
     };
-    return { kind: "failure", trouble: failure };
+    return { kind: "failure", failure };
   }
-  return { kind: "response", answer: toApiResponse(received, body) };
+  return { kind: "response", response: toApiResponse(received, body) };
 }
 
 /**
  * Converts an HTTP response. If its body is already parsed, the object is reused, because its `text` getter
  * serializes the body lazily.
  */
-function toApiResponse(received: HttpAnswer, body: ApiResponse["body"]): ApiResponse {
-  return received.body === undefined ? { status: received.status, text: received.text, body } : (received as ApiResponse);
+function toApiResponse(received: ClientHttpResponse, body: ApiResponse["body"]): ApiResponse {
+  return received.body === undefined
+    ? { status: received.status, text: received.text, body }
+    : (received as ApiResponse);
 }
 
 function failureFromError(origin: string, error: HttpFailure, isLate: boolean): AttemptFailure {
@@ -218,7 +220,7 @@ function failureFromError(origin: string, error: HttpFailure, isLate: boolean): 
   // The response does not start as HTTP, so this is not a node. Any other parse error may be a corrupted
   // response from a node.
   if (code === "HPE_INVALID_CONSTANT")
-    return { kind: "stranger", text: `${origin} does not speak HTTP`, ...none, isUnsent: true };
+    return { kind: "foreign", text: `${origin} does not speak HTTP`, ...none, isUnsent: true };
   const kind = untrustedCodes.has(code) || code === "ERR_TLS_CERT_ALTNAME_INVALID" ? "untrusted" : "broken";
   return { kind, text: formatConnectionError(origin, code, message), ...none };
 }
@@ -245,4 +247,4 @@ function formatConnectionError(origin: string, code: string, message: string): s
   return message.replace(/\s+/g, " ").trim();
 }
 
-export type Ask = (request: ApiRequest) => Promise<ApiResponse>;
+export type SendRequest = (request: ApiRequest) => Promise<ApiResponse>;

@@ -2,7 +2,7 @@
  * Watches changes to locks (`GET /v1/changes`). All nodes report the same changes with the same revisions, so
  * a watch resumes on another node after a failure. Each change is delivered exactly once, in order.
  */
-import type { ChangesView, ChangeView, ToldView } from "../../api/types.ts";
+import type { ChangesView, ChangeView, FeedEventView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
 import type { ApiResponse } from "./attempt.ts";
 import { expectView } from "./errors.ts";
@@ -18,14 +18,14 @@ export interface MissedChanges {
 }
 
 /** Sends a GET request. `heldMs` is how long the node may hold it open. */
-export type Ask = (path: string, heldMs: number) => Promise<ApiResponse>;
+export type LongPollGet = (path: string, heldMs: number) => Promise<ApiResponse>;
 
-export interface Following {
+export interface FollowOptions {
   readonly prefix: string;
   /** The revision of the last known change. Default: the current revision. */
   readonly since: number | undefined;
   readonly signal: AbortSignal | undefined;
-  readonly ask: Ask;
+  readonly get: LongPollGet;
   /** Called when a request fails. The request is retried unless this callback throws. */
   readonly failed: (error: unknown) => void;
   readonly host?: ClientHost;
@@ -40,7 +40,11 @@ const retryMs = 500;
  * Long-polls for changes after revision `since`. Without `since`, the node responds immediately with the
  * revision to start from. `filter` is the query parameter that selects the names.
  */
-export function askForChanges(get: Ask, filter: string, since: number | undefined): Promise<ApiResponse> {
+export function pollChanges(
+  get: LongPollGet,
+  filter: string,
+  since: number | undefined,
+): Promise<ApiResponse> {
   const path = `/v1/changes?${filter}`;
   return since === undefined ? get(path, 0) : get(`${path}&since=${since}&pollMs=${pollMs}`, pollMs);
 }
@@ -50,15 +54,15 @@ export async function* follow({
   prefix,
   since,
   signal,
-  ask: get,
+  get,
   failed,
   host,
-}: Following): AsyncGenerator<ChangesView, void, undefined> {
+}: FollowOptions): AsyncGenerator<ChangesView, void, undefined> {
   const filter = `prefix=${encodeURIComponent(prefix)}`;
   const isStopped = (): boolean => signal?.aborted === true;
   for (let from = since; !isStopped(); ) {
     try {
-      const view = expectView<ChangesView>(await askForChanges(get, filter, from));
+      const view = expectView<ChangesView>(await pollChanges(get, filter, from));
       from = view.revision;
       if (view.changes.length > 0 || (view.revoked ?? view.notes) !== undefined || view.forgotten === true)
         yield view;
@@ -71,11 +75,11 @@ export async function* follow({
 }
 
 /** Merges all kinds of changes in a response, ordered by revision. */
-export function toldIn({
+export function orderedChanges({
   changes,
   revoked = [],
   notes = [],
-}: Pick<ChangesView, "changes" | "revoked" | "notes">): readonly ToldView[] {
+}: Pick<ChangesView, "changes" | "revoked" | "notes">): readonly FeedEventView[] {
   return [...changes, ...revoked, ...notes].sort((a, b) => a.revision - b.revision);
 }
 

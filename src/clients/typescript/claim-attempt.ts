@@ -4,7 +4,7 @@
  */
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { sleep, untilAborted } from "./abort.ts";
-import type { AcquireContext, AcquireRequest, Wish } from "./acquire-request.ts";
+import type { AcquireContext, AcquireRequest, WaitOrigin } from "./acquire-request.ts";
 import type { ClaimFields } from "./claims.ts";
 import type { Denied } from "./denials.ts";
 import type { LockLostError } from "./errors.ts";
@@ -31,17 +31,22 @@ export class ClaimAttempt {
   readonly #context: AcquireContext;
   readonly #session: ClientSession;
   readonly #request: AcquireRequest;
-  readonly #wish: Wish;
+  readonly #waitOrigin: WaitOrigin;
   readonly #claimId: string;
   /** Send time of the request whose response grants the claim. */
   #sentAtMs: number;
   #isWaitReported = false;
 
-  constructor(context: AcquireContext, session: ClientSession, request: AcquireRequest, waitOrigin: Wish) {
+  constructor(
+    context: AcquireContext,
+    session: ClientSession,
+    request: AcquireRequest,
+    waitOrigin: WaitOrigin,
+  ) {
     this.#context = context;
     this.#session = session;
     this.#request = request;
-    this.#wish = waitOrigin;
+    this.#waitOrigin = waitOrigin;
     this.#claimId = session.nextClaimId(request.isScoped);
     this.#sentAtMs = context.clock.now();
   }
@@ -63,7 +68,7 @@ export class ClaimAttempt {
   #fields(waitMs: number): ClaimFields {
     const { wanted, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner } =
       this.#request;
-    const { since } = this.#wish;
+    const { since } = this.#waitOrigin;
     return {
       sessionId: this.#session.id,
       claimId: this.#claimId,
@@ -83,7 +88,7 @@ export class ClaimAttempt {
     const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
     const isFollowed = onEvent !== undefined || latest !== undefined;
-    const first = await queueing.ask(session, fields, isFollowed ? () => this.#queued() : undefined);
+    const first = await queueing.submit(session, fields, isFollowed ? () => this.#queued() : undefined);
     if (first === undefined) return undefined;
     let response = parseClaim(first);
     if (response.kind === "waiting") {
@@ -119,7 +124,7 @@ export class ClaimAttempt {
     if (this.#isWaitReported) return;
     this.#isWaitReported = true;
     const { latest, onEvent, wanted } = this.#request;
-    if (latest !== undefined) this.#wish.since ??= revision;
+    if (latest !== undefined) this.#waitOrigin.since ??= revision;
     onEvent?.({ kind: "waiting", name: wantedName(wanted), blockedBy });
   }
 
@@ -130,8 +135,8 @@ export class ClaimAttempt {
   async #explanation(fields: ClaimFields): Promise<ClaimResponse | undefined> {
     const { queueing, clock } = this.#context;
     const again =
-      this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#wish.since ?? 0 };
-    const pending = queueing.ask(this.#session, again).then(
+      this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#waitOrigin.since ?? 0 };
+    const pending = queueing.submit(this.#session, again).then(
       (raw) => {
         // If the cluster had forgotten the claim, this request created a new one, which must be released.
         if ((raw?.status ?? 0) < 300) void this.#giveUp();

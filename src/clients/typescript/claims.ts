@@ -9,7 +9,7 @@ import { IndeterminateError, UnavailableError } from "./errors.ts";
 import type { ClientHost } from "./host.ts";
 import { checkJob, type Job, type JobCheck, type JobHold, recordJob } from "./jobs.ts";
 import { type NoteRequest, writeNote } from "./notes.ts";
-import { NoAnswer, unansweredText } from "./request-failures.ts";
+import { formatNoResponse, NoResponse } from "./request-failures.ts";
 import type { Requests } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
 
@@ -97,13 +97,13 @@ function isDefinitive(response: ApiResponse): boolean {
  * The underlying cause of each error. Not stored as `cause`, because Node.js would print a second stack
  * trace, and the message already has all the information.
  */
-const reasons = new WeakMap<Error, NoAnswer>();
+const reasons = new WeakMap<Error, NoResponse>();
 
 /** Converts a request that got no response into the error that the caller sees. */
 export function failureOf(error: unknown): Error {
-  if (!(error instanceof NoAnswer)) return error as Error;
-  const message = unansweredText(error);
-  const { kind, via } = error.trouble;
+  if (!(error instanceof NoResponse)) return error as Error;
+  const message = formatNoResponse(error);
+  const { kind, via } = error.failure;
   const isNothingListening = kind === "refused" && via === undefined;
   const remedy = isNothingListening
     ? ". Start a cluster with `holdfast dev`, or set HOLDFAST_ENDPOINTS to the addresses of its nodes"
@@ -116,11 +116,11 @@ export function failureOf(error: unknown): Error {
 }
 
 /** Returns the cause of an error created by `failureOf`, or undefined for any other error. */
-export function noAnswerOf(error: unknown): NoAnswer | undefined {
+export function noResponseOf(error: unknown): NoResponse | undefined {
   return error instanceof Error ? reasons.get(error) : undefined;
 }
 
 /** Returns true if a node had queued the claim before the cluster stopped responding. */
 export function wasHeld(error: unknown): boolean {
-  return noAnswerOf(error)?.wasHeld === true;
+  return noResponseOf(error)?.wasHeld === true;
 }

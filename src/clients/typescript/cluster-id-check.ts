@@ -29,7 +29,7 @@ export function findOtherCluster(
   return new Promise((resolve) => {
     const query = async (origin: string): Promise<void> => {
       const result = await attempt(host, origin, request, { timeoutMs: queryMsMax, held: () => undefined });
-      const { clusterId, name } = (result.kind === "response" && viewOf<ClusterView>(result.answer)) || {};
+      const { clusterId, name } = (result.kind === "response" && viewOf<ClusterView>(result.response)) || {};
       if (typeof clusterId !== "string") return;
       first ??= { clusterId, name, origin };
       // Resolve early, so that an unresponsive endpoint cannot hide a mismatch between the others.
@@ -44,5 +44,5 @@ function mismatchFailure(one: EndpointCluster, other: EndpointCluster): AttemptF
     ({ clusterId, name, origin }) => `${origin} in ${one.name === other.name ? clusterId : name}`,
   );
   const text = `the endpoints belong to two clusters, ${described.join(" and ")}: list the nodes of only one cluster`;
-  return { kind: "stranger", text, code: "two-clusters", retryAfterMs: undefined, isUnsent: true };
+  return { kind: "foreign", text, code: "two-clusters", retryAfterMs: undefined, isUnsent: true };
 }

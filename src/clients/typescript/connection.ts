@@ -7,11 +7,11 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { RawData, WebSocket } from "ws";
 import { frameProtocol, movedCode, queuedStatus } from "../../api/frames.ts";
-import { passing } from "./attempt.ts";
-import { authorityFor, tokenFor } from "./credentials.ts";
+import { transientStatuses } from "./attempt.ts";
+import { caFor, tokenFor } from "./credentials.ts";
 import { type ClientHost, hostTrusting } from "./host.ts";
-import { wholeOf } from "./http.ts";
-import type { Ending, HttpAnswer, HttpFailure, HttpRequest } from "./http-types.ts";
+import { readResponse } from "./http.ts";
+import type { ClientHttpRequest, ClientHttpResponse, Ending, HttpFailure } from "./http-types.ts";
 import { lookup } from "./lookup.ts";
 
 /**
@@ -67,20 +67,20 @@ class Connections {
     this.#host = host;
   }
 
-  async exchange(url: string, request: HttpRequest): Promise<HttpAnswer> {
+  async exchange(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
     const origin = url.slice(0, url.indexOf("/", "https://".length));
     const isOverHttp = this.#isClosed || (this.#httpOnly.get(origin) ?? 0) > performance.now();
-    if (isOverHttp) return this.#askOverHttp(url, request);
+    if (isOverHttp) return this.#sendOverHttp(url, request);
     const connection = this.#to(origin);
-    const response = await connection.ask(url.slice(origin.length), request);
+    const response = await connection.send(url.slice(origin.length), request);
     if (response.status !== 401 || !connection.hasOldToken()) return response;
     // The node rejected the token from the handshake, so the request had no effect. Reconnect with the new
     // token.
     connection.end();
-    return this.#isClosed ? response : this.#to(origin).ask(url.slice(origin.length), request);
+    return this.#isClosed ? response : this.#to(origin).send(url.slice(origin.length), request);
   }
 
-  #askOverHttp(url: string, request: HttpRequest): Promise<HttpAnswer> {
+  #sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
     const { ending = {} } = request;
     this.#plain.add(ending);
     return this.#host.exchange(url, { ...request, ending }).finally(() => this.#plain.delete(ending));
@@ -95,7 +95,7 @@ class Connections {
     const known = this.#byOrigin.get(origin);
     if (known !== undefined) return known;
     const connection = new Connection(origin, this.#beatMs, this.#host, {
-      askOverHttp: (url, request) => this.#askOverHttp(url, request),
+      sendOverHttp: (url, request) => this.#sendOverHttp(url, request),
       // The client moves to another node only when the old one has failed or lost leadership. Close the old
       // connections, so that their pending requests fail and are retried on the new one.
       opened: () => {
@@ -104,7 +104,7 @@ class Connections {
       closed: () => {
         if (this.#byOrigin.get(origin) === connection) this.#byOrigin.delete(origin);
       },
-      refused: () => this.#httpOnly.set(origin, performance.now() + httpOnlyMs),
+      unsupported: () => this.#httpOnly.set(origin, performance.now() + httpOnlyMs),
     });
     this.#byOrigin.set(origin, connection);
     return connection;
@@ -119,17 +119,17 @@ class Connections {
 
 interface PendingRequest {
   readonly path: string;
-  readonly asked: HttpRequest;
-  readonly resolve: (response: HttpAnswer) => void;
+  readonly request: ClientHttpRequest;
+  readonly resolve: (response: ClientHttpResponse) => void;
   readonly reject: (failure: unknown) => void;
 }
 
 interface Events {
-  askOverHttp(url: string, request: HttpRequest): Promise<HttpAnswer>;
+  sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
   opened(): void;
   closed(): void;
   /** Called if no WebSocket can be opened to this node, although HTTP may work. */
-  refused(): void;
+  unsupported(): void;
 }
 
 class Connection {
@@ -137,7 +137,7 @@ class Connection {
   readonly #beatMs: number;
   readonly #trust: Pick<ClientHost, "ca" | "token">;
   readonly #events: Events;
-  readonly #waiting = new Map<number, PendingRequest>();
+  readonly #pending = new Map<number, PendingRequest>();
   /** Request numbers and frames that have not been sent yet. */
   #unsent: (readonly [number, string])[] = [];
   #isFlushDue = false;
@@ -149,7 +149,7 @@ class Connection {
   /** The token sent with the handshake. The node rechecks it for every request. */
   #token: string | undefined;
   #isOpen = false;
-  #isOver = false;
+  #hasEnded = false;
   #beating: NodeJS.Timeout | undefined;
   #beatAtMs = 0;
   #isSilent = false;
@@ -166,21 +166,21 @@ class Connection {
   }
 
   /** Sends a request, like `ClientHost.exchange`. */
-  ask(path: string, request: HttpRequest): Promise<HttpAnswer> {
+  send(path: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
     return new Promise((resolve, reject) => {
       const n = ++this.#count;
-      if (request.ending !== undefined) request.ending.end = () => this.#giveUp(n);
-      if (this.#waiting.size === 0) this.#socket?.ref();
-      this.#waiting.set(n, { path, asked: request, resolve, reject });
+      if (request.ending !== undefined) request.ending.end = () => this.#abort(n);
+      if (this.#pending.size === 0) this.#socket?.ref();
+      this.#pending.set(n, { path, request, resolve, reject });
       this.#unsent.push([n, frameOf(n, path, request)]);
       if (this.#isOpen) this.#flushSoon();
     });
   }
 
-  #giveUp(n: number): void {
+  #abort(n: number): void {
     this.#take(n)?.reject(failure("aborted", this.#isOpen));
     // No request needs this connection now, and it may never open.
-    if (!this.#isOpen && this.#waiting.size === 0) this.end();
+    if (!this.#isOpen && this.#pending.size === 0) this.end();
   }
 
   /**
@@ -199,9 +199,9 @@ class Connection {
 
   async #connect(): Promise<void> {
     const { WebSocket: Client } = await import("ws");
-    if (this.#isOver) return;
+    if (this.#hasEnded) return;
     const url = `${this.#origin.replace(/^http/, "ws")}/v1/connect`;
-    const ca = this.#origin.startsWith("https:") ? authorityFor(this.#trust.ca) : undefined;
+    const ca = this.#origin.startsWith("https:") ? caFor(this.#trust.ca) : undefined;
     const token = tokenFor(this.#trust.token);
     this.#token = token;
     const webSocket = new Client(url, frameProtocol, {
@@ -219,7 +219,7 @@ class Connection {
     this.#webSocket = webSocket;
     webSocket.on("upgrade", ({ socket }: IncomingMessage) => (this.#socket = socket));
     webSocket.on("open", () => this.#open());
-    webSocket.on("message", (bytes: RawData) => this.#hear(String(bytes)));
+    webSocket.on("message", (bytes: RawData) => this.#handleMessage(String(bytes)));
     webSocket.on("pong", () => (this.#isSilent = false));
     webSocket.on(
       "unexpected-response",
@@ -229,7 +229,7 @@ class Connection {
       const isLate = !this.#isOpen && error.message.includes("handshake");
       // An intermediary is blocking WebSockets.
       const isBlocked = this.#isReached && !this.#isOpen && (isLate || error.code === "ECONNRESET");
-      if (isBlocked && !this.#isOver) return this.#overHttp(this.#end());
+      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end());
       const text = isLate ? "connection timed out" : error.message || (error.code ?? "");
       this.#fail(failure(text, this.#isOpen, error.code));
     });
@@ -243,7 +243,7 @@ class Connection {
     this.#beatAtMs = performance.now();
     this.#beating = setInterval(() => this.#beat(), this.#beatMs);
     this.#beating.unref();
-    if (this.#waiting.size === 0) this.#socket?.unref();
+    if (this.#pending.size === 0) this.#socket?.unref();
   }
 
   #beat(): void {
@@ -252,7 +252,7 @@ class Connection {
     const isLate = nowMs - this.#beatAtMs > 1.5 * this.#beatMs;
     this.#beatAtMs = nowMs;
     if (this.#isSilent && !isLate) return this.end();
-    if (this.#waiting.size === 0) return;
+    if (this.#pending.size === 0) return;
     this.#isSilent = true;
     this.#webSocket?.ping();
   }
@@ -269,7 +269,7 @@ class Connection {
 
   #flush(): void {
     // Skip requests that have been aborted in the meantime.
-    const frames = this.#unsent.filter(([n]) => this.#waiting.has(n)).map(([, frame]) => frame);
+    const frames = this.#unsent.filter(([n]) => this.#pending.has(n)).map(([, frame]) => frame);
     this.#unsent = [];
     for (let from = 0; from < frames.length; ) {
       let characters = 0;
@@ -282,7 +282,7 @@ class Connection {
     }
   }
 
-  #hear(text: string): void {
+  #handleMessage(text: string): void {
     this.#isSilent = false;
     const parsed = JSON.parse(text) as ResponseFrame | readonly ResponseFrame[];
     if (Array.isArray(parsed)) for (const each of parsed as readonly ResponseFrame[]) this.#settle(each);
@@ -290,16 +290,16 @@ class Connection {
   }
 
   #settle({ n, status, location, body }: ResponseFrame): void {
-    if (status === queuedStatus) return this.#waiting.get(n)?.asked.queued?.();
+    if (status === queuedStatus) return this.#pending.get(n)?.request.queued?.();
     this.#take(n)?.resolve(new FrameResponse(status, location, body));
   }
 
   /** Removes and returns a pending request, or undefined if it is no longer pending. */
   #take(n: number): PendingRequest | undefined {
-    const waiting = this.#waiting.get(n);
+    const waiting = this.#pending.get(n);
     if (waiting === undefined) return undefined;
-    this.#waiting.delete(n);
-    if (this.#waiting.size === 0) this.#socket?.unref();
+    this.#pending.delete(n);
+    if (this.#pending.size === 0) this.#socket?.unref();
     return waiting;
   }
 
@@ -310,32 +310,34 @@ class Connection {
   async #handleUpgradeResponse(response: IncomingMessage): Promise<void> {
     // Get the socket first, because a finished response no longer references it.
     const { socket } = response;
-    const httpResponse = await wholeOf(response).catch(() => undefined);
+    const httpResponse = await readResponse(response).catch(() => undefined);
     socket.destroy();
     const waiting = this.#end();
     // A node's redirect or transient error applies to every pending request.
     const appliesToAll =
-      httpResponse?.headers["holdfast-node"] !== undefined && (httpResponse.status === 307 || passing.has(httpResponse.status));
+      httpResponse?.headers["holdfast-node"] !== undefined &&
+      (httpResponse.status === 307 || transientStatuses.has(httpResponse.status));
     if (!appliesToAll) return this.#overHttp(waiting);
     for (const { resolve } of waiting) resolve(httpResponse);
   }
 
   #overHttp(waiting: readonly PendingRequest[]): void {
-    this.#events.refused();
-    for (const { path, asked: request, resolve, reject } of waiting) {
+    this.#events.unsupported();
+    for (const { path, request, resolve, reject } of waiting) {
       // The node may hold this request open for up to 25 s, and over HTTP it sends no "queued" notice. So
       // disable the caller's timeout and apply `heldMsMax` instead.
       request.queued?.();
       const limit = setTimeout(() => request.ending?.end?.(), heldMsMax);
       this.#events
-        .askOverHttp(this.#origin + path, request)
+        .sendOverHttp(this.#origin + path, request)
         .finally(() => clearTimeout(limit))
         .then(resolve, reject);
     }
   }
 
   #closed(code: number, reason: string): void {
-    if (code !== movedCode) return this.#fail(failure("the connection closed before a response arrived", true));
+    if (code !== movedCode)
+      return this.#fail(failure("the connection closed before a response arrived", true));
     // The node executed none of the pending requests, so they can be redirected to the new leader.
     for (const { resolve } of this.#end()) resolve(new FrameResponse(307, reason, {}));
   }
@@ -346,9 +348,9 @@ class Connection {
 
   /** Permanently closes this connection, and returns its pending requests. */
   #end(): readonly PendingRequest[] {
-    const waiting = [...this.#waiting.keys()].map((n) => this.#take(n) as PendingRequest);
-    if (this.#isOver) return waiting;
-    this.#isOver = true;
+    const waiting = [...this.#pending.keys()].map((n) => this.#take(n) as PendingRequest);
+    if (this.#hasEnded) return waiting;
+    this.#hasEnded = true;
     clearInterval(this.#beating);
     this.#events.closed();
     return waiting;
@@ -363,9 +365,9 @@ interface ResponseFrame {
 }
 
 /** A frame response in the shape of an HTTP response. `text` is serialized lazily. */
-class FrameResponse implements HttpAnswer {
+class FrameResponse implements ClientHttpResponse {
   readonly status: number;
-  readonly headers: HttpAnswer["headers"];
+  readonly headers: ClientHttpResponse["headers"];
   readonly body: Readonly<Record<string, unknown>>;
 
   constructor(status: number, location: string | undefined, body: Readonly<Record<string, unknown>>) {
@@ -381,7 +383,7 @@ class FrameResponse implements HttpAnswer {
   }
 }
 
-function frameOf(n: number, path: string, { method = "GET", headers = {}, body }: HttpRequest): string {
+function frameOf(n: number, path: string, { method = "GET", headers = {}, body }: ClientHttpRequest): string {
   const session = headers["holdfast-session"];
   const sessionField = session === undefined ? "" : `,"session":${JSON.stringify(session)}`;
   const bodyField = body === undefined ? "" : `,"body":${body}`;

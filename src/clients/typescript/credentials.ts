@@ -53,7 +53,7 @@ function loadCa(given: string, source: string): string {
  * Returns the CA from the library option `given` or from HOLDFAST_CA. Returns undefined if neither is set, in
  * which case Node.js's default CAs apply.
  */
-export function authorityFor(given: string | undefined): string | undefined {
+export function caFor(given: string | undefined): string | undefined {
   if (given !== undefined) return loadCa(given, "the `ca` option");
   const file = process.env["HOLDFAST_CA"] ?? "";
   return file === "" ? undefined : loadCa(file, "HOLDFAST_CA");

@@ -1,7 +1,7 @@
 /** The default session label, `user@host`. Waiters see it, so that their operators know whom to contact. */
 import { hostname, userInfo } from "node:os";
 
-export function whoAndWhere(): string {
+export function defaultLabel(): string {
   try {
     return `${userInfo().username}@${hostname()}`.slice(0, 256);
   } catch {

@@ -11,7 +11,7 @@ import { type ClaimResponse, isInvalidField } from "./responses.ts";
 
 export type Denied = Exclude<ClaimResponse, { readonly kind: "held" }>;
 
-export type Denial =
+export type ClientDenial =
   /** The session has ended, or the semaphore does not exist. */
   | { readonly kind: "not-found" }
   /** The retry came so late that the cluster no longer remembers the claim, which has ended. */
@@ -27,7 +27,7 @@ export type Denial =
   | { readonly kind: "already-waiting" }
   | { readonly kind: "final" };
 
-export function denialOf(response: Denied): Denial {
+export function denialOf(response: Denied): ClientDenial {
   if (response.kind === "waiting") return { kind: "final" };
   if (response.kind === "ended") {
     const { reason } = response.claim;

@@ -49,5 +49,7 @@ export function advanceElapsed(before: Elapsed, sample: ClockSample): Elapsed {
   const endsStep = isAhead || isBehind || ranMs >= stepMaxMs;
   const stepMs = Math.max(ranMs, endsStep ? wallRanMs : wallRanMs - wallGrainMs, 0);
   const elapsedMs = Math.max(before.elapsedMs, baseElapsedMs + stepMs);
-  return endsStep ? { elapsedMs, base: sample, baseElapsedMs: elapsedMs } : { elapsedMs, base, baseElapsedMs };
+  return endsStep
+    ? { elapsedMs, base: sample, baseElapsedMs: elapsedMs }
+    : { elapsedMs, base, baseElapsedMs };
 }

@@ -5,7 +5,7 @@
  */
 import type { LockView } from "../../api/types.ts";
 import { deriveController, sleep } from "./abort.ts";
-import { HoldfastError, isPassing } from "./errors.ts";
+import { HoldfastError, isWorthRetrying } from "./errors.ts";
 import type { Lock } from "./hold.ts";
 import type { ClientHost } from "./host.ts";
 import {
@@ -22,7 +22,7 @@ export interface ElectionContext {
   readonly host: ClientHost;
   readonly withLock: <T>(name: string, options: LockOptions, work: Work<T>) => Promise<T>;
   /** Fetches the lock's current state. */
-  readonly look: (name: string, signal: AbortSignal | undefined) => Promise<LockView>;
+  readonly getLock: (name: string, signal: AbortSignal | undefined) => Promise<LockView>;
   /**
    * Resolves with the revision to resume from, once the lock has changed after `since` or the poll has timed
    * out. Resolves immediately if `since` is undefined, and with undefined if the cluster cannot report
@@ -62,7 +62,7 @@ export async function elect<T>(
       // An error thrown by `lead` while this instance was still the leader propagates to the caller.
       const isOver = lock === undefined || lock.signal.aborted;
       if (isStopped() && (lock === undefined || isAbort(error))) return undefined;
-      if (!isOver || !isPassing(error)) throw error;
+      if (!isOver || !isWorthRetrying(error)) throw error;
       if (lock === undefined) warnRetrying("elect", error);
     }
     await sleep(retryMs, signal, host).catch(() => undefined);
@@ -113,7 +113,7 @@ const observedMs = 1_000;
  * aborted.
  */
 export async function* observe(
-  { host, look: getLock, change }: ElectionContext,
+  { host, getLock, change }: ElectionContext,
   name: string,
   { signal, everyMs = observedMs }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void, undefined> {

@@ -22,7 +22,7 @@ export abstract class HoldfastError extends Error {
 }
 
 /** Returns true if retrying the work may succeed, because its lock was lost or the error is retryable. */
-export function isPassing(error: unknown): boolean {
+export function isWorthRetrying(error: unknown): boolean {
   return error instanceof LockLostError || (error instanceof HoldfastError && error.retryable);
 }
 

@@ -10,8 +10,8 @@ import { trimName } from "../../base/trim-name.ts";
 import type { ApiResponse } from "./attempt.ts";
 import { expectView, HoldfastError, LockLostError, RefusedError } from "./errors.ts";
 import type { Job, JobCheck, JobHold } from "./jobs.ts";
-import { type LockThing, normalizeName, type PermitsThing } from "./resources.ts";
-import { type Problem, problemOf } from "./responses.ts";
+import { type LockResource, normalizeName, type PermitsResource } from "./resources.ts";
+import { type ProblemBody, problemOf } from "./responses.ts";
 import { type ClientSession, type Dependent, isClaimOver } from "./session.ts";
 
 /**
@@ -125,7 +125,7 @@ export class Hold implements Lock, Dependent {
   readonly untilMs: number;
   /** Created lazily, when `signal` is first read. */
   #lost: AbortController | undefined;
-  readonly #callOff: (() => void) | undefined;
+  readonly #cancelTimer: (() => void) | undefined;
   #loss: LockLostError | undefined;
   #releasing: Promise<void> | undefined;
   /** The claim from the latest response. */
@@ -152,7 +152,7 @@ export class Hold implements Lock, Dependent {
     if (maxHoldLeftMs === Infinity) return;
     const leftMs = this.untilMs - session.clock.now();
     if (leftMs < 2 ** 31)
-      this.#callOff = session.clock.host.after(Math.max(0, leftMs), () => this.checkLoss());
+      this.#cancelTimer = session.clock.host.after(Math.max(0, leftMs), () => this.checkLoss());
   }
 
   /** Returns the loss, if the hold is lost. On first detecting it, aborts the signal and calls `lost`. */
@@ -160,7 +160,7 @@ export class Hold implements Lock, Dependent {
     if (this.#loss !== undefined || this.#releasing !== undefined) return this.#loss;
     this.#loss = this.#lossNow();
     if (this.#loss !== undefined) {
-      this.#callOff?.();
+      this.#cancelTimer?.();
       this.#lost?.abort(this.#loss);
       this.#options.lost?.(this.#loss);
     }
@@ -172,7 +172,7 @@ export class Hold implements Lock, Dependent {
     // Reading the signal checks the guard's deadline.
     const guard = this.#guard?.signal;
     if (guard?.aborted === true) return guard.reason as LockLostError;
-    const status = session.standingOf(this.claimId);
+    const status = session.statusOf(this.claimId);
     if (status.kind === "held")
       return session.clock.now() < this.untilMs ? undefined : this.#lossOf("max-hold", false);
     const { over } = status;
@@ -194,7 +194,7 @@ export class Hold implements Lock, Dependent {
     const loss = this.checkLoss();
     if (loss !== undefined) return loss.certain ? "lost" : "unknown";
     if (this.#releasing !== undefined) return "released";
-    const status = this.#options.session.standingOf(this.claimId);
+    const status = this.#options.session.statusOf(this.claimId);
     return status.kind === "held" ? status.phase : "unknown";
   }
 
@@ -213,7 +213,7 @@ export class Hold implements Lock, Dependent {
   remainingMs(): number {
     const { session } = this.#options;
     while (this.checkLoss() === undefined && this.#releasing === undefined) {
-      const status = session.standingOf(this.claimId);
+      const status = session.statusOf(this.claimId);
       const untilMs = status.kind === "held" ? status.untilMs : 0;
       // The lease uses a separate clock if a worker thread renews the session.
       const ownMs = Math.min(untilMs - session.lease().nowMs, this.untilMs - session.clock.now());
@@ -235,7 +235,7 @@ export class Hold implements Lock, Dependent {
   closeDown(): void {
     if (this.#releasing !== undefined || this.checkLoss() !== undefined) return;
     this.#loss = this.#lossOf("closed", true);
-    this.#callOff?.();
+    this.#cancelTimer?.();
     this.#lost?.abort(this.#loss);
   }
 
@@ -342,7 +342,7 @@ export class Hold implements Lock, Dependent {
 
   async #release(loss: LockLostError | undefined): Promise<void> {
     const { session, isForWork } = this.#options;
-    this.#callOff?.();
+    this.#cancelTimer?.();
     if (loss === undefined && this.#writing !== undefined) await this.#writing;
     // The caller has stopped using this hold, so the session may acknowledge its end.
     session.remove(this);
@@ -380,7 +380,7 @@ export class Hold implements Lock, Dependent {
   }
 
   /** Builds the error for a loss reported by a response, preferring the session's details if it has them. */
-  #lossIn(problem: Problem): LockLostError {
+  #lossIn(problem: ProblemBody): LockLostError {
     const known = this.#lossNow();
     return known?.certain === true ? known : this.#lossOf(reasonIn(problem), true);
   }
@@ -390,7 +390,7 @@ export class Hold implements Lock, Dependent {
   }
 }
 
-function reasonIn({ reason, code }: Problem): string {
+function reasonIn({ reason, code }: ProblemBody): string {
   return String(reason ?? code);
 }
 
@@ -415,11 +415,12 @@ export function grantedName({ resources }: HeldClaimView, name: string): string 
  * Returns true if the claim holds this lock in a mode that covers the requested one, or holds at least the
  * requested permits.
  */
-export function hasResource(claim: HeldClaimView, requested: LockThing | PermitsThing): boolean {
+export function hasResource(claim: HeldClaimView, requested: LockResource | PermitsResource): boolean {
   const name = grantedName(claim, "lock" in requested ? requested.lock : requested.semaphore);
   const held = claim.resources.find((resource) => nameOfResource(resource) === name);
   if (held === undefined) return false;
-  if ("lock" in requested) return "lock" in held && (held.mode === "exclusive" || requested.mode === "shared");
+  if ("lock" in requested)
+    return "lock" in held && (held.mode === "exclusive" || requested.mode === "shared");
   return "semaphore" in held && held.permits >= (requested.permits ?? 1);
 }
 

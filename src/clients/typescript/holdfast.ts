@@ -7,16 +7,16 @@
 
 import { setMaxListeners } from "node:events";
 import { localEndpoints } from "../../api/endpoints.ts";
-import { lockNameFault } from "../../api/names.ts";
+import { lockNameErrorOf } from "../../api/names.ts";
 import type { ChangesView, ChangeView, ClusterView, LockView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
 import { acquire, waitMsMaxIn } from "./acquire.ts";
 import type { AcquireContext } from "./acquire-request.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
-import { askForChanges, eachChange, follow, type MissedChanges } from "./changes.ts";
+import { eachChange, follow, type MissedChanges, pollChanges } from "./changes.ts";
 import { type Claims, createClaims, failureOf } from "./claims.ts";
 import { createConnectedHost } from "./connection.ts";
-import { authorityFor, tokenFor } from "./credentials.ts";
+import { caFor, tokenFor } from "./credentials.ts";
 import { alreadyHeld } from "./denials.ts";
 import { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 import { type ElectionContext, elect, observe } from "./elections.ts";
@@ -24,7 +24,7 @@ import {
   ClosedError,
   expectView,
   HoldfastError,
-  isPassing,
+  isWorthRetrying,
   LockLostError,
   NotAcquiredError,
   RefusedError,
@@ -59,8 +59,8 @@ import {
   workIn,
   workOptions,
 } from "./options.ts";
-import { heldAlready, inTurn, type Owner, Owners } from "./owners.ts";
-import { patientQueueing } from "./queueing.ts";
+import { type ClientOwner, heldAlready, Owners, runInOrder } from "./owners.ts";
+import { persistentQueueing } from "./queueing.ts";
 import { createRequests, learnEveryMs, originOf, type Requests } from "./requests.ts";
 import {
   isOnlyPermits,
@@ -68,8 +68,8 @@ import {
   namesIn,
   normalizeName,
   type RequestedResources,
+  type Resource,
   requestedResources,
-  type Thing,
 } from "./resources.ts";
 import { parseProblem, problemOf, viewOf } from "./responses.ts";
 import { ClientSession } from "./session.ts";
@@ -77,11 +77,11 @@ import { createWebLocks, type WebLocks } from "./web-locks.ts";
 
 /** A handle to a counting semaphore, returned by `Holdfast.semaphore`. */
 export interface Semaphore {
-/** Waits for the permits and acquires them. */
+  /** Waits for the permits and acquires them. */
   acquire(options?: PermitOptions): Promise<Lock>;
   /** Acquires the permits without waiting. Resolves with undefined if they are not available. */
   tryAcquire(options?: Omit<PermitOptions, "waitMs">): Promise<Lock | undefined>;
-/** Acquires the permits, runs `work`, and releases them. Rejects like `Holdfast.withLock`. */
+  /** Acquires the permits, runs `work`, and releases them. Rejects like `Holdfast.withLock`. */
   withPermits<T>(work: Work<T>): Promise<T>;
   withPermits<T>(options: PermitOptions & WorkOptions, work: Work<T>): Promise<T>;
 }
@@ -93,15 +93,22 @@ export interface Holdfast {
    * `lock(["acct/1", "acct/2"])`. None is held until all are granted, so calls that list them in different
    * orders cannot deadlock.
    */
-  lock(resources: string | readonly Thing[], options?: LockOptions): Promise<Lock>;
+  lock(resources: string | readonly Resource[], options?: LockOptions): Promise<Lock>;
   /** Acquires the lock without waiting. Resolves with undefined if it is not available. */
-  tryLock(resources: string | readonly Thing[], options?: Omit<LockOptions, "waitMs">): Promise<Lock | undefined>;
+  tryLock(
+    resources: string | readonly Resource[],
+    options?: Omit<LockOptions, "waitMs">,
+  ): Promise<Lock | undefined>;
   /**
    * Acquires the lock, runs `work`, and releases the lock. Rejects with LockLostError if the lock was lost
    * before `work` finished, even if `work` succeeded, because another holder may have run concurrently.
    */
-  withLock<T>(resources: string | readonly Thing[], work: Work<T>): Promise<T>;
-  withLock<T>(resources: string | readonly Thing[], options: LockOptions & WorkOptions, work: Work<T>): Promise<T>;
+  withLock<T>(resources: string | readonly Resource[], work: Work<T>): Promise<T>;
+  withLock<T>(
+    resources: string | readonly Resource[],
+    options: LockOptions & WorkOptions,
+    work: Work<T>,
+  ): Promise<T>;
   /**
    * Acquires the lock and runs `work`, unless it has already succeeded with this key on any machine. A lock
    * remembers its last 400 keys. With `{ newer: n }`, runs `work` only if no equal or higher number has
@@ -172,7 +179,7 @@ export function createHoldfast(options: HoldfastOptions = {}): Holdfast {
   const { ca, token } = options;
   // Fail fast on an invalid `ca` or `token`. At the first lock, the error would look like an unreachable
   // cluster.
-  authorityFor(ca);
+  caFor(ca);
   tokenFor(token);
   return createHoldfastOn(createConnectedHost(undefined, { ca, token }), options);
 }
@@ -225,7 +232,7 @@ class Client implements Holdfast {
     this.#requests = createRequests({
       endpoints: originsOf(endpoints),
       timeoutMs,
-      isPatient: timeoutIn(options) !== undefined,
+      usesFullTimeout: timeoutIn(options) !== undefined,
       learnEveryMs,
       host,
       ended,
@@ -247,8 +254,7 @@ class Client implements Holdfast {
     });
   }
 
-  // ---- the session
-  // ---------------------------------------------------------------------------------------------------
+  // ---- the session ----------------------------------------------------------------------------------------
 
   /** Returns the live session, opening one if necessary. Concurrent callers share the same session. */
   async #live(): Promise<ClientSession> {
@@ -290,13 +296,13 @@ class Client implements Holdfast {
   #context(): AcquireContext {
     return {
       clock: this.#clock,
-      queueing: patientQueueing,
+      queueing: persistentQueueing,
       session: () => this.#live(),
       waitMsMax: async () => waitMsMaxIn(await this.#get("/v1/cluster")),
     };
   }
 
-  readonly #tell = (event: LockEvent): void => {
+  readonly #emit = (event: LockEvent): void => {
     try {
       this.#options.onLock?.(event);
     } catch (error) {
@@ -305,25 +311,25 @@ class Client implements Holdfast {
     }
   };
 
-  // ---- acquiring and holding -----------------------------------------------------------------------------
+  // ---- acquiring and holding ------------------------------------------------------------------------------
 
   /** `isForWork` is true if the hold is released when its callback ends. */
   async #acquire(
     wanted: RequestedResources,
     options: AnyOptions,
-    owner: Owner | undefined,
+    owner: ClientOwner | undefined,
     isForWork = false,
   ): Promise<Hold> {
     const names = namesIn(wanted);
     for (const name of names.length === 0 ? [""] : names) {
-      const problem = typeof name === "string" ? lockNameFault(name) : "must be a string";
+      const problem = typeof name === "string" ? lockNameErrorOf(name) : "must be a string";
       if (problem !== undefined) throw new RefusedError({ code: "invalid", detail: `The name ${problem}.` });
     }
     const signal = signalIn(options);
     const { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, metadata } = options;
     const beside = options.beside?.claimId;
     const limits = { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside };
-    const onEvent = this.#options.onLock && this.#tell;
+    const onEvent = this.#options.onLock && this.#emit;
     const request = { wanted, ...limits, metadata, signal, onEvent };
     const { as } = this.#options;
     if (as !== undefined) {
@@ -338,7 +344,7 @@ class Client implements Holdfast {
         owner: isOnlyPermits(wanted) && !ofWork ? undefined : around,
       });
     }
-    return inTurn(owner, signal, async (undoing) => {
+    return runInOrder(owner, signal, async (undoing) => {
       const held = owner && heldAlready(owner, locksIn(wanted));
       if (held !== undefined) throw alreadyHeld(held);
       const hold = await acquire(this.#context(), { ...request, owner: owner?.id, undoing });
@@ -367,7 +373,8 @@ class Client implements Holdfast {
         return await this.#attempt(wanted, options, work);
       } catch (error) {
         const isNotAcquired = error instanceof NotAcquiredError;
-        if (!isPassing(error) || isNotAcquired || attempt >= attempts || this.#closing !== undefined) throw error;
+        if (!isWorthRetrying(error) || isNotAcquired || attempt >= attempts || this.#closing !== undefined)
+          throw error;
         await sleep(retryBaseMs * 2 ** Math.min(attempt, 6) * jitter(this.#host), signal, this.#host);
       }
     }
@@ -393,13 +400,13 @@ class Client implements Holdfast {
     return result;
   }
 
-  async lock(resources: string | readonly Thing[], options: LockOptions = {}): Promise<Lock> {
+  async lock(resources: string | readonly Resource[], options: LockOptions = {}): Promise<Lock> {
     checkOptions("lock", options, lockOptions);
     return this.#acquire(requestedResources(resources, options.mode), options, this.#owners.current());
   }
 
   async tryLock(
-    resources: string | readonly Thing[],
+    resources: string | readonly Resource[],
     options: Omit<LockOptions, "waitMs"> = {},
   ): Promise<Lock | undefined> {
     checkOptions("tryLock", options, lockOptions);
@@ -407,7 +414,7 @@ class Client implements Holdfast {
   }
 
   async withLock<T>(
-    resources: string | readonly Thing[],
+    resources: string | readonly Resource[],
     ...rest: [Work<T>] | [LockOptions & WorkOptions, Work<T>]
   ): Promise<T> {
     const [options, work] = workIn("withLock", rest);
@@ -472,13 +479,13 @@ class Client implements Holdfast {
     return {
       host: this.#host,
       withLock: (name, options, work) => this.withLock(name, options, work),
-      look: async (name, signal) => {
+      getLock: async (name, signal) => {
         const path = `/v1/locks/${encodeURIComponent(name)}`;
         return expectView<LockView>(await this.#get(path, { signal }));
       },
       change: async (name, since, signal) => {
         const get = (path: string, heldMs: number) => this.#get(path, { heldMs, signal });
-        const response = await askForChanges(get, `name=${encodeURIComponent(name)}`, since);
+        const response = await pollChanges(get, `name=${encodeURIComponent(name)}`, since);
         return viewOf<ChangesView>(response)?.revision;
       },
     };
@@ -490,7 +497,9 @@ class Client implements Holdfast {
   ): Promise<T | undefined> {
     const [options, lead] = workIn("elect", rest);
     if (this.#options.as !== undefined)
-      throw new TypeError("elect: all processes of a named holder would be leader at the same time: use a client without `as`");
+      throw new TypeError(
+        "elect: all processes of a named holder would be leader at the same time: use a client without `as`",
+      );
     checkOptions("elect", options, electOptions);
     return elect(this.#elections(), normalizeName(name), options, lead);
   }
@@ -507,7 +516,7 @@ class Client implements Holdfast {
       prefix: normalizeName(prefix),
       since: options.since,
       signal,
-      ask: (path, heldMs) => this.#get(path, { heldMs, signal }),
+      get: (path, heldMs) => this.#get(path, { heldMs, signal }),
       failed: (error) => {
         if (!(error instanceof HoldfastError) || !error.retryable) throw error;
         warnOnce(`changes failed and will keep retrying: ${error.message}`);
@@ -523,7 +532,7 @@ class Client implements Holdfast {
     if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     await this.#lastSession?.close();
     const request = this.#requests.request.bind(this.#requests);
-    const { answer: response, lost } = await closeNamed(request, as).catch((error) => {
+    const { response, lost } = await closeNamed(request, as).catch((error) => {
       throw failureOf(error);
     });
     if (lost !== undefined) throw new LockLostError(lost.what, { reason: lost.reason, certain: true });
@@ -595,7 +604,9 @@ function originsOf(given: string | readonly string[]): readonly string[] {
     try {
       return originOf(endpoint.trim());
     } catch {
-      throw new TypeError(`endpoints: ${endpoint} is not a valid node address; expected one like http://10.0.3.7:7400`);
+      throw new TypeError(
+        `endpoints: ${endpoint} is not a valid node address; expected one like http://10.0.3.7:7400`,
+      );
     }
   });
 }

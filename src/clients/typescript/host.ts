@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import type { ClockSample } from "./elapsed.ts";
 import { readHostClocks } from "./host-clock.ts";
 import { exchange } from "./http.ts";
-import type { HttpAnswer, HttpRequest } from "./http-types.ts";
+import type { ClientHttpRequest, ClientHttpResponse } from "./http-types.ts";
 
 export interface ClientHost {
   readClocks(): ClockSample;
@@ -21,7 +21,7 @@ export interface ClientHost {
    * Sends one HTTP request and resolves with the complete response, without following redirects. Rejects with
    * an HttpFailure if there is no response.
    */
-  exchange(url: string, request: HttpRequest): Promise<HttpAnswer>;
+  exchange(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
   /** Returns the order in which a long-lived client tries the endpoints. Default: the given order. */
   inOrder?(endpoints: readonly string[]): readonly string[];
   /** Returns hex-encoded random bytes for IDs. Default: the system's secure generator. */

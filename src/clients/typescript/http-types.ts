@@ -3,7 +3,7 @@
  * against them and may not have the Node.js types.
  */
 
-export interface HttpRequest {
+export interface ClientHttpRequest {
   /** Default: `GET`. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -22,7 +22,7 @@ export interface Ending {
   end?: () => void;
 }
 
-export interface HttpAnswer {
+export interface ClientHttpResponse {
   readonly status: number;
   /** Header names are lowercase. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;

@@ -4,12 +4,12 @@
  * first one dominates.
  */
 import { Agent, type IncomingMessage, request } from "node:http";
-import { authorityFor, tokenFor } from "./credentials.ts";
-import type { HttpAnswer, HttpFailure, HttpRequest } from "./http-types.ts";
+import { caFor, tokenFor } from "./credentials.ts";
+import type { ClientHttpRequest, ClientHttpResponse, HttpFailure } from "./http-types.ts";
 import { lookup } from "./lookup.ts";
 
 /** Aborting `signal` aborts the request and closes its connection. */
-type OpenOptions = Omit<HttpRequest, "ending"> & {
+type OpenOptions = Omit<ClientHttpRequest, "ending"> & {
   readonly signal?: AbortSignal | undefined;
   /** The CA that signs the nodes' certificates, as PEM data or a file path. Default: HOLDFAST_CA. */
   readonly ca?: string | undefined;
@@ -44,7 +44,10 @@ function securedBy(ca = ""): Promise<Protocol> {
 async function loadSecured(ca: string): Promise<Protocol> {
   const https = await import("node:https");
   const trust = ca === "" ? {} : { ca };
-  return { request: https.request, agent: new https.Agent({ ...agentOptions, ...trust, maxCachedSessions: 0 }) };
+  return {
+    request: https.request,
+    agent: new https.Agent({ ...agentOptions, ...trust, maxCachedSessions: 0 }),
+  };
 }
 
 /**
@@ -56,7 +59,7 @@ export async function open(
   { method = "GET", headers = {}, body, signal, ca, token: given }: OpenOptions = {},
 ): Promise<IncomingMessage> {
   const isSecure = url.startsWith("https:");
-  const protocol = isSecure ? await securedBy(authorityFor(ca)) : plain;
+  const protocol = isSecure ? await securedBy(caFor(ca)) : plain;
   signal?.throwIfAborted();
   const token = tokenFor(given);
   // Without this header, Node.js sends a DELETE body with no length.
@@ -96,15 +99,18 @@ export async function open(
 }
 
 /** Sends a request and reads the complete response. */
-export async function exchange(url: string, options: HttpRequest & OpenOptions = {}): Promise<HttpAnswer> {
+export async function exchange(
+  url: string,
+  options: ClientHttpRequest & OpenOptions = {},
+): Promise<ClientHttpResponse> {
   const { ending, signal } = options;
-  if (ending === undefined) return wholeOf(await open(url, { ...options, signal }));
+  if (ending === undefined) return readResponse(await open(url, { ...options, signal }));
   const controller = new AbortController();
   ending.end = () => controller.abort();
-  return wholeOf(await open(url, { ...options, signal: controller.signal }));
+  return readResponse(await open(url, { ...options, signal: controller.signal }));
 }
 
-export async function wholeOf(message: IncomingMessage): Promise<HttpAnswer> {
+export async function readResponse(message: IncomingMessage): Promise<ClientHttpResponse> {
   let text = "";
   for await (const part of message.setEncoding("utf8")) text += part;
   return { status: message.statusCode ?? 0, headers: message.headers, text };

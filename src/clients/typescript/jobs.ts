@@ -5,7 +5,7 @@
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../api/types.ts";
-import type { ApiResponse, Ask } from "./attempt.ts";
+import type { ApiResponse, SendRequest } from "./attempt.ts";
 import { isUnsupported, type NoteRequest, writeNote } from "./notes.ts";
 import { problemOf, viewOf } from "./responses.ts";
 
@@ -28,7 +28,7 @@ export type JobCheck =
   | { readonly kind: "done" | "superseded" | "not-a-number"; readonly note: string }
   | { readonly kind: "rejected"; readonly response: ApiResponse };
 
-export async function checkJob(send: Ask, hold: JobHold, job: Job): Promise<JobCheck> {
+export async function checkJob(send: SendRequest, hold: JobHold, job: Job): Promise<JobCheck> {
   const { claimId, sessionId, lock } = hold;
   // Read first, so that a job that need not run is skipped even if no note space is left.
   const note = await currentNote(send, lock);
@@ -50,7 +50,7 @@ export async function checkJob(send: Ask, hold: JobHold, job: Job): Promise<JobC
  * Records the job's success. Idempotent, and never lowers a recorded number. Status 200 means that it was
  * recorded.
  */
-export async function recordJob(send: Ask, hold: JobHold, job: Job): Promise<ApiResponse> {
+export async function recordJob(send: SendRequest, hold: JobHold, job: Job): Promise<ApiResponse> {
   if (job.number === undefined) return writeNote(send, { ...hold, note: job.note, once: true });
   for (;;) {
     const replaces = await currentNote(send, hold.lock);
@@ -67,7 +67,7 @@ export async function recordJob(send: Ask, hold: JobHold, job: Job): Promise<Api
  * Returns the current note, or the error response. The note in the grant may be stale, because other
  * processes may share the hold.
  */
-async function currentNote(send: Ask, lock: string): Promise<string | ApiResponse> {
+async function currentNote(send: SendRequest, lock: string): Promise<string | ApiResponse> {
   const response = await send({ method: "GET", path: `/v1/locks/${encodeLockName(lock)}` });
   const view = viewOf<LockView>(response);
   return view === undefined ? response : (view.note ?? "");

@@ -1,7 +1,7 @@
 /** Sends keepalives, and converts their responses into inputs for `lease.ts`. SEMANTICS §2. */
 import type { KeepAliveView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
-import type { LeaseGrant, SessionEnd } from "./lease.ts";
+import type { LeaseEnd, LeaseGrant } from "./lease.ts";
 import type { KeepAliveReply, KeepAliveRequest } from "./lease-keeper.ts";
 import type { Requests } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
@@ -26,11 +26,14 @@ export function renewalOver(
       // Any other rejection counts as no response, and the lease's deadline decides.
       const grant = response.status === 200 ? grantIn(response) : undefined;
       return grant === undefined
-        ? { kind: "unanswered", why: problemOf(response).detail ?? `a node responded with status ${response.status}` }
+        ? {
+            kind: "no-response",
+            why: problemOf(response).detail ?? `a node responded with status ${response.status}`,
+          }
         : { kind: "granted", grant };
     } catch (error) {
       if (signal?.aborted === true) throw error;
-      return { kind: "unanswered", why: (error as Error).message };
+      return { kind: "no-response", why: (error as Error).message };
     }
   };
 }
@@ -39,7 +42,7 @@ export function keepAlivePath(sessionId: string): string {
   return `/v1/sessions/${sessionId}:keepalive`;
 }
 
-function endIn(response: ApiResponse): SessionEnd {
+function endIn(response: ApiResponse): LeaseEnd {
   const { detail = response.text, ended } = problemOf(response);
   return { detail, reason: ended?.reason, note: ended?.note };
 }

@@ -3,17 +3,17 @@
  * deadline when it is due (even during a request) and after every clock jump. The caller supplies the
  * function that sends a keepalive. All lease decisions are made in `lease.ts`.
  */
-import { deriveController, Nap, sleep, untilAborted } from "./abort.ts";
+import { deriveController, sleep, untilAborted, WakeableSleep } from "./abort.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import {
   beginLease,
   isDue,
   isOver,
   type Lease,
+  type LeaseEnd,
   type LeaseGrant,
   type LeaseInput,
   retryEveryMs,
-  type SessionEnd,
   stepLease,
   wakeAtMs,
 } from "./lease.ts";
@@ -21,9 +21,9 @@ import {
 export type KeepAliveReply =
   | { readonly kind: "granted"; readonly grant: LeaseGrant }
   /** The session has ended, or the cluster does not know it. */
-  | ({ readonly kind: "gone" } & SessionEnd)
+  | ({ readonly kind: "gone" } & LeaseEnd)
   /** There was no response, or an inconclusive one. */
-  | { readonly kind: "unanswered"; readonly why?: string };
+  | { readonly kind: "no-response"; readonly why?: string };
 
 export interface KeepAliveRequest {
   /** Milliseconds until the lease's deadline, after which a response is useless. */
@@ -70,7 +70,7 @@ class Keeper implements LeaseKeeper {
   readonly #send: LeaseKeeperOptions["ask"];
   #lease: Lease;
   /** The in-flight request. Never rejects. */
-  #out: Promise<unknown> | undefined;
+  #inFlight: Promise<unknown> | undefined;
 
   constructor({ clock, grant, sentAtMs, ask: send }: LeaseKeeperOptions) {
     this.clock = clock;
@@ -104,27 +104,27 @@ class Keeper implements LeaseKeeper {
    * one, and the client would rely on the lease for longer than the cluster honors it.
    */
   async #request(seen: number | undefined, signal: AbortSignal | undefined): Promise<Lease> {
-    while (this.#out !== undefined) await untilAborted(this.#out, signal);
+    while (this.#inFlight !== undefined) await untilAborted(this.#inFlight, signal);
     const { validUntilMs, nowMs } = this.#step({ kind: "asked", nowMs: this.clock.now() });
     if (isOver(this.#lease)) return this.#lease;
     try {
       const pending = this.#send({ leftMs: validUntilMs - nowMs, seen, signal });
-      this.#out = pending.catch(() => undefined);
+      this.#inFlight = pending.catch(() => undefined);
       const reply = await pending;
       const at = { nowMs: this.clock.now() };
-      if (reply.kind === "granted") return this.#step({ kind: "answered", grant: reply.grant, ...at });
+      if (reply.kind === "granted") return this.#step({ kind: "responded", grant: reply.grant, ...at });
       return this.#step({ ...reply, ...at });
     } catch (error) {
-      this.#step({ kind: "unanswered", nowMs: this.clock.now() });
+      this.#step({ kind: "no-response", nowMs: this.clock.now() });
       throw error;
     } finally {
-      this.#out = undefined;
+      this.#inFlight = undefined;
     }
   }
 
   async keep(signal: AbortSignal, observe: (lease: Lease) => void): Promise<Lease> {
     const { controller, release } = deriveController(signal);
-    const timer = new Nap();
+    const timer = new WakeableSleep();
     let isInFlight = false;
     let failure: { readonly error: unknown } | undefined;
     signal.addEventListener("abort", timer.wake);

@@ -59,7 +59,7 @@ interface ClaimEnd {
   /** The operator's reason, if any. */
   readonly note?: string;
   /** When the first response that reported this end arrived. */
-  readonly toldAtMs: number;
+  readonly reportedAtMs: number;
 }
 
 /** All times are elapsed milliseconds on the same clock. */
@@ -86,7 +86,7 @@ export interface Lease {
    */
   readonly attemptSinceMs: number | undefined;
   /** True while a renewal request is in flight. */
-  readonly isAsking: boolean;
+  readonly isRenewing: boolean;
   /** The latest time of any input. An input with an earlier time is treated as having this one. */
   readonly nowMs: number;
   readonly revision: number;
@@ -96,11 +96,11 @@ export interface Lease {
   /** In the `lost` phase, the cluster's explanation. Before that, why the latest renewal failed. */
   readonly detail: string | undefined;
   /** The reason and the operator's note, if the cluster gave them. */
-  readonly end: Omit<SessionEnd, "detail">;
+  readonly end: Omit<LeaseEnd, "detail">;
 }
 
 /** The end of a session, as the cluster reports it. */
-export interface SessionEnd {
+export interface LeaseEnd {
   /** A human-readable explanation. */
   readonly detail: string;
   /** `expired`, `closed` or `killed`. Undefined if the cluster no longer remembers the session. */
@@ -117,18 +117,18 @@ export type LeaseInput =
    * send time.
    */
   | { readonly kind: "asked"; readonly nowMs: number }
-  | { readonly kind: "answered"; readonly nowMs: number; readonly grant: LeaseGrant }
+  | { readonly kind: "responded"; readonly nowMs: number; readonly grant: LeaseGrant }
   /** The request got no response, or an inconclusive one. */
-  | { readonly kind: "unanswered"; readonly nowMs: number; readonly why?: string | undefined }
+  | { readonly kind: "no-response"; readonly nowMs: number; readonly why?: string | undefined }
   /** 404 or 410: the session has ended, or the cluster does not know it. */
-  | ({ readonly kind: "gone"; readonly nowMs: number } & SessionEnd);
+  | ({ readonly kind: "gone"; readonly nowMs: number } & LeaseEnd);
 
 /** Why a claim can no longer be relied on. */
 export type LeaseOver =
   /** No renewal succeeded in time. `why` is the reason for the last failure, if known. */
   | { readonly kind: "lapsed"; readonly why?: string }
   /** The cluster reported that the session has ended. */
-  | ({ readonly kind: "session-ended" } & SessionEnd)
+  | ({ readonly kind: "session-ended" } & LeaseEnd)
   /** The cluster ended the claim without a request from its session. */
   | {
       readonly kind: "claim-ended";
@@ -178,7 +178,7 @@ export function beginLease(start: {
     renewedAtMs: sentAtMs,
     renewAtMs: sentAtMs + grant.renewAfterMs,
     attemptSinceMs: undefined,
-    isAsking: false,
+    isRenewing: false,
     nowMs,
     revision: grant.revision,
     ended: grant.ended.map((end) => endOf(end, nowMs, nowMs)),
@@ -194,7 +194,14 @@ function endOf(
   knownUntilMs: number,
   toldAtMs: number,
 ): ClaimEnd {
-  return { claimId, reason, revision, knownUntilMs, toldAtMs, ...(note !== undefined && { note }) };
+  return {
+    claimId,
+    reason,
+    revision,
+    knownUntilMs,
+    reportedAtMs: toldAtMs,
+    ...(note !== undefined && { note }),
+  };
 }
 
 /**
@@ -220,19 +227,19 @@ export function stepLease(before: Lease, input: LeaseInput): Lease {
     case "checked":
       return lease;
     case "asked":
-      return { ...lease, isAsking: true, attemptSinceMs: lease.attemptSinceMs ?? lease.nowMs };
-    case "answered":
+      return { ...lease, isRenewing: true, attemptSinceMs: lease.attemptSinceMs ?? lease.nowMs };
+    case "responded":
       return renewed(lease, input.grant);
-    case "unanswered":
+    case "no-response":
       return {
         ...lease,
-        isAsking: false,
+        isRenewing: false,
         renewAtMs: lease.nowMs + retryEveryMs,
         detail: input.why ?? lease.detail,
       };
     case "gone": {
       const { detail, reason, note } = input;
-      return { ...lease, phase: "lost", isAsking: false, detail, end: { reason, note } };
+      return { ...lease, phase: "lost", isRenewing: false, detail, end: { reason, note } };
     }
     default:
       return unreachable(input);
@@ -245,7 +252,7 @@ export function isOver({ phase }: Lease): boolean {
 
 /** Returns true if a keepalive should be sent now. */
 export function isDue(lease: Lease): boolean {
-  return !isOver(lease) && !lease.isAsking && lease.nowMs >= lease.renewAtMs;
+  return !isOver(lease) && !lease.isRenewing && lease.nowMs >= lease.renewAtMs;
 }
 
 /**
@@ -260,7 +267,7 @@ export function nextEndMs({ validUntilMs, revokes, nowMs }: Lease): number {
 /** Returns when to check the lease next if nothing else happens, or undefined if it has ended. */
 export function wakeAtMs(lease: Lease): number | undefined {
   if (isOver(lease)) return undefined;
-  const { attemptSinceMs, phase, isAsking, renewAtMs } = lease;
+  const { attemptSinceMs, phase, isRenewing: isAsking, renewAtMs } = lease;
   const validUntilMs = nextEndMs(lease);
   const jeopardyAtMs =
     phase === "healthy" && attemptSinceMs !== undefined ? jeopardyFrom(lease, attemptSinceMs) : validUntilMs;
@@ -271,7 +278,7 @@ export function wakeAtMs(lease: Lease): number | undefined {
  * Returns the status of a claim that the cluster reported as held, or of the session if `claimId` is
  * undefined.
  */
-export function standingOf(lease: Lease, claimId: string | undefined): ClaimStatus {
+export function claimStatusOf(lease: Lease, claimId: string | undefined): ClaimStatus {
   const end = lease.ended.find((one) => one.claimId === claimId);
   if (end !== undefined) {
     const { reason, note, knownUntilMs } = end;
@@ -312,7 +319,7 @@ export function standingOf(lease: Lease, claimId: string | undefined): ClaimStat
 function advanceTo(lease: Lease, atMs: number): Lease {
   const nowMs = Math.max(lease.nowMs, atMs);
   if (isOver(lease)) return { ...lease, nowMs };
-  if (nowMs >= lease.validUntilMs) return { ...lease, nowMs, phase: "unknown", isAsking: false };
+  if (nowMs >= lease.validUntilMs) return { ...lease, nowMs, phase: "unknown", isRenewing: false };
   const { attemptSinceMs } = lease;
   const isOverdue = attemptSinceMs !== undefined && nowMs >= jeopardyFrom(lease, attemptSinceMs);
   return { ...lease, nowMs, phase: isOverdue ? "jeopardy" : lease.phase };
@@ -328,7 +335,7 @@ function renewed(lease: Lease, grant: LeaseGrant): Lease {
   if (attemptSinceMs === undefined) return lease;
   const repeated = new Set(grant.ended.map(({ claimId }) => claimId));
   const remembered = lease.ended.filter(
-    ({ claimId, toldAtMs }) => repeated.has(claimId) || nowMs - toldAtMs < endRememberedMs,
+    ({ claimId, reportedAtMs: toldAtMs }) => repeated.has(claimId) || nowMs - toldAtMs < endRememberedMs,
   );
   const newlyEnded = grant.ended.filter(({ claimId }) => !lease.ended.some((one) => one.claimId === claimId));
   const next: Lease = {
@@ -341,7 +348,7 @@ function renewed(lease: Lease, grant: LeaseGrant): Lease {
     renewedAtMs: attemptSinceMs,
     renewAtMs: attemptSinceMs + grant.renewAfterMs,
     attemptSinceMs: undefined,
-    isAsking: false,
+    isRenewing: false,
     detail: undefined,
     revision: Math.max(lease.revision, grant.revision),
     ended: [...remembered, ...newlyEnded.map((end) => endOf(end, lease.validUntilMs, nowMs))],

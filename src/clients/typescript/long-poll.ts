@@ -6,7 +6,7 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { WaitingClaimView } from "../../api/types.ts";
 import { untilAborted } from "./abort.ts";
-import type { ApiRequest, ApiResponse, Ask } from "./attempt.ts";
+import type { ApiRequest, ApiResponse, SendRequest } from "./attempt.ts";
 import type { Queueing } from "./queueing.ts";
 import { parseClaim, problemOf } from "./responses.ts";
 
@@ -19,23 +19,23 @@ const firstPollMs = 500;
 const defaultPollMs = 5_000;
 
 export function longPollQueueing(options: {
-  readonly ask: Ask;
+  readonly send: SendRequest;
   readonly signal: AbortSignal;
   /** Called before a claim with this id is requested. */
-  readonly asking: ((claimId: string) => void) | undefined;
+  readonly beforeRequest: ((claimId: string) => void) | undefined;
   /** Called for every response that shows the claim as waiting. */
   readonly waiting: (claim: WaitingClaimView) => void;
   /** Called for every response, with everything that the cluster has reported about the claim. */
-  readonly answered: (response: ApiResponse) => void;
+  readonly onResponse: (response: ApiResponse) => void;
 }): Queueing {
-  const { ask: send, signal, asking, waiting } = options;
+  const { send, signal, beforeRequest: asking, waiting } = options;
   let last: ApiResponse | undefined;
   const record = (response: ApiResponse): void => {
     last = response;
-    options.answered(response);
+    options.onResponse(response);
   };
   return {
-    async ask(_, { lock, semaphore, ...fields }) {
+    async submit(_, { lock, semaphore, ...fields }) {
       asking?.(fields.claimId);
       // The path identifies the lock or semaphore, so it is omitted from the body.
       const route =
@@ -89,7 +89,7 @@ function withBlockers(before: ApiResponse, rejection: ApiResponse): ApiResponse 
 
 /** Fetches the claim's current state with one request. Returns the response regardless of its status. */
 export function getClaim(
-  send: Ask,
+  send: SendRequest,
   claimId: string,
   limits: Pick<ApiRequest, "timeoutMs" | "signal">,
 ): Promise<ApiResponse> {
@@ -98,7 +98,7 @@ export function getClaim(
 
 /** Releases a hold or cancels a wait with one request. Returns the response regardless of its status. */
 export function endClaim(
-  send: Ask,
+  send: SendRequest,
   sessionId: string,
   claimId: string,
   timeoutMs?: number,

@@ -28,7 +28,7 @@ export function labelOf(name: string): string {
 
 export interface ClosedName {
   /** Status 200, 404 if the named holder has no session, or a rejection. */
-  readonly answer: ApiResponse;
+  readonly response: ApiResponse;
   /** What the named holder had already lost, and why. Closing the session acknowledges the loss. */
   readonly lost: { readonly what: string; readonly reason: string } | undefined;
 }
@@ -46,17 +46,17 @@ export async function closeNamed(
   const over = found.status === 410 ? problemOf(found).ended : undefined;
   const live = viewOf<SessionView>(found);
   const { createdAt } = over ?? live ?? {};
-  if (createdAt === undefined) return { answer: found, lost: undefined };
+  if (createdAt === undefined) return { response: found, lost: undefined };
   const response = await request({ method: "DELETE", path, body: { createdAt } });
   if (over !== undefined) {
-    if (over.lostHolds !== true) return { answer: response, lost: undefined };
-    return { answer: response, lost: { what: `everything held by ${name}`, reason: `session-${over.reason}` } };
+    if (over.lostHolds !== true) return { response, lost: undefined };
+    return { response, lost: { what: `everything held by ${name}`, reason: `session-${over.reason}` } };
   }
   const { ended = [] } = live ?? {};
   const [first] = ended;
-  if (first === undefined) return { answer: response, lost: undefined };
+  if (first === undefined) return { response, lost: undefined };
   return {
-    answer: response,
+    response,
     lost: { what: ended.flatMap(({ names = [] }) => names).join(", "), reason: first.reason },
   };
 }

@@ -32,7 +32,8 @@ export async function writeNote(
     const response = await request({ method: "POST", path, body: { ...body, seen } });
     const problem = problemOf(response);
     // An older node responds with 404 and a list of the verbs that it supports.
-    if (response.status === 404 && problem.verbs !== undefined) return olderLeader(response, "does not support notes");
+    if (response.status === 404 && problem.verbs !== undefined)
+      return olderLeader(response, "does not support notes");
     const { once, replaces, ...plain } = body;
     if ((once ?? replaces) !== undefined && isUnsupported(response))
       return writeNote(request, { ...plain, claimId, seen });

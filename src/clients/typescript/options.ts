@@ -85,7 +85,7 @@ export interface LockOptions {
    * so that a job that starts on every machine at about the same time runs only once.
    */
   readonly minHoldMs?: number | undefined;
-/** Overrides the client's `lockDelayMs` for this hold. */
+  /** Overrides the client's `lockDelayMs` for this hold. */
   readonly lockDelayMs?: number | undefined;
   /**
    * A key for coalescing waiters. Of all calls that wait for the same resource with the same key, in any

@@ -7,7 +7,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { untilAborted } from "./abort.ts";
 import type { Hold } from "./hold.ts";
 
-export interface Owner {
+export interface ClientOwner {
   readonly id: string;
   /**
    * Settles once all requests so far have been decided, and the aborted ones have been cancelled in the
@@ -29,16 +29,16 @@ export interface Owner {
  * The current owner for each client. All clients share one AsyncLocalStorage, because before Node.js 24 every
  * instance ever used slows down every promise in the process.
  */
-const storage = new AsyncLocalStorage<ReadonlyMap<Owners, Owner>>();
+const storage = new AsyncLocalStorage<ReadonlyMap<Owners, ClientOwner>>();
 
 export class Owners {
   /** Returns the owner of the enclosing callback, if any. */
-  current(): Owner | undefined {
+  current(): ClientOwner | undefined {
     const owner = storage.getStore()?.get(this);
     return owner?.isOver === true ? undefined : owner;
   }
 
-  create(id: string): Owner {
+  create(id: string): ClientOwner {
     return {
       id,
       tail: Promise.resolve(),
@@ -48,7 +48,7 @@ export class Owners {
     };
   }
 
-  run<T>(owner: Owner, work: () => Promise<T>): Promise<T> {
+  run<T>(owner: ClientOwner, work: () => Promise<T>): Promise<T> {
     // Drop finished owners, or a chain of callbacks that each create a new client would keep all earlier
     // clients alive.
     const outer = [...(storage.getStore() ?? [])].filter(([, other]) => !other.isOver);
@@ -60,7 +60,7 @@ export class Owners {
  * Returns the first of these names that the owner holds in any mode. The cluster would let an owner with a
  * shared hold wait for an exclusive one, which is a self-deadlock.
  */
-export function heldAlready({ holds }: Owner, names: readonly string[]): string | undefined {
+export function heldAlready({ holds }: ClientOwner, names: readonly string[]): string | undefined {
   for (const hold of holds) {
     const { state } = hold;
     if (state !== "healthy" && state !== "jeopardy") holds.delete(hold);
@@ -79,8 +79,8 @@ export type Undoing = (work: Promise<unknown>) => void;
  * Runs `send` after all earlier requests of this owner have been decided. Skips it if the signal is aborted
  * first.
  */
-export function inTurn<T>(
-  owner: Owner | undefined,
+export function runInOrder<T>(
+  owner: ClientOwner | undefined,
   signal: AbortSignal | undefined,
   send: (undoing: Undoing) => Promise<T>,
 ): Promise<T> {

@@ -15,7 +15,7 @@ export interface Queueing {
    * Sends the claim and returns the first response; 202 means that it is waiting. `queued` is called if the
    * claim is queued and the response is deferred until the wait ends.
    */
-  ask(session: ClientSession, fields: ClaimFields, queued?: () => void): Promise<RawResponse | undefined>;
+  submit(session: ClientSession, fields: ClaimFields, queued?: () => void): Promise<RawResponse | undefined>;
   /** Waits for the response that ends the claim's wait. `first` is the claim from the first response. */
   decided(session: ClientSession, claimId: string, first: WaitingClaimView): Promise<RawResponse | undefined>;
 }
@@ -24,8 +24,8 @@ export interface Queueing {
  * Keeps the claim queued for as long as its session lives, even across disconnects. If a queued claim gets no
  * response, retries until the lease ends.
  */
-export const patientQueueing: Queueing = {
-  async ask(session, fields, queued) {
+export const persistentQueueing: Queueing = {
+  async submit(session, fields, queued) {
     let isQueued = false;
     for (;;) {
       try {

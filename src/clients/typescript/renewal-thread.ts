@@ -56,7 +56,7 @@ function renew(task: RenewalTask): void {
     grant,
     sentAtMs: clock.now() - passedMs(sentAt, readHostClocks()),
     ask: (request) =>
-      clock.now() - aliveAtMs > maxStallMs ? Promise.resolve({ kind: "unanswered" }) : send(request),
+      clock.now() - aliveAtMs > maxStallMs ? Promise.resolve({ kind: "no-response" }) : send(request),
   });
 
   /**

@@ -5,11 +5,11 @@
 import type { AttemptFailure } from "./attempt.ts";
 
 /** No node returned a definitive response. `message` gives the reason as a sentence fragment. */
-export class NoAnswer extends Error {
+export class NoResponse extends Error {
   override readonly name = "NoResponse";
-  readonly trouble: AttemptFailure;
+  readonly failure: AttemptFailure;
   /** The origins of the nodes that were tried, sorted. */
-  readonly asked: readonly string[];
+  readonly tried: readonly string[];
   /** True if a node may have executed the request. Otherwise it had no effect and never will. */
   readonly isInDoubt: boolean;
   /** True if a node had queued the request before failing, and no other node responded afterwards. */
@@ -18,21 +18,21 @@ export class NoAnswer extends Error {
   constructor(
     failure: AttemptFailure,
     tried: readonly string[],
-    known: Pick<NoAnswer, "isInDoubt" | "wasHeld">,
+    known: Pick<NoResponse, "isInDoubt" | "wasHeld">,
   ) {
     super(failure.text);
-    this.trouble = failure;
-    this.asked = tried;
+    this.failure = failure;
+    this.tried = tried;
     this.isInDoubt = known.isInDoubt;
     this.wasHeld = known.wasHeld;
   }
 }
 
 /** Formats the reason for the failure as the start of a user-facing message. */
-export function unansweredText({ trouble: failure, asked: tried }: NoAnswer): string {
+export function formatNoResponse({ failure, tried }: NoResponse): string {
   const { kind, text, code, via } = failure;
-  if (kind === "stranger" || code === "tls-required") return text;
-  if (kind === "answered") return `the cluster is currently unavailable: ${text} Tried: ${tried.join(", ")}`;
+  if (kind === "foreign" || code === "tls-required") return text;
+  if (kind === "responded") return `the cluster is currently unavailable: ${text} Tried: ${tried.join(", ")}`;
   if (kind === "untrusted") return `no request was sent: ${text}`;
   if (via !== undefined) return `the leader is unreachable from this client: ${text}`;
   return `no node is responding (${text}); tried: ${tried.join(", ")}`;
@@ -76,12 +76,12 @@ export class RequestFailures {
     if (failure.via !== undefined) last.unreachedLeader = failure;
     // A node that is waiting to join knows nothing about the cluster, so its response does not replace a
     // member's.
-    if (kind === "answered" && (last.response?.isOutside !== false || failure.isOutside !== true))
+    if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
       last.response = failure;
     // An attempt that the deadline cut short is less informative than the previous one.
     if (kind !== "late" || !isCutShort) last.complete = failure;
     // Before the first response, a TLS error probably means a wrong CA. Later it may be a rotation.
-    if (kind === "stranger" || (kind === "untrusted" && !hasResponded) || failure.code === "tls-required") {
+    if (kind === "foreign" || (kind === "untrusted" && !hasResponded) || failure.code === "tls-required") {
       this.#hopeless.add(origin);
       last.hopeless = failure;
     } else if (kind !== "refused") this.isAnyReached = true;
@@ -92,13 +92,13 @@ export class RequestFailures {
   }
 
   /** Returns the most informative failure. A node's response is preferred to a connection error. */
-  mostTelling(): AttemptFailure | undefined {
+  mostInformative(): AttemptFailure | undefined {
     const { response, unreachedLeader, hopeless, complete } = this.#last;
     return response ?? unreachedLeader ?? (this.isAnyReached ? undefined : hopeless) ?? complete;
   }
 
-  toError(failure: AttemptFailure, tried: Iterable<string>): NoAnswer {
-    return new NoAnswer(failure, [...tried].sort(), { isInDoubt: this.#isInDoubt, wasHeld: this.wasHeld });
+  toError(failure: AttemptFailure, tried: Iterable<string>): NoResponse {
+    return new NoResponse(failure, [...tried].sort(), { isInDoubt: this.#isInDoubt, wasHeld: this.wasHeld });
   }
 }
 
@@ -106,6 +106,8 @@ export class RequestFailures {
 function mayHaveHappened({ kind, code, status = 0, isUnsent }: AttemptFailure): boolean {
   if (isUnsent === true) return false;
   // A proxy that returns its own 5xx error may still have forwarded the request to a node.
-  const isGateway = kind === "stranger" && status >= 500;
-  return kind === "late" || kind === "broken" || isGateway || (kind === "answered" && !noEffectCodes.has(code));
+  const isGateway = kind === "foreign" && status >= 500;
+  return (
+    kind === "late" || kind === "broken" || isGateway || (kind === "responded" && !noEffectCodes.has(code))
+  );
 }

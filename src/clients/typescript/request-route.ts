@@ -9,7 +9,7 @@ const redirectsMax = 5;
 export class RequestRoute {
   /** The node of the current attempt. */
   origin: string;
-  readonly asked = new Set<string>();
+  readonly tried = new Set<string>();
   /** The last node chosen by rotation rather than by a redirect. */
   #turn: string;
   /** The nodes that have redirected the request since the last rotation, in order. */
@@ -36,7 +36,7 @@ export class RequestRoute {
       ? downgrade(origin, result.origin)
       : isRedirect
         ? redirectLoop(origin)
-        : result.trouble;
+        : result.failure;
     return via === undefined || failure.isUnsent !== true ? failure : unreachedLeader(failure, via, origin);
   }
 
@@ -51,8 +51,8 @@ export class RequestRoute {
   }
 
   /** Moves to an endpoint that has not been tried yet. Returns false if there is none. */
-  moveToUnasked(endpoints: readonly string[]): boolean {
-    const other = endpoints.find((each) => !this.asked.has(each));
+  moveToUntried(endpoints: readonly string[]): boolean {
+    const other = endpoints.find((each) => !this.tried.has(each));
     if (other !== undefined) this.#moveTo(other);
     return other !== undefined;
   }
@@ -64,7 +64,11 @@ export class RequestRoute {
 }
 
 function unreachedLeader(failure: AttemptFailure, via: string, origin: string): AttemptFailure {
-  return { ...failure, via, text: `${via} redirected to the leader at ${origin}, which failed: ${failure.text}` };
+  return {
+    ...failure,
+    via,
+    text: `${via} redirected to the leader at ${origin}, which failed: ${failure.text}`,
+  };
 }
 
 /** Returns true for a redirect from https to http, which would expose the client's IDs in cleartext. */
@@ -74,12 +78,12 @@ function isLessSecure(to: string, from: string): boolean {
 
 function downgrade(from: string, to: string): AttemptFailure {
   const text = `${from} redirected to the leader at ${to}, which does not use TLS: the redirect was not followed`;
-  return { kind: "stranger", text, code: undefined, retryAfterMs: undefined, isUnsent: true };
+  return { kind: "foreign", text, code: undefined, retryAfterMs: undefined, isUnsent: true };
 }
 
 function redirectLoop(origin: string): AttemptFailure {
   return {
-    kind: "answered",
+    kind: "responded",
     text: `redirect loop between ${origin} and other nodes`,
     code: "no-leader",
     retryAfterMs: undefined,

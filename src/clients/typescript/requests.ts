@@ -15,7 +15,7 @@ import {
 } from "./attempt.ts";
 import { findOtherCluster } from "./cluster-id-check.ts";
 import { type ClientHost, jitter, machineHost } from "./host.ts";
-import { NoAnswer, RequestFailures } from "./request-failures.ts";
+import { NoResponse, RequestFailures } from "./request-failures.ts";
 import { RequestRoute } from "./request-route.ts";
 import { viewOf } from "./responses.ts";
 
@@ -52,7 +52,7 @@ export interface RequestsOptions {
    * If true, a request uses its full timeout even if no endpoint is listening, because the nodes may start
    * soon. Default: false.
    */
-  readonly isPatient?: boolean;
+  readonly usesFullTimeout?: boolean;
   /**
    * A request fails after this many rounds in which every endpoint refused the connection. Default: 7, or
    * about two seconds.
@@ -93,15 +93,15 @@ class RotatingRequests implements Requests {
   /** Monotonic time of the next member discovery. */
   #learnAgainMs: number;
   /** True once any node has responded. */
-  #hasAnswered = false;
+  #hasResponded = false;
   #check: Promise<void> | undefined;
   /**
    * The latest term in which a node reported a leader. NaN until the first report, so that no term compares
    * as greater.
    */
   #term = Number.NaN;
-  #doubts = 0;
-  #asking: Promise<void> | undefined;
+  #termQueries = 0;
+  #termQuery: Promise<void> | undefined;
   /** The node that gave the last response, which is usually the leader. */
   #origin: string;
 
@@ -134,7 +134,7 @@ class RotatingRequests implements Requests {
     for (;;) {
       signal?.throwIfAborted();
       const { origin } = route;
-      route.asked.add(origin);
+      route.tried.add(origin);
       const { limitMs, isCutShort } = time.nextAttempt();
       const sentMs = this.#nowMs();
       const limits = this.#limitsOf(origin, limitMs);
@@ -146,11 +146,11 @@ class RotatingRequests implements Requests {
         time.restart();
       }
       if (result.kind === "response") {
-        if (request.isEnough?.(result.answer) !== false || !route.moveToUnasked(this.#endpoints)) {
-          this.#noteAnswer(origin, startedMs);
-          return result.answer;
+        if (request.isEnough?.(result.response) !== false || !route.moveToUntried(this.#endpoints)) {
+          this.#recordResponse(origin, startedMs);
+          return result.response;
         }
-        fallback = result.answer;
+        fallback = result.response;
         continue;
       }
       const failure = route.follow(result);
@@ -159,11 +159,11 @@ class RotatingRequests implements Requests {
         continue;
       }
       const pauseMs = this.#pauseMs(failures.count, failure);
-      failures.add(origin, failure, { isCutShort, hasResponded: this.#hasAnswered });
+      failures.add(origin, failure, { isCutShort, hasResponded: this.#hasResponded });
       const isHopeless = failures.areAllHopeless(this.#endpoints);
-      if (isHopeless || this.#isNobodyThere(failures) || pauseMs >= time.leftMs) {
+      if (isHopeless || this.#isNothingListening(failures) || pauseMs >= time.leftMs) {
         if (fallback !== undefined) return fallback;
-        throw failures.toError((isHopeless ? undefined : failures.mostTelling()) ?? failure, route.asked);
+        throw failures.toError((isHopeless ? undefined : failures.mostInformative()) ?? failure, route.tried);
       }
       time.spend(pauseMs);
       await sleep(pauseMs, signal, this.#host);
@@ -177,20 +177,20 @@ class RotatingRequests implements Requests {
       timeoutMs,
       wasHeld: false,
       held: (): void => void (limits.wasHeld = true),
-      isPassed: (): Promise<boolean> => this.#isPassed(origin, sentInTerm),
+      isPassed: (): Promise<boolean> => this.#hasNewLeader(origin, sentInTerm),
     };
     return limits;
   }
 
-  #noteAnswer(origin: string, startedMs: number): void {
+  #recordResponse(origin: string, startedMs: number): void {
     this.#origin = origin;
-    this.#hasAnswered = true;
+    this.#hasResponded = true;
     // Membership can change during a client's lifetime.
     if (startedMs >= this.#learnAgainMs) void this.learnMembers();
   }
 
-  #isNobodyThere({ isAnyReached, count }: RequestFailures): boolean {
-    const { refusedRounds = defaultRefusedRounds, isPatient: usesFullTimeout = false } = this.#options;
+  #isNothingListening({ isAnyReached, count }: RequestFailures): boolean {
+    const { refusedRounds = defaultRefusedRounds, usesFullTimeout = false } = this.#options;
     return !isAnyReached && !usesFullTimeout && count >= refusedRounds * this.#endpoints.length;
   }
 
@@ -210,21 +210,21 @@ class RotatingRequests implements Requests {
    * old leader may be hung. This abandons a merely slow response at most once. One query serves all in-flight
    * requests.
    */
-  async #isPassed(origin: string, sentInTerm: number): Promise<boolean> {
-    this.#asking ??= this.#askForTerm(origin).finally(() => {
-      this.#asking = undefined;
+  async #hasNewLeader(origin: string, sentInTerm: number): Promise<boolean> {
+    this.#termQuery ??= this.#queryTerm(origin).finally(() => {
+      this.#termQuery = undefined;
     });
-    await this.#asking;
+    await this.#termQuery;
     return this.#term > sentInTerm;
   }
 
-  async #askForTerm(origin: string): Promise<void> {
+  async #queryTerm(origin: string): Promise<void> {
     const others = this.#endpoints.filter((each) => each !== origin);
-    const other = others[this.#doubts++ % others.length];
+    const other = others[this.#termQueries++ % others.length];
     if (other === undefined) return;
     const limits = { timeoutMs: learnMsMax, held: () => undefined };
     const result = await attempt(this.#host, other, getCluster, limits);
-    if (result.kind === "response") this.#noteTerm(viewOf(result.answer));
+    if (result.kind === "response") this.#noteTerm(viewOf(result.response));
   }
 
   #noteTerm({ term, leader }: Partial<ClusterView> = {}): void {
@@ -248,7 +248,7 @@ class RotatingRequests implements Requests {
   checkCluster(): Promise<void> {
     this.#check ??= findOtherCluster(this.#host, this.#options.endpoints).then((failure) => {
       if (failure !== undefined)
-        throw new NoAnswer(failure, this.#options.endpoints, { isInDoubt: false, wasHeld: false });
+        throw new NoResponse(failure, this.#options.endpoints, { isInDoubt: false, wasHeld: false });
     });
     return this.#check;
   }

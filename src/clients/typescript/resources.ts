@@ -1,14 +1,14 @@
 /** The locks and permits that one claim requests. */
-import { oneForm } from "../../api/names.ts";
+import { toNfc } from "../../api/names.ts";
 
 /** A lock to acquire as part of an atomic multi-lock acquisition. */
-export interface LockThing {
+export interface LockResource {
   readonly lock: string;
   readonly mode?: "exclusive" | "shared" | undefined;
 }
 
 /** Semaphore permits to acquire as part of an atomic multi-lock acquisition. */
-export interface PermitsThing {
+export interface PermitsResource {
   readonly semaphore: string;
   /** The number of permits to acquire. Default: 1. */
   readonly permits?: number | undefined;
@@ -19,21 +19,28 @@ export interface PermitsThing {
 }
 
 /** One resource of an atomic multi-lock acquisition. A string is a lock name. */
-export type Thing = string | LockThing | PermitsThing;
+export type Resource = string | LockResource | PermitsResource;
+
+/** The name of `Resource` before 0.3.0. */
+export type Thing = Resource;
+/** The name of `LockResource` before 0.3.0. */
+export type LockThing = LockResource;
+/** The name of `PermitsResource` before 0.3.0. */
+export type PermitsThing = PermitsResource;
 
 /** The fields of an acquire request that specify the resources. */
 export type RequestedResources =
   | { readonly lock: string; readonly mode: "exclusive" | "shared" }
-  | (PermitsThing & { readonly permits: number })
-  | { readonly resources: readonly (LockThing | PermitsThing)[] };
+  | (PermitsResource & { readonly permits: number })
+  | { readonly resources: readonly (LockResource | PermitsResource)[] };
 
 /** Normalizes the resources argument. `mode` is the default for locks that do not specify one. */
 export function requestedResources(
-  requested: string | readonly Thing[],
+  requested: string | readonly Resource[],
   mode: "exclusive" | "shared" = "exclusive",
 ): RequestedResources {
   if (!Array.isArray(requested)) return { lock: normalizeName(requested as string), mode };
-  const resources = requested.map((resource: Thing) => {
+  const resources = requested.map((resource: Resource) => {
     const named = typeof resource === "string" ? { lock: resource } : resource;
     if ("lock" in named) return { mode, ...withoutEmpty({ ...named, lock: normalizeName(named.lock) }) };
     return { ...named, semaphore: normalizeName(named.semaphore) };
@@ -45,9 +52,11 @@ export function requestedResources(
  * Removes locks that are listed twice in the same mode. The cluster rejects other duplicates as ambiguous.
  */
 export function withoutRepeats(
-  requested: readonly (LockThing | PermitsThing)[],
-): readonly (LockThing | PermitsThing)[] {
-  const keys = requested.map((resource, i) => ("lock" in resource ? `${resource.mode ?? "exclusive"} ${resource.lock}` : i));
+  requested: readonly (LockResource | PermitsResource)[],
+): readonly (LockResource | PermitsResource)[] {
+  const keys = requested.map((resource, i) =>
+    "lock" in resource ? `${resource.mode ?? "exclusive"} ${resource.lock}` : i,
+  );
   return requested.filter((_, i) => keys.indexOf(keys[i] ?? i) === i);
 }
 
@@ -55,10 +64,10 @@ export function withoutRepeats(
  * Normalizes a name. JavaScript callers may pass a non-string, which is left unchanged and rejected later.
  */
 export function normalizeName(name: string): string {
-  return typeof name === "string" ? oneForm(name) : name;
+  return typeof name === "string" ? toNfc(name) : name;
 }
 
-function withoutEmpty({ lock, mode }: LockThing): LockThing {
+function withoutEmpty({ lock, mode }: LockResource): LockResource {
   return mode === undefined ? { lock } : { lock, mode };
 }
 
@@ -83,10 +92,10 @@ export function wantedName(wanted: RequestedResources): string {
   return namesIn(wanted).join(", ");
 }
 
-export function resourcesIn(wanted: RequestedResources): readonly (LockThing | PermitsThing)[] {
+export function resourcesIn(wanted: RequestedResources): readonly (LockResource | PermitsResource)[] {
   return "resources" in wanted ? wanted.resources : [wanted];
 }
 
-function nameOfResource(resource: LockThing | PermitsThing): string {
+function nameOfResource(resource: LockResource | PermitsResource): string {
   return "lock" in resource ? resource.lock : resource.semaphore;
 }

@@ -21,16 +21,16 @@ export interface RawResponse {
 /**
  * An error response. Any field may be missing, because it may come from a proxy or a node of another release.
  */
-export type Problem = Partial<ProblemView>;
+export type ProblemBody = Partial<ProblemView>;
 
 /** The response to any single-claim request. */
 export type ClaimResponse =
   | { readonly kind: "held"; readonly claim: HeldClaimView }
   | { readonly kind: "waiting"; readonly claim: WaitingClaimView }
   | { readonly kind: "ended"; readonly claim: EndedClaimView }
-  | { readonly kind: "rejected"; readonly status: number; readonly problem: Problem };
+  | { readonly kind: "rejected"; readonly status: number; readonly problem: ProblemBody };
 
-const noProblem: Problem = {};
+const noProblem: ProblemBody = {};
 
 /**
  * Returns the body of a successful response as its route's documented type, or undefined for any other
@@ -41,7 +41,7 @@ export function viewOf<View extends object>({ status, body }: RawResponse): View
 }
 
 /** Returns the body of an error response, or an empty object for a successful one. */
-export function problemOf({ status, body }: RawResponse): Problem {
+export function problemOf({ status, body }: RawResponse): ProblemBody {
   return isSuccess(status) ? noProblem : body;
 }
 
@@ -49,7 +49,7 @@ export function problemOf({ status, body }: RawResponse): Problem {
  * Parses the problem stored in an error as a JSON string or an object. Returns an empty object if there is
  * none.
  */
-export function parseProblem(kept: string | object | undefined): Problem {
+export function parseProblem(kept: string | object | undefined): ProblemBody {
   return (typeof kept === "string" ? parseObject(kept) : kept) ?? noProblem;
 }
 
@@ -78,12 +78,12 @@ export function parseObject(text: string): object | undefined {
 }
 
 /** Returns the field-level validation errors of a problem. */
-export function fieldErrorsOf({ errors }: Problem): readonly FieldError[] {
+export function fieldErrorsOf({ errors }: ProblemBody): readonly FieldError[] {
   return Array.isArray(errors) ? errors : [];
 }
 
 /** Returns true if the problem has a validation error at `path`, a JSON pointer into the request body. */
-export function isInvalidField(problem: Problem, path: string): boolean {
+export function isInvalidField(problem: ProblemBody, path: string): boolean {
   return fieldErrorsOf(problem).some((error) => error.path === path);
 }
 

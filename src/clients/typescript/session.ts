@@ -8,12 +8,19 @@ import type { EndedHold, KeepAliveView, SessionView } from "../../api/types.ts";
 import { deriveController, sleep } from "./abort.ts";
 import type { ApiResponse } from "./attempt.ts";
 import type { Claims } from "./claims.ts";
-import { whoAndWhere } from "./default-label.ts";
+import { defaultLabel } from "./default-label.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import { HoldfastError, RefusedError } from "./errors.ts";
 import { randomHex } from "./host.ts";
 import { grantIn, keepAlivePath, renewalOver } from "./keepalive.ts";
-import { type ClaimStatus, isOver, type Lease, type LeasePhase, type Revoke, standingOf } from "./lease.ts";
+import {
+  type ClaimStatus,
+  claimStatusOf,
+  isOver,
+  type Lease,
+  type LeasePhase,
+  type Revoke,
+} from "./lease.ts";
 import { createLeaseKeeper, type LeaseKeeper } from "./lease-keeper.ts";
 import { labelOf, namedPrefix, namedSessionId } from "./named-session.ts";
 import { omitUndefined } from "./omit-undefined.ts";
@@ -31,7 +38,7 @@ export interface Dependent {
 }
 
 /** Options common to opened and borrowed sessions. */
-export interface SessionSurroundings {
+export interface BaseSessionOptions {
   readonly requests: Requests;
   readonly claims: Claims;
   readonly clock: ElapsedClock;
@@ -48,7 +55,7 @@ export interface SessionSurroundings {
   readonly changed?: (phase: LeasePhase) => void;
 }
 
-export interface SessionOptions extends SessionSurroundings {
+export interface SessionOptions extends BaseSessionOptions {
   readonly ttlMs: number | undefined;
   readonly lockDelayMs: number | undefined;
   readonly label: string | undefined;
@@ -98,7 +105,7 @@ export class ClientSession {
   readonly lockDelayMs: number | undefined;
   readonly claims: Claims;
   readonly clock: ElapsedClock;
-  readonly #options: SessionSurroundings;
+  readonly #options: BaseSessionOptions;
   readonly #keeper: LeaseKeeper;
   readonly #ending = new AbortController();
   readonly #dependents = new Set<Dependent>();
@@ -126,7 +133,7 @@ export class ClientSession {
    * `Requests`, or with RefusedError.
    */
   static async open(options: SessionOptions): Promise<ClientSession> {
-    const { ttlMs, lockDelayMs, label = whoAndWhere(), metadata } = options;
+    const { ttlMs, lockDelayMs, label = defaultLabel(), metadata } = options;
     for (;;) {
       const id = randomHex(options.clock.host, 16);
       const body = omitUndefined({ sessionId: id, ttlMs, lockDelayMs, label, metadata });
@@ -154,7 +161,7 @@ export class ClientSession {
    * Uses a session that was opened elsewhere, and renews it immediately to verify that it is alive. Rejects
    * like `open`.
    */
-  static borrow(options: SessionSurroundings, id: string): Promise<ClientSession> {
+  static borrow(options: BaseSessionOptions, id: string): Promise<ClientSession> {
     return ClientSession.#begin(options, { id, isOwn: false, path: keepAlivePath(id), body: {} });
   }
 
@@ -171,7 +178,7 @@ export class ClientSession {
   }
 
   static async #begin(
-    options: SessionSurroundings,
+    options: BaseSessionOptions,
     beginning: SessionStart,
     isRepeated = false,
   ): Promise<ClientSession> {
@@ -209,7 +216,7 @@ export class ClientSession {
   }
 
   private constructor(
-    options: SessionSurroundings,
+    options: BaseSessionOptions,
     start: SessionStart & { readonly response: ApiResponse; readonly keeper: LeaseKeeper },
   ) {
     const { id, isOwn, response, keeper } = start;
@@ -244,13 +251,13 @@ export class ClientSession {
     }
   }
 
-  #letGo(): void {
+  #allowExit(): void {
     this.#leave?.();
     this.#leave = undefined;
   }
 
   #end(): void {
-    this.#letGo();
+    this.#allowExit();
     this.#ending.abort();
     for (const notify of this.#waiting) notify();
     this.#waiting.clear();
@@ -294,8 +301,8 @@ export class ClientSession {
   }
 
   /** Returns the current status of a claim, or of the session if `claimId` is undefined. */
-  standingOf(claimId: string | undefined): ClaimStatus {
-    const status = standingOf(this.#keeper.current(), claimId);
+  statusOf(claimId: string | undefined): ClaimStatus {
+    const status = claimStatusOf(this.#keeper.current(), claimId);
     if (status.kind === "over" || !this.#ending.signal.aborted) return status;
     // The session is closing, so its locks may already have been granted to others although its lease is
     // still valid.
@@ -398,7 +405,7 @@ export class ClientSession {
   /** Unregisters a hold that is no longer in use. */
   remove(dependent: Dependent): void {
     this.#dependents.delete(dependent);
-    if (this.#dependents.size === 0) this.#letGo();
+    if (this.#dependents.size === 0) this.#allowExit();
     this.#endIfUnused();
   }
 

@@ -15,7 +15,7 @@ const aliveEveryMs = 500;
 
 interface Running {
   readonly worker: Worker;
-  readonly telling: NodeJS.Timeout;
+  readonly heartbeat: NodeJS.Timeout;
   /** Callbacks to run if the thread exits unexpectedly. */
   readonly users: Set<() => void>;
 }
@@ -45,7 +45,7 @@ function start(file: URL): Running {
   const heartbeat = setInterval(() => worker.postMessage(alive), aliveEveryMs).unref();
   // Only a session with holds keeps the process alive.
   worker.unref();
-  const started: Running = { worker, telling: heartbeat, users: new Set() };
+  const started: Running = { worker, heartbeat, users: new Set() };
   const end = (): void => {
     const { users } = started;
     stop(started);
@@ -57,7 +57,7 @@ function start(file: URL): Running {
 }
 
 function stop(stopped: Running): void {
-  clearInterval(stopped.telling);
+  clearInterval(stopped.heartbeat);
   void stopped.worker.terminate();
   if (running === stopped) running = undefined;
 }

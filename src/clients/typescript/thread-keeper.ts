@@ -6,7 +6,7 @@
  */
 import { existsSync } from "node:fs";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import { Nap } from "./abort.ts";
+import { WakeableSleep } from "./abort.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 import { type ClientHost, machineHost } from "./host.ts";
@@ -75,7 +75,7 @@ class ThreadKeeper implements LeaseKeeper {
   readonly #learned: ThreadKeeperOptions["learned"];
   readonly #port: MessagePort;
   readonly #thread: SharedThread;
-  #word: LeaseReport;
+  #report: LeaseReport;
   /** Offset from the main thread's clock to the worker's. */
   #offsetMs: number;
   /** The final lease. Later messages from the worker do not change it. */
@@ -84,7 +84,7 @@ class ThreadKeeper implements LeaseKeeper {
   /** Renews from the main thread. Set if the worker has exited unexpectedly. */
   #inline: LeaseKeeper | undefined;
   #isEnded = false;
-  readonly #nap = new Nap();
+  readonly #timer = new WakeableSleep();
 
   constructor(thread: URL, { ask: send, learned, clock, ...task }: ThreadKeeperOptions) {
     const { grant, sentAt, endpoints } = task;
@@ -102,7 +102,7 @@ class ThreadKeeper implements LeaseKeeper {
     const clockMs = clock.now();
     const nowMs = passedMs(sentAt, readHostClocks());
     this.#offsetMs = nowMs - clockMs;
-    this.#word = {
+    this.#report = {
       at: sentAt,
       lease: { ...beginLease({ grant, sentAtMs: 0, nowMs }), nowMs: 0 },
       renewals: 0,
@@ -114,14 +114,14 @@ class ThreadKeeper implements LeaseKeeper {
     this.#thread.post({ ...task, port: port2 } satisfies RenewalTask, [port2]);
     this.#port.on("message", (report: LeaseReport) => {
       this.#accept(report);
-      this.#nap.wake();
+      this.#timer.wake();
     });
     this.#port.unref();
   }
 
   #accept(report: LeaseReport): void {
-    const isNew = report.endpoints.join() !== this.#word.endpoints.join();
-    this.#word = report;
+    const isNew = report.endpoints.join() !== this.#report.endpoints.join();
+    this.#report = report;
     const clockMs = this.#clock.now();
     this.#offsetMs = report.lease.nowMs + passedMs(report.at, readHostClocks()) - clockMs;
     if (isNew) this.#learned(report.endpoints);
@@ -133,7 +133,7 @@ class ThreadKeeper implements LeaseKeeper {
 
   current(): Lease {
     if (this.#over !== undefined) return this.#over;
-    const lease = this.#inline?.current() ?? this.#judged();
+    const lease = this.#inline?.current() ?? this.#deriveLease();
     if (isOver(lease)) {
       this.#over = lease;
       this.#end();
@@ -141,14 +141,14 @@ class ThreadKeeper implements LeaseKeeper {
     return lease;
   }
 
-  #judged(): Lease {
+  #deriveLease(): Lease {
     for (
       let received = receiveMessageOnPort(this.#port);
       received !== undefined;
       received = receiveMessageOnPort(this.#port)
     )
       this.#accept(received.message as LeaseReport);
-    return stepLease(this.#word.lease, { kind: "checked", nowMs: this.#nowMs() });
+    return stepLease(this.#report.lease, { kind: "checked", nowMs: this.#nowMs() });
   }
 
   async renew(
@@ -159,7 +159,7 @@ class ThreadKeeper implements LeaseKeeper {
       this.#port.postMessage({ renewal, seen: options.seen } satisfies Renewal);
     for (;;) {
       const lease = this.current();
-      if (isOver(lease) || this.#word.renewals >= renewal) return lease;
+      if (isOver(lease) || this.#report.renewals >= renewal) return lease;
       if (this.#inline !== undefined) return this.#inline.renew(options);
       options.signal?.throwIfAborted();
       await new Promise((resolve) => setTimeout(resolve, 10));
@@ -167,18 +167,18 @@ class ThreadKeeper implements LeaseKeeper {
   }
 
   async keep(signal: AbortSignal, observe: (lease: Lease) => void): Promise<Lease> {
-    signal.addEventListener("abort", this.#nap.wake);
-    const unwatch = this.#clock.watch(this.#nap.wake);
+    signal.addEventListener("abort", this.#timer.wake);
+    const unwatch = this.#clock.watch(this.#timer.wake);
     try {
       for (;;) {
         const lease = this.current();
         observe(lease);
         if (signal.aborted || isOver(lease)) return lease;
         if (this.#inline !== undefined) return await this.#inline.keep(signal, observe);
-        await this.#nap.sleep(nextEndMs(lease) - lease.nowMs, machineHost);
+        await this.#timer.sleep(nextEndMs(lease) - lease.nowMs, machineHost);
       }
     } finally {
-      signal.removeEventListener("abort", this.#nap.wake);
+      signal.removeEventListener("abort", this.#timer.wake);
       unwatch();
       this.#end();
     }
@@ -218,6 +218,6 @@ class ThreadKeeper implements LeaseKeeper {
       ask: this.#send,
     });
     this.#end();
-    this.#nap.wake();
+    this.#timer.wake();
   }
 }

@@ -6,10 +6,10 @@
  */
 import {
   type Command,
-  type KeyFate,
+  type KeyChange,
   type ResourceRequest,
   resourcesMax,
-  type Unstamped,
+  type UnstampedCommand,
 } from "../locks/commands.ts";
 import { settingNames } from "../locks/settings.ts";
 import {
@@ -49,12 +49,12 @@ const resources: Shape<readonly ResourceRequest[]> = {
   },
 };
 
-const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies readonly KeyFate["fate"][];
+const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies readonly KeyChange["fate"][];
 /** Encodes a `leaseMs` of `kept`. A real lease is at least 1 ms. */
 const leaseKept = 0;
 
 /** Only a `changed` or `new` key carries a lease and a value. */
-const key: Shape<KeyFate> = {
+const key: Shape<KeyChange> = {
   write({ name, seen, fate, value, leaseMs }, row) {
     row.push(name, seen, keyChangeKinds.indexOf(fate));
     if (fate === "changed" || fate === "new")
@@ -73,11 +73,12 @@ const key: Shape<KeyFate> = {
   },
 };
 
-const keys: Shape<readonly KeyFate[]> = {
+const keys: Shape<readonly KeyChange[]> = {
   write: list(key).write,
   read(fields, what) {
     const all = list(key).read(fields, what);
-    if (new Set(all.map(({ name }) => name)).size < all.length) throw new DecodeError("duplicate key in a command");
+    if (new Set(all.map(({ name }) => name)).size < all.length)
+      throw new DecodeError("duplicate key in a command");
     return all;
   },
 };
@@ -95,7 +96,7 @@ const claimFields = { sessionId: id, claimId: id };
 const semaphoreFields = { name, capacity: count };
 const killFields = { sessionRef: id, note };
 
-const commands = new Kinds<Unstamped>(
+const commands = new Kinds<UnstampedCommand>(
   {
     found: { clusterId: id, firstFence: count, settings },
     "advance-time": {},
@@ -148,7 +149,13 @@ const commands = new Kinds<Unstamped>(
       isKey: added(flag),
       replaces: added(longText),
     },
-    "reserve-note": { ...claimFields, name: maybe(name), text: longText, isKey: flag, bytesMax: maybe(count) },
+    "reserve-note": {
+      ...claimFields,
+      name: maybe(name),
+      text: longText,
+      isKey: flag,
+      bytesMax: maybe(count),
+    },
     "remove-notes": { notes: list(record({ name, wallMs: count })) },
   },
   { first: 1, constants: { wallMs: 0 } },
@@ -161,7 +168,7 @@ export function encodeCommand(command: Command): Uint8Array {
 }
 
 /** Encodes an unstamped command with the given wall-clock time. */
-export function encodeStamped(command: Unstamped, wallMs: number): Uint8Array {
+export function encodeStamped(command: UnstampedCommand, wallMs: number): Uint8Array {
   const row = [commandFormat, commands.codeOf(command.kind), wallMs];
   commands.write(command, row);
   // The packer reuses its buffer, so the log needs its own copy.
@@ -175,7 +182,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
   if (format !== commandFormat) throw new DecodeError(`unknown command format ${format}`);
   const code = fields.integer("kind");
   const wallMs = fields.integer("wallMs");
-  const command = commands.read(code, fields, "command kind") as Unstamped & { wallMs: number };
+  const command = commands.read(code, fields, "command kind") as UnstampedCommand & { wallMs: number };
   command.wallMs = wallMs;
   fields.endAll();
   return command;

@@ -1,5 +1,5 @@
 /** Field codecs shared by commands, messages and snapshots. */
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import type { LockMode, Metadata, ResourceRequest } from "../locks/commands.ts";
 import { type Settings, settingNames } from "../locks/settings.ts";
 import type { LogBoundary } from "../raft/types.ts";
@@ -50,7 +50,7 @@ function readPairs(fields: Fields): Metadata {
   let previous: string | undefined;
   return allOf(fields, () => {
     const key = fields.text("metadata key", stringLengthMax);
-    if (previous !== undefined && compareText(previous, key) >= 0)
+    if (previous !== undefined && compareStrings(previous, key) >= 0)
       throw new DecodeError("metadata keys are not sorted");
     previous = key;
     return [key, fields.text("metadata value", stringLengthMax)] as const;
@@ -92,7 +92,12 @@ export const resource: Shape<ResourceRequest> = {
     if (request.kind === "lock") row.push(modeCodes[request.mode], request.name);
     else {
       const { name: resourceName, permits, capacity: requestedCapacity, isNumbered } = request;
-      row.push(isNumbered === true ? numberedCode : permitsCode, resourceName, permits, requestedCapacity ?? null);
+      row.push(
+        isNumbered === true ? numberedCode : permitsCode,
+        resourceName,
+        permits,
+        requestedCapacity ?? null,
+      );
     }
   },
   read(fields) {
@@ -103,7 +108,12 @@ export const resource: Shape<ResourceRequest> = {
     if (code !== permitsCode && code !== numberedCode) throw new DecodeError(`unknown mode ${code}`);
     const permits = atLeastOne.read(fields, "permits");
     const requestedCapacity = capacity.read(fields, "capacity");
-    const unnumbered = { kind: "semaphore", name: resourceName, permits, capacity: requestedCapacity } as const;
+    const unnumbered = {
+      kind: "semaphore",
+      name: resourceName,
+      permits,
+      capacity: requestedCapacity,
+    } as const;
     return code === permitsCode ? unnumbered : { ...unnumbered, isNumbered: true };
   },
 };

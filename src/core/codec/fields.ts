@@ -13,7 +13,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export class Source {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  #at = 0;
+  #offset = 0;
   #end: number;
 
   constructor(bytes: Uint8Array) {
@@ -25,20 +25,23 @@ export class Source {
 
   /** Restricts reading to `[start, end)`, so that one source can be reused for all records of a chunk. */
   moveTo(start: number, end: number): void {
-    assert(start <= end && end <= this.#bytes.length, "the range must be within the source's bytes", { start, end });
-    this.#at = start;
+    assert(start <= end && end <= this.#bytes.length, "the range must be within the source's bytes", {
+      start,
+      end,
+    });
+    this.#offset = start;
     this.#end = end;
   }
 
   get isAtEnd(): boolean {
-    return this.#at === this.#end;
+    return this.#offset === this.#end;
   }
 
   /** Advances by `length` bytes and returns their start offset. */
   #skip(length: number): number {
-    const start = this.#at;
+    const start = this.#offset;
     if (length > this.#end - start) throw new DecodeError("truncated msgpack value");
-    this.#at = start + length;
+    this.#offset = start + length;
     return start;
   }
 
@@ -47,18 +50,18 @@ export class Source {
   }
 
   /** Consumes the next value and returns true if it is null. */
-  takesNull(): boolean {
-    const isNull = this.#at < this.#end && this.#bytes[this.#at] === 0xc0;
-    if (isNull) this.#at++;
+  skipNull(): boolean {
+    const isNull = this.#offset < this.#end && this.#bytes[this.#offset] === 0xc0;
+    if (isNull) this.#offset++;
     return isNull;
   }
 
   /** Returns, without advancing, how many nulls come next and whether an array follows them. */
   peekPastNulls(): { readonly nulls: number; readonly isArray: boolean } {
-    let at = this.#at;
+    let at = this.#offset;
     while (at < this.#end && this.#bytes[at] === 0xc0) at++;
     const tag = at < this.#end ? (this.#bytes[at] as number) : 0;
-    return { nulls: at - this.#at, isArray: (tag >= 0x90 && tag < 0xa0) || tag === 0xdc || tag === 0xdd };
+    return { nulls: at - this.#offset, isArray: (tag >= 0x90 && tag < 0xa0) || tag === 0xdc || tag === 0xdd };
   }
 
   /** Reads a number. Returns undefined if the next value has another type, as do the readers below. */
@@ -96,7 +99,7 @@ export class Source {
 
   /** Reads a string of at most `lengthMax` UTF-16 code units. */
   text(lengthMax: number): string | undefined {
-    const bytes = this.#textBytes(this.#tag());
+    const bytes = this.#stringBytes(this.#tag());
     // One UTF-16 code unit takes at most three bytes of UTF-8.
     if (bytes === undefined || bytes > 3 * lengthMax) return undefined;
     const start = this.#skip(bytes);
@@ -121,7 +124,7 @@ export class Source {
     return this.#bytes.subarray(start, start + length);
   }
 
-  #textBytes(tag: number): number | undefined {
+  #stringBytes(tag: number): number | undefined {
     if (tag >= 0xa0 && tag < 0xc0) return tag & 0x1f;
     if (tag === 0xd9) return this.#view.getUint8(this.#skip(1));
     if (tag === 0xda) return this.#view.getUint16(this.#skip(2));
@@ -142,7 +145,7 @@ export class Source {
           : tag === 0xdd
             ? this.#view.getUint32(this.#skip(4))
             : undefined;
-    if (items !== undefined && items > this.#end - this.#at)
+    if (items !== undefined && items > this.#end - this.#offset)
       throw new DecodeError("msgpack array length exceeds the remaining bytes");
     return items;
   }
@@ -182,11 +185,11 @@ function decodeWithLoneSurrogates(bytes: Uint8Array): string {
 /** Reads the fields of one array in order. A nested array must be read completely before the next field. */
 export class Fields {
   readonly #source: Source;
-  #left: number;
+  #remaining: number;
 
   private constructor(source: Source, items: number) {
     this.#source = source;
-    this.#left = items;
+    this.#remaining = items;
   }
 
   /**
@@ -197,11 +200,11 @@ export class Fields {
   }
 
   isAtEnd(): boolean {
-    return this.#left === 0;
+    return this.#remaining === 0;
   }
 
   end(): void {
-    if (this.#left !== 0) throw new DecodeError("too many fields");
+    if (this.#remaining !== 0) throw new DecodeError("too many fields");
   }
 
   /** Like `end`, but also checks that no bytes follow the array. */
@@ -211,8 +214,8 @@ export class Fields {
   }
 
   #next(what: string): Source {
-    if (this.#left === 0) throw new DecodeError(`${what} is missing`);
-    this.#left--;
+    if (this.#remaining === 0) throw new DecodeError(`${what} is missing`);
+    this.#remaining--;
     return this.#source;
   }
 
@@ -241,10 +244,10 @@ export class Fields {
   }
 
   /** Consumes the next field and returns true if it is null. */
-  takesNull(what: string): boolean {
-    if (this.#left === 0) throw new DecodeError(`${what} is missing`);
-    const isNull = this.#source.takesNull();
-    if (isNull) this.#left--;
+  skipNull(what: string): boolean {
+    if (this.#remaining === 0) throw new DecodeError(`${what} is missing`);
+    const isNull = this.#source.skipNull();
+    if (isNull) this.#remaining--;
     return isNull;
   }
 }

@@ -17,7 +17,7 @@ export const frameHeaderBytes = 8;
  */
 export const framePayloadBytesMax = 64 * 1024 * 1024;
 /** Payload cap until the handshake completes. */
-export const strangerPayloadBytesMax = 16 * 1024;
+export const handshakePayloadBytesMax = 16 * 1024;
 
 /** A CRC-32 (IEEE) function. Callers can inject a faster implementation than the one in `base/hash.ts`. */
 export type Checksum = (bytes: Uint8Array) => number;
@@ -65,7 +65,7 @@ class StreamDecoder implements FrameDecoder {
   #payload: Uint8Array | undefined;
   #payloadFilled = 0;
   #payloadBytesMax: number;
-  #broken: string | undefined;
+  #failure: string | undefined;
 
   constructor(payloadBytesMax: number, checksum: Checksum) {
     this.#payloadBytesMax = payloadBytesMax;
@@ -77,7 +77,7 @@ class StreamDecoder implements FrameDecoder {
   }
 
   push(chunk: Uint8Array): Uint8Array[] {
-    if (this.#broken !== undefined) throw new DecodeError(this.#broken);
+    if (this.#failure !== undefined) throw new DecodeError(this.#failure);
     const payloads: Uint8Array[] = [];
     let offset = 0;
     while (offset < chunk.length) {
@@ -101,9 +101,9 @@ class StreamDecoder implements FrameDecoder {
     this.#headerFilled += take;
     if (this.#headerFilled === frameHeaderBytes) {
       const length = this.#headerView.getUint32(0);
-      if (length === 0) this.#refuse("frame of length 0");
+      if (length === 0) this.#fail("frame of length 0");
       if (length > this.#payloadBytesMax) {
-        this.#refuse(`frame of ${length} bytes exceeds the limit of ${this.#payloadBytesMax}`);
+        this.#fail(`frame of ${length} bytes exceeds the limit of ${this.#payloadBytesMax}`);
       }
       this.#payload = new Uint8Array(length);
       this.#payloadFilled = 0;
@@ -112,14 +112,14 @@ class StreamDecoder implements FrameDecoder {
   }
 
   #complete(payload: Uint8Array): Uint8Array {
-    if (this.#checksum(payload) !== this.#headerView.getUint32(4)) this.#refuse("frame CRC mismatch");
+    if (this.#checksum(payload) !== this.#headerView.getUint32(4)) this.#fail("frame CRC mismatch");
     this.#payload = undefined;
     this.#headerFilled = 0;
     return payload;
   }
 
-  #refuse(reason: string): never {
-    this.#broken = reason;
+  #fail(reason: string): never {
+    this.#failure = reason;
     this.#payload = undefined;
     throw new DecodeError(reason);
   }

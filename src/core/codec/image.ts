@@ -8,10 +8,10 @@ import type {
   Blocker,
   Claim,
   ClaimEnd,
+  ClaimRejection,
   Denial,
   Grant,
   LockMarks,
-  Refusal,
   Revocation,
   SessionEnd,
   Token,
@@ -69,7 +69,7 @@ const blocker = record<Blocker>({
   name: added(name),
 });
 
-const rejection = record<Refusal>({
+const rejection = record<ClaimRejection>({
   reason: word(["held", "queue-ahead", "lock-delay", "hand-back", "capacity", "deadlock"]),
   queueLength: count,
   availableAt: maybeCount,

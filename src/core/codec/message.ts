@@ -163,7 +163,8 @@ function checkMessage(message: PeerMessage): void {
 }
 
 function checkTerm(term: number, what: string, messageTerm: number): void {
-  if (term > messageTerm) throw new DecodeError(`term ${term} ${what} exceeds the message's term ${messageTerm}`);
+  if (term > messageTerm)
+    throw new DecodeError(`term ${term} ${what} exceeds the message's term ${messageTerm}`);
 }
 
 /**
@@ -173,8 +174,10 @@ function checkTerm(term: number, what: string, messageTerm: number): void {
 function checkEntries({ term, prevLogIndex, prevLogTerm, entries }: MessageOf<"append">): void {
   let previous = { index: prevLogIndex, term: prevLogTerm, time: 0 };
   for (const each of entries) {
-    if (each.index !== previous.index + 1) throw new DecodeError(`entry ${each.index} follows ${previous.index}`);
-    if (each.term < previous.term) throw new DecodeError(`term decreases to ${each.term} at entry ${each.index}`);
+    if (each.index !== previous.index + 1)
+      throw new DecodeError(`entry ${each.index} follows ${previous.index}`);
+    if (each.term < previous.term)
+      throw new DecodeError(`term decreases to ${each.term} at entry ${each.index}`);
     if (each.time < previous.time) throw new DecodeError(`time decreases at entry ${each.index}`);
     previous = each;
   }

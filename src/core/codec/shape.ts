@@ -79,7 +79,7 @@ export function word<T extends string>(words: readonly T[]): Shape<T> {
 export function maybe<T>({ write, read }: Shape<T>): Shape<T | undefined> {
   return {
     write: (value, row) => (value === undefined ? void row.push(null) : write(value, row)),
-    read: (fields, what) => (fields.takesNull(what) ? undefined : read(fields, what)),
+    read: (fields, what) => (fields.skipNull(what) ? undefined : read(fields, what)),
   };
 }
 
@@ -190,10 +190,10 @@ export class Kinds<T extends Tagged> {
   }
 
   codeOf(kind: T["kind"]): number {
-    return this.#first + this.#placeOf(kind);
+    return this.#first + this.#indexOf(kind);
   }
 
-  #placeOf(kind: string): number {
+  #indexOf(kind: string): number {
     const index = this.#codes.get(kind);
     assert(index !== undefined, "every kind must have a shape", { kind });
     return index;
@@ -201,7 +201,7 @@ export class Kinds<T extends Tagged> {
 
   /** Writes the fields, without the kind's code. */
   write(value: T, row: Row): void {
-    (this.#records[this.#placeOf(value.kind)] as Shape<T>).write(value, row);
+    (this.#records[this.#indexOf(value.kind)] as Shape<T>).write(value, row);
   }
 
   /** Reads the fields that follow the kind's code. */

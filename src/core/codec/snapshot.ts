@@ -120,7 +120,10 @@ export class SnapshotEncoder {
   }
 
   #chunk(kind: ChunkKind, payload: Uint8Array): Uint8Array {
-    assert(payload.length <= payloadMax, "a snapshot chunk must not exceed the size limit", { kind, bytes: payload.length });
+    assert(payload.length <= payloadMax, "a snapshot chunk must not exceed the size limit", {
+      kind,
+      bytes: payload.length,
+    });
     const chunk = new Uint8Array(chunkHeadBytes + payload.length + checksumBytes);
     const view = new DataView(chunk.buffer);
     view.setUint32(0, payload.length, true);
@@ -161,7 +164,7 @@ export class SnapshotDecoder {
   #rest: Uint8Array = new Uint8Array(0);
   #sum = 0;
   #records = 0;
-  #isBegun = false;
+  #hasHeader = false;
   #format = snapshotFormat;
   #trailer: SnapshotTrailer | undefined;
 
@@ -209,26 +212,28 @@ export class SnapshotDecoder {
     if (view.getUint32(length - checksumBytes, true) !== this.#sum)
       throw new DecodeError("snapshot checksum mismatch");
     const payload = bytes.subarray(at + chunkHeadBytes, at + length - checksumBytes);
-    this.#take(kinds[view.getUint8(4)], payload);
+    this.#handleChunk(kinds[view.getUint8(4)], payload);
     return length;
   }
 
-  #take(kind: ChunkKind | undefined, payload: Uint8Array): void {
+  #handleChunk(kind: ChunkKind | undefined, payload: Uint8Array): void {
     if (this.#trailer !== undefined) throw new DecodeError("unexpected chunk after the snapshot trailer");
-    if ((kind === "header") === this.#isBegun)
+    if ((kind === "header") === this.#hasHeader)
       throw new DecodeError("a snapshot must begin with exactly one header");
     switch (kind) {
       case "header":
-        this.#isBegun = true;
+        this.#hasHeader = true;
         this.#readHeader(payload);
         return;
       case "records":
-        this.#takeRecords(payload);
+        this.#readRecords(payload);
         return;
       case "trailer":
         this.#trailer = readTrailer(payload);
         if (this.#trailer.records !== this.#records)
-          throw new DecodeError(`snapshot has ${this.#records} records, but its trailer counts ${this.#trailer.records}`);
+          throw new DecodeError(
+            `snapshot has ${this.#records} records, but its trailer counts ${this.#trailer.records}`,
+          );
         return;
       default:
         throw new DecodeError("unknown snapshot chunk kind");
@@ -241,7 +246,7 @@ export class SnapshotDecoder {
     this.#sink.header(header, version);
   }
 
-  #takeRecords(payload: Uint8Array): void {
+  #readRecords(payload: Uint8Array): void {
     const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
     const source = new Source(payload);
     let at = 0;
@@ -303,7 +308,8 @@ function readHeader(payload: Uint8Array): {
   const members = fields.list("members");
   const configuration = format === 1 ? readInitialMembers(members) : readMembers(members);
   fields.endAll();
-  if (configuration.index > last.index) throw new DecodeError("snapshot configuration index is greater than its last included index");
+  if (configuration.index > last.index)
+    throw new DecodeError("snapshot configuration index is greater than its last included index");
   return { format, version, header: { clusterId, last, configuration } };
 }
 
@@ -322,7 +328,8 @@ function readMembers(fields: Fields): ConfigurationAt {
  */
 function readInitialMembers(fields: Fields): ConfigurationAt {
   const voters = allOf(fields, (all) => shortText.read(all, "voter"));
-  if (voters.length === 0 || voters.length > votersMax) throw new DecodeError("invalid number of voters in the snapshot");
+  if (voters.length === 0 || voters.length > votersMax)
+    throw new DecodeError("invalid number of voters in the snapshot");
   if (new Set(voters).size !== voters.length) throw new DecodeError("duplicate voter in the snapshot");
   return { index: 0, configuration: createConfiguration(voters) };
 }

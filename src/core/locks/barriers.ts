@@ -4,8 +4,8 @@
  * on them (I8). The barrier of a shared hold blocks only exclusive claims. SEMANTICS §4, §5.
  */
 import { assert, present } from "../../base/assert.ts";
-import { moreNames } from "./memory-usage.ts";
-import { countIn } from "./quotas.ts";
+import { extraResourcesLength } from "./memory-usage.ts";
+import { addTokenUsage } from "./quotas.ts";
 import type {
   Barrier,
   Barriers,
@@ -57,16 +57,16 @@ export function raiseBarrier(
     isClaimStored,
   };
   const isNeeded = barrierEnd(barrier) > state.now;
-  if (isNeeded) keepBarrier(state, barrier);
+  if (isNeeded) addBarrier(state, barrier);
   return isNeeded;
 }
 
 /** Adds a barrier to the state, as the newest one on each of its resources. */
-export function keepBarrier(state: LockState, barrier: Barrier): void {
+export function addBarrier(state: LockState, barrier: Barrier): void {
   const { fence, resources } = barrier;
   state.barriers.set(fence, barrier);
-  countIn(state, barrier.realm, "claims", 1);
-  state.textLength += moreNames(resources.map(({ resource }) => resource));
+  addTokenUsage(state, barrier.realm, "claims", 1);
+  state.textLength += extraResourcesLength(resources.map(({ resource }) => resource));
   for (const claimed of resources) {
     mutableBarriers(claimed.resource).add(barrier);
     if (claimed.mode === "permits") claimed.resource.cooling += claimed.kept;
@@ -86,10 +86,12 @@ function mutableBarriers(resource: Resource): Set<Barrier> {
 
 /** Removes an expired barrier. */
 export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touched): void {
-  assert(barrierEnd(barrier) <= state.now, "a barrier must not be removed before it expires (I8)", { fence: barrier.fence });
+  assert(barrierEnd(barrier) <= state.now, "a barrier must not be removed before it expires (I8)", {
+    fence: barrier.fence,
+  });
   state.barriers.delete(barrier.fence);
-  countIn(state, barrier.realm, "claims", -1);
-  state.textLength -= moreNames(barrier.resources.map(({ resource }) => resource));
+  addTokenUsage(state, barrier.realm, "claims", -1);
+  state.textLength -= extraResourcesLength(barrier.resources.map(({ resource }) => resource));
   for (const claimed of barrier.resources) {
     const { resource } = claimed;
     mutableBarriers(resource).delete(barrier);

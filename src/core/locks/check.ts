@@ -7,7 +7,7 @@ import { isLost } from "./endings.ts";
 import type { Claim, ClaimedResource, ReadableState, Resource } from "./records.ts";
 
 /** The fields of a sequencer, which together identify one grant. */
-export interface GrantAsked {
+export interface GrantIdentity {
   readonly clusterId: string;
   readonly name: string;
   readonly mode: ClaimedResource["mode"];
@@ -23,7 +23,7 @@ export type GrantStatus = "current" | "superseded" | "released" | "expired" | "u
  */
 export function checkGrant(
   state: ReadableState,
-  identity: GrantAsked,
+  identity: GrantIdentity,
 ): { readonly status: GrantStatus; readonly currentFence: number | undefined } {
   if (identity.clusterId !== state.clusterId) return { status: "unknown", currentFence: undefined };
   const resource = state.resources.get(identity.name);
@@ -31,12 +31,13 @@ export function checkGrant(
   const claim = state.claims.get(identity.claimId);
   const isKnown = claim !== undefined && matchesGrant(claim, identity);
   if (isKnown && claim.state === "held") return { status: "current", currentFence };
-  if (resource !== undefined && isSuperseded(resource, identity)) return { status: "superseded", currentFence };
+  if (resource !== undefined && isSuperseded(resource, identity))
+    return { status: "superseded", currentFence };
   if (!isKnown) return { status: "unknown", currentFence };
   return { status: isLost(claim) ? "expired" : "released", currentFence };
 }
 
-function matchesGrant(claim: Claim, { fence, name, mode }: GrantAsked): boolean {
+function matchesGrant(claim: Claim, { fence, name, mode }: GrantIdentity): boolean {
   const isRequested = (request: ResourceRequest): boolean =>
     request.name === name && mode === (request.kind === "lock" ? request.mode : "permits");
   return claim.grant?.fence === fence && claim.asked.some(isRequested);
@@ -45,7 +46,7 @@ function matchesGrant(claim: Claim, { fence, name, mode }: GrantAsked): boolean 
 /**
  * Returns true if the lock has a later grant that conflicts with this one. Semaphore permits never conflict.
  */
-function isSuperseded(resource: Resource, { mode, fence }: GrantAsked): boolean {
+function isSuperseded(resource: Resource, { mode, fence }: GrantIdentity): boolean {
   if (resource.kind !== "lock" || mode === "permits") return false;
   return resource.exclusiveMark > fence || (mode === "exclusive" && resource.sharedMark > fence);
 }

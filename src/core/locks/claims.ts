@@ -13,12 +13,12 @@ import {
   termsOf,
 } from "./commands.ts";
 import { deadlockOf } from "./deadlocks.ts";
-import { endClaim, isLost, isNamed, ordinalOf, rememberEnded } from "./endings.ts";
+import { endClaim, isLost, isNamedHolderSession, ordinalOf, rememberEnded } from "./endings.ts";
 import { endDueIn, quotaAfterSweep } from "./expiry.ts";
 import { endServed, enqueue, maybeGrant } from "./grants.ts";
 import type { Outcome } from "./outcomes.ts";
-import { heldByName, ownerConflict } from "./owners.ts";
-import { claimsQuota, shareQuota } from "./quotas.ts";
+import { namedHolderConflict, ownerConflict } from "./owners.ts";
+import { claimsQuota, tokenQuota } from "./quotas.ts";
 import {
   type Claim,
   type ClaimEndReason,
@@ -31,7 +31,13 @@ import {
   type Touched,
   turnOf,
 } from "./records.ts";
-import { createLock, createSemaphore, refusalFor, replacedBy, standingOf } from "./resources.ts";
+import {
+  claimedPartOf,
+  claimRejectionOf,
+  createLock,
+  createSemaphore,
+  supersededRejection,
+} from "./resources.ts";
 import { findSession } from "./sessions.ts";
 import { freeSlots } from "./slots.ts";
 import { deadlocksVersion } from "./versions.ts";
@@ -44,9 +50,9 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
   const conflict = claimIdConflict(state, session, command.claimId);
   if (conflict !== undefined) return conflict;
   const loss = session.unseenEnds.length === 0 ? undefined : unacknowledgedLoss(session, command.resources);
-  if (loss !== undefined && isNamed(state, session.id)) return lostOutcome(loss);
+  if (loss !== undefined && isNamedHolderSession(state, session.id)) return lostOutcome(loss);
   const denial = session.isOneHolder
-    ? heldByName(state, session, command)
+    ? namedHolderConflict(state, session, command)
     : ownerConflict(state, session, command);
   if (denial !== undefined) return deny(state, session, command, denial);
   const quota = quotaAfterSweep(state, () => quotaFor(state, session));
@@ -90,7 +96,12 @@ function handleRetry(state: LockState, claim: Claim, command: AcquireCommand): O
   return isLost(claim) ? lostOutcome(claim) : { kind: "claim-ended", claim };
 }
 
-const rejectionReasons: readonly ClaimEndReason[] = ["refused", "wait-timeout", "exceeds-capacity", "superseded"];
+const rejectionReasons: readonly ClaimEndReason[] = [
+  "refused",
+  "wait-timeout",
+  "exceeds-capacity",
+  "superseded",
+];
 
 /**
  * Returns true if the claim was rejected without ever being granted. A retry then gets the same rejection.
@@ -120,7 +131,9 @@ function isSameResource(first: ResourceRequest, second: ResourceRequest | undefi
   if (second === undefined || trimName(first.name) !== trimName(second.name)) return false;
   return first.kind === "lock"
     ? second.kind === "lock" && first.mode === second.mode
-    : second.kind === "semaphore" && first.permits === second.permits && first.isNumbered === second.isNumbered;
+    : second.kind === "semaphore" &&
+        first.permits === second.permits &&
+        first.isNumbered === second.isNumbered;
 }
 
 /**
@@ -131,7 +144,7 @@ function quotaFor(state: LockState, session: Session): Outcome | undefined {
   const { claimsPerSession } = present(state.settings, "settings");
   if (session.claims.size + session.unseenEnds.length >= claimsPerSession)
     return { kind: "quota", limit: "claimsPerSession", max: claimsPerSession };
-  return claimsQuota(state, 1) ?? shareQuota(state, session.realm, "claims");
+  return claimsQuota(state, 1) ?? tokenQuota(state, session.realm, "claims");
 }
 
 function acquireNew(state: LockState, session: Session, command: AcquireCommand, touched: Touched): Outcome {
@@ -146,7 +159,7 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
   }
   const terms = termsOf(isBesideHold(state, session, command) ? command : { ...command, beside: undefined });
   const claim = newClaim(state, session, { id: command.claimId, asked: command.resources, resources, terms });
-  const rejection = refusalFor(claim);
+  const rejection = claimRejectionOf(claim);
   const wouldWait = rejection !== undefined && command.waitMs > 0;
   const rival = wouldWait ? rivalOf(claim) : undefined;
   if (
@@ -166,7 +179,12 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
   } else if (!waits)
     endClaim(state, claim, { reason: "refused", at: state.now, refusal: deadlock ?? rejection }, touched);
   else if (!isNewest)
-    endClaim(state, claim, { reason: "superseded", at: state.now, refusal: replacedBy(rival) }, touched);
+    endClaim(
+      state,
+      claim,
+      { reason: "superseded", at: state.now, refusal: supersededRejection(rival) },
+      touched,
+    );
   return { kind: "claim", claim };
 }
 
@@ -181,7 +199,7 @@ function rivalOf({ resources, terms }: Claim): Claim | undefined {
     const isSame =
       older.terms.latest === terms.latest &&
       older.resources.length === resources.length &&
-      resources.every((claimed) => isSamePart(claimed, standingOf(older, claimed.resource)));
+      resources.every((claimed) => isSamePart(claimed, claimedPartOf(older, claimed.resource)));
     if (isSame) return older;
   }
   return undefined;
@@ -219,7 +237,12 @@ function supersede(
 ): readonly (Claim | undefined)[] {
   const behind = newer.resources.map(({ resource }) => resource.queue.after(older));
   newer.turn = turnOf(older);
-  endClaim(state, older, { reason: "superseded", at: state.now, refusal: replacedBy(newer) }, touched);
+  endClaim(
+    state,
+    older,
+    { reason: "superseded", at: state.now, refusal: supersededRejection(newer) },
+    touched,
+  );
   return behind;
 }
 

@@ -37,8 +37,8 @@ export interface SemaphoreRequest {
 }
 
 /** A command before its proposer adds the wall-clock time. */
-export type Unstamped =
-  | FoundCommand
+export type UnstampedCommand =
+  | BootstrapCommand
   | AdvanceTimeCommand
   | OpenSessionCommand
   | KeepAliveCommand
@@ -60,7 +60,7 @@ export type Unstamped =
   | ChangeKeysCommand
   | RaiseVersionCommand;
 
-export type Command = Unstamped & Stamped;
+export type Command = UnstampedCommand & Stamped;
 
 interface Stamped {
   /** The proposer's wall clock, in Unix milliseconds. Informational only. */
@@ -71,7 +71,7 @@ interface Stamped {
  * Bootstraps the state. Proposed by the cluster's first leader and applied once, before any other command. In
  * a restored cluster it keeps the settings and never lowers the fencing token counter.
  */
-export interface FoundCommand {
+export interface BootstrapCommand {
   readonly kind: "found";
   readonly clusterId: string;
   readonly firstFence: number;
@@ -352,10 +352,10 @@ interface DeleteTokenCommand {
 export interface ChangeKeysCommand {
   readonly kind: "change-keys";
   /** Names are distinct. */
-  readonly keys: readonly KeyFate[];
+  readonly keys: readonly KeyChange[];
 }
 
-export interface KeyFate {
+export interface KeyChange {
   /** Lock name. */
   readonly name: string;
   /** The lock's revision when the leader read it, or 0 if the lock did not exist. */

@@ -4,7 +4,7 @@
  * so renewing a session does not touch the heap. Marks are never part of the state hash. Invariant: every
  * deadline has a mark at or before it, so no deadline is due while the first mark is not.
  */
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import { Heap } from "./heap.ts";
 
 /** Deadlines with the same time are processed in this order of kinds. */
@@ -12,16 +12,16 @@ type DeadlineKind = "session" | "max-hold" | "barrier" | "wait";
 
 const rank: Readonly<Record<DeadlineKind, number>> = { session: 0, "max-hold": 1, barrier: 2, wait: 3 };
 
-export interface Mark {
+export interface DeadlineMark {
   readonly at: number;
   readonly kind: DeadlineKind;
   /** A session ID, a claim ID, or the fencing token of the hold that left a barrier. */
   readonly id: string;
 }
 
-export class DeadlineQueue extends Heap<Mark> {
+export class DeadlineQueue extends Heap<DeadlineMark> {
   constructor() {
-    super((a, b) => a.at - b.at || rank[a.kind] - rank[b.kind] || compareText(a.id, b.id));
+    super((a, b) => a.at - b.at || rank[a.kind] - rank[b.kind] || compareStrings(a.id, b.id));
   }
 
   /**

@@ -12,13 +12,13 @@ import {
   type Blocker,
   type Claim,
   type ClaimedResource,
+  type ClaimRejection,
   type LockState,
   type Owner,
   ownDeadline,
-  type Refusal,
   type Resource,
 } from "./records.ts";
-import { blockerOf, isExclusive, isJoined, standingOf } from "./resources.ts";
+import { blockerOf, claimedPartOf, isExclusive, isJoined } from "./resources.ts";
 
 /** The search gives up after visiting this many claims. The claim then waits until its deadline as usual. */
 const visitsMax = 20_000;
@@ -35,7 +35,7 @@ const cycleMax = 16;
  * claim that it would supersede. `blockedBy` lists the cycle: each claim holds what the previous one waits
  * for, and the last is a hold of the new claim's own owner.
  */
-export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): Refusal | undefined {
+export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): ClaimRejection | undefined {
   if (!isOwnerWaitedFor(claim)) return undefined;
   const search = new DeadlockSearch(state, claim, rival);
   const resources = search.reach();
@@ -59,7 +59,7 @@ function isOwnerWaitedFor(claim: Claim): boolean {
   if (claim.session.isOneHolder) return claim.session.owners.size > 0;
   for (const hold of ownerOf(claim)?.holds ?? [])
     for (const { resource } of hold.resources)
-      if (resource.queue.size > 0 || standingOf(claim, resource) !== undefined) return true;
+      if (resource.queue.size > 0 || claimedPartOf(claim, resource) !== undefined) return true;
   return false;
 }
 
@@ -89,20 +89,20 @@ class DeadlockSearch {
    * Grantable claims of named holders. Once granted, they stay held for as long as the named holder's other
    * processes wait.
    */
-  readonly #got = new Map<Resource, Claim[]>();
+  readonly #grantedToNamed = new Map<Resource, Claim[]>();
   /** The waiting claims of each owner visited so far. */
   readonly #waits = new Map<Owner, readonly Claim[]>();
   /** For each owner's list of waits, the length of the prefix known not to be stuck. */
   readonly #free = new Map<readonly Claim[], number>();
   /** If false, the search assumes that the new claim's owner releases all its holds. */
   #isOwnKept = true;
-  #looksLeft: number;
+  #visitsLeft: number;
 
   constructor(state: LockState, claim: Claim, rival: Claim | undefined) {
     this.#state = state;
     this.#claim = claim;
     this.#rival = rival;
-    this.#looksLeft = claim.session.isOneHolder ? namedHolderVisitsMax : visitsMax;
+    this.#visitsLeft = claim.session.isOneHolder ? namedHolderVisitsMax : visitsMax;
   }
 
   /**
@@ -123,18 +123,18 @@ class DeadlockSearch {
       const waits = this.#waitsOf(holder);
       if (followed.size === followed.add(waits).size) return;
       // One visit was already counted for the holder.
-      this.#looksLeft -= Math.max(0, waits.length - 1);
-      if (this.#looksLeft >= 0) for (const waiting of waits) addAllOf(waiting);
+      this.#visitsLeft -= Math.max(0, waits.length - 1);
+      if (this.#visitsLeft >= 0) for (const waiting of waits) addAllOf(waiting);
     };
     // `reached` grows during this loop.
     for (const resource of reached) {
       for (const holder of resource.holders) {
-        if (--this.#looksLeft < 0) return undefined;
+        if (--this.#visitsLeft < 0) return undefined;
         follow(holder);
       }
       if (resource.severalWaiters + resource.namedWaiters === 0) continue;
       for (const waiting of resource.queue) {
-        if (--this.#looksLeft < 0) return undefined;
+        if (--this.#visitsLeft < 0) return undefined;
         addAllOf(waiting);
         // A named holder keeps what this claim is granted for as long as any of its other claims waits.
         if (waiting.session.isOneHolder) follow(waiting);
@@ -158,7 +158,7 @@ class DeadlockSearch {
   }
 
   /** Returns true if this claim's owner has a wait that is stuck. */
-  #isKept(claim: Claim): boolean {
+  #isOwnerStuck(claim: Claim): boolean {
     const waits = this.#waitsOf(claim);
     let free = this.#free.get(waits) ?? 0;
     while (free < waits.length && !this.#stuck.has(waits[free] as Claim)) free++;
@@ -178,7 +178,7 @@ class DeadlockSearch {
   isStuck(resources: ReadonlySet<Resource>, isOwnKept: boolean): boolean {
     this.#isOwnKept = isOwnKept;
     this.#stuck.clear();
-    this.#got.clear();
+    this.#grantedToNamed.clear();
     this.#free.clear();
     for (const resource of resources)
       for (const waiting of this.#queueOf(resource)) if (!this.#isDue(waiting)) this.#stuck.add(waiting);
@@ -186,19 +186,19 @@ class DeadlockSearch {
       before = this.#stuck.size;
       /** For each claim, the number of its queues in which it is grantable. */
       const grantableCounts = new Map<Claim, number>();
-      for (const resource of resources) this.#strikeOut(resource, grantableCounts);
-      if (!this.#stuck.has(this.#claim) || this.#looksLeft < 0) return false;
+      for (const resource of resources) this.#removeGrantable(resource, grantableCounts);
+      if (!this.#stuck.has(this.#claim) || this.#visitsLeft < 0) return false;
     }
     return true;
   }
 
-  #strikeOut(resource: Resource, grantableCounts: Map<Claim, number>): void {
-    let kept = this.#keptOf(resource);
+  #removeGrantable(resource: Resource, grantableCounts: Map<Claim, number>): void {
+    let kept = this.#stuckHoldsOf(resource);
     let isAnyoneAhead = false;
     let isExclusiveAhead = false;
     for (const waiting of this.#queueOf(resource)) {
       if (!this.#stuck.has(waiting)) continue;
-      const claimed = standingOf(waiting, resource) as ClaimedResource;
+      const claimed = claimedPartOf(waiting, resource) as ClaimedResource;
       const isBehind =
         claimed.mode === "shared" ? isExclusiveAhead && !isJoined(claimed.resource, waiting) : isAnyoneAhead;
       if (!isBehind && fits(claimed, kept)) {
@@ -207,8 +207,8 @@ class DeadlockSearch {
         if (known === waiting.resources.length) {
           this.#stuck.delete(waiting);
           if (waiting.session.isOneHolder) {
-            this.#keepForName(waiting);
-            kept = this.#keptOf(resource);
+            this.#grantToNamedHolder(waiting);
+            kept = this.#stuckHoldsOf(resource);
           }
           continue;
         }
@@ -222,11 +222,11 @@ class DeadlockSearch {
    * Treats the claim as held by its named holder, which also unblocks that holder's other claims for the same
    * resources.
    */
-  #keepForName(claim: Claim): void {
+  #grantToNamedHolder(claim: Claim): void {
     for (const { resource } of claim.resources) {
-      const got = this.#got.get(resource) ?? [];
+      const got = this.#grantedToNamed.get(resource) ?? [];
       got.push(claim);
-      this.#got.set(resource, got);
+      this.#grantedToNamed.set(resource, got);
     }
     for (const waiting of servedBy(claim)) this.#stuck.delete(waiting);
     if (serves(claim, this.#claim)) this.#stuck.delete(this.#claim);
@@ -234,9 +234,9 @@ class DeadlockSearch {
 
   /** Yields the queue as it would be with the new claim in it. */
   *#queueOf(resource: Resource): Generator<Claim, void, undefined> {
-    let isMissing = standingOf(this.#claim, resource) !== undefined;
+    let isMissing = claimedPartOf(this.#claim, resource) !== undefined;
     for (const waiting of resource.queue) {
-      if (--this.#looksLeft < 0) return;
+      if (--this.#visitsLeft < 0) return;
       if (waiting !== this.#rival) yield waiting;
       else {
         yield this.#claim;
@@ -246,22 +246,22 @@ class DeadlockSearch {
     if (isMissing) yield this.#claim;
   }
 
-  #keptOf(resource: Resource): StuckHolds {
+  #stuckHoldsOf(resource: Resource): StuckHolds {
     const holds: Claim[] = [];
     let permits = 0;
     let isExclusive = false;
     const add = (holder: Claim): void => {
-      const claimed = standingOf(holder, resource);
-      if (claimed === undefined || !this.#isKept(holder)) return;
+      const claimed = claimedPartOf(holder, resource);
+      if (claimed === undefined || !this.#isOwnerStuck(holder)) return;
       holds.push(holder);
       if (claimed.mode === "permits") permits += claimed.kept;
       isExclusive ||= claimed.mode === "exclusive";
     };
     for (const holder of resource.holders) {
-      if (--this.#looksLeft < 0) break;
+      if (--this.#visitsLeft < 0) break;
       add(holder);
     }
-    for (const claim of this.#got.get(resource) ?? []) add(claim);
+    for (const claim of this.#grantedToNamed.get(resource) ?? []) add(claim);
     return { holds, permits, isExclusive };
   }
 
@@ -272,10 +272,10 @@ class DeadlockSearch {
     // `reached` grows during this loop.
     for (const from of reached)
       for (const edge of this.#blockersOf(from)) {
-        if (this.#looksLeft < 0) return undefined;
+        if (this.#visitsLeft < 0) return undefined;
         const { blocker } = edge;
         for (const next of this.#stuck.has(blocker) ? [blocker] : this.#waitsOf(blocker)) {
-          if (next === this.#claim) return this.#wayTo(edge, edges);
+          if (next === this.#claim) return this.#pathTo(edge, edges);
           if (!this.#stuck.has(next) || reached.has(next)) continue;
           reached.add(next);
           edges.set(next, edge);
@@ -288,7 +288,7 @@ class DeadlockSearch {
     for (const claimed of from.resources) {
       const { resource } = claimed;
       const { name } = resource;
-      const kept = this.#keptOf(resource);
+      const kept = this.#stuckHoldsOf(resource);
       if (!fits(claimed, kept)) for (const blocker of kept.holds) yield { blocker, name, from };
       if (claimed.mode === "shared" && isJoined(claimed.resource, from)) continue;
       for (const blocker of this.#queueOf(resource)) {
@@ -299,7 +299,7 @@ class DeadlockSearch {
     }
   }
 
-  #wayTo(last: WaitEdge, edges: ReadonlyMap<Claim, WaitEdge>): readonly Blocker[] {
+  #pathTo(last: WaitEdge, edges: ReadonlyMap<Claim, WaitEdge>): readonly Blocker[] {
     const path: Blocker[] = [];
     for (let edge: WaitEdge | undefined = last; edge !== undefined; edge = edges.get(edge.from))
       path.unshift({ ...blockerOf(edge.blocker), name: edge.name });

@@ -5,24 +5,24 @@
  */
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
-import { unfileClaim } from "./live-claims.ts";
-import { dropMetadata, remembered, sessionTextLength } from "./memory-usage.ts";
+import { unindexClaim } from "./live-claims.ts";
+import { dropMetadata, sessionTextLength, withoutBlockerMetadata } from "./memory-usage.ts";
 import { endReservations } from "./note-store.ts";
-import { countIn } from "./quotas.ts";
+import { addTokenUsage } from "./quotas.ts";
 import {
   type Claim,
   type ClaimEndReason,
   type ClaimedResource,
+  type ClaimRejection,
   type Denial,
   isKey,
   type LockState,
   ownDeadline,
-  type Refusal,
   type Session,
   type SessionEndReason,
   type Touched,
 } from "./records.ts";
-import { leaveHolders, leaveQueue, refusalFor } from "./resources.ts";
+import { claimRejectionOf, leaveHolders, leaveQueue } from "./resources.ts";
 import { dropRevoked } from "./revoked.ts";
 import { freeSlots } from "./slots.ts";
 import { namesVersion } from "./versions.ts";
@@ -80,7 +80,7 @@ function endByOwnDeadline(state: LockState, claim: Claim, at: number, touched: T
     const reason = isKey(claim) ? "lease-over" : claim.revocation?.until === at ? "revoked" : "max-hold";
     return endClaim(state, claim, { reason, at }, touched);
   }
-  endClaim(state, claim, { reason: "wait-timeout", at, refusal: refusalFor(claim) }, touched);
+  endClaim(state, claim, { reason: "wait-timeout", at, refusal: claimRejectionOf(claim) }, touched);
 }
 
 /**
@@ -123,7 +123,7 @@ export function endSessionIfDue(state: LockState, session: Session, touched: Tou
  * Returns true for the session of a named holder, which is shared by every client that passes the same name
  * (SEMANTICS §9).
  */
-export function isNamed({ version }: LockState, sessionId: string): boolean {
+export function isNamedHolderSession({ version }: LockState, sessionId: string): boolean {
   return version >= namesVersion && /^as\.([0-9a-f]{40}|[A-Za-z0-9+/]{43}=)$/.test(sessionId);
 }
 
@@ -146,7 +146,7 @@ export function endSession(
   for (const claim of session.unseenEnds) rememberEnded(state, claim);
   session.unseenEnds = [];
   state.sessions.delete(session.id);
-  countIn(state, session.realm, "sessions", -1);
+  addTokenUsage(state, session.realm, "sessions", -1);
   state.textLength -= sessionTextLength(session);
   state.tombstones.set(session.id, session);
   state.ended.add(session);
@@ -158,7 +158,7 @@ export function endSession(
     if (deadline < at) endByOwnDeadline(state, claim, deadline, touched);
     else endClaim(state, claim, { reason: `session-${reason}`, at }, touched);
   }
-  if (isLost && reason !== "closed" && isNamed(state, session.id))
+  if (isLost && reason !== "closed" && isNamedHolderSession(state, session.id))
     session.end = { ...session.end, lost: "untold" };
   state.budgetLeft--;
 }
@@ -182,7 +182,7 @@ export function endClaim(
     readonly reason: ClaimEndReason;
     readonly at: number;
     /** Why the claim was not granted. */
-    readonly refusal?: Refusal | undefined;
+    readonly refusal?: ClaimRejection | undefined;
     /** Refers to the existing hold that the waiter should use instead. */
     readonly denial?: Denial | undefined;
     /**
@@ -196,7 +196,7 @@ export function endClaim(
   assert(claim.state !== "ended", "a claim must end only once (I4)", { claim: claim.id });
   const { session } = claim;
   const wasHeld = claim.state === "held";
-  unfileClaim(state, claim);
+  unindexClaim(state, claim);
   for (const claimed of claim.resources) {
     const removed = wasHeld ? leaveHolders(claim, claimed) : leaveQueue(claim, claimed);
     assert(removed, "a live claim must be a waiter or a holder of its resources", { claim: claim.id });
@@ -208,8 +208,14 @@ export function endClaim(
   claim.state = "ended";
   claim.turn = undefined;
   claim.revision = state.revision;
-  const rejection = remembered(state, details.refusal);
-  claim.end = { reason: details.reason, at: details.at, revision: state.revision, refusal: rejection, denial: details.denial };
+  const rejection = withoutBlockerMetadata(state, details.refusal);
+  claim.end = {
+    reason: details.reason,
+    at: details.at,
+    revision: state.revision,
+    refusal: rejection,
+    denial: details.denial,
+  };
   state.table.end(claim);
   state.budgetLeft--;
   state.changes.push({ claim, state: "ended" });

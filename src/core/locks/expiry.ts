@@ -12,9 +12,9 @@
 import { present } from "../../base/assert.ts";
 import { barrierEnd, lowerBarrier } from "./barriers.ts";
 import type { Command } from "./commands.ts";
-import type { Mark } from "./deadlines.ts";
+import type { DeadlineMark } from "./deadlines.ts";
 import { endClaimIfDue, endDueClaimsOf, endSessionIfDue } from "./endings.ts";
-import { grantWhatIsFree } from "./grants.ts";
+import { grantAvailable } from "./grants.ts";
 import type { Outcome } from "./outcomes.ts";
 import { keysSessionId, type LockState, ownDeadline, type Resource, type Touched } from "./records.ts";
 
@@ -27,11 +27,11 @@ export function sweep(state: LockState): void {
     state.deadlines.takeFirst();
     const touched = new Set<Resource>();
     endMarked(state, mark, touched);
-    grantWhatIsFree(state, touched);
+    grantAvailable(state, touched);
   }
 }
 
-function endMarked(state: LockState, { kind, id }: Mark, touched: Touched): void {
+function endMarked(state: LockState, { kind, id }: DeadlineMark, touched: Touched): void {
   if (kind === "session") endSessionIfDue(state, present(state.sessions.get(id), "due session"), touched);
   else if (kind === "barrier")
     lowerBarrier(state, present(state.barriers.get(Number(id)), "due barrier"), touched);
@@ -129,7 +129,7 @@ export function endDueIn(state: LockState, resource: Resource | undefined): void
     }
     for (const holder of current.holders) endClaimIfDue(state, holder, touched);
   }
-  grantWhatIsFree(state, touched);
+  grantAvailable(state, touched);
 }
 
 // ---- deadline marks ---------------------------------------------------------------------------------------
@@ -138,7 +138,7 @@ export function endDueIn(state: LockState, resource: Resource | undefined): void
  * Returns the current deadline of the session, claim or barrier that a mark refers to, or undefined if that
  * no longer exists.
  */
-function deadlineOf(state: LockState, { kind, id }: Mark): number | undefined {
+function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | undefined {
   if (kind === "session") return state.sessions.get(id)?.expiresAt;
   if (kind === "barrier") {
     const barrier = state.barriers.get(Number(id));
@@ -152,7 +152,7 @@ function deadlineOf(state: LockState, { kind, id }: Mark): number | undefined {
  * Returns true if the first mark still matches its deadline. Otherwise removes the mark, or for a session
  * moves it to the new deadline.
  */
-function validateFirstMark(state: LockState, first: Mark): boolean {
+function validateFirstMark(state: LockState, first: DeadlineMark): boolean {
   const at = deadlineOf(state, first);
   if (at === first.at) return true;
   state.deadlines.takeFirst();

@@ -7,8 +7,8 @@ import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";
 import { endClaim, endClaimIfDue } from "./endings.ts";
 import { Heap } from "./heap.ts";
-import { fileClaim, unfileClaim } from "./live-claims.ts";
-import { nextGrantable, prospects, sleepAgain, waitersIn, wake } from "./next-claims.ts";
+import { indexClaim, unindexClaim } from "./live-claims.ts";
+import { grantCandidates, nextGrantable, pruneAwake, waitersIn, wake } from "./next-claims.ts";
 import { servedBy } from "./owners.ts";
 import {
   type Claim,
@@ -20,14 +20,14 @@ import {
   turnOf,
 } from "./records.ts";
 import { dropIfIdle, isGrantable, joinHolders, joinQueue, leaveQueue } from "./resources.ts";
-import { numberPermits } from "./slots.ts";
+import { assignSlots } from "./slots.ts";
 import { allQueuesVersion } from "./versions.ts";
 
 /** Adds a new claim to the queue of each of its resources, at the tail or before the given claims. */
 export function enqueue(state: LockState, claim: Claim, before: readonly (Claim | undefined)[] = []): void {
   const isNew = claim.state === "waiting" && state.table.add(claim);
   assert(isNew, "a new claim must be waiting and have a unique ID", { claim: claim.id });
-  fileClaim(state, claim);
+  indexClaim(state, claim);
   let at = 0;
   for (const claimed of claim.resources) {
     joinQueue(claim, claimed, before[at++]);
@@ -42,27 +42,31 @@ export function enqueue(state: LockState, claim: Claim, before: readonly (Claim 
 export function maybeGrant(state: LockState, claim: Claim): boolean {
   if (claim.state !== "waiting" || !isGrantable(claim)) return false;
   assert(claim.session.end === undefined, "cannot grant to an ended session (I5)", { claim: claim.id });
-  assert(claim.session.expiresAt > state.now, "cannot grant to a session that is due to expire (I5)", { claim: claim.id });
-  assert(ownDeadline(claim) > state.now, "cannot grant to a claim whose wait deadline has passed", { claim: claim.id });
+  assert(claim.session.expiresAt > state.now, "cannot grant to a session that is due to expire (I5)", {
+    claim: claim.id,
+  });
+  assert(ownDeadline(claim) > state.now, "cannot grant to a claim whose wait deadline has passed", {
+    claim: claim.id,
+  });
   state.fence++;
   assert(Number.isSafeInteger(state.fence), "the fencing token counter is exhausted");
   for (const claimed of claim.resources) {
     leaveQueue(claim, claimed);
     assertNoConflict(claimed);
     joinHolders(claim, claimed);
-    numberPermits(claimed);
+    assignSlots(claimed);
     if (claimed.mode === "exclusive") claimed.resource.exclusiveMark = state.fence;
     else if (claimed.mode === "shared") claimed.resource.sharedMark = state.fence;
     // The next waiter may fit in the remaining permits. Granting a lock never unblocks another waiter.
     else state.eased.add(claimed.resource);
     claimed.resource.revision = state.revision;
   }
-  unfileClaim(state, claim);
+  unindexClaim(state, claim);
   claim.state = "held";
   claim.turn = undefined;
   claim.revision = state.revision;
   claim.grant = { fence: state.fence, at: state.now, wallMs: state.wallMs, revision: state.revision };
-  fileClaim(state, claim);
+  indexClaim(state, claim);
   state.budgetLeft--;
   state.changes.push({ claim, state: "held" });
   return true;
@@ -106,10 +110,10 @@ function assertNoConflict(claimed: ClaimedResource): void {
  * Grants the touched resources to their waiters, oldest first. Ends due waiters beforehand and drops idle
  * resources afterwards.
  */
-export function grantWhatIsFree(state: LockState, touched: Touched): void {
+export function grantAvailable(state: LockState, touched: Touched): void {
   do endDueCandidates(state, touched);
   while (!grantUntilDue(state, touched));
-  sleepAgain(state);
+  pruneAwake(state);
   for (const resource of touched) dropIfIdle(state, resource);
 }
 
@@ -167,7 +171,7 @@ function endDueCandidates(state: LockState, touched: Touched): void {
   do {
     changes = state.changes.length;
     for (const resource of touched) {
-      for (const claim of prospects(state, resource)) endClaimIfDue(state, claim, touched);
+      for (const claim of grantCandidates(state, resource)) endClaimIfDue(state, claim, touched);
     }
   } while (state.changes.length > changes);
 }

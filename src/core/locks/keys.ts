@@ -7,16 +7,16 @@
 import { assert, present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
 import { newClaim } from "./claims.ts";
-import { type ChangeKeysCommand, type KeyFate, termsOf } from "./commands.ts";
+import { type ChangeKeysCommand, type KeyChange, termsOf } from "./commands.ts";
 import { endClaim } from "./endings.ts";
 import { endDueIn, quotaAfterSweep } from "./expiry.ts";
 import { enqueue, maybeGrant } from "./grants.ts";
-import { fileClaim, unfileClaim } from "./live-claims.ts";
+import { indexClaim, unindexClaim } from "./live-claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { claimsQuota } from "./quotas.ts";
 import { type Claim, isKey, keysSessionId, type LockState, type Session, type Touched } from "./records.ts";
 import { createLock } from "./resources.ts";
-import { fileSession } from "./sessions.ts";
+import { insertSession } from "./sessions.ts";
 import { limitsOf } from "./settings.ts";
 import { sharesVersion, trimmedNamesVersion } from "./versions.ts";
 
@@ -31,7 +31,7 @@ const keysTtlMs = 15_000;
 
 /** Applies the command's key changes atomically. */
 export function changeKeys(state: LockState, { keys }: ChangeKeysCommand, touched: Touched): Outcome {
-  const isNew = ({ fate }: KeyFate): boolean => fate === "new";
+  const isNew = ({ fate }: KeyChange): boolean => fate === "new";
   const added = keys.filter(isNew).length - keys.filter(({ fate }) => fate === "freed").length;
   const quota = quotaAfterSweep(state, () => quotaFor(state, added));
   if (quota !== undefined) return quota;
@@ -66,7 +66,7 @@ function quotaFor(state: LockState, added: number): Outcome | undefined {
  * Returns true if the lock is unchanged since the leader read it and the change is applicable. A new hold
  * must not overtake claims waiting through the HTTP API.
  */
-function isApplicable(state: LockState, { name, seen, fate }: KeyFate): boolean {
+function isApplicable(state: LockState, { name, seen, fate }: KeyChange): boolean {
   const resource = state.table.resource(name);
   if ((resource?.revision ?? 0) !== seen) return false;
   const holder = resource?.holders.first();
@@ -79,18 +79,18 @@ function isApplicable(state: LockState, { name, seen, fate }: KeyFate): boolean 
   return holder !== undefined && isKey(holder) && (fate !== "new" || isUncontended);
 }
 
-function updateKey(state: LockState, claim: Claim, { value, leaseMs }: KeyFate): void {
+function updateKey(state: LockState, claim: Claim, { value, leaseMs }: KeyChange): void {
   const since = present(claim.grant, "grant of a held claim").at;
   const maxHoldMs = leaseMs === "kept" ? claim.terms.maxHoldMs : leaseMs && state.now + leaseMs - since;
-  unfileClaim(state, claim);
+  unindexClaim(state, claim);
   claim.terms = { ...claim.terms, metadata: value, maxHoldMs };
-  fileClaim(state, claim);
+  indexClaim(state, claim);
   claim.revision = state.revision;
   for (const { resource } of claim.resources) resource.revision = state.revision;
   state.changes.push({ claim, state: "held" });
 }
 
-function createKey(state: LockState, { name, value, leaseMs }: KeyFate, touched: Touched): void {
+function createKey(state: LockState, { name, value, leaseMs }: KeyChange, touched: Touched): void {
   assert(leaseMs !== "kept", "a new key cannot keep an existing lease");
   const known = state.table.resource(name);
   assert(known?.kind !== "semaphore", "a key must be a lock", { name });
@@ -111,7 +111,7 @@ function keysSession(state: LockState): Session {
   const { now, wallMs, revision } = state;
   return (
     state.sessions.get(keysSessionId) ??
-    fileSession(state, {
+    insertSession(state, {
       id: keysSessionId,
       ref: keysSessionId,
       ttlMs: keysTtlMs,

@@ -4,27 +4,27 @@
  */
 
 import { claimTextLength } from "./memory-usage.ts";
-import { noteOwner, noteOwnerEnd } from "./owners.ts";
-import { countIn } from "./quotas.ts";
+import { indexOwner, unindexOwner } from "./owners.ts";
+import { addTokenUsage } from "./quotas.ts";
 import { type Claim, type LockState, ownDeadline } from "./records.ts";
 
 /** Adds a claim to the indexes. Call after it starts waiting or holding, and after its terms change. */
-export function fileClaim(state: LockState, claim: Claim): void {
-  noteOwner(claim);
+export function indexClaim(state: LockState, claim: Claim): void {
+  indexOwner(claim);
   markDeadline(state, claim);
   count(state, claim, 1);
 }
 
 /** Removes a claim from the indexes. Call before a live claim changes or ends. */
-export function unfileClaim(state: LockState, claim: Claim): void {
-  noteOwnerEnd(claim);
+export function unindexClaim(state: LockState, claim: Claim): void {
+  unindexOwner(claim);
   count(state, claim, -1);
 }
 
 function count(state: LockState, { state: claimState, session, terms, asked }: Claim, delta: 1 | -1): void {
   if (claimState === "waiting") state.waitingCount += delta;
   else state.heldCount += delta;
-  countIn(state, session.realm, "claims", delta);
+  addTokenUsage(state, session.realm, "claims", delta);
   state.textLength += delta * claimTextLength(terms, asked);
 }
 

@@ -8,11 +8,11 @@ import { ownLiveClaim } from "./claims.ts";
 import type { RemoveNotesCommand, ReserveNoteCommand, WriteNoteCommand } from "./commands.ts";
 import { quotaAfterSweep } from "./expiry.ts";
 import { noteBytes } from "./memory-usage.ts";
-import { meantName } from "./names.ts";
-import { erased, isBlank, noteNameOf, storeNote } from "./note-store.ts";
+import { resolveResourceName } from "./names.ts";
+import { erasedNote, isBlank, noteNameOf, storeNote } from "./note-store.ts";
 import { hasKey, withKey } from "./once-keys.ts";
 import type { Outcome } from "./outcomes.ts";
-import { claimsQuota, shareQuota } from "./quotas.ts";
+import { claimsQuota, tokenQuota } from "./quotas.ts";
 import { type Claim, type Lock, type LockNote, type LockState, tokenNameIn } from "./records.ts";
 
 export function writeNote(state: LockState, command: WriteNoteCommand): Outcome {
@@ -41,11 +41,15 @@ export function writeNote(state: LockState, command: WriteNoteCommand): Outcome 
 }
 
 /** Returns the note record that results from a write. */
-function noteAfterWrite(state: LockState, { claim, known }: Target, { text, isKey }: WriteNoteCommand): LockNote {
+function noteAfterWrite(
+  state: LockState,
+  { claim, known }: Target,
+  { text, isKey }: WriteNoteCommand,
+): LockNote {
   const isReserved = known.reserved !== undefined;
   // A running job that clears its progress must keep the keys. A removal never changes which token is
   // charged, so it cannot exceed a quota.
-  if (text === "") return { ...erased(known), keys: isReserved ? known.keys : undefined };
+  if (text === "") return { ...erasedNote(known), keys: isReserved ? known.keys : undefined };
   return {
     ...known,
     text,
@@ -88,7 +92,7 @@ export function removeNotes(state: LockState, { notes }: RemoveNotesCommand): Ou
   for (const { name, wallMs } of notes) {
     const note = state.notes.get(name);
     if (note?.wallMs !== wallMs || isBlank(note)) continue;
-    storeNote(state, erased(note));
+    storeNote(state, erasedNote(note));
     count++;
   }
   return { kind: "notes-removed", count };
@@ -108,7 +112,7 @@ interface Target {
 function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteCommand): Target | Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
-  const wanted = command.name === undefined ? undefined : meantName(state, command.name);
+  const wanted = command.name === undefined ? undefined : resolveResourceName(state, command.name);
   const claimed = claim.resources.find(({ resource }) => wanted === undefined || resource.name === wanted);
   const isAmbiguous = wanted === undefined && claim.resources.length > 1;
   if (claim.grant === undefined || isAmbiguous || claimed?.mode !== "exclusive")
@@ -130,7 +134,7 @@ function quotaFor(state: LockState, next: LockNote, bytesMax = Infinity): Outcom
     const known = state.notes.get(name);
     return (
       (known === undefined ? claimsQuota(state, 1) : undefined) ??
-      (known?.realm === realm ? undefined : shareQuota(state, realm, "claims")) ??
+      (known?.realm === realm ? undefined : tokenQuota(state, realm, "claims")) ??
       bytesQuota(state, next, bytesMax)
     );
   });

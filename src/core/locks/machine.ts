@@ -12,14 +12,14 @@
  * 7, I12). It reads no clock, randomness or configuration, only the entry and the state.
  */
 import { assert, present, unreachable } from "../../base/assert.ts";
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import { acquire, cancel, release, shrink } from "./claims.ts";
-import type { Command, FoundCommand, SetSettingsCommand } from "./commands.ts";
+import type { BootstrapCommand, Command, SetSettingsCommand } from "./commands.ts";
 import { dropStaleMarks, endDueBefore, sweep, sweepAll } from "./expiry.ts";
-import { grantWhatIsFree } from "./grants.ts";
+import { grantAvailable } from "./grants.ts";
 import { changeKeys } from "./keys.ts";
 import { removeNotes, reserveNote, writeNote } from "./lock-notes.ts";
-import { withMeantNames } from "./names.ts";
+import { withResolvedNames } from "./names.ts";
 import { trimNoteNames } from "./note-store.ts";
 import type { Outcome } from "./outcomes.ts";
 import type { ClaimChange, LockState, Resource, Touched } from "./records.ts";
@@ -29,11 +29,11 @@ import {
   closeSession,
   keepAlive,
   killSession,
-  makeOneHolders,
+  migrateNamedHolders,
   openSession,
   pruneTombstones,
 } from "./sessions.ts";
-import { settingFaults } from "./settings.ts";
+import { settingErrorsOf } from "./settings.ts";
 import { deleteToken, setToken } from "./tokens.ts";
 import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
@@ -47,7 +47,7 @@ export const newestVersion = 9;
  * The data was written by a newer release of Holdfast. It is not corrupt, and this build must not modify it.
  */
 export class NewerVersionError extends Error {
-  override readonly name = "OutgrownError";
+  override readonly name = "NewerVersionError";
 }
 
 /** Throws NewerVersionError if this build does not support the lock machine version. */
@@ -115,14 +115,14 @@ function applyCommand(state: LockState, command: Command | undefined): Outcome {
   pruneTombstones(state);
   dropStaleMarks(state);
   const touched = new Set<Resource>();
-  const resolved = withMeantNames(state, command);
+  const resolved = withResolvedNames(state, command);
   endDueBefore(state, resolved, touched);
   const outcome = execute(state, resolved, touched);
-  grantWhatIsFree(state, touched);
+  grantAvailable(state, touched);
   return outcome;
 }
 
-function execute(state: LockState, command: Exclude<Command, FoundCommand>, touched: Touched): Outcome {
+function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, touched: Touched): Outcome {
   switch (command.kind) {
     case "advance-time":
       return { kind: "done" };
@@ -175,12 +175,15 @@ function execute(state: LockState, command: Exclude<Command, FoundCommand>, touc
  * backup's settings, but still needs that command to set the new cluster ID and raise the fencing token
  * counter (SEMANTICS §6).
  */
-export function isFounded({ settings, clusterId }: Readonly<LockState>, expectedClusterId: string): boolean {
+export function hasBootstrapped(
+  { settings, clusterId }: Readonly<LockState>,
+  expectedClusterId: string,
+): boolean {
   return settings !== undefined && clusterId === expectedClusterId;
 }
 
-function bootstrap(state: LockState, command: FoundCommand): Outcome {
-  if (isFounded(state, command.clusterId)) return { kind: "done" };
+function bootstrap(state: LockState, command: BootstrapCommand): Outcome {
+  if (hasBootstrapped(state, command.clusterId)) return { kind: "done" };
   state.settings ??= command.settings;
   state.clusterId = command.clusterId;
   state.fence = Math.max(state.fence, command.firstFence);
@@ -194,20 +197,20 @@ function raiseVersion(state: LockState, version: number, touched: Touched): Outc
   if (state.version < trimmedNamesVersion && version >= trimmedNamesVersion) trimNoteNames(state);
   // Two leaders may each have proposed a version, and the later entry may carry the lower one.
   state.version = Math.max(state.version, version);
-  if (state.version >= oneHolderVersion) makeOneHolders(state);
+  if (state.version >= oneHolderVersion) migrateNamedHolders(state);
   return { kind: "done" };
 }
 
 /** Returns the resources that have waiters, in an order that is the same on all members. */
 function resourcesWithWaiters({ resources }: LockState): readonly Resource[] {
   const awaited = [...resources.busy()].filter(({ queue }) => queue.size > 0);
-  return awaited.sort((a, b) => compareText(a.name, b.name));
+  return awaited.sort((a, b) => compareStrings(a.name, b.name));
 }
 
 /** Applies the changes atomically, effective from the next entry. Existing grants are unaffected. */
 function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome {
   const settings = { ...present(state.settings, "settings"), ...Object.fromEntries(changes) };
-  const errors = settingFaults(settings, state.version);
+  const errors = settingErrorsOf(settings, state.version);
   if (errors.length > 0) return { kind: "settings-refused", faults: errors };
   state.settings = settings;
   return { kind: "settings", settings };

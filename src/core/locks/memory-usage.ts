@@ -3,9 +3,9 @@
  * can dominate the memory of a large state, so the state tracks their total length and ended claims drop
  * their metadata.
  */
-import type { ClaimTerms, Metadata, Unstamped } from "./commands.ts";
+import type { ClaimTerms, Metadata, UnstampedCommand } from "./commands.ts";
 import { keysLengthMax } from "./once-keys.ts";
-import type { Claim, LockNote, LockState, Refusal, Resource, Session } from "./records.ts";
+import type { Claim, ClaimRejection, LockNote, LockState, Resource, Session } from "./records.ts";
 import { sharesVersion } from "./versions.ts";
 
 const noMetadata: Metadata = [];
@@ -20,7 +20,7 @@ export function claimTextLength(
   { owner = "", metadata }: Pick<ClaimTerms, "owner" | "metadata">,
   requests: readonly Named[] = [],
 ): number {
-  return owner.length + lengthOf(metadata) + moreNames(requests);
+  return owner.length + lengthOf(metadata) + extraResourcesLength(requests);
 }
 
 type Named = Pick<Resource, "name">;
@@ -32,7 +32,7 @@ const recordLength = 256;
  * Returns the cost of all resources but the first. The settings limit only the number of claims, so a
  * multi-resource claim's additional resources are charged as string length.
  */
-export function moreNames(resources: readonly Named[]): number {
+export function extraResourcesLength(resources: readonly Named[]): number {
   let length = 0;
   for (let i = 1; i < resources.length; i++) length += recordLength + (resources[i] as Named).name.length;
   return length;
@@ -52,7 +52,7 @@ export function noteBytes({ name, text, keys = "", reserved }: LockNote): number
  * Returns the string length that a command adds to the state if it fully succeeds. Notes have a separate
  * budget.
  */
-export function commandTextLength(command: Unstamped): number {
+export function commandTextLength(command: UnstampedCommand): number {
   switch (command.kind) {
     case "open-session":
       return sessionTextLength(command);
@@ -96,7 +96,10 @@ export function dropMetadata({ version }: LockState, claim: Claim): void {
  * Strips the blockers' metadata from a rejection before it is stored. Responses read the metadata from the
  * blocking claims while those are live.
  */
-export function remembered({ version }: LockState, rejection: Refusal | undefined): Refusal | undefined {
+export function withoutBlockerMetadata(
+  { version }: LockState,
+  rejection: ClaimRejection | undefined,
+): ClaimRejection | undefined {
   if (version < sharesVersion || rejection === undefined) return rejection;
   const blockedBy = rejection.blockedBy.map((blocker) =>
     blocker.metadata.length === 0 ? blocker : { ...blocker, metadata: noMetadata },

@@ -10,7 +10,7 @@ import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
  * acquires the trimmed lock alongside its holder. A Redis key with that spelling is ignored: it would send
  * one caller to `nightly ` while another holds `nightly` under the same name.
  */
-export function meantName({ version, resources }: ReadableState, name: string): string {
+export function resolveResourceName({ version, resources }: ReadableState, name: string): string {
   const trimmed = trimName(name);
   if (trimmed === name || version < oneHolderVersion) return name;
   const untrimmed = resources.get(name);
@@ -20,14 +20,17 @@ export function meantName({ version, resources }: ReadableState, name: string): 
 }
 
 /** Returns the command with its resource names resolved. */
-export function withMeantNames<C extends Command>(state: LockState, command: C): C {
+export function withResolvedNames<C extends Command>(state: LockState, command: C): C {
   switch (command.kind) {
     case "set-semaphore":
     case "delete-semaphore":
-      return { ...command, name: meantName(state, command.name) };
+      return { ...command, name: resolveResourceName(state, command.name) };
     case "acquire": {
       if (command.resources.every(({ name }) => trimName(name) === name)) return command;
-      const resources = command.resources.map((request) => ({ ...request, name: meantName(state, request.name) }));
+      const resources = command.resources.map((request) => ({
+        ...request,
+        name: resolveResourceName(state, request.name),
+      }));
       return { ...command, resources };
     }
     default:

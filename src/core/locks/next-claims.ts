@@ -10,7 +10,7 @@
  */
 import { freePermits } from "./barriers.ts";
 import {
-  type Awake,
+  type AwakeWaiter,
   type Claim,
   type ClaimedResource,
   type Lock,
@@ -18,7 +18,7 @@ import {
   type Resource,
   turnOf,
 } from "./records.ts";
-import { isClear, isExclusive, isGrantable, passFirst, standingOf } from "./resources.ts";
+import { advanceFirstUnpassed, claimedPartOf, isClear, isExclusive, isGrantable } from "./resources.ts";
 
 /**
  * Returns the oldest waiting claim that can be granted now, if any. Resumes from the current position of the
@@ -36,14 +36,14 @@ export function nextGrantable(resource: Resource, queue: Iterator<Claim>): Claim
  * Yields, in order, the waiting claims that could be granted together now. Some may be due; the caller ends
  * those.
  */
-export function* prospects(state: LockState, resource: Resource): Generator<Claim, void, undefined> {
+export function* grantCandidates(state: LockState, resource: Resource): Generator<Claim, void, undefined> {
   let free = resource.kind === "semaphore" ? freePermits(resource) : 0;
   for (const claim of waitersIn(state, resource)) {
     if (claim.resources.length > 1 && !isGrantable(claim)) {
       if (maybeSkip(claim, resource)) continue;
       return;
     }
-    const claimed = standingOf(claim, resource) as ClaimedResource;
+    const claimed = claimedPartOf(claim, resource) as ClaimedResource;
     if (claimed.mode === "permits") {
       if (free < claimed.permits) return;
       yield claim;
@@ -77,9 +77,9 @@ function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, u
  * blocked on another resource. Returns true if it was skipped.
  */
 function maybeSkip(claim: Claim, resource: Resource): boolean {
-  const claimed = standingOf(claim, resource);
+  const claimed = claimedPartOf(claim, resource);
   if (claimed?.mode !== "shared" || !isClear(claimed)) return false;
-  passFirst(claimed.resource, claim);
+  advanceFirstUnpassed(claimed.resource, claim);
   return true;
 }
 
@@ -115,12 +115,12 @@ function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined
 }
 
 /** Returns this lock's next skipped waiter that is awake and whose turn is later than `after`. */
-function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): Awake | undefined {
+function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): AwakeWaiter | undefined {
   wakeEased(state);
   const { awake } = state;
   const end = firstUnpassed === undefined ? Infinity : turnOf(firstUnpassed);
   for (let index = indexAfter(awake, after); index < awake.length; index++) {
-    const next = awake[index] as Awake;
+    const next = awake[index] as AwakeWaiter;
     if (next.turn >= end) return undefined;
     if (queue.has(next.claim)) return next;
   }
@@ -128,12 +128,12 @@ function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: numb
 }
 
 /** Returns the index of the first entry with a later turn (binary search). */
-function indexAfter(awake: readonly Awake[], turn: number): number {
+function indexAfter(awake: readonly AwakeWaiter[], turn: number): number {
   let from = 0;
   let to = awake.length;
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if ((awake[middle] as Awake).turn <= turn) from = middle + 1;
+    if ((awake[middle] as AwakeWaiter).turn <= turn) from = middle + 1;
     else to = middle;
   }
   return from;
@@ -143,7 +143,7 @@ function indexAfter(awake: readonly Awake[], turn: number): number {
  * Removes the claims that are no longer grantable from the awake list. Call after a round of grants; the
  * current entry may still have others to grant.
  */
-export function sleepAgain(state: LockState): void {
+export function pruneAwake(state: LockState): void {
   wakeEased(state);
   if (state.awake.length === 0) return;
   state.awake = state.awake.filter(({ claim }) => claim.state === "waiting" && isGrantable(claim));

@@ -4,7 +4,7 @@
  */
 import { trimName } from "../../base/trim-name.ts";
 import { noteBytes } from "./memory-usage.ts";
-import { countIn } from "./quotas.ts";
+import { addTokenUsage } from "./quotas.ts";
 import type { ClaimedResource, LockNote, LockState, ReadableState } from "./records.ts";
 import { trimmedNamesVersion } from "./versions.ts";
 
@@ -39,7 +39,7 @@ export function storeNote(state: LockState, note: LockNote): void {
 /**
  * Returns the record without its text and keys. A reservation is kept, because a running job relies on it.
  */
-export function erased(note: LockNote): LockNote {
+export function erasedNote(note: LockNote): LockNote {
   return { ...note, text: "", keys: undefined, isProgress: undefined };
 }
 
@@ -60,14 +60,14 @@ export function trimNoteNames(state: LockState): void {
   const untrimmed = [...state.notes.values()].filter(({ name }) => trimName(name) !== name);
   for (const note of untrimmed) {
     const name = trimName(note.name);
-    storeNote(state, erased(note));
+    storeNote(state, erasedNote(note));
     if (note.fence > (state.notes.get(name)?.fence ?? 0)) storeNote(state, { ...note, name });
   }
 }
 
 function count(state: LockState, note: LockNote, sign: 1 | -1): void {
   const bytes = sign * noteBytes(note);
-  countIn(state, note.realm, "claims", sign);
-  countIn(state, note.realm, "noteBytes", bytes);
+  addTokenUsage(state, note.realm, "claims", sign);
+  addTokenUsage(state, note.realm, "noteBytes", bytes);
   state.noteBytes += bytes;
 }

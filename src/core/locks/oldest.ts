@@ -7,20 +7,20 @@ import { barrierEnd } from "./barriers.ts";
 import {
   type Barrier,
   type Claim,
+  type ClaimSelector,
   isSortedSet,
   type ReadableState,
   type Resource,
-  type Wanted,
 } from "./records.ts";
 
-export function oldestHolds({ claims, idleHolds }: ReadableState, wanted: Wanted): readonly Claim[] {
+export function oldestHolds({ claims, idleHolds }: ReadableState, wanted: ClaimSelector): readonly Claim[] {
   const found = new TopK<Claim>(wanted.count);
   collect(claims.busy(), "held", wanted, found);
   for (const claim of idleHolds.oldest(wanted)) found.add(sinceOf(claim), claim);
   return found.items();
 }
 
-export function oldestWaits({ claims }: ReadableState, wanted: Wanted): readonly Claim[] {
+export function oldestWaits({ claims }: ReadableState, wanted: ClaimSelector): readonly Claim[] {
   const found = new TopK<Claim>(wanted.count);
   collect(claims.busy(), "waiting", wanted, found);
   return found.items();
@@ -30,9 +30,9 @@ export function oldestWaits({ claims }: ReadableState, wanted: Wanted): readonly
  * Returns the resources that are not held but are unavailable, because their previous holder may still be
  * active.
  */
-export function closedResources(
+export function delayedResources(
   { barriers, claims, now }: ReadableState,
-  { count, isWanted }: Wanted,
+  { count, isWanted }: ClaimSelector,
 ): readonly Resource[] {
   const found = new Set<Resource>();
   for (const barrier of barriers.values()) {
@@ -56,7 +56,7 @@ function wasReleased({ claimId, fence }: Barrier, claims: ReadableState["claims"
 function collect(
   claims: Iterable<Claim>,
   state: Claim["state"],
-  { isWanted }: Wanted,
+  { isWanted }: ClaimSelector,
   found: TopK<Claim>,
 ): void {
   for (const claim of claims) {
@@ -66,7 +66,7 @@ function collect(
 }
 
 /** Returns true if the claim is the first holder or first waiter of a resource that matches the filter. */
-function isFirst(claim: Claim, isWanted: Wanted["isWanted"]): boolean {
+function isFirst(claim: Claim, isWanted: ClaimSelector["isWanted"]): boolean {
   return claim.resources.some(({ resource }) => {
     const { holders, queue, name } = resource;
     return (claim.state === "held" ? holders : queue).first() === claim && isWanted(name);

@@ -35,7 +35,10 @@ export class OrderedSet<T extends object> implements Iterable<T> {
 
   /** Appends the item, or inserts it immediately before an existing one. */
   add(item: T, before?: T): void {
-    assert(!this.has(item) && (before === undefined || this.has(before)), "the item must be new, and its successor must be in the set");
+    assert(
+      !this.has(item) && (before === undefined || this.has(before)),
+      "the item must be new, and its successor must be in the set",
+    );
     if (this.size === 0) {
       this.#only = item;
       return;

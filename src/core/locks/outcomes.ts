@@ -4,7 +4,7 @@
  * entry is applied.
  */
 import type { Claim, ClaimEndReason, ResourceDenial, Semaphore, Session, Token } from "./records.ts";
-import type { SettingFault, Settings } from "./settings.ts";
+import type { SettingError, Settings } from "./settings.ts";
 
 export type Outcome =
   /** The command has no result: `advance-time`, `found`, `cancel` or `raise-version`. */
@@ -70,7 +70,7 @@ export type Outcome =
   /** One of the locks changed after the leader read it. Nothing was applied. */
   | { readonly kind: "keys-moved" }
   | { readonly kind: "settings"; readonly settings: Settings }
-  | { readonly kind: "settings-refused"; readonly faults: readonly SettingFault[] }
+  | { readonly kind: "settings-refused"; readonly faults: readonly SettingError[] }
   /** The claim belongs to another session. */
   | { readonly kind: "not-holder" }
   /** `token` names the token whose limit was reached. Undefined for a cluster-wide limit. */

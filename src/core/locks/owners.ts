@@ -52,7 +52,11 @@ export function isWaitOf(waiting: Claim, { session, terms, asked }: Claim): bool
  * Returns why the owner may not request these resources now, if there is a conflict. An owner may have
  * several claims on one semaphore.
  */
-export function ownerConflict(state: LockState, session: Session, command: AcquireCommand): Denial | undefined {
+export function ownerConflict(
+  state: LockState,
+  session: Session,
+  command: AcquireCommand,
+): Denial | undefined {
   const { owner: name, resources } = command;
   if (name === undefined) return undefined;
   // Look up the locks first: a lookup unpacks the lock's hold, which only then appears in the owner index.
@@ -72,7 +76,7 @@ export function ownerConflict(state: LockState, session: Session, command: Acqui
 }
 
 /** Adds a claim that has started waiting or holding to the owner index. */
-export function noteOwner(claim: Claim): void {
+export function indexOwner(claim: Claim): void {
   const { session, state, terms, asked } = claim;
   if (state === "held") {
     const key = keyOf(session, terms.owner, asked);
@@ -89,7 +93,7 @@ export function noteOwner(claim: Claim): void {
 }
 
 /** Removes a claim from the owner index. Call while the claim is still waiting or held. */
-export function noteOwnerEnd(claim: Claim): void {
+export function unindexOwner(claim: Claim): void {
   const { session, terms, asked, state } = claim;
   if (state === "waiting") for (const key of keysOfWait(claim)) remove(session, key, "waits", claim);
   const key = keyOf(session, terms.owner, asked);
@@ -122,7 +126,7 @@ export function waitOf({ owners, isOneHolder }: Session, owner: string | undefin
  * Denies a request for resources that the named holder already holds. The denial refers to the hold that
  * covers the whole request, or else to one that covers part of it.
  */
-export function heldByName(
+export function namedHolderConflict(
   state: LockState,
   session: Session,
   { resources: asked }: AcquireCommand,

@@ -6,11 +6,11 @@
 import { assert, present } from "../../base/assert.ts";
 import { noteBytes } from "./memory-usage.ts";
 import type { Outcome } from "./outcomes.ts";
-import { type LockState, realmOf, type Share, type Token, tokenNameIn } from "./records.ts";
+import { type LockState, realmOf, type Token, type TokenUsage, tokenNameIn } from "./records.ts";
 import { limitsOf } from "./settings.ts";
 
 /** Adds `delta` to one of a token's usage counters. */
-export function countIn(
+export function addTokenUsage(
   state: LockState,
   realm: string | undefined,
   counter: "sessions" | "claims" | "noteBytes",
@@ -38,7 +38,7 @@ export function tokenOfRealm({ tokens }: Pick<LockState, "tokens">, realm: strin
 /**
  * Returns the quota rejection for one more session or claim, or undefined if the token is below its limit.
  */
-export function shareQuota(
+export function tokenQuota(
   state: LockState,
   realm: string | undefined,
   counter: "sessions" | "claims",
@@ -53,7 +53,10 @@ export function shareQuota(
  * Returns the cluster-wide quota rejection for `added` more claims, if any. Barriers and notes count as
  * claims, because they use as much memory.
  */
-export function claimsQuota(state: LockState, added: number): Extract<Outcome, { kind: "quota" }> | undefined {
+export function claimsQuota(
+  state: LockState,
+  added: number,
+): Extract<Outcome, { kind: "quota" }> | undefined {
   const { claims: max } = present(state.settings, "settings");
   const count = state.heldCount + state.waitingCount + state.barriers.size + state.notes.size;
   return count + added > max ? { kind: "quota", limit: "claims", max } : undefined;
@@ -63,9 +66,9 @@ export function claimsQuota(state: LockState, added: number): Extract<Outcome, {
  * Throws InvariantError unless the usage counters match the sessions, claims, barriers and notes. Linear in
  * the number of sessions, barriers and notes.
  */
-export function checkShares({ sessions, barriers, notes, shares }: LockState): void {
-  const counted = new Map<string, Omit<Share, "realm">>();
-  const add = (realm: string | undefined, counter: keyof Omit<Share, "realm">, delta: number): void => {
+export function checkTokenUsage({ sessions, barriers, notes, shares }: LockState): void {
+  const counted = new Map<string, Omit<TokenUsage, "realm">>();
+  const add = (realm: string | undefined, counter: keyof Omit<TokenUsage, "realm">, delta: number): void => {
     if (realm === undefined) return;
     const usage = counted.get(realm) ?? { sessions: 0, claims: 0, noteBytes: 0 };
     counted.set(realm, { ...usage, [counter]: usage[counter] + delta });

@@ -76,7 +76,7 @@ export interface Session {
 }
 
 /** A session's own fields, without its claims and derived indexes. */
-export interface SessionFacts extends Omit<Session, "claims" | "owners" | "isOneHolder" | "unseenEnds"> {}
+export interface PlainSession extends Omit<Session, "claims" | "owners" | "isOneHolder" | "unseenEnds"> {}
 
 export interface SessionEnd {
   readonly reason: SessionEndReason;
@@ -188,7 +188,7 @@ export function isSortedSet({ session, terms }: Pick<Claim, "session" | "terms">
 }
 
 /** A claim's own fields, without references to other records. */
-export interface ClaimFacts extends Omit<Claim, "session" | "resources"> {}
+export interface PlainClaim extends Omit<Claim, "session" | "resources"> {}
 
 export interface Grant {
   readonly fence: number;
@@ -202,7 +202,7 @@ export interface ClaimEnd {
   readonly at: number;
   readonly revision: number;
   /** Why the claim was never granted. Stored so that a retry gets the same response. */
-  readonly refusal: Refusal | undefined;
+  readonly refusal: ClaimRejection | undefined;
   /** Why the claim was never enqueued. */
   readonly denial?: Denial | undefined;
 }
@@ -228,7 +228,7 @@ export type ResourceDenial =
 /**
  * Why a claim is not granted. Contains copies of the blocking claims, because the originals keep changing.
  */
-export interface Refusal {
+export interface ClaimRejection {
   readonly reason: BlockReason;
   readonly blockedBy: readonly Blocker[];
   readonly queueLength: number;
@@ -320,7 +320,7 @@ export interface Lock extends ResourceState {
 }
 
 /** A waiter and its queue ordering key, which is copied because the claim loses it when it stops waiting. */
-export interface Awake {
+export interface AwakeWaiter {
   readonly turn: number;
   readonly claim: Claim;
 }
@@ -391,7 +391,7 @@ export interface ClaimChange {
  * Mutable access to claims and resources, for command handlers. A returned record is valid until the current
  * entry has been applied. The implementation decides how to fit a million of them in memory.
  */
-export interface Table {
+export interface ClaimTable {
   /** Returns a claim that is live, remembered, or ended but unacknowledged. */
   claim(id: string): Claim | undefined;
   resource(name: string): Resource | undefined;
@@ -468,7 +468,7 @@ interface Remembered {
 }
 
 /** Selects at most `count` claims whose resource names pass `isWanted`. */
-export interface Wanted {
+export interface ClaimSelector {
   readonly count: number;
   readonly isWanted: (name: string) => boolean;
 }
@@ -503,7 +503,7 @@ export function tokenNameIn(realm: string): string {
 }
 
 /** Usage counters of one token. */
-export interface Share {
+export interface TokenUsage {
   readonly realm: string;
   /** Number of live sessions. */
   sessions: number;
@@ -570,11 +570,11 @@ export interface LockState {
    * Mutable access to all claims and resources, for the entry being applied. Other code reads `claims` and
    * `resources`.
    */
-  readonly table: Table;
+  readonly table: ClaimTable;
   /** Live and remembered claims, by ID. */
   readonly claims: Records<Claim>;
   /** Holds that were packed after being idle. Returned as copies. */
-  readonly idleHolds: { oldest(wanted: Wanted): readonly Claim[] };
+  readonly idleHolds: { oldest(wanted: ClaimSelector): readonly Claim[] };
   /** Locks and semaphores, which share one namespace. */
   readonly resources: Records<Resource>;
   /** The count and IDs of the remembered claims, oldest end first. */
@@ -585,7 +585,7 @@ export interface LockState {
    */
   readonly eased: Set<Resource>;
   /** Skipped waiters that must be checked again, in queue order. Empty between entries. */
-  awake: Awake[];
+  awake: AwakeWaiter[];
   /** Resources and waiters whose due deadlines the current entry has already processed. */
   readonly settled: Set<Resource | Claim>;
   /** Revoked holds in their grace period, by session (`revoked.ts`). */
@@ -600,7 +600,7 @@ export interface LockState {
    * Token usage by realm; tokens with no usage are absent. Derived from the sessions, claims, barriers and
    * notes, so snapshots omit it.
    */
-  readonly shares: Map<string, Share>;
+  readonly shares: Map<string, TokenUsage>;
   semaphoreCount: number;
   /** Number of persistent semaphores. */
   setSemaphores: number;
@@ -628,7 +628,7 @@ export type ReadableState = Readonly<Omit<LockState, "table">>;
 /** Creates a claim record. All claims are created here so that they share one hidden class in V8. */
 export function createClaim(
   session: Session,
-  fields: ClaimFacts,
+  fields: PlainClaim,
   resources: readonly ClaimedResource[],
 ): Claim {
   return {

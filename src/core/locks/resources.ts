@@ -11,10 +11,10 @@ import {
   type BlockReason,
   type Claim,
   type ClaimedResource,
+  type ClaimRejection,
   type Lock,
   type LockMarks,
   type LockState,
-  type Refusal,
   type Resource,
   type Semaphore,
   type Session,
@@ -76,7 +76,7 @@ export function lockRecord(name: string, { revision, exclusiveMark, sharedMark }
 }
 
 /** Returns true if the claim holds only locks that have no other holder, no waiter and no barrier. */
-export function isAlone({ resources, state }: Claim): boolean {
+export function isUncontendedHold({ resources, state }: Claim): boolean {
   if (state !== "held") return false;
   for (const { resource } of resources) {
     const { kind, holders, queue, barriers } = resource;
@@ -89,9 +89,9 @@ export function isAlone({ resources, state }: Claim): boolean {
  * Returns true for a lock whose holder satisfies `isUncontendedHold`. Hashes and snapshots embed such a lock
  * in its holder's record.
  */
-export function isWithHolder(resource: Resource): boolean {
+export function isEmbeddedInHolder(resource: Resource): boolean {
   const holder = resource.holders.first();
-  return holder !== undefined && isAlone(holder);
+  return holder !== undefined && isUncontendedHold(holder);
 }
 
 /**
@@ -111,12 +111,12 @@ export function dropIfIdle(state: LockState, resource: Resource): void {
  * Returns the part of the resource that the claim holds or requests, or undefined if the claim does not
  * include it.
  */
-export function standingOf(claim: Claim, resource: Resource): ClaimedResource | undefined {
+export function claimedPartOf(claim: Claim, resource: Resource): ClaimedResource | undefined {
   return claim.resources.find((claimed) => claimed.resource === resource);
 }
 
 export function isExclusive(claim: Claim, resource: Resource): boolean {
-  return standingOf(claim, resource)?.mode === "exclusive";
+  return claimedPartOf(claim, resource)?.mode === "exclusive";
 }
 
 // ---- queues and holders -----------------------------------------------------------------------------------
@@ -137,7 +137,7 @@ export function joinQueue(claim: Claim, claimed: ClaimedResource, before?: Claim
 export function leaveQueue(claim: Claim, claimed: ClaimedResource): boolean {
   if (claim.resources.length > 1) claimed.resource.severalWaiters--;
   if (claim.session.isOneHolder) claimed.resource.namedWaiters--;
-  if (claimed.mode !== "permits") passFirst(claimed.resource, claim);
+  if (claimed.mode !== "permits") advanceFirstUnpassed(claimed.resource, claim);
   if (claimed.mode === "exclusive") {
     claimed.resource.exclusiveWaiters--;
     if (claimed.resource.firstExclusive === claim) claimed.resource.firstExclusive = undefined;
@@ -146,7 +146,7 @@ export function leaveQueue(claim: Claim, claimed: ClaimedResource): boolean {
 }
 
 /** Advances `firstUnpassed` to the next waiter if it points at this claim. */
-export function passFirst(lock: Lock, claim: Claim): void {
+export function advanceFirstUnpassed(lock: Lock, claim: Claim): void {
   if (lock.firstUnpassed === claim) lock.firstUnpassed = lock.queue.after(claim);
 }
 
@@ -244,16 +244,16 @@ export function isJoined(lock: Lock, { session, terms, enqueuedRevision }: Claim
  * Returns why a waiting or new claim cannot be granted now, based on its first unavailable resource. Returns
  * undefined if it is grantable.
  */
-export function refusalFor(claim: Claim): Refusal | undefined {
+export function claimRejectionOf(claim: Claim): ClaimRejection | undefined {
   for (const claimed of claim.resources) {
-    const rejection = refusalIn(claimed, claim);
+    const rejection = resourceRejectionOf(claimed, claim);
     if (rejection !== undefined) return rejection;
   }
   return undefined;
 }
 
 /** Returns why the claim cannot be granted this particular resource, or undefined if it can. */
-export function refusalIn(claimed: ClaimedResource, claim: Claim): Refusal | undefined {
+export function resourceRejectionOf(claimed: ClaimedResource, claim: Claim): ClaimRejection | undefined {
   const block = blockOf(claimed, claim);
   if (block === undefined) return undefined;
   const blockedBy: Blocker[] = [];
@@ -268,7 +268,7 @@ export function refusalIn(claimed: ClaimedResource, claim: Claim): Refusal | und
 }
 
 /** Returns the rejection for a claim that was superseded by a newer one. */
-export function replacedBy(newer: Claim): Refusal {
+export function supersededRejection(newer: Claim): ClaimRejection {
   const queueLength = newer.resources[0]?.resource.queue.size ?? 0;
   return { reason: "queue-ahead", blockedBy: [blockerOf(newer)], queueLength, availableAt: undefined };
 }
@@ -280,7 +280,7 @@ export function blockerOf({ id, session, terms: { owner, metadata }, grant }: Cl
 function blockOf(
   claimed: ClaimedResource,
   claim: Claim,
-): Pick<Refusal, "reason" | "availableAt"> | undefined {
+): Pick<ClaimRejection, "reason" | "availableAt"> | undefined {
   const { resource } = claimed;
   if (isClear(claimed))
     return isAnyoneAhead(claimed, claim) ? { reason: "queue-ahead", availableAt: undefined } : undefined;
@@ -295,7 +295,11 @@ function blockOf(
 }
 
 /** Yields the claims that block the waiter for the given reason. */
-function* blockingClaims({ resource, mode }: ClaimedResource, reason: BlockReason, waiter: Claim): Iterable<Claim> {
+function* blockingClaims(
+  { resource, mode }: ClaimedResource,
+  reason: BlockReason,
+  waiter: Claim,
+): Iterable<Claim> {
   if (reason === "held" || reason === "capacity") yield* resource.holders;
   if (reason !== "queue-ahead") return;
   let scanned = 0;

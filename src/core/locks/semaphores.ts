@@ -7,7 +7,7 @@ import type { DeleteSemaphoreCommand, SetSemaphoreCommand } from "./commands.ts"
 import { endClaim } from "./endings.ts";
 import type { Outcome } from "./outcomes.ts";
 import type { LockState, Touched } from "./records.ts";
-import { createSemaphore, refusalIn, standingOf } from "./resources.ts";
+import { claimedPartOf, createSemaphore, resourceRejectionOf } from "./resources.ts";
 
 /**
  * Sets the semaphore's capacity and makes it persistent. Added permits are granted to the head of the queue
@@ -28,9 +28,9 @@ export function setSemaphore(state: LockState, command: SetSemaphoreCommand, tou
   semaphore.isSet = true;
   semaphore.capacity = capacity;
   for (const claim of semaphore.queue) {
-    const claimed = present(standingOf(claim, semaphore), "waiter's part of the semaphore");
+    const claimed = present(claimedPartOf(claim, semaphore), "waiter's part of the semaphore");
     if (claimed.mode !== "permits" || claimed.permits <= capacity) continue;
-    const rejection = refusalIn(claimed, claim);
+    const rejection = resourceRejectionOf(claimed, claim);
     endClaim(state, claim, { reason: "exceeds-capacity", at: state.now, refusal: rejection }, touched);
   }
   touched.add(semaphore);

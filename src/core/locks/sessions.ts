@@ -12,18 +12,18 @@ import {
   type KillCommand,
   type OpenSessionCommand,
 } from "./commands.ts";
-import { countTtl, endSession, forgetBeyond, isNamed, rememberEnded } from "./endings.ts";
+import { countTtl, endSession, forgetBeyond, isNamedHolderSession, rememberEnded } from "./endings.ts";
 import { endDueOf, quotaAfterSweep } from "./expiry.ts";
 import { sessionTextLength } from "./memory-usage.ts";
 import type { KeepAliveOutcome, Outcome, SessionEnded, SessionUnknown } from "./outcomes.ts";
-import { noteOwner } from "./owners.ts";
-import { countIn, shareQuota, tokenOfRealm } from "./quotas.ts";
+import { indexOwner } from "./owners.ts";
+import { addTokenUsage, tokenOfRealm, tokenQuota } from "./quotas.ts";
 import {
   type Claim,
   keysSessionId,
   type LockState,
+  type PlainSession,
   type Session,
-  type SessionFacts,
   type Touched,
   tokenNameIn,
 } from "./records.ts";
@@ -47,7 +47,7 @@ export function findSession(state: LockState, sessionId: string): SessionLookup 
 export function openSession(state: LockState, command: OpenSessionCommand, touched: Touched): Outcome {
   const settings = present(state.settings, "settings");
   const found = findSession(state, command.sessionId);
-  const isNamedHolder = isNamed(state, command.sessionId);
+  const isNamedHolder = isNamedHolderSession(state, command.sessionId);
   let former: Session | undefined;
   if (!("kind" in found)) {
     const isUsed = found.claims.size + found.unseenEnds.length > 0;
@@ -70,7 +70,7 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
   // The token was deleted after this request was authenticated, so no client could use the new session.
   if (realm !== undefined && tokenOfRealm(state, realm) === undefined)
     return { kind: "token-unknown", name: tokenNameIn(realm) };
-  const quota = quotaAfterSweep(state, () => shareQuota(state, realm, "sessions"));
+  const quota = quotaAfterSweep(state, () => tokenQuota(state, realm, "sessions"));
   if (quota !== undefined) return quota;
   const ttlMs = grantedTtlMs(settings, command.ttlMs);
   const fresh = {
@@ -86,7 +86,7 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
     end: undefined,
   };
   if (former !== undefined) return { kind: "session", session: reopen(state, former, fresh), created: true };
-  const session = fileSession(state, {
+  const session = insertSession(state, {
     id: command.sessionId,
     ref: command.sessionRef,
     realm,
@@ -105,7 +105,7 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
 function reopen(
   state: LockState,
   session: Session,
-  fresh: Partial<SessionFacts> & Pick<Session, "expiresAt">,
+  fresh: Partial<PlainSession> & Pick<Session, "expiresAt">,
 ): Session {
   state.tombstones.delete(session.id);
   state.ended.remove(session);
@@ -130,24 +130,24 @@ function extendTtl(state: LockState, session: Session, requestedTtlMs: number): 
 }
 
 /** Migrates each named holder's session to single-owner semantics. Called after the version is raised. */
-export function makeOneHolders(state: LockState): void {
+export function migrateNamedHolders(state: LockState): void {
   for (const session of state.sessionsByRef.values()) {
     if (session.isOneHolder || !isOneHolder(state, session.id)) continue;
     session.isOneHolder = true;
     session.owners.clear();
     for (const claim of session.claims.busy()) {
-      noteOwner(claim);
+      indexOwner(claim);
       if (claim.state === "waiting") for (const { resource } of claim.resources) resource.namedWaiters++;
     }
   }
 }
 
 function isOneHolder(state: LockState, sessionId: string): boolean {
-  return state.version >= oneHolderVersion && isNamed(state, sessionId);
+  return state.version >= oneHolderVersion && isNamedHolderSession(state, sessionId);
 }
 
 /** Adds a session without claims. All sessions are created here so that they share one hidden class in V8. */
-export function fileSession(state: LockState, fields: SessionFacts): Session {
+export function insertSession(state: LockState, fields: PlainSession): Session {
   const { id, ref, ttlMs, expiresAt, end } = fields;
   const session: Session = {
     id,
@@ -183,7 +183,7 @@ export function fileSession(state: LockState, fields: SessionFacts): Session {
 function activate(state: LockState, session: Session): void {
   const { id, realm, ttlMs, expiresAt } = session;
   state.sessions.set(id, session);
-  countIn(state, realm, "sessions", 1);
+  addTokenUsage(state, realm, "sessions", 1);
   state.textLength += sessionTextLength(session);
   countTtl(state, ttlMs, 1);
   state.deadlines.add({ at: expiresAt, kind: "session", id });
@@ -209,7 +209,7 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
       if (claim.revision > item.seen) continue;
       // Other processes of a named holder may still be working under a revoked hold. They all know a max-hold
       // deadline, but not this end.
-      const isKnownToAll = claim.end?.reason !== "revoked" || !isNamed(state, session.id);
+      const isKnownToAll = claim.end?.reason !== "revoked" || !isNamedHolderSession(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
       rememberEnded(state, claim);
     }
@@ -236,13 +236,13 @@ export function closeSession(state: LockState, command: CloseSessionCommand, tou
   if (!("kind" in session)) {
     const { unseenEnds } = session;
     endSession(state, session, { reason: "closed", at: state.now, note: "" }, touched);
-    if (isNamed(state, sessionId)) acknowledgeAll(state, session, unseenEnds, touched);
+    if (isNamedHolderSession(state, sessionId)) acknowledgeAll(state, session, unseenEnds, touched);
     return { kind: "session-closed", session };
   }
   if (session.kind === "session-unknown") return session;
   const { session: ended } = session;
   const { end } = ended;
-  const isNamedHolder = isNamed(state, sessionId);
+  const isNamedHolder = isNamedHolderSession(state, sessionId);
   if (isNamedHolder) acknowledgeAll(state, ended, [], touched);
   if (end?.reason === "closed" || (isNamedHolder && end?.lost === undefined))
     return { kind: "session-closed", session: ended };

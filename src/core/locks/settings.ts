@@ -39,17 +39,37 @@ export const settingBounds = {
   ),
   // Client timers cannot be much longer than this.
   ttlMsMax: bounds(21 * dayMs, 1, 21 * dayMs, "Maximum session TTL."),
-  lockDelayMs: bounds(5_000, 0, 60_000, "Lock-delay of a claim if neither the claim nor its session sets one."),
+  lockDelayMs: bounds(
+    5_000,
+    0,
+    60_000,
+    "Lock-delay of a claim if neither the claim nor its session sets one.",
+  ),
   lockDelayMsMax: bounds(60_000, 0, 60_000, "Maximum lock-delay that a client may request."),
   waitMsMax: bounds(dayMs, 0, dayMs, "Maximum time that a claim may wait."),
   disconnectGraceMs: bounds(10_000, 0, dayMs, "How long a waiting claim stays queued after its last poll."),
   sessions: bounds(200_000, 1, 10_000_000, "Maximum number of live sessions."),
   claims: bounds(2_000_000, 1, 100_000_000, "Maximum number of live claims across all sessions."),
-  claimsPerSession: bounds(10_000, 1, 1_000_000, "Maximum number of live claims per session, including unacknowledged ends."),
+  claimsPerSession: bounds(
+    10_000,
+    1,
+    1_000_000,
+    "Maximum number of live claims per session, including unacknowledged ends.",
+  ),
   waitersPerName: bounds(10_000, 1, 1_000_000, "Maximum number of waiting claims per lock or semaphore."),
   semaphores: bounds(100_000, 0, 10_000_000, "Maximum number of persistent semaphores."),
-  rememberedClaims: bounds(500_000, 0, 100_000_000, "Maximum number of ended claims remembered for idempotent retries."),
-  rememberedClaimsPerSession: bounds(1_024, 0, 1_000_000, "Maximum number of ended claims remembered per session."),
+  rememberedClaims: bounds(
+    500_000,
+    0,
+    100_000_000,
+    "Maximum number of ended claims remembered for idempotent retries.",
+  ),
+  rememberedClaimsPerSession: bounds(
+    1_024,
+    0,
+    1_000_000,
+    "Maximum number of ended claims remembered per session.",
+  ),
   tombstones: bounds(10_000, 0, 1_000_000, "Maximum number of ended sessions remembered."),
   tombstoneMs: bounds(3_600_000, 0, 7 * dayMs, "How long an ended session is remembered."),
   metadataBytes: bounds(4_096, 0, 65_536, "Maximum metadata size of one session or claim."),
@@ -83,15 +103,15 @@ export const settingOrder: readonly (readonly [SettingName, SettingName])[] = [
   ["claimsPerSession", "claims"],
 ];
 
-export interface SettingFault {
+export interface SettingError {
   readonly name: SettingName;
   /** The validation message, phrased to follow the setting's name. */
   readonly what: string;
 }
 
 /** Validates the settings for a lock machine version. Returns an empty list if they are valid. */
-export function settingFaults(settings: Settings, version = namesVersion): readonly SettingFault[] {
-  const errors: SettingFault[] = [];
+export function settingErrorsOf(settings: Settings, version = namesVersion): readonly SettingError[] {
+  const errors: SettingError[] = [];
   for (const name of settingNames) {
     const { min } = settingBounds[name];
     const max = name === "ttlMsMax" && version < namesVersion ? dayMs : settingBounds[name].max;

@@ -15,7 +15,7 @@ export function slotsOf(semaphore: Semaphore): readonly number[] {
 }
 
 /** Assigns slots to the permits of a new hold, if it requested them. */
-export function numberPermits(claimed: ClaimedResource): void {
+export function assignSlots(claimed: ClaimedResource): void {
   if (claimed.mode !== "permits" || claimed.slots === undefined) return;
   const { resource, kept } = claimed;
   resource.freeSlots ??= new FreeSlots(slotsOf(resource));

@@ -5,9 +5,9 @@
  */
 import { assert } from "../../base/assert.ts";
 import { advanceCommit } from "./commit.ts";
-import { noteTruncated, noteUnwritten } from "./durability.ts";
+import { markTruncated, markUnwritten } from "./durability.ts";
 import { appendVerified, chainAt, lastIndex, lastIndexWithin, termAt, truncateFrom } from "./log.ts";
-import { noteAppended, noteConfigurationsTruncated } from "./membership.ts";
+import { maybeAdoptConfiguration, truncateConfigurations } from "./membership.ts";
 import { type RaftState, send, trace } from "./state.ts";
 import type { AppendRequest, Echo, Entry, Heartbeat, LogIndex, MemberId, Term } from "./types.ts";
 
@@ -33,10 +33,14 @@ export function handleAppend(state: RaftState, from: MemberId, request: AppendRe
     });
     return;
   }
-  assert(chainAt(state.log, prevLogIndex) === request.prevLogChain, "the logs diverge before a matching entry", {
-    prevLogIndex,
-    from,
-  });
+  assert(
+    chainAt(state.log, prevLogIndex) === request.prevLogChain,
+    "the logs diverge before a matching entry",
+    {
+      prevLogIndex,
+      from,
+    },
+  );
   // Rules 3 and 4.
   for (const entry of entries) acceptEntry(state, entry);
   const matchIndex = prevLogIndex + entries.length;
@@ -56,13 +60,13 @@ function acceptEntry(state: RaftState, entry: Entry): void {
     });
     trace(state, { kind: "truncate", from: entry.index, to: lastIndex(state.log) });
     truncateFrom(state.log, entry.index);
-    noteTruncated(state, entry.index);
-    noteConfigurationsTruncated(state, entry.index);
+    markTruncated(state, entry.index);
+    truncateConfigurations(state, entry.index);
   }
   // Rule 4: append any entries not already in the log.
   appendVerified(state.log, entry);
-  noteUnwritten(state, entry.index);
-  noteAppended(state, entry);
+  markUnwritten(state, entry.index);
+  maybeAdoptConfiguration(state, entry);
   if (state.config.traceReplication) {
     trace(state, { kind: "append", from: entry.index, to: entry.index, term: entry.term });
   }

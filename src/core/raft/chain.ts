@@ -19,13 +19,13 @@ interface RetainedLog {
 }
 
 /** Returns the entry or the boundary at `index`, or undefined if the index is outside the retained log. */
-export function heldAt({ boundary, entries }: RetainedLog, index: LogIndex): LogBoundary | undefined {
+export function retainedAt({ boundary, entries }: RetainedLog, index: LogIndex): LogBoundary | undefined {
   if (index <= boundary.index) return index === boundary.index ? boundary : undefined;
   return entries.at(index - boundary.index - 1);
 }
 
 /** Returns true if both identify the same prefix of the same log. */
-export function isSamePlace(a: LogBoundary | undefined, b: LogBoundary): boolean {
+export function isSamePrefix(a: LogBoundary | undefined, b: LogBoundary): boolean {
   return a?.index === b.index && a.term === b.term && a.time === b.time && a.chain === b.chain;
 }
 

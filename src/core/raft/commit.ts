@@ -6,8 +6,8 @@
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
 import { entryAt, lastIndex, termAt } from "./log.ts";
-import { noteCommitted } from "./membership.ts";
-import { noteMajorityProgress, progressOf } from "./progress.ts";
+import { updateWasMember } from "./membership.ts";
+import { progressOf, recordQuorumProgress } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, trace } from "./state.ts";
 import type { LogIndex, Term } from "./types.ts";
 
@@ -16,7 +16,7 @@ import type { LogIndex, Term } from "./types.ts";
  * disk acknowledges entries, and when the configuration changes.
  */
 export function maybeCommit(state: LeaderState): void {
-  noteMajorityProgress(state);
+  recordQuorumProgress(state);
   const reached = quorumReached(state.configuration, (voter) => progressOf(state, voter).matchIndex);
   if (reached <= state.commitIndex || termAt(state.log, reached) !== state.currentTerm) return;
   advanceCommit(state, reached);
@@ -42,7 +42,7 @@ export function advanceCommit(state: RaftState, index: LogIndex): void {
       state.leading.uncommittedBytes -= entryAt(state.log, i).data.length;
   }
   state.commitIndex = index;
-  noteCommitted(state);
+  updateWasMember(state);
   if (state.config.traceReplication) {
     trace(state, { kind: "commit", index, term: termAt(state.log, index) as Term });
   }

@@ -15,7 +15,7 @@ import {
   isAddresses,
   isJoint,
   isListOfIds,
-  isNamed,
+  isReplica,
   isSameAddresses,
   isVoter,
   jointOf,
@@ -23,7 +23,7 @@ import {
   quorumReached,
   replicasWithout,
   votersMax,
-  withWish,
+  withTargetVoters,
 } from "./configuration.ts";
 import { becomeFollower } from "./election.ts";
 import { appendOwn, handleReconfigured, proposalCapacity } from "./leadership.ts";
@@ -32,7 +32,7 @@ import { isConfigurationCommitted, newestConfiguration } from "./membership.ts";
 import { isReachable, progressOf } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, resetElectionTimer, send } from "./state.ts";
 import { bestTarget } from "./transfer.ts";
-import type { Addresses, ChangeRefusal, ChangeResult, Configuration, LogIndex, MemberId } from "./types.ts";
+import type { Addresses, ChangeRejection, ChangeResult, Configuration, LogIndex, MemberId } from "./types.ts";
 
 /**
  * Starts a membership change to `targetVoters`. `expected` is the configuration index that the caller knows,
@@ -47,14 +47,14 @@ export function changeMembers(
   addresses: Addresses | undefined = state.configuration.addresses,
 ): ChangeResult {
   if (!isLeading(state)) return { kind: "not-leader", leader: state.leader };
-  const reason = changeRefusal(state, targetVoters, expected, addresses);
+  const reason = changeRejectionOf(state, targetVoters, expected, addresses);
   if (reason !== undefined) return { kind: "refused", reason };
   const { configuration } = state;
   const isCancelled = isSameSet(configuration.voters, targetVoters);
   const next = isCancelled
     ? createConfiguration(configuration.voters, addresses)
     : learnersOf({ ...configuration, wished: targetVoters }).length > 0
-      ? withWish(configuration, targetVoters, addresses)
+      ? withTargetVoters(configuration, targetVoters, addresses)
       : jointOf(configuration, targetVoters, addresses);
   appendConfiguration(state, next);
   return { kind: "accepted", index: lastIndex(state.log), term: state.currentTerm };
@@ -64,12 +64,12 @@ export function changeMembers(
  * Returns why the leader would reject this change now, or undefined if it would start it. Has no side
  * effects.
  */
-export function changeRefusal(
+export function changeRejectionOf(
   state: RaftState,
   targetVoters: readonly MemberId[],
   expected: LogIndex,
   addresses: Addresses | undefined = state.configuration.addresses,
-): ChangeRefusal | undefined {
+): ChangeRejection | undefined {
   const { configuration } = state;
   if (targetVoters.length === 0) return "nobody";
   if (!isListOfIds(targetVoters) || (addresses !== undefined && !isAddresses(addresses))) return "no-id";
@@ -125,9 +125,9 @@ function appendConfiguration(state: LeaderState, configuration: Configuration): 
     data: encodeConfiguration(configuration),
   });
   const { departing, progress } = state.leading;
-  for (const member of before) if (!isNamed(configuration, member)) departing.set(member, state.ticks);
+  for (const member of before) if (!isReplica(configuration, member)) departing.set(member, state.ticks);
   for (const member of departing.keys()) {
-    if (!isNamed(configuration, member)) continue;
+    if (!isReplica(configuration, member)) continue;
     // The new configuration re-adds this member. Its process may have stopped since it was removed, so its
     // old progress must not make it count as reachable.
     departing.delete(member);
@@ -185,7 +185,7 @@ function maybeStepDownIfRemoved(state: LeaderState): void {
   if (!isConfigurationCommitted(state)) return;
   const target = leading.transfer?.sent === true ? undefined : bestTarget(state);
   if (target !== undefined) send(state, target, { kind: "timeout-now", term: currentTerm });
-  becomeFollower(state, currentTerm, undefined, "is no member any more");
+  becomeFollower(state, currentTerm, undefined, "removed from the configuration");
   resetElectionTimer(state);
 }
 

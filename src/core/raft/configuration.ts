@@ -7,7 +7,7 @@
  *   stable              only `voters`
  */
 import { assert } from "../../base/assert.ts";
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import type { RaftConfig } from "./options.ts";
 import type { Addresses, Configuration, ConfigurationAt, Entry, MemberAddresses, MemberId } from "./types.ts";
 
@@ -26,7 +26,7 @@ export function createConfiguration(voters: readonly MemberId[], addresses?: Add
 }
 
 /** Returns a configuration with the same voters and a target to move to once its learners have caught up. */
-export function withWish(
+export function withTargetVoters(
   { voters }: Configuration,
   targetVoters: readonly MemberId[],
   addresses?: Addresses,
@@ -44,13 +44,14 @@ export function jointOf(
 }
 
 function sorted(members: readonly MemberId[]): readonly MemberId[] {
-  return [...members].sort(compareText);
+  return [...members].sort(compareStrings);
 }
 
 /** Drops the addresses of non-members and sorts the rest by ID. Throws if the configuration is invalid. */
 function normalize({ addresses, ...members }: Configuration): Configuration {
   const entries = addresses === undefined ? [] : addressEntriesOf(members, addresses);
-  const configuration = entries.length === 0 ? members : { ...members, addresses: Object.fromEntries(entries) };
+  const configuration =
+    entries.length === 0 ? members : { ...members, addresses: Object.fromEntries(entries) };
   const error = validationErrorOf(configuration);
   assert(error === undefined, "a configuration must be valid", { error });
   return configuration;
@@ -95,11 +96,11 @@ function validationErrorOf(configuration: Configuration): string | undefined {
   if (outgoing.length > 0 && wished.length > 0) return "two membership changes in progress";
   for (const set of [voters, outgoing, wished]) {
     if (set.length > votersMax) return `too many voters: ${set.length}`;
-    const isInOrder = set.every((member, i) => i === 0 || compareText(set[i - 1] as MemberId, member) < 0);
+    const isInOrder = set.every((member, i) => i === 0 || compareStrings(set[i - 1] as MemberId, member) < 0);
     if (!isInOrder) return "members are duplicated or out of order";
   }
   for (const member of Object.keys(addresses))
-    if (!isNamed(configuration, member)) return "address for an unknown member";
+    if (!isReplica(configuration, member)) return "address for an unknown member";
   return undefined;
 }
 
@@ -119,7 +120,7 @@ export function isVoterToStay(configuration: Configuration, member: MemberId): b
 }
 
 /** Returns true for a voter or a learner. */
-export function isNamed(configuration: Configuration, member: MemberId): boolean {
+export function isReplica(configuration: Configuration, member: MemberId): boolean {
   return isVoter(configuration, member) || configuration.wished.includes(member);
 }
 
@@ -195,7 +196,7 @@ export function provesMembership(
   { self, since }: RaftConfig,
   { index, configuration }: ConfigurationAt,
 ): boolean {
-  return since === 0 ? isNamed(configuration, self) : index >= since;
+  return since === 0 ? isReplica(configuration, self) : index >= since;
 }
 
 /** Returns the configurations at startup: the snapshot's or the initial one, followed by those in the log. */

@@ -9,7 +9,7 @@ import { isHardStateDurable, isPromiseDurable, type RaftState } from "./state.ts
 import type { Envelope, LogIndex, WriteJob } from "./types.ts";
 
 /** Records that the entry at `index` was appended and must be written. */
-export function noteUnwritten(state: RaftState, index: LogIndex): void {
+export function markUnwritten(state: RaftState, index: LogIndex): void {
   state.unwrittenFrom = Math.min(state.unwrittenFrom, index);
 }
 
@@ -17,7 +17,7 @@ export function noteUnwritten(state: RaftState, index: LogIndex): void {
  * Records that the log was truncated from index `from` on, so those entries no longer count as written or
  * durable.
  */
-export function noteTruncated(state: RaftState, from: LogIndex): void {
+export function markTruncated(state: RaftState, from: LogIndex): void {
   if (from < state.unwrittenFrom) state.truncateOnDisk = Math.min(state.truncateOnDisk ?? from, from);
   state.unwrittenFrom = Math.min(state.unwrittenFrom, from);
   state.durableIndex = Math.min(state.durableIndex, from - 1);
@@ -30,7 +30,7 @@ export function noteTruncated(state: RaftState, from: LogIndex): void {
  * Records that a snapshot replaced the whole log, which now starts after `last`. None of the new log is
  * durable yet.
  */
-export function noteInstalled(state: RaftState, last: LogIndex): void {
+export function markSnapshotInstalled(state: RaftState, last: LogIndex): void {
   state.truncateOnDisk = undefined;
   state.unwrittenFrom = last + 1;
   state.durableIndex = 0;
@@ -50,9 +50,13 @@ export function takeJob(state: RaftState): WriteJob | undefined {
   const truncate = state.truncateOnDisk;
   const snapshot = state.snapshotOnDisk;
   if (hardState === undefined && truncate === undefined && entries.length === 0 && snapshot === undefined) {
-    assert(state.awaitingWrite.length === 0, "no message may wait for a write when there is nothing to write", {
-      held: state.awaitingWrite.length,
-    });
+    assert(
+      state.awaitingWrite.length === 0,
+      "no message may wait for a write when there is nothing to write",
+      {
+        held: state.awaitingWrite.length,
+      },
+    );
     return undefined;
   }
   const jobId = state.nextJobId++;

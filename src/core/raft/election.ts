@@ -214,13 +214,13 @@ function respondToPreVote(state: RaftState, from: MemberId, request: PreVoteRequ
 function preVoteRejectionOf(state: RaftState, from: MemberId, request: PreVoteRequest): string | undefined {
   if (request.nextTerm <= state.currentTerm) return "its term is not newer";
   if (!isUpToDate(state.log, request.lastLogIndex, request.lastLogTerm)) return "its log is older";
-  if (isSticky(state, from, request.hint)) return "a leader lives";
+  if (isSticky(state, from, request.hint)) return "the leader is alive";
   return undefined;
 }
 
 export function handlePreVoteResponse(state: RaftState, from: MemberId, response: PreVoteResponse): void {
   if (response.term > state.currentTerm) {
-    becomeFollower(state, response.term, undefined, "a pre-vote answer showed a higher term");
+    becomeFollower(state, response.term, undefined, "higher term in a pre-vote response");
     return;
   }
   if (state.role !== "pre-candidate" || response.nextTerm !== state.currentTerm + 1) return;
@@ -231,7 +231,7 @@ export function handlePreVoteResponse(state: RaftState, from: MemberId, response
 export function handleVote(state: RaftState, from: MemberId, request: VoteRequest): void {
   if (request.term > state.currentTerm && !request.transfer && isSticky(state, from, request.hint)) {
     if (shouldProbeFirst(state, request.hint)) deferRequest(state, from, request);
-    else traceVote(state, "vote", request.term, from, false, "a leader lives");
+    else traceVote(state, "vote", request.term, from, false, "the leader is alive");
     return;
   }
   respondToVote(state, from, request);
@@ -239,7 +239,7 @@ export function handleVote(state: RaftState, from: MemberId, request: VoteReques
 
 function respondToVote(state: RaftState, from: MemberId, request: VoteRequest): void {
   if (request.term > state.currentTerm) {
-    becomeFollower(state, request.term, undefined, "asked to vote in a higher term");
+    becomeFollower(state, request.term, undefined, "higher term in a vote request");
   }
   const reason = voteRejectionOf(state, from, request);
   const granted = reason === undefined;
@@ -276,13 +276,13 @@ function deferRequest(state: RaftState, from: MemberId, request: PreVoteRequest 
  * Responds to the deferred vote requests, after the host has found the leader's process gone or a tick has
  * passed.
  */
-export function answerDeferred(state: RaftState): void {
+export function respondToDeferred(state: RaftState): void {
   const waiting = state.deferred;
   state.deferred = [];
   for (const { from, request } of waiting) {
     if (request.kind === "pre-vote") respondToPreVote(state, from, request);
     else if (request.term > state.currentTerm && isSticky(state, from, request.hint)) {
-      traceVote(state, "vote", request.term, from, false, "a leader lives");
+      traceVote(state, "vote", request.term, from, false, "the leader is alive");
     } else respondToVote(state, from, request);
   }
 }

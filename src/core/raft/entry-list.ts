@@ -63,7 +63,8 @@ export class EntryList {
   push(entry: Entry): void {
     this.#recent.push(entry);
     // The newest `blockSize` entries stay unpacked, because they are still being sent, written and applied.
-    if (this.#recent.length === 2 * blockSize) this.#blocks.push(packBlock(this.#recent.splice(0, blockSize)));
+    if (this.#recent.length === 2 * blockSize)
+      this.#blocks.push(packBlock(this.#recent.splice(0, blockSize)));
   }
 
   /** Keeps only the first `length` entries. */

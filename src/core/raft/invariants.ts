@@ -30,7 +30,7 @@ import { isLeading, type LeaderState, promisedIndex, type RaftState } from "./st
 import type { ConfigurationAt, LogIndex, MemberId, Role, Term } from "./types.ts";
 
 /** Values captured before an input, for comparison with the state after it. */
-export interface Before {
+export interface InvariantBaseline {
   currentTerm: Term;
   votedFor: MemberId | undefined;
   termLeader: MemberId | undefined;
@@ -41,7 +41,7 @@ export interface Before {
   boundaryIndex: LogIndex;
 }
 
-export function remember(state: RaftState): Before {
+export function captureBaseline(state: RaftState): InvariantBaseline {
   return {
     currentTerm: state.currentTerm,
     votedFor: state.votedFor,
@@ -57,7 +57,7 @@ export function remember(state: RaftState): Before {
 /**
  * Checks invariants 1, 2, 5 and 6: monotonic values have not decreased, and set-once values have not changed.
  */
-export function checkDelta(before: Before, state: RaftState): void {
+export function checkDelta(before: InvariantBaseline, state: RaftState): void {
   assert(state.currentTerm >= before.currentTerm, "currentTerm decreased");
   assert(state.commitIndex >= before.commitIndex, "commitIndex decreased");
   assert(state.lastApplied >= before.lastApplied, "lastApplied decreased");
@@ -80,11 +80,15 @@ export function checkDelta(before: Before, state: RaftState): void {
     }
     if (state.role === "leader" && state.commitIndex > before.commitIndex) {
       const committedTerm = termAt(state.log, state.commitIndex);
-      assert(committedTerm === state.currentTerm, "a leader committed an entry from a previous term by counting replicas (L1)", {
-        commitIndex: state.commitIndex,
-        committedTerm,
-        currentTerm: state.currentTerm,
-      });
+      assert(
+        committedTerm === state.currentTerm,
+        "a leader committed an entry from a previous term by counting replicas (L1)",
+        {
+          commitIndex: state.commitIndex,
+          committedTerm,
+          currentTerm: state.currentTerm,
+        },
+      );
     }
   }
 }

@@ -7,7 +7,7 @@
  * quorum.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
-import { answerDeferred, becomePreCandidate } from "./election.ts";
+import { becomePreCandidate, respondToDeferred } from "./election.ts";
 import { isOwnWriteOlderThan, type RaftState, trace } from "./state.ts";
 import type { MemberId } from "./types.ts";
 
@@ -23,7 +23,7 @@ export function handleLeaderLost(state: RaftState, member: MemberId): void {
   const hint = { leader: member, term: state.currentTerm };
   state.lostLeader = { hint, sinceTick: state.ticks, skipSlot: false };
   trace(state, { kind: "leader-lost", ...hint });
-  answerDeferred(state);
+  respondToDeferred(state);
   maybeCampaignOnHint(state);
 }
 

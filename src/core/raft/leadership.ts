@@ -4,11 +4,11 @@
  */
 import { assert } from "../../base/assert.ts";
 import { maybeCommit } from "./commit.ts";
-import { isNamed, replicasWithout } from "./configuration.ts";
-import { noteUnwritten } from "./durability.ts";
+import { isReplica, replicasWithout } from "./configuration.ts";
+import { markUnwritten } from "./durability.ts";
 import { appendNew, entryAt, lastIndex, lastTime } from "./log.ts";
-import { noteAppended } from "./membership.ts";
-import { createProgress, reachableMajority } from "./progress.ts";
+import { maybeAdoptConfiguration } from "./membership.ts";
+import { createProgress, reachableQuorumIndex } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, trace } from "./state.ts";
 import type { EntryKind, LogIndex, MemberId, ProposeResult } from "./types.ts";
 
@@ -26,7 +26,7 @@ export function startLeading(state: RaftState): void {
     progress: new Map(),
     departing: new Map(formerMembers(state).map((member) => [member, state.ticks])),
     heartbeatElapsed: 0,
-    toldIndex: 0,
+    heartbeatCommitIndex: 0,
     round: 0,
     reads: [],
     majorityIndex: 0,
@@ -51,7 +51,7 @@ export function stopLeading(state: RaftState): void {
 /** Handles a new configuration: starts replicating to new members and recomputes the quorums. */
 export function handleReconfigured(state: LeaderState): void {
   syncProgress(state, lastIndex(state.log) + 1);
-  state.leading.majorityIndex = reachableMajority(state);
+  state.leading.majorityIndex = reachableQuorumIndex(state);
   state.leading.majorityProgressTick = state.ticks;
   maybeCommit(state);
 }
@@ -79,7 +79,7 @@ export function recipientsOf({ configuration, leading, config }: LeaderState): r
  */
 function formerMembers({ configuration, configurations, config }: RaftState): readonly MemberId[] {
   const known = configurations.flatMap((one) => replicasWithout(one.configuration, config.self));
-  return [...new Set(known)].filter((member) => !isNamed(configuration, member));
+  return [...new Set(known)].filter((member) => !isReplica(configuration, member));
 }
 
 // ---- proposals --------------------------------------------------------------------------------------------
@@ -117,8 +117,8 @@ export function appendOwn(
   if (lastIndex(state.log) === state.commitIndex) state.leading.majorityProgressTick = state.ticks;
   const entry = appendNew(state.log, { term: state.currentTerm, ...fields });
   state.leading.uncommittedBytes += entry.data.length;
-  noteUnwritten(state, entry.index);
-  noteAppended(state, entry);
+  markUnwritten(state, entry.index);
+  maybeAdoptConfiguration(state, entry);
   if (state.config.traceReplication) {
     trace(state, { kind: "append", from: entry.index, to: entry.index, term: entry.term });
   }

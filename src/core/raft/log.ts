@@ -3,7 +3,7 @@
  * never waits for the disk. Callers decide when to append and truncate.
  */
 import { assert, present } from "../../base/assert.ts";
-import { chainOf, heldAt } from "./chain.ts";
+import { chainOf, retainedAt } from "./chain.ts";
 import { EntryList } from "./entry-list.ts";
 import type { Entry, EntryKind, LogBoundary, LogIndex, Term } from "./types.ts";
 
@@ -45,11 +45,11 @@ export function lastTime(log: RaftLog): number {
 }
 
 export function termAt(log: RaftLog, index: LogIndex): Term | undefined {
-  return heldAt(log, index)?.term;
+  return retainedAt(log, index)?.term;
 }
 
 export function chainAt(log: RaftLog, index: LogIndex): number {
-  return present(heldAt(log, index), `chain at ${index}`).chain;
+  return present(retainedAt(log, index), `chain at ${index}`).chain;
 }
 
 export function entryAt(log: RaftLog, index: LogIndex): Entry {
@@ -93,7 +93,7 @@ export function truncateFrom(log: RaftLog, from: LogIndex): void {
 
 /** Returns the entry at `index` without its data. Throws if it is not in the log. */
 export function boundaryAt(log: RaftLog, index: LogIndex): LogBoundary {
-  const { term, time, chain } = present(heldAt(log, index), `entry ${index}`);
+  const { term, time, chain } = present(retainedAt(log, index), `entry ${index}`);
   return { index, term, time, chain };
 }
 

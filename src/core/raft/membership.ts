@@ -4,7 +4,7 @@
  * snapshot's does (Raft §4.1; M2, M5, S2). Runs on all members; `conf-change.ts` is the leader's part.
  */
 import { assert, present } from "../../base/assert.ts";
-import { decodeConfiguration, isNamed, isVoter, provesMembership } from "./configuration.ts";
+import { decodeConfiguration, isReplica, isVoter, provesMembership } from "./configuration.ts";
 import { type RaftState, trace } from "./state.ts";
 import type { ConfigurationAt, Entry, LogIndex } from "./types.ts";
 
@@ -14,7 +14,7 @@ export function newestConfiguration({ configurations }: RaftState): Configuratio
 }
 
 /** Called for every appended entry. A configuration entry takes effect immediately. */
-export function noteAppended(state: RaftState, { kind, index, data }: Entry): void {
+export function maybeAdoptConfiguration(state: RaftState, { kind, index, data }: Entry): void {
   if (kind !== "configuration") return;
   assert(
     index > newestConfiguration(state).index,
@@ -25,7 +25,7 @@ export function noteAppended(state: RaftState, { kind, index, data }: Entry): vo
 }
 
 /** Drops the configurations at index `from` and above, after the log was truncated there. */
-export function noteConfigurationsTruncated(state: RaftState, from: LogIndex): void {
+export function truncateConfigurations(state: RaftState, from: LogIndex): void {
   if (newestConfiguration(state).index < from) return;
   setConfigurations(
     state,
@@ -34,12 +34,12 @@ export function noteConfigurationsTruncated(state: RaftState, from: LogIndex): v
 }
 
 /** Adopts the configuration of a snapshot that has replaced the log. */
-export function noteConfigurationInstalled(state: RaftState, installed: ConfigurationAt): void {
+export function installConfiguration(state: RaftState, installed: ConfigurationAt): void {
   setConfigurations(state, [installed]);
 }
 
 /** Drops the configurations older than the one in effect at `index`, once a snapshot includes that index. */
-export function forgetConfigurations(state: RaftState, index: LogIndex): void {
+export function compactConfigurations(state: RaftState, index: LogIndex): void {
   const kept = configurationAt(state, index);
   state.configurations = state.configurations.filter((one) => one.index >= kept.index);
 }
@@ -78,7 +78,7 @@ export function mayCampaign({ configurations, commitIndex, config }: RaftState):
  * Updates `wasMember` after commitIndex has advanced. A member counts as removed only after a committed
  * configuration has included it.
  */
-export function noteCommitted(state: RaftState): void {
+export function updateWasMember(state: RaftState): void {
   if (state.wasMember) return;
   const { configurations, commitIndex, config } = state;
   state.wasMember = configurations.some((one) => one.index <= commitIndex && provesMembership(config, one));
@@ -94,6 +94,6 @@ export function isConfigurationCommitted(state: RaftState): boolean {
  */
 export function isRemoved(state: RaftState): boolean {
   return (
-    state.wasMember && !isNamed(state.configuration, state.config.self) && isConfigurationCommitted(state)
+    state.wasMember && !isReplica(state.configuration, state.config.self) && isConfigurationCommitted(state)
   );
 }

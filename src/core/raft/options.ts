@@ -44,7 +44,7 @@ export const defaultRaftConfig: Omit<RaftConfig, "self"> = {
  * Returns the heartbeat interval of an idle leader: twice the normal one, provided three such intervals fit
  * in an election timeout. Heartbeats are most of an idle cluster's work.
  */
-export function restingHeartbeatTicks({ heartbeatTicks, electionTicks }: RaftConfig): number {
+export function idleHeartbeatTicks({ heartbeatTicks, electionTicks }: RaftConfig): number {
   const ticks = 2 * heartbeatTicks;
   return 3 * ticks <= electionTicks ? ticks : heartbeatTicks;
 }
@@ -56,7 +56,10 @@ export function checkRaftConfig(config: RaftConfig): void {
   assertInteger(config.heartbeatTicks, "heartbeatTicks", 1);
   assertInteger(config.electionTicks, "electionTicks", 1);
   // One lost heartbeat must not cause an election.
-  assert(config.electionTicks > 2 * config.heartbeatTicks, "electionTicks must exceed two heartbeat intervals");
+  assert(
+    config.electionTicks > 2 * config.heartbeatTicks,
+    "electionTicks must exceed two heartbeat intervals",
+  );
   assertInteger(config.appendBytesMax, "appendBytesMax", 1);
   assertInteger(config.inflightMessagesMax, "inflightMessagesMax", 1);
   assertInteger(config.inflightBytesMax, "inflightBytesMax", 1);

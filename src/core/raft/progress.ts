@@ -43,7 +43,7 @@ export function isReachable({ ticks, config }: RaftState, { heardTick }: Progres
  * Records a response's echo, which shows that the follower is reachable and which of the leader's messages it
  * has received.
  */
-export function noteEcho(state: LeaderState, progress: Progress, echo: Echo): void {
+export function recordEcho(state: LeaderState, progress: Progress, echo: Echo): void {
   assert(
     echo.round <= state.leading.round && echo.sentTick <= state.ticks,
     "a response must not echo a message that was never sent",
@@ -55,7 +55,7 @@ export function noteEcho(state: LeaderState, progress: Progress, echo: Echo): vo
   progress.heardTick = state.ticks;
   // This follower's entries count toward the quorum again. Reconnecting is not progress in itself, so
   // `majorityProgressTick` is unchanged.
-  if (!wasReachable) state.leading.majorityIndex = reachableMajority(state);
+  if (!wasReachable) state.leading.majorityIndex = reachableQuorumIndex(state);
 }
 
 // ---- quorum checks ----------------------------------------------------------------------------------------
@@ -64,13 +64,13 @@ export function noteEcho(state: LeaderState, progress: Progress, echo: Echo): vo
 export function reasonToStepDown(state: LeaderState): string | undefined {
   const { electionTicks } = state.config;
   const lastProof = Math.max(quorumSentTick(state), state.leading.sinceTick);
-  if (state.ticks - lastProof > electionTicks) return "no majority answers (check-quorum)";
+  if (state.ticks - lastProof > electionTicks) return "quorum lost (check-quorum)";
   const isWaiting = lastIndex(state.log) > state.commitIndex;
   if (isWaiting && state.ticks - state.leading.majorityProgressTick > stalledTicksMax(state))
-    return "no majority takes more while entries wait";
+    return "replication to a quorum stalled";
   // The followers could still commit the entries already sent, but a leader that cannot write must step down
   // (D6).
-  return isOwnWriteOlderThan(state, 3 * electionTicks) ? "the own disk hangs" : undefined;
+  return isOwnWriteOlderThan(state, 3 * electionTicks) ? "local disk stalled" : undefined;
 }
 
 /**
@@ -80,7 +80,7 @@ export function reasonToStepDown(state: LeaderState): string | undefined {
  */
 function stalledTicksMax(state: LeaderState): number {
   const { electionTicks } = state.config;
-  return isMajorityFetching(state) ? 20 * electionTicks : 3 * electionTicks;
+  return isQuorumFetching(state) ? 20 * electionTicks : 3 * electionTicks;
 }
 
 /**
@@ -97,8 +97,8 @@ export function quorumSentTick(state: LeaderState): number {
  * Records any advance of the quorum's match index. The quorum may have to store many older entries before one
  * from this term can be committed, and that also counts as progress.
  */
-export function noteMajorityProgress(state: LeaderState): void {
-  const reachable = reachableMajority(state);
+export function recordQuorumProgress(state: LeaderState): void {
+  const reachable = reachableQuorumIndex(state);
   if (reachable <= state.leading.majorityIndex) return;
   state.leading.majorityIndex = reachable;
   state.leading.majorityProgressTick = state.ticks;
@@ -108,7 +108,7 @@ export function noteMajorityProgress(state: LeaderState): void {
  * Returns the highest index stored durably on a reachable quorum. Unreachable members do not count, because
  * uncommitted entries need a quorum that responds.
  */
-export function reachableMajority(state: LeaderState): LogIndex {
+export function reachableQuorumIndex(state: LeaderState): LogIndex {
   return quorumReached(state.configuration, (voter) => reachableMatch(state, voter));
 }
 
@@ -118,15 +118,15 @@ function reachableMatch(state: LeaderState, voter: MemberId): LogIndex {
 }
 
 /** Lowers `majorityIndex` to exclude members that have become unreachable. Called on every tick. */
-export function dropSilent(state: LeaderState): void {
-  state.leading.majorityIndex = Math.min(state.leading.majorityIndex, reachableMajority(state));
+export function excludeUnreachable(state: LeaderState): void {
+  state.leading.majorityIndex = Math.min(state.leading.majorityIndex, reachableQuorumIndex(state));
 }
 
 /**
  * Returns true if `majorityIndex` would rise once the reachable followers that are fetching a snapshot had
  * the whole log.
  */
-export function isMajorityFetching(state: LeaderState): boolean {
+export function isQuorumFetching(state: LeaderState): boolean {
   const reachable = quorumReached(state.configuration, (voter) => {
     const progress = progressOf(state, voter);
     const isFetching = progress.mode === "snapshot" && isReachable(state, progress);

@@ -19,10 +19,9 @@
 import { assert, unreachable } from "../../base/assert.ts";
 import { handleAppend, handleHeartbeat } from "./append.ts";
 import { handleOwnDurable } from "./commit.ts";
-import { changeMembers, changeRefusal, dropDeparted, maybeAdvanceChange } from "./conf-change.ts";
+import { changeMembers, changeRejectionOf, dropDeparted, maybeAdvanceChange } from "./conf-change.ts";
 import { finishJob, takeJob } from "./durability.ts";
 import {
-  answerDeferred,
   becomeFollower,
   handleElectionTimeout,
   handlePreVote,
@@ -31,19 +30,20 @@ import {
   handleVote,
   handleVoteDurable,
   handleVoteResponse,
+  respondToDeferred,
 } from "./election.ts";
-import { checkDelta, checkState, remember } from "./invariants.ts";
+import { captureBaseline, checkDelta, checkState } from "./invariants.ts";
 import { handleLeaderLost, maybeCampaignOnHint } from "./leader-lost.ts";
 import { proposalCapacity, propose } from "./leadership.ts";
 import { boundaryAt, lastIndex, lastTime, slice } from "./log.ts";
 import { configurationAt, isRemoved } from "./membership.ts";
-import { restingHeartbeatTicks } from "./options.ts";
-import { dropSilent, quorumSentTick, reasonToStepDown } from "./progress.ts";
+import { idleHeartbeatTicks } from "./options.ts";
+import { excludeUnreachable, quorumSentTick, reasonToStepDown } from "./progress.ts";
 import { registerRead, sendReadRound, takeConfirmedReads } from "./reads.ts";
 import {
   handleAppendResponse,
   handleHeartbeatResponse,
-  noteSnapshotAsked,
+  handleSnapshotRequested,
   sendAppends,
   sendHeartbeats,
 } from "./replication.ts";
@@ -61,7 +61,7 @@ import { type FollowerStatus, followersOf, knownLeader, type RaftStatus, statusO
 import { maybeAbortTransfer, maybeFinishTransfer, startTransfer, type TransferResult } from "./transfer.ts";
 import type {
   Addresses,
-  ChangeRefusal,
+  ChangeRejection,
   ChangeResult,
   ConfigurationAt,
   Entry,
@@ -128,26 +128,26 @@ function step(state: RaftState, from: MemberId, message: Message): void {
  */
 function maybeAdoptTerm(state: RaftState, term: Term): boolean {
   if (term <= state.currentTerm) return false;
-  becomeFollower(state, term, undefined, "an answer showed a higher term");
+  becomeFollower(state, term, undefined, "higher term in a response");
   resetElectionTimer(state);
   return true;
 }
 
 function followLeader(state: RaftState, leader: MemberId, term: Term): void {
   assert(state.role !== "leader" || term > state.currentTerm, "two leaders in one term", { leader, term });
-  becomeFollower(state, term, leader, "heard the leader");
+  becomeFollower(state, term, leader, "message from the leader");
   resetElectionTimer(state);
 }
 
 function tickLeader(state: LeaderState): void {
   maybeAbortTransfer(state);
-  dropSilent(state);
+  excludeUnreachable(state);
   dropDeparted(state);
   const reason = reasonToStepDown(state);
   if (reason !== undefined) return stepDown(state, reason);
   const { leading, config, log } = state;
-  const isIdle = leading.toldIndex === lastIndex(log);
-  const interval = isIdle ? restingHeartbeatTicks(config) : config.heartbeatTicks;
+  const isIdle = leading.heartbeatCommitIndex === lastIndex(log);
+  const interval = isIdle ? idleHeartbeatTicks(config) : config.heartbeatTicks;
   if (++leading.heartbeatElapsed >= interval) sendHeartbeats(state);
 }
 
@@ -174,7 +174,7 @@ export class Raft {
 
   /** Runs an input, then checks the invariants of the new state and of the transition. */
   #guarded<T>(input: () => T): T {
-    const before = remember(this.#state);
+    const before = captureBaseline(this.#state);
     const result = input();
     checkState(this.#state);
     checkDelta(before, this.#state);
@@ -190,7 +190,7 @@ export class Raft {
     return this.#guarded(() => {
       const state = this.#state;
       state.ticks++;
-      answerDeferred(state);
+      respondToDeferred(state);
       if (isLeading(state)) tickLeader(state);
       else tickFollower(state);
       return isLeading(state) || state.outSend.length > 0 || state.outTrace.length > 0;
@@ -239,8 +239,8 @@ export class Raft {
     targetVoters: readonly MemberId[],
     expected: LogIndex,
     addresses?: Addresses,
-  ): ChangeRefusal | undefined {
-    return changeRefusal(this.#state, targetVoters, expected, addresses);
+  ): ChangeRejection | undefined {
+    return changeRejectionOf(this.#state, targetVoters, expected, addresses);
   }
 
   writeDone(jobId: number): void {
@@ -265,10 +265,10 @@ export class Raft {
   }
 
   /** Reports that a follower requested the part of snapshot `index` that starts at byte `offset`. */
-  snapshotAsked(from: MemberId, index: LogIndex, offset: number): void {
+  snapshotRequested(from: MemberId, index: LogIndex, offset: number): void {
     this.#guarded(() => {
       const state = this.#state;
-      if (isLeading(state)) noteSnapshotAsked(state, from, index, offset);
+      if (isLeading(state)) handleSnapshotRequested(state, from, index, offset);
     });
   }
 

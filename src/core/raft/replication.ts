@@ -7,7 +7,7 @@ import { maybeCommit } from "./commit.ts";
 import { isVoter } from "./configuration.ts";
 import { recipientsOf } from "./leadership.ts";
 import { chainAt, lastIndex, lastIndexWithin, slice, termAt } from "./log.ts";
-import { isMajorityFetching, noteEcho, progressOf } from "./progress.ts";
+import { isQuorumFetching, progressOf, recordEcho } from "./progress.ts";
 import { isLeading, type LeaderState, type Progress, type RaftState, send, trace } from "./state.ts";
 import type {
   AppendResponse,
@@ -84,7 +84,7 @@ function nextEcho(state: LeaderState): Echo {
 /** Sends each follower a heartbeat with the commit index, capped at that follower's matchIndex (L13). */
 export function sendHeartbeats(state: LeaderState): void {
   state.leading.heartbeatElapsed = 0;
-  state.leading.toldIndex = state.commitIndex;
+  state.leading.heartbeatCommitIndex = state.commitIndex;
   for (const follower of recipientsOf(state)) {
     const { matchIndex, mode } = progressOf(state, follower);
     if (mode === "snapshot") {
@@ -106,7 +106,7 @@ export function handleAppendResponse(state: RaftState, from: MemberId, response:
   if (!isLeading(state)) return;
   const progress = state.leading.progress.get(from);
   if (progress === undefined) return;
-  noteEcho(state, progress, response.echo);
+  recordEcho(state, progress, response.echo);
   const { result, echo } = response;
   if (result.kind === "matched") handleMatched(state, progress, result.matchIndex);
   // Reordered appends each produce a mismatch. Only the first may decrease nextIndex; otherwise each would
@@ -115,7 +115,9 @@ export function handleAppendResponse(state: RaftState, from: MemberId, response:
 }
 
 function handleMatched(state: LeaderState, progress: Progress, matchIndex: LogIndex): void {
-  assert(matchIndex <= lastIndex(state.log), "a follower's matchIndex exceeds the leader's last index", { matchIndex });
+  assert(matchIndex <= lastIndex(state.log), "a follower's matchIndex exceeds the leader's last index", {
+    matchIndex,
+  });
   progress.probeSent = false;
   while ((progress.inflight[0]?.lastIndex ?? Infinity) <= matchIndex) {
     progress.inflightBytes -= (progress.inflight.shift() as { bytes: number }).bytes;
@@ -160,7 +162,7 @@ export function handleHeartbeatResponse(state: RaftState, from: MemberId, respon
   if (!isLeading(state)) return;
   const progress = state.leading.progress.get(from);
   if (progress === undefined) return;
-  noteEcho(state, progress, response.echo);
+  recordEcho(state, progress, response.echo);
   // Do not send entries to a follower that is, or is about to be, offered a snapshot.
   if (progress.mode === "snapshot" || needsSnapshot(state, progress)) return;
   progress.probeSent = false;
@@ -226,7 +228,12 @@ const restartsMax = 2;
  * restarts suggest a corrupt snapshot that would fail forever, so the follower is then offered the latest
  * one.
  */
-export function noteSnapshotAsked(state: LeaderState, from: MemberId, index: LogIndex, offset: number): void {
+export function handleSnapshotRequested(
+  state: LeaderState,
+  from: MemberId,
+  index: LogIndex,
+  offset: number,
+): void {
   const progress = state.leading.progress.get(from);
   if (progress?.offered?.index !== index) return;
   if (offset === 0 && ++progress.restarts > restartsMax) return setOffer(progress, newestSnapshot(state));
@@ -234,6 +241,6 @@ export function noteSnapshotAsked(state: LeaderState, from: MemberId, index: Log
   progress.fetchedBytes = offset;
   progress.restarts = 0;
   // Learners do not vote, so their snapshot downloads do not count as quorum progress.
-  if (isVoter(state.configuration, from) && isMajorityFetching(state))
+  if (isVoter(state.configuration, from) && isQuorumFetching(state))
     state.leading.majorityProgressTick = state.ticks;
 }

@@ -10,9 +10,9 @@
 import { assert } from "../../base/assert.ts";
 import { sendMatched } from "./append.ts";
 import { advanceCommit } from "./commit.ts";
-import { noteInstalled } from "./durability.ts";
+import { markSnapshotInstalled } from "./durability.ts";
 import { boundaryAt, chainAt, compactTo, lastIndex, resetTo, termAt } from "./log.ts";
-import { forgetConfigurations, noteCommitted, noteConfigurationInstalled } from "./membership.ts";
+import { compactConfigurations, installConfiguration, updateWasMember } from "./membership.ts";
 import { isReachable } from "./progress.ts";
 import { isLeading, type RaftState, send, trace } from "./state.ts";
 import type { ConfigurationAt, LogBoundary, MemberId, SnapshotOffer } from "./types.ts";
@@ -30,12 +30,14 @@ export function handleSnapshotTaken(state: RaftState, last: LogBoundary, mayPin:
   const { snapshot, log } = state;
   // A newer snapshot has been installed in the meantime.
   if (last.index <= (snapshot ?? log.boundary).index) return;
-  assert(chainAt(log, last.index) === last.chain, "the snapshot's chain hash does not match the log", { last });
+  assert(chainAt(log, last.index) === last.chain, "the snapshot's chain hash does not match the log", {
+    last,
+  });
   const written = boundaryAt(log, Math.max(log.boundary.index, state.durableIndex));
   const boundary = lowest([snapshot ?? log.boundary, written, ...(mayPin ? pinned(state) : [])]);
   if (boundary.index > log.boundary.index) compactTo(log, boundary);
   state.snapshot = last;
-  forgetConfigurations(state, last.index);
+  compactConfigurations(state, last.index);
   // An install that has not been persisted yet is recorded together with this snapshot.
   const isInstalled = state.snapshotOnDisk?.isInstalled ?? false;
   state.snapshotOnDisk = { boundary: log.boundary, last, isInstalled };
@@ -89,14 +91,14 @@ export function handleSnapshotFetched(
   // Existing entries may conflict with the committed ones after the snapshot, so discard the entire log (S1,
   // S5).
   resetTo(state.log, last);
-  noteInstalled(state, last.index);
+  markSnapshotInstalled(state, last.index);
   state.snapshot = last;
   state.snapshotOnDisk = { boundary: last, last, isInstalled: true };
   state.commitIndex = last.index;
   state.lastApplied = last.index;
   state.outInstall = last;
-  noteConfigurationInstalled(state, configuration);
-  noteCommitted(state);
+  installConfiguration(state, configuration);
+  updateWasMember(state);
   trace(state, { kind: "install", snapshot: last.index, lost });
 }
 

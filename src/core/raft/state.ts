@@ -109,7 +109,7 @@ export interface Leadership {
   readonly departing: Map<MemberId, number>;
   heartbeatElapsed: number;
   /** commitIndex as of the last heartbeat. */
-  toldIndex: LogIndex;
+  heartbeatCommitIndex: LogIndex;
   /** Number of the current message round. Only the core assigns round numbers, so none is reused (R2). */
   round: number;
   reads: PendingRead[];

@@ -346,7 +346,7 @@ export type ChangeResult =
    */
   | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: Term }
   | { readonly kind: "not-leader"; readonly leader: MemberId | undefined }
-  | { readonly kind: "refused"; readonly reason: ChangeRefusal };
+  | { readonly kind: "refused"; readonly reason: ChangeRejection };
 
 /**
  * Why a membership change was rejected:
@@ -359,7 +359,7 @@ export type ChangeResult =
  * - `too-many`, `no-id`, `nobody`, `twice`: the list is too long, contains an invalid ID or address, is
  *   empty, or contains a duplicate.
  */
-export type ChangeRefusal =
+export type ChangeRejection =
   | "stale"
   | "changing"
   | "not-ready"

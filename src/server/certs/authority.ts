@@ -15,13 +15,20 @@ import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, write
 import { join } from "node:path";
 import { tokenBytes, tokenOf } from "../../api/tokens.ts";
 import { publicKeyBlock, publicPartOf, sequencerKeyOf } from "../../fencing/signature.ts";
-import { CertificateError, certificateBlock, isFor, readPair } from "./folder.ts";
-import { createAuthority, type Issued, issueMember, type MemberNames, memberUri, validFor } from "./issue.ts";
+import { CertificateError, certificateBlock, coversHost, readPair } from "./folder.ts";
+import {
+  createAuthority,
+  type IssuedCertificate,
+  issueMember,
+  type MemberNames,
+  memberUri,
+  validFor,
+} from "./issue.ts";
 
 const authorityDays = 3_650;
 const memberDays = 400;
 
-export interface Renewal {
+export interface CertificateRenewal {
   /** True if this call created the CA. */
   readonly isNew: boolean;
   /** The members whose directories changed, each with the reason. */
@@ -59,7 +66,7 @@ export function renewCertificates(
     readonly isNewAdmin?: boolean;
     readonly isRotating?: boolean;
   },
-): Renewal {
+): CertificateRenewal {
   const clusterName = members[0]?.clusterName ?? "";
   for (const path of [folder, ...members.map(({ id }) => join(folder, id))]) checkNotWritableByOthers(path);
   const opened = openAuthority(folder, members, now);
@@ -68,8 +75,8 @@ export function renewCertificates(
   const { hash, isNewAdmin } = openAdmin(folder, isReplacing);
   const sequencerKey = sequencerKeyOf(authority.key);
   writePublicKeys(folder, authority.certificate, publicPartOf(sequencerKey));
-  const issued: Renewal["issued"][number][] = [];
-  const kept: Renewal["kept"][number][] = [];
+  const issued: CertificateRenewal["issued"][number][] = [];
+  const kept: CertificateRenewal["kept"][number][] = [];
   for (const member of members) {
     const memberDir = join(folder, member.id);
     const before = readCertificate(join(memberDir, "node.crt"));
@@ -123,7 +130,7 @@ function openAuthority(
   folder: string,
   members: readonly MemberNames[],
   now: Date,
-): { readonly authority: Issued; readonly isNew: boolean } {
+): { readonly authority: IssuedCertificate; readonly isNew: boolean } {
   const certificateFile = join(folder, "ca.crt");
   const keyFile = join(folder, "ca.key");
   const certificate = readIfExists(certificateFile);
@@ -132,7 +139,8 @@ function openAuthority(
     return { authority: { certificate, key }, isNew: false };
   if (certificate !== undefined || key !== undefined) {
     const missing = key === undefined ? keyFile : certificateFile;
-    const remedy = "Run this command on the host where the CA was created, or pass another directory with --to to create a new CA";
+    const remedy =
+      "Run this command on the host where the CA was created, or pass another directory with --to to create a new CA";
     throw new CertificateError(missing, "is missing, but the other file of the CA key pair exists", remedy);
   }
   // This host may be a node that has only its own directory. With a new CA, the other members would reject
@@ -214,7 +222,7 @@ function openAdmin(
 function reasonToRenew(
   before: X509Certificate | undefined,
   member: MemberNames,
-  authority: Issued,
+  authority: IssuedCertificate,
   now: Date,
 ): string | undefined {
   if (before === undefined) return "new";
@@ -224,7 +232,7 @@ function reasonToRenew(
   if (now.getTime() > to - (to - from) / 3) return "in the last third of its lifetime";
   const names = before.subjectAltName ?? "";
   const isNamed = names.split(", ").includes(`URI:${memberUri(member)}`);
-  const coversHosts = member.hosts.every((host) => isFor(before, host));
+  const coversHosts = member.hosts.every((host) => coversHost(before, host));
   return isNamed && coversHosts ? undefined : "names changed";
 }
 

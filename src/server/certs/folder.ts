@@ -16,7 +16,7 @@ import { createSecureContext } from "node:tls";
 import { memberUses, publicKeyOf } from "./issue.ts";
 import { memberIn } from "./verify-peer.ts";
 
-export interface Pair {
+export interface CertificatePair {
   /** PEM. The leaf certificate may be followed by the rest of its chain. */
   readonly certificate: string;
   readonly key: string;
@@ -27,9 +27,9 @@ export interface NodeCertificates {
   readonly ca: string;
   /** The earliest expiry among the CAs in `ca`. */
   readonly caExpiresAt: Date;
-  readonly member: Pair;
+  readonly member: CertificatePair;
   /** The certificate presented to clients. */
-  readonly http: Pair;
+  readonly http: CertificatePair;
   /** Hex-encoded SHA-256 of the initial admin token, or undefined if `admin.hash` does not exist. */
   readonly adminHash: string | undefined;
   /** The PEM key that signs sequencers, or undefined if `sequencer.key` does not exist. */
@@ -82,8 +82,13 @@ export function readNodeFolder(
   const named = memberIn(certificate);
   if (named?.clusterName !== self.clusterName || named.id !== self.id) {
     const identity =
-      named === undefined ? "does not identify a member" : `belongs to ${named.id} of cluster ${named.clusterName}`;
-    throw new CertificateError(memberFile, `${identity}, but this node is ${self.id} of cluster ${self.clusterName}`);
+      named === undefined
+        ? "does not identify a member"
+        : `belongs to ${named.id} of cluster ${named.clusterName}`;
+    throw new CertificateError(
+      memberFile,
+      `${identity}, but this node is ${self.id} of cluster ${self.clusterName}`,
+    );
   }
   const uses: readonly string[] = certificate.keyUsage ?? [];
   if (!memberUses.every((use) => uses.includes(use)))
@@ -104,7 +109,7 @@ export function readNodeFolder(
 }
 
 /** Returns the file whose certificate expires first, with its expiry time. */
-export function firstEnd({ caExpiresAt, member, http }: NodeCertificates): {
+export function firstToExpire({ caExpiresAt, member, http }: NodeCertificates): {
   readonly file: "node.crt" | "http.crt" | "ca.crt";
   readonly at: Date;
 } {
@@ -120,10 +125,10 @@ export function firstEnd({ caExpiresAt, member, http }: NodeCertificates): {
  * Returns the names in `http.crt` if they do not cover `host`, in which case clients that connect to `host`
  * reject the certificate.
  */
-export function otherNames({ member, http }: NodeCertificates, host: string): string | undefined {
+export function mismatchedNames({ member, http }: NodeCertificates, host: string): string | undefined {
   if (http === member) return undefined;
   const certificate = new X509Certificate(http.certificate);
-  if (isFor(certificate, host)) return undefined;
+  if (coversHost(certificate, host)) return undefined;
   return certificate.subjectAltName ?? certificate.subject.replaceAll("\n", ", ");
 }
 
@@ -131,7 +136,7 @@ export function otherNames({ member, http }: NodeCertificates, host: string): st
  * Returns true if the certificate is valid for `host`, a DNS name or an IP address. Supports wildcard
  * certificates.
  */
-export function isFor(certificate: X509Certificate, host: string): boolean {
+export function coversHost(certificate: X509Certificate, host: string): boolean {
   return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
@@ -154,7 +159,7 @@ function readAdminHash(file: string): string | undefined {
 }
 
 /** Reads and validates a certificate and its private key. Throws CertificateError. */
-export function readPair(folder: string, name: "node" | "http", now: Date): Pair {
+export function readPair(folder: string, name: "node" | "http", now: Date): CertificatePair {
   const certificateFile = join(folder, `${name}.crt`);
   const keyFile = join(folder, `${name}.key`);
   const certificate = readTextFile(certificateFile);
@@ -167,7 +172,8 @@ export function readPair(folder: string, name: "node" | "http", now: Date): Pair
   } catch {
     throw new CertificateError(keyFile, "is not an unencrypted PEM private key");
   }
-  if (!isMatchingKey) throw new CertificateError(keyFile, `does not match ${name}.crt: one of the two is out of date`);
+  if (!isMatchingKey)
+    throw new CertificateError(keyFile, `does not match ${name}.crt: one of the two is out of date`);
   try {
     // Parses the whole chain and rejects anything too weak for TLS.
     createSecureContext({ cert: certificate, key });
@@ -211,7 +217,11 @@ function readTextFile(file: string): string {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") throw new CertificateError(file, "is missing");
-    throw new CertificateError(file, `cannot be read (${message})`, "Make it readable by the user that runs the node");
+    throw new CertificateError(
+      file,
+      `cannot be read (${message})`,
+      "Make it readable by the user that runs the node",
+    );
   }
 }
 

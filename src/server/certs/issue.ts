@@ -27,7 +27,7 @@ import {
 } from "./der.ts";
 
 /** A certificate and its private key, both PEM-encoded. */
-export interface Issued {
+export interface IssuedCertificate {
   readonly certificate: string;
   readonly key: string;
 }
@@ -45,7 +45,7 @@ export function validFor(days: number, now: Date): Validity {
 }
 
 /** Creates a self-signed CA for the cluster. */
-export function createAuthority(clusterName: string, validity: Validity): Issued {
+export function createAuthority(clusterName: string, validity: Validity): IssuedCertificate {
   const { privateKey, publicKey } = generateKeys();
   const id = keyId(publicKey);
   // Include the key ID, because the old and the new CA need distinct names during a rotation.
@@ -56,7 +56,11 @@ export function createAuthority(clusterName: string, validity: Validity): Issued
     extension("2.5.29.15", bits(Uint8Array.of(0x06), 1), true),
     extension("2.5.29.14", octets(id)),
   ];
-  return signCertificate({ subject: name, issuer: name, validity, publicKey, extensions }, privateKey, privateKey);
+  return signCertificate(
+    { subject: name, issuer: name, validity, publicKey, extensions },
+    privateKey,
+    privateKey,
+  );
 }
 
 export interface MemberNames {
@@ -72,7 +76,11 @@ export function memberUri({ clusterName, id }: Pick<MemberNames, "clusterName" |
 }
 
 /** Issues a member certificate that is valid on both ports, for server and client authentication. */
-export function issueMember(authority: Issued, names: MemberNames, validity: Validity): Issued {
+export function issueMember(
+  authority: IssuedCertificate,
+  names: MemberNames,
+  validity: Validity,
+): IssuedCertificate {
   const { id, hosts } = names;
   return issue(authority, { name: id, uris: [memberUri(names)], hosts, uses: memberUses }, validity);
 }
@@ -80,14 +88,18 @@ export function issueMember(authority: Issued, names: MemberNames, validity: Val
 /** serverAuth and clientAuth (RFC 5280 §4.2.1.12). */
 export const memberUses: readonly string[] = ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"];
 
-export interface Subject {
+export interface CertificateSubject {
   readonly name: string;
   readonly uris: readonly string[];
   readonly hosts: readonly string[];
   readonly uses: readonly string[];
 }
 
-export function issue(authority: Issued, { name, uris, hosts, uses }: Subject, validity: Validity): Issued {
+export function issue(
+  authority: IssuedCertificate,
+  { name, uris, hosts, uses }: CertificateSubject,
+  validity: Validity,
+): IssuedCertificate {
   const signer = new X509Certificate(authority.certificate);
   const { privateKey, publicKey } = generateKeys();
   const extensions = [
@@ -118,7 +130,11 @@ interface CertificateTemplate {
 
 const ecdsaWithSha256 = sequence(objectId("1.2.840.10045.4.3.2"));
 
-function signCertificate(template: CertificateTemplate, signer: KeyObject, key: KeyObject): Issued {
+function signCertificate(
+  template: CertificateTemplate,
+  signer: KeyObject,
+  key: KeyObject,
+): IssuedCertificate {
   const { subject, issuer, validity, publicKey, extensions } = template;
   const serial = randomBytes(16);
   // Keep the serial number positive and free of a leading zero byte.

@@ -6,7 +6,13 @@
 
 import { join } from "node:path";
 import type { Logger } from "../../base/logger.ts";
-import { CertificateError, firstEnd, type NodeCertificates, otherNames, readNodeFolder } from "./folder.ts";
+import {
+  CertificateError,
+  firstToExpire,
+  mismatchedNames,
+  type NodeCertificates,
+  readNodeFolder,
+} from "./folder.ts";
 
 /** The TLS settings of one port. */
 export interface PortTls {
@@ -30,17 +36,17 @@ const expiryWarningDays = 30;
 export class CertificateReloader {
   #current: NodeCertificates;
   readonly #options: ReloaderOptions;
-  readonly #users: ((certificates: NodeCertificates) => void)[] = [];
+  readonly #subscribers: ((certificates: NodeCertificates) => void)[] = [];
   /** The most recent reload error, kept so that it is logged only once. */
-  #keptBecause = "";
+  #lastError = "";
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Throws CertificateError if the initial load fails. */
   constructor(options: ReloaderOptions) {
     this.#options = options;
     this.#current = this.#read();
-    this.#warnOfNames();
-    this.#warnOfEnds();
+    this.#maybeWarnNames();
+    this.#maybeWarnExpiry();
   }
 
   get current(): NodeCertificates {
@@ -53,40 +59,40 @@ export class CertificateReloader {
 
   /** Calls `use` immediately, and again whenever new certificates are loaded. */
   follow(use: (certificates: NodeCertificates) => void): void {
-    this.#users.push(use);
+    this.#subscribers.push(use);
     use(this.#current);
   }
 
   /** Rereads the files and switches to them if they have changed and are valid. */
   reload(): void {
-    this.#warnOfEnds();
+    this.#maybeWarnExpiry();
     let loaded: NodeCertificates;
     try {
       loaded = this.#read();
       this.#checkNames(loaded);
     } catch (error) {
       if (!(error instanceof CertificateError)) throw error;
-      if (error.message !== this.#keptBecause)
+      if (error.message !== this.#lastError)
         this.#options.log("warn", "tls-kept", {
           text: `certificate reload failed, keeping the previous certificates: ${error.message}`,
         });
-      this.#keptBecause = error.message;
+      this.#lastError = error.message;
       return;
     }
-    this.#keptBecause = "";
+    this.#lastError = "";
     if (JSON.stringify(loaded) === JSON.stringify(this.#current)) return;
     this.#current = loaded;
-    for (const use of this.#users) use(loaded);
-    const { file, at } = firstEnd(loaded);
+    for (const use of this.#subscribers) use(loaded);
+    const { file, at } = firstToExpire(loaded);
     this.#options.log("info", "tls-renewed", { expiresAt: at.toISOString(), file });
-    this.#warnOfNames();
+    this.#maybeWarnNames();
   }
 
   /** Throws CertificateError if the current certificate covers this node's host but the new one does not. */
   #checkNames(loaded: NodeCertificates): void {
     const { folder, host } = this.#options;
-    const names = otherNames(loaded, host);
-    if (names === undefined || otherNames(this.#current, host) !== undefined) return;
+    const names = mismatchedNames(loaded, host);
+    if (names === undefined || mismatchedNames(this.#current, host) !== undefined) return;
     throw new CertificateError(
       join(folder, "http.crt"),
       `is valid for ${names}, but clients connect to ${host}`,
@@ -98,17 +104,17 @@ export class CertificateReloader {
    * Logs a warning instead of failing, because a node behind a proxy may not need its own name in the
    * certificate.
    */
-  #warnOfNames(): void {
+  #maybeWarnNames(): void {
     const { folder, host } = this.#options;
-    const names = otherNames(this.#current, host);
+    const names = mismatchedNames(this.#current, host);
     if (names === undefined) return;
     const text = `${join(folder, "http.crt")} is valid for ${names}: clients that connect to ${host}, the address in the cluster file, will reject it. Get a certificate that also covers ${host}`;
     this.#options.log("warn", "tls-names", { text });
   }
 
-  #warnOfEnds(): void {
+  #maybeWarnExpiry(): void {
     const nowMs = Date.now();
-    const { file, at } = firstEnd(this.#current);
+    const { file, at } = firstToExpire(this.#current);
     const remainingMs = at.getTime() - nowMs;
     if (remainingMs > expiryWarningDays * dayMs || nowMs - this.#warnedAtMs < dayMs) return;
     this.#warnedAtMs = nowMs;
@@ -118,7 +124,7 @@ export class CertificateReloader {
   }
 }
 
-const renewalHints: Readonly<Record<ReturnType<typeof firstEnd>["file"], string>> = {
+const renewalHints: Readonly<Record<ReturnType<typeof firstToExpire>["file"], string>> = {
   "node.crt":
     "run `holdfast cert --config FILE` on the host that has ca.key, then copy the node's directory here",
   "http.crt": "get a new certificate from its issuer and install it here with its http.key",

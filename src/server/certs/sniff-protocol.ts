@@ -8,7 +8,11 @@ export const tlsHandshake = 0x16;
  * Calls `decide` once with the first bytes, which remain readable from the socket. Disconnects a client that
  * sends nothing within `timeoutMs`. Socket errors are ignored until then, because they only close the socket.
  */
-export function whenSpoken(socket: Socket, timeoutMs: number, decide: (firstBytes: Buffer) => void): void {
+export function peekFirstBytes(
+  socket: Socket,
+  timeoutMs: number,
+  decide: (firstBytes: Buffer) => void,
+): void {
   const ignore = (): void => undefined;
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   const readable = (): void => {

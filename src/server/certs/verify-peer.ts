@@ -6,25 +6,28 @@
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 
-export type Proof =
+export type PeerVerification =
   | { readonly kind: "member"; readonly name: string; readonly expiresAt: Date }
   | { readonly kind: "refused"; readonly why: string };
 
 /** Verifies the peer of a socket that has completed its handshake. `clusterName` is this node's cluster. */
-export function proofOf(socket: TLSSocket, clusterName: string): Proof {
+export function verifyPeer(socket: TLSSocket, clusterName: string): PeerVerification {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return rejected("it presented no certificate");
   if (socket.isSessionReused()) return rejected("it resumed a TLS session instead of authenticating");
   // Node's types declare this property as an Error, but it is an OpenSSL error code.
-  if (!socket.authorized) return rejected(describeVerifyError(String(socket.authorizationError), certificate));
+  if (!socket.authorized)
+    return rejected(describeVerifyError(String(socket.authorizationError), certificate));
   const named = memberIn(certificate);
   if (named === undefined) return rejected("its certificate does not identify exactly one cluster member");
   if (named.clusterName !== clusterName)
-    return rejected(`its certificate belongs to cluster ${named.clusterName}, but this cluster is ${clusterName}`);
+    return rejected(
+      `its certificate belongs to cluster ${named.clusterName}, but this cluster is ${clusterName}`,
+    );
   return { kind: "member", name: named.id, expiresAt: new Date(certificate.validTo) };
 }
 
-function rejected(why: string): Proof {
+function rejected(why: string): PeerVerification {
   return { kind: "refused", why };
 }
 
@@ -42,7 +45,7 @@ export function memberIn(
 }
 
 /** Both sides log this message, so its wording must not depend on which side reads it. */
-export const ofUnknownAuthority =
+export const unknownAuthorityMessage =
   "its certificate is signed by a CA that is not in the rejecting node's ca.crt";
 
 /** Translates an OpenSSL verification error code into a message. */
@@ -62,7 +65,7 @@ function describeVerifyError(
     case "UNABLE_TO_GET_ISSUER_CERT":
     case "UNABLE_TO_GET_ISSUER_CERT_LOCALLY":
     case "UNABLE_TO_VERIFY_LEAF_SIGNATURE":
-      return ofUnknownAuthority;
+      return unknownAuthorityMessage;
     default:
       return `its certificate cannot be verified (${code})`;
   }

@@ -6,7 +6,7 @@ import { isIP } from "node:net";
 import type { ClusterConfig, HostPort } from "./types.ts";
 
 /** The parsed address, or a suggested fix. */
-export type AddressReading =
+export type AddressParseResult =
   | { readonly kind: "address"; readonly address: HostPort }
   | { readonly kind: "wrong"; readonly right: string };
 
@@ -16,7 +16,7 @@ const formatHint = "use host:port, such as 127.0.0.1:7400";
  * Parses an address. The host is an IPv4 address, a bracketed IPv6 address or a DNS name, and the port is 1
  * to 65535.
  */
-export function readAddress(text: string): AddressReading {
+export function readAddress(text: string): AddressParseResult {
   const scheme = /^[a-z]+:\/\/([^/]*)/i.exec(text);
   if (scheme !== null) return invalid(`use ${scheme[1] === "" ? "host:port" : scheme[1]} without http://`);
   const match = /^(?:\[([^\]]*)\]|([^:]*)):([^:]*)$/.exec(text);
@@ -37,7 +37,7 @@ export function readAddress(text: string): AddressReading {
   return { kind: "address", address: { host, port } };
 }
 
-function invalid(fix: string): AddressReading {
+function invalid(fix: string): AddressParseResult {
   return { kind: "wrong", right: fix };
 }
 
@@ -70,7 +70,7 @@ export function isWildcard(host: string): boolean {
  * Returns the address to bind. If `localhost` resolves to both ::1 and 127.0.0.1, Node binds only the first,
  * and clients that try the other cannot connect.
  */
-export function boundBy(address: HostPort): HostPort {
+export function bindAddressOf(address: HostPort): HostPort {
   return address.host.toLowerCase() === "localhost" ? { ...address, host: "127.0.0.1" } : address;
 }
 
@@ -91,9 +91,10 @@ function canonicalHost(host: string): string {
 const kubernetesSuffix = /^(\.[a-z0-9-]+)?(\.svc)?(\.cluster\.local)?$/;
 
 /** Returns true if `name` is `host` or a more qualified Kubernetes form of it. Both must be lowercase. */
-export function isFormOf(name: string, host: string): boolean {
+export function isHostOrAlias(name: string, host: string): boolean {
   if (name === host) return true;
-  const isLonger = host !== "" && name.startsWith(`${host}.`) && kubernetesSuffix.test(name.slice(host.length));
+  const isLonger =
+    host !== "" && name.startsWith(`${host}.`) && kubernetesSuffix.test(name.slice(host.length));
   return isLonger && /\.svc(\.cluster\.local)?$/.test(name);
 }
 

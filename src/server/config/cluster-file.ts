@@ -19,7 +19,7 @@ import {
   splitPath,
 } from "./schema.ts";
 import type { ClusterConfig, HostPort, MemberConfig } from "./types.ts";
-import { type FieldValue, readValue, type ValueReading } from "./values.ts";
+import { type FieldValue, readValue, type ValueParseResult } from "./values.ts";
 import { type YamlMap, YamlReader, type YamlValue } from "./yaml-source.ts";
 
 /** The inputs from which a configuration is built. */
@@ -66,7 +66,7 @@ export function parseClusterFile(sources: ConfigSources): LoadedConfig {
   if (problems.length > 0) throw toConfigError(problems);
   return {
     config,
-    warnings: [...builder.strangeVariables(), ...warnings],
+    warnings: [...builder.unknownVariableWarnings(), ...warnings],
     values: builder.values,
     origins: builder.origins,
   };
@@ -77,7 +77,7 @@ function readText(path: string): string {
     const bytes = readFileSync(path);
     if (bytes.length > fileBytesMax)
       throw new Error(`its size of ${bytes.length} bytes exceeds the limit of ${fileBytesMax}`);
-    return plainText(bytes);
+    return decodeConfigFile(bytes);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const reason = readErrorMessages.get(code ?? "") ?? message;
@@ -97,7 +97,7 @@ const readErrorMessages: ReadonlyMap<string, string> = new Map([
  * Decodes a UTF-8 or UTF-16 file. Normalizes CR line endings and no-break spaces (pasted from web pages),
  * which YAML does not treat as spaces. Throws if the encoding is invalid.
  */
-export function plainText(bytes: Uint8Array): string {
+export function decodeConfigFile(bytes: Uint8Array): string {
   const [first, second] = bytes;
   const isLittle = first === 0xff && second === 0xfe;
   const isBig = first === 0xfe && second === 0xff;
@@ -141,29 +141,29 @@ class ConfigBuilder {
    */
   #readField(field: Field, inFile: YamlValue | undefined): void {
     const { path, type } = field;
-    if ("fallback" in type) this.#take(path, { kind: "value", value: type.fallback }, { kind: "default" });
-    if (inFile !== undefined) this.#takeScalar(path, type, inFile);
+    if ("fallback" in type) this.#assign(path, { kind: "value", value: type.fallback }, { kind: "default" });
+    if (inFile !== undefined) this.#assignScalar(path, type, inFile);
     const name = environmentName(path);
     const variable = this.#sources.environment[name];
     if (variable !== undefined && variable !== "") {
-      this.#take(path, readValue(type, variable), { kind: "environment", name });
+      this.#assign(path, readValue(type, variable), { kind: "environment", name });
     }
     const flag = this.#sources.flags.get(path);
     if (flag !== undefined) {
-      this.#take(path, readValue(type, flag), { kind: "flag", name: `--set ${path}` });
+      this.#assign(path, readValue(type, flag), { kind: "flag", name: `--set ${path}` });
     }
     if (type.kind === "name" && inFile === undefined && !this.origins.has(path)) {
       this.#reader.report(this.#reader.top.origin, path, "is missing", "add it");
     }
   }
 
-  #takeScalar(path: string, type: Field["type"], value: YamlValue): FieldValue | undefined {
+  #assignScalar(path: string, type: Field["type"], value: YamlValue): FieldValue | undefined {
     const raw = this.#reader.scalar(value, path);
     if (raw === undefined) return undefined;
-    return this.#take(path, readValue(type, raw, this.#reader.spelling(value)), value.origin);
+    return this.#assign(path, readValue(type, raw, this.#reader.spelling(value)), value.origin);
   }
 
-  #take(path: string, result: ValueReading, origin: Origin): FieldValue | undefined {
+  #assign(path: string, result: ValueParseResult, origin: Origin): FieldValue | undefined {
     if (result.kind === "wrong") {
       this.#reader.report(origin, path, result.what, result.right);
       return undefined;
@@ -183,7 +183,12 @@ class ConfigBuilder {
     const items = this.#reader.list(value, "members");
     if (items === undefined) return [];
     if (items.length === 0 || items.length > membersMax) {
-      this.#reader.report(value.origin, "members", `must have 1 to ${membersMax} entries, got ${items.length}`, fix);
+      this.#reader.report(
+        value.origin,
+        "members",
+        `must have 1 to ${membersMax} entries, got ${items.length}`,
+        fix,
+      );
     }
     return items.flatMap((item, index) => this.#readMember(item, `members[${index}]`) ?? []);
   }
@@ -204,7 +209,7 @@ class ConfigBuilder {
       this.#reader.report(map.origin, full, "is missing", fix);
       return undefined;
     }
-    return this.#takeScalar(full, { kind: key === "id" ? "name" : "address" }, value);
+    return this.#assignScalar(full, { kind: key === "id" ? "name" : "address" }, value);
   }
 
   checkFlags(): void {
@@ -212,7 +217,8 @@ class ConfigBuilder {
     for (const name of this.#sources.flags.keys()) {
       if (paths.includes(name)) continue;
       const suggestion = closest(name, paths);
-      const fix = suggestion === undefined ? "see the keys in cluster.example.yaml" : `did you mean ${suggestion}?`;
+      const fix =
+        suggestion === undefined ? "see the keys in cluster.example.yaml" : `did you mean ${suggestion}?`;
       const origin: Origin = { kind: "flag", name: `--set ${name}` };
       this.#reader.report(origin, name, "is not a cluster file key", fix);
     }
@@ -222,13 +228,15 @@ class ConfigBuilder {
    * Returns warnings for unknown environment variables, because a misspelled one is silently ignored. They
    * are not errors, because the platform may set such names itself.
    */
-  strangeVariables(): readonly string[] {
+  unknownVariableWarnings(): readonly string[] {
     const names = fields.map(({ path }) => environmentName(path));
     const prefixes = groupNames.map((name) => `${environmentName(name)}_`);
     return Object.keys(this.#sources.environment).flatMap((name) => {
       if (names.includes(name) || !prefixes.some((prefix) => name.startsWith(prefix))) return [];
       const suggestion = closest(name, names);
-      return [`${name} is unknown and has no effect${suggestion === undefined ? "" : `: did you mean ${suggestion}?`}`];
+      return [
+        `${name} is unknown and has no effect${suggestion === undefined ? "" : `: did you mean ${suggestion}?`}`,
+      ];
     });
   }
 

@@ -39,7 +39,7 @@ export function clusterFileSchema(): JsonSchema {
 }
 
 /** Returns the schema as formatted JSON, as it is printed and published. */
-export function clusterFileSchemaText(): string {
+export function formatClusterFileSchema(): string {
   return `${JSON.stringify(clusterFileSchema(), undefined, 2)}\n`;
 }
 

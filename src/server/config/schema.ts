@@ -74,12 +74,12 @@ export const fields: readonly Field[] = [
   ...group(
     "timing",
     {
-      tickMs: [5, 1000, "Tick interval. The heartbeat interval and the election timeout must be multiples of it."],
-      heartbeatMs: [
+      tickMs: [
         5,
         1000,
-        "Interval between leader heartbeats. Doubled while the cluster is idle.",
+        "Tick interval. The heartbeat interval and the election timeout must be multiples of it.",
       ],
+      heartbeatMs: [5, 1000, "Interval between leader heartbeats. Doubled while the cluster is idle."],
       // The peer handshake timeout in `server.ts` must stay above this maximum.
       electionTimeoutMs: [
         15,

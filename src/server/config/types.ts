@@ -1,5 +1,5 @@
 /** The types and defaults of a parsed cluster file. `cluster-file.ts` does the parsing and validation. */
-import type { Role } from "../../api/access.ts";
+import type { AccessRole } from "../../api/access.ts";
 import type { Settings } from "../../core/locks/settings.ts";
 
 export interface HostPort {
@@ -41,7 +41,7 @@ export interface ClusterConfig {
     /** Whether both ports also accept plaintext connections, while a running cluster migrates to TLS. */
     readonly plain: boolean;
     /** The role of callers without a token. Defaults to `none` if `tls` is set, otherwise `admin`. */
-    readonly anonymous: Role | undefined;
+    readonly anonymous: AccessRole | undefined;
   };
 }
 
@@ -78,6 +78,6 @@ export const defaultNode: NodeConfig = {
 };
 
 /** Returns the role of callers without a token. */
-export function anonymousRole({ tls, anonymous }: ClusterConfig["security"]): Role {
+export function anonymousRole({ tls, anonymous }: ClusterConfig["security"]): AccessRole {
   return anonymous ?? (tls === undefined ? "admin" : "none");
 }

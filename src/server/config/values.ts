@@ -10,7 +10,7 @@ import type { HostPort } from "./types.ts";
 
 export type FieldValue = number | boolean | string | HostPort | readonly string[];
 
-export type ValueReading =
+export type ValueParseResult =
   | { readonly kind: "value"; readonly value: FieldValue }
   | { readonly kind: "wrong"; readonly what: string; readonly right: string };
 
@@ -25,7 +25,7 @@ export function readValue(
   type: FieldType,
   raw: string | number | boolean,
   spelling = String(raw),
-): ValueReading {
+): ValueParseResult {
   switch (type.kind) {
     case "integer":
       return /^-?\d+$/.test(String(raw)) ? inRange(type, Number(raw)) : notInteger(type, raw);
@@ -47,7 +47,10 @@ export function readValue(
       if (typeof raw !== "string")
         return invalid(`must be a path, got ${spelling}`, `put it in quotes: "${spelling}"`);
       if (/^[^\p{Cc}]+$/u.test(raw)) return { kind: "value", value: raw };
-      return invalid(`must be a path, got ${describeValue(raw)}`, "use a file or directory name, such as tls");
+      return invalid(
+        `must be a path, got ${describeValue(raw)}`,
+        "use a file or directory name, such as tls",
+      );
     case "name":
       return readName(raw, spelling);
     default:
@@ -55,22 +58,22 @@ export function readValue(
   }
 }
 
-function readAddressValue(raw: string | number | boolean): ValueReading {
+function readAddressValue(raw: string | number | boolean): ValueParseResult {
   const result = readAddress(String(raw));
   if (result.kind === "wrong") return invalid(`must be an address, got ${describeValue(raw)}`, result.right);
   return { kind: "value", value: result.address };
 }
 
-function readHosts(text: string): ValueReading {
+function readHosts(text: string): ValueParseResult {
   const hosts = text.trim() === "" ? [] : text.split(",").map((host) => host.trim());
   const invalidHost = hosts.find((host) => !isHostName(host));
   if (invalidHost === undefined) return { kind: "value", value: hosts };
-  const fix = "omit the scheme and port, as in \"locks.example, locks.internal\"";
+  const fix = 'omit the scheme and port, as in "locks.example, locks.internal"';
   return invalid(`must be host names, got ${describeValue(text)}`, fix);
 }
 
 /** Parses a name. One that YAML reads as a number must be quoted to keep its spelling. */
-function readName(raw: string | number | boolean, spelling: string): ValueReading {
+function readName(raw: string | number | boolean, spelling: string): ValueParseResult {
   if (typeof raw !== "string")
     return invalid(`must be a string, got the ${typeof raw} ${spelling}`, `put it in quotes: "${spelling}"`);
   if (namePattern.test(raw)) return { kind: "value", value: raw };
@@ -79,7 +82,7 @@ function readName(raw: string | number | boolean, spelling: string): ValueReadin
 
 type IntegerType = Extract<FieldType, { kind: "integer" }>;
 
-function inRange(type: IntegerType, value: number): ValueReading {
+function inRange(type: IntegerType, value: number): ValueParseResult {
   const { min, max } = type;
   if (!Number.isSafeInteger(value)) return notInteger(type, value);
   if (value >= min && value <= max) return { kind: "value", value: value === 0 ? 0 : value };
@@ -87,7 +90,7 @@ function inRange(type: IntegerType, value: number): ValueReading {
   return invalid(`must be between ${min} and ${max} ${type.unit}, got ${value}`, fix);
 }
 
-function notInteger(type: IntegerType, raw: string | number | boolean): ValueReading {
+function notInteger(type: IntegerType, raw: string | number | boolean): ValueParseResult {
   const intended = typeof raw === "string" ? guessNumber(type, raw) : undefined;
   const fix = intended === undefined ? `use a number from ${type.min} to ${type.max}` : `use ${intended}`;
   const unit = type.unit === "count" ? "" : ` of ${type.unit}`;
@@ -106,6 +109,6 @@ function describeValue(raw: string | number | boolean): string {
   return `the string ${JSON.stringify(raw.length > 60 ? `${raw.slice(0, 60)}…` : raw)}`;
 }
 
-function invalid(what: string, fix: string): ValueReading {
+function invalid(what: string, fix: string): ValueParseResult {
   return { kind: "wrong", what, right: fix };
 }

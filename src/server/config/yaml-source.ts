@@ -49,25 +49,25 @@ export class YamlReader {
    * True if lines are indented with tabs. The parser then guesses the structure, so other errors in the file
    * are unreliable.
    */
-  #isTabbed = false;
+  #hasTabIndent = false;
 
   constructor(options: YamlOptions) {
     this.#options = options;
     const parsing = { lineCounter: this.#lines, prettyErrors: false, strict: true, merge: false };
     this.#document = parseDocument(options.text, parsing);
     const { errors, warnings, contents } = this.#document;
-    const firstTab = errors.find((error) => this.#isTab(error))?.pos[0] ?? Infinity;
+    const firstTab = errors.find((error) => this.#isTabError(error))?.pos[0] ?? Infinity;
     for (const error of [...errors, ...warnings]) {
       const { message, pos, code } = error;
       const at = this.#at(pos[0]);
-      if (this.#isTab(error)) this.report(at, "", "tabs are not allowed as indentation", "use spaces");
+      if (this.#isTabError(error)) this.report(at, "", "tabs are not allowed as indentation", "use spaces");
       else if (pos[0] < firstTab) {
         const fix = code === "DUPLICATE_KEY" ? "remove the duplicate key" : "fix the YAML syntax";
         const what = message.replace(/\s+/g, " ").trim();
         this.report(at, "", what.charAt(0).toLowerCase() + what.slice(1), fix);
       }
     }
-    this.#isTabbed = firstTab < Infinity;
+    this.#hasTabIndent = firstTab < Infinity;
     const root = { node: contents, origin: this.#at(contents?.range[0] ?? 0) };
     this.top = this.map(root, "", options.topKeys) ?? { origin: root.origin, values: new Map() };
   }
@@ -76,14 +76,14 @@ export class YamlReader {
    * Detects a tab indentation error. The parser uses different error codes depending on what precedes the
    * tab.
    */
-  #isTab({ code, pos }: YAMLError): boolean {
+  #isTabError({ code, pos }: YAMLError): boolean {
     if (code === "TAB_AS_INDENT") return true;
     const start = this.#lines.lineStarts[this.#lines.linePos(pos[0]).line - 1];
     return code === "BAD_INDENT" && /^ *\t/.test(this.#options.text.slice(start));
   }
 
   report(origin: Origin, path: string, what: string, fix: string): void {
-    if (this.#isTabbed && origin.kind === "file") return;
+    if (this.#hasTabIndent && origin.kind === "file") return;
     this.problems.push({ origin, path, what, right: fix });
   }
 

@@ -16,7 +16,7 @@ import {
 import type { Distribution } from "./distribution.ts";
 
 /** The position of an entry in the log. */
-export interface Place {
+export interface AppliedEntryId {
   readonly index: number;
   readonly term: number;
 }
@@ -53,7 +53,7 @@ export class AppliedCounts {
   readonly #waitSeconds: Distribution;
   readonly #holdSeconds: Distribution;
   /** The last entry that was in the log when this process started. */
-  #found: Place = { index: 0, term: 0 };
+  #lastAtStartup: AppliedEntryId = { index: 0, term: 0 };
   /**
    * The number of live sessions before the next entry. Expirations appear in no outcome, so they are derived
    * from the change in this count.
@@ -70,8 +70,8 @@ export class AppliedCounts {
    * Must be called before the first entry is applied, with the last entry on disk and the current number of
    * sessions.
    */
-  noteStart(lastAtStartup: Place, sessions: number): void {
-    this.#found = lastAtStartup;
+  noteStart(lastAtStartup: AppliedEntryId, sessions: number): void {
+    this.#lastAtStartup = lastAtStartup;
     this.#sessions = sessions;
   }
 
@@ -85,7 +85,7 @@ export class AppliedCounts {
 
   /** Counts one applied entry. `state` is the state immediately after it. */
   noteApplied(
-    { index, term }: Place,
+    { index, term }: AppliedEntryId,
     outcome: Outcome,
     changes: readonly ClaimChange[],
     state: Readonly<LockState>,
@@ -94,7 +94,7 @@ export class AppliedCounts {
     const after = countSessions(state);
     this.#sessions = after;
     // Skip replayed entries. An entry with a higher term replaced an uncommitted one, so it is new.
-    if (index <= this.#found.index && term <= this.#found.term) return;
+    if (index <= this.#lastAtStartup.index && term <= this.#lastAtStartup.term) return;
     this.#noteSessions(before, after, outcome, index);
     for (const { claim, state: became } of changes) {
       if (became === "held") this.#noteHeld(claim, index);

@@ -4,7 +4,7 @@
  */
 
 /** One line of the Prometheus text format: `name{labels} value`. */
-export interface Sample {
+export interface MetricSample {
   readonly metricName: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
@@ -34,7 +34,7 @@ export class Distribution {
     return this.#cells.subarray(0, -1).reduce((sum, cell) => sum + cell, 0);
   }
 
-  samples(name: string, labels: Sample["labels"] = {}): readonly Sample[] {
+  samples(name: string, labels: MetricSample["labels"] = {}): readonly MetricSample[] {
     let count = 0;
     const buckets = [...this.#bounds.map(String), "+Inf"].map((le, cell) => {
       count += this.#cells[cell] as number;
@@ -70,7 +70,7 @@ export class Distributions {
     return [...this.#parts].map(([result, { count }]) => [result, count]);
   }
 
-  samples(name: string): readonly Sample[] {
+  samples(name: string): readonly MetricSample[] {
     return [...this.#parts].flatMap(([result, part]) => part.samples(name, { result }));
   }
 }

@@ -10,8 +10,8 @@ import type { ClaimChange, LockState } from "../../core/locks/records.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
 import type { MemberStatus, NodeStatus } from "../node/contract.ts";
 import type { NodeEvent, Timings } from "../node/host.ts";
-import { AppliedCounts, type Place } from "./applied.ts";
-import { catalogue, type MetricEntry, type MetricName, metricPrefix } from "./catalogue.ts";
+import { AppliedCounts, type AppliedEntryId } from "./applied.ts";
+import { type MetricEntry, type MetricName, metricCatalog, metricPrefix } from "./catalog.ts";
 import { Distribution, Distributions } from "./distribution.ts";
 
 /** The gauge values of the process, read at scrape time. */
@@ -38,7 +38,7 @@ export interface Gauges {
 export interface MetricsOptions {
   readonly version: string;
   /** Returns the current gauge values, or undefined until the node has joined a cluster. */
-  look(): Gauges | undefined;
+  readGauges(): Gauges | undefined;
 }
 
 export function createMetrics(options: MetricsOptions): Metrics {
@@ -89,21 +89,21 @@ export class Metrics implements Timings {
    * Response counts by route and status. They are copied to the counters at scrape time, so that requests do
    * not pay for label hashing.
    */
-  readonly #answers = new Map<string, Map<number, number>>();
-  readonly #answerMs = new Map<string, number>();
+  readonly #responses = new Map<string, Map<number, number>>();
+  readonly #responseMs = new Map<string, number>();
   readonly #problems = new Map<string, number>(errorCodes.map((code) => [code, 0]));
   /** Histogram of tick delays, in microseconds. */
   readonly #delay = createHistogram();
   /** The delay quantiles of the previous window. */
-  #delaysBefore: readonly number[] = [];
+  #previousDelays: readonly number[] = [];
   #delaySinceMs = performance.now();
-  readonly #collections: PerformanceObserver;
+  readonly #gcObserver: PerformanceObserver;
   /** Total garbage collection time in milliseconds. May briefly lag behind the latest collection. */
   gcMs = 0;
 
   constructor(options: MetricsOptions) {
     this.#options = options;
-    for (const [name, entry] of Object.entries(catalogue) as [MetricName, MetricEntry][])
+    for (const [name, entry] of Object.entries(metricCatalog) as [MetricName, MetricEntry][])
       this.#register(name, entry);
     this.#writeSeconds = this.#distribution("storage_write_seconds");
     this.#writeEntries = this.#distribution("storage_write_entries");
@@ -114,14 +114,14 @@ export class Metrics implements Timings {
       this.#distribution("claim_wait_seconds"),
       this.#distribution("claim_hold_seconds"),
     );
-    this.#collections = new PerformanceObserver((list) => {
+    this.#gcObserver = new PerformanceObserver((list) => {
       for (const entry of list.getEntries()) {
         const { kind = 0 } = (entry as NodeGCEntry).detail ?? {};
         this.gcMs += entry.duration;
         this.#count("gc_seconds_total", { kind: gcKinds[kind] ?? "other" }, entry.duration / 1_000);
       }
     });
-    this.#collections.observe({ entryTypes: ["gc"] });
+    this.#gcObserver.observe({ entryTypes: ["gc"] });
     for (const [name, label, values] of zeroInitialized)
       for (const value of values) this.#count(name, { [label]: value }, 0);
     this.#set("build_info", 1, { version: options.version, node: process.version });
@@ -141,12 +141,12 @@ export class Metrics implements Timings {
   }
 
   #distribution(name: MetricName): Distribution {
-    const { buckets = [] }: MetricEntry = catalogue[name];
+    const { buckets = [] }: MetricEntry = metricCatalog[name];
     return this.#publish(name, new Distribution(buckets));
   }
 
   #distributions(name: MetricName, defaultResult: string): Distributions {
-    const { buckets = [] }: MetricEntry = catalogue[name];
+    const { buckets = [] }: MetricEntry = metricCatalog[name];
     return this.#publish(name, new Distributions(buckets, defaultResult));
   }
 
@@ -155,7 +155,7 @@ export class Metrics implements Timings {
    * needs only `name` and `get`.
    */
   #publish<D extends Distribution | Distributions>(name: MetricName, distribution: D): D {
-    const { help } = catalogue[name];
+    const { help } = metricCatalog[name];
     const full = metricPrefix + name;
     const metric = {
       name: full,
@@ -178,7 +178,7 @@ export class Metrics implements Timings {
   }
 
   /** Sets a counter to a total that is accumulated elsewhere. */
-  #sum(name: MetricName, value: number, labels: Readonly<Record<string, string>> = {}): void {
+  #setTotal(name: MetricName, value: number, labels: Readonly<Record<string, string>> = {}): void {
     const counter = this.#counters.get(name);
     counter?.remove(labels);
     counter?.inc(labels, value);
@@ -190,65 +190,66 @@ export class Metrics implements Timings {
 
   /** Returns all metrics in the Prometheus text format. */
   async text(): Promise<string> {
-    this.#lookAtProcess();
-    this.#lookAtAnswers();
-    this.#lookAtApplied();
-    const gauges = this.#options.look();
-    if (gauges !== undefined) this.#lookAtNode(gauges);
+    this.#collectProcess();
+    this.#collectResponses();
+    this.#collectApplied();
+    const gauges = this.#options.readGauges();
+    if (gauges !== undefined) this.#collectNode(gauges);
     return this.#registry.metrics();
   }
 
-  #lookAtProcess(): void {
+  #collectProcess(): void {
     const { user, system } = process.cpuUsage();
-    this.#sum("cpu_seconds_total", user / 1e6, { mode: "user" });
-    this.#sum("cpu_seconds_total", system / 1e6, { mode: "system" });
+    this.#setTotal("cpu_seconds_total", user / 1e6, { mode: "user" });
+    this.#setTotal("cpu_seconds_total", system / 1e6, { mode: "system" });
     const { rss, heapUsed } = process.memoryUsage();
     this.#set("resident_memory_bytes", rss);
     this.#set("heap_used_bytes", heapUsed);
-    this.#lookAtDelay();
+    this.#collectDelay();
   }
 
   /**
    * Publishes the event loop delay. A frequent scraper must not hide a stall from an infrequent one, so each
    * window lasts at least 30 seconds and is still reported during the next window.
    */
-  #lookAtDelay(): void {
+  #collectDelay(): void {
     const delay = this.#delay;
     const measured = [delay.percentile(50), delay.percentile(99), delay.max].map(
       (late) => late * microsecond,
     );
     for (const [i, quantile] of ["0.5", "0.99", "1"].entries()) {
-      const worst = Math.max(measured[i] ?? 0, this.#delaysBefore[i] ?? 0);
+      const worst = Math.max(measured[i] ?? 0, this.#previousDelays[i] ?? 0);
       this.#set("event_loop_delay_seconds", worst, { quantile });
     }
     if (performance.now() - this.#delaySinceMs < delayWindowMs) return;
-    this.#delaysBefore = measured;
+    this.#previousDelays = measured;
     this.#delaySinceMs = performance.now();
     delay.reset();
   }
 
-  #lookAtAnswers(): void {
-    for (const [route, byStatus] of this.#answers)
+  #collectResponses(): void {
+    for (const [route, byStatus] of this.#responses)
       for (const [status, count] of byStatus)
-        this.#sum("http_requests_total", count, { route, status: String(status) });
-    for (const [route, ms] of this.#answerMs) this.#sum("http_request_seconds_total", ms / 1_000, { route });
-    for (const [code, count] of this.#problems) this.#sum("http_problems_total", count, { code });
+        this.#setTotal("http_requests_total", count, { route, status: String(status) });
+    for (const [route, ms] of this.#responseMs)
+      this.#setTotal("http_request_seconds_total", ms / 1_000, { route });
+    for (const [code, count] of this.#problems) this.#setTotal("http_problems_total", count, { code });
     for (const [result, count] of this.#proposalSeconds.counts())
-      this.#sum("raft_proposals_total", count, { result });
+      this.#setTotal("raft_proposals_total", count, { result });
     for (const [result, count] of this.#readSeconds.counts())
-      this.#sum("raft_reads_total", count, { result });
+      this.#setTotal("raft_reads_total", count, { result });
   }
 
-  #lookAtApplied(): void {
+  #collectApplied(): void {
     const { granted, holdsEnded, waitsEnded, sessionsEnded, sessionsOpened } = this.#applied;
-    this.#sum("sessions_opened_total", sessionsOpened);
-    for (const [reason, count] of sessionsEnded) this.#sum("sessions_ended_total", count, { reason });
-    for (const [mode, count] of granted) this.#sum("claims_granted_total", count, { mode });
-    for (const [reason, count] of holdsEnded) this.#sum("holds_ended_total", count, { reason });
-    for (const [reason, count] of waitsEnded) this.#sum("waits_ended_total", count, { reason });
+    this.#setTotal("sessions_opened_total", sessionsOpened);
+    for (const [reason, count] of sessionsEnded) this.#setTotal("sessions_ended_total", count, { reason });
+    for (const [mode, count] of granted) this.#setTotal("claims_granted_total", count, { mode });
+    for (const [reason, count] of holdsEnded) this.#setTotal("holds_ended_total", count, { reason });
+    for (const [reason, count] of waitsEnded) this.#setTotal("waits_ended_total", count, { reason });
   }
 
-  #lookAtNode(gauges: Gauges): void {
+  #collectNode(gauges: Gauges): void {
     const { status } = gauges;
     const isLeader = status.role === "leader";
     this.#set("raft_term", status.term);
@@ -274,7 +275,7 @@ export class Metrics implements Timings {
     this.#set("raft_quiet_seconds", secondsOf(status.quietMs));
     // Membership changes, so remove the old per-member series before setting the current ones.
     for (const [name, gauge] of this.#gauges) if (name.startsWith("raft_peer_")) gauge.reset();
-    for (const member of members) if (member.name !== status.name) this.#lookAtPeer(member, status);
+    for (const member of members) if (member.name !== status.name) this.#collectPeer(member, status);
     this.#set("sessions", gauges.sessions);
     this.#set("claims", gauges.claimsHeld, { state: "held" });
     this.#set("claims", gauges.claimsWaiting, { state: "waiting" });
@@ -292,7 +293,7 @@ export class Metrics implements Timings {
   }
 
   /** Publishes the metrics of one peer. Values that only the leader knows are omitted on other nodes. */
-  #lookAtPeer(peer: MemberStatus, { role, lastIndex }: NodeStatus): void {
+  #collectPeer(peer: MemberStatus, { role, lastIndex }: NodeStatus): void {
     const { name: member, matchIndex, inflightAppends, inflightBytes, roundTripMs, lastContactMs } = peer;
     this.#set("raft_peer_up", Number(peer.state === "up"), { member });
     this.#set("raft_peer_contact_seconds", secondsOf(lastContactMs), { member });
@@ -352,10 +353,10 @@ export class Metrics implements Timings {
     this.#writeEntries.observe(entries);
   }
 
-  noteAnswer(route: string, status: number, ms: number): void {
-    const byStatus = this.#answers.get(route) ?? new Map<number, number>();
-    this.#answers.set(route, byStatus.set(status, (byStatus.get(status) ?? 0) + 1));
-    this.#answerMs.set(route, (this.#answerMs.get(route) ?? 0) + ms);
+  noteResponse(route: string, status: number, ms: number): void {
+    const byStatus = this.#responses.get(route) ?? new Map<number, number>();
+    this.#responses.set(route, byStatus.set(status, (byStatus.get(status) ?? 0) + 1));
+    this.#responseMs.set(route, (this.#responseMs.get(route) ?? 0) + ms);
   }
 
   /** Counts a request, or a batch operation, that failed with this error code. */
@@ -375,14 +376,14 @@ export class Metrics implements Timings {
    * Must be called before the first entry is applied, with the last entry on disk, the current number of
    * sessions, and the snapshot index (0 if there is no snapshot).
    */
-  noteStart(lastAtStartup: Place, sessions: number, snapshot: number): void {
+  noteStart(lastAtStartup: AppliedEntryId, sessions: number, snapshot: number): void {
     this.#set("snapshot_index", snapshot);
     this.#applied.noteStart(lastAtStartup, sessions);
   }
 
   /** Counts one applied entry. `state` is the state immediately after it. */
   noteApplied(
-    entry: Place,
+    entry: AppliedEntryId,
     outcome: Outcome,
     changes: readonly ClaimChange[],
     state: Readonly<LockState>,
@@ -397,7 +398,7 @@ export class Metrics implements Timings {
 
   /** Stops observing the process. Idempotent. */
   close(): void {
-    this.#collections.disconnect();
+    this.#gcObserver.disconnect();
   }
 }
 

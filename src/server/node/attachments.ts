@@ -21,30 +21,30 @@ export class Attachments {
    * Claims for which one request was aborted while another was still in flight. They may be cancelled once
    * the other one ends.
    */
-  readonly #left = new Set<string>();
+  readonly #aborted = new Set<string>();
   /**
    * Live claims created in this term that no response has reported yet. Older claims are excluded, because a
    * previous leader may have reported them.
    */
-  readonly #unheard = new Set<string>();
+  readonly #unreported = new Set<string>();
   /**
    * Waiting claims that no client is polling, each with the monotonic time at which polling stopped. They are
    * cancelled after the grace period.
    */
-  readonly #unattendedSince = new SlotMap<string, { readonly claim: Claim; readonly since: number }>();
+  readonly #unpolledSince = new SlotMap<string, { readonly claim: Claim; readonly since: number }>();
   /** Claims whose last request was aborted before any response reported them. */
-  readonly #gone = new Set<string>();
+  readonly #disconnected = new Set<string>();
   /**
    * True once the first entry of this leader term is applied. Clients may know of older claims through a
    * previous leader.
    */
-  #isTenured = false;
+  #hasTermStarted = false;
 
   watch(claimId: string, listener: ClaimListener): () => void {
     const listeners = this.#listeners.get(claimId) ?? new Set();
     this.#listeners.set(claimId, listeners.add(listener));
-    this.#unattendedSince.delete(claimId);
-    this.#gone.delete(claimId);
+    this.#unpolledSince.delete(claimId);
+    this.#disconnected.delete(claimId);
     return () => {
       listeners.delete(listener);
       if (listeners.size === 0 && this.#listeners.get(claimId) === listeners) this.#listeners.delete(claimId);
@@ -58,8 +58,8 @@ export class Attachments {
     const listeners = this.#sessionListeners.get(sessionId) ?? new Set();
     this.#sessionListeners.set(sessionId, listeners.add(listener));
     for (const { id } of waiting) {
-      this.#unattendedSince.delete(id);
-      this.#gone.delete(id);
+      this.#unpolledSince.delete(id);
+      this.#disconnected.delete(id);
     }
     return () => {
       listeners.delete(listener);
@@ -74,7 +74,7 @@ export class Attachments {
    * exactly once. While the claim's own session has a request in flight, its client does not count as
    * disconnected.
    */
-  attend(sessionId: string, claimId: string): () => void {
+  trackRequest(sessionId: string, claimId: string): () => void {
     const key = requestKey(sessionId, claimId);
     this.#requests.set(key, (this.#requests.get(key) ?? 0) + 1);
     return () => {
@@ -84,7 +84,7 @@ export class Attachments {
     };
   }
 
-  #isRequested({ id, session }: Claim): boolean {
+  #hasRequestInFlight({ id, session }: Claim): boolean {
     return this.#requests.has(requestKey(session.id, id));
   }
 
@@ -92,10 +92,10 @@ export class Attachments {
    * Records that a request for the claim has ended. Starts the reconnect grace period unless another request
    * is in flight.
    */
-  noteLeft(claim: Claim, monotonicMs: number): void {
-    if (this.#isRequested(claim)) return;
-    if (this.#left.delete(claim.id) && this.#unheard.has(claim.id)) this.#gone.add(claim.id);
-    this.#noteUnattended(claim, monotonicMs);
+  noteRequestEnded(claim: Claim, monotonicMs: number): void {
+    if (this.#hasRequestInFlight(claim)) return;
+    if (this.#aborted.delete(claim.id) && this.#unreported.has(claim.id)) this.#disconnected.add(claim.id);
+    this.#noteUnpolled(claim, monotonicMs);
   }
 
   /**
@@ -103,25 +103,26 @@ export class Attachments {
    * claims.
    */
   leaveSession(waiting: Iterable<Claim>, monotonicMs: number): void {
-    for (const claim of waiting) this.#noteUnattended(claim, monotonicMs);
+    for (const claim of waiting) this.#noteUnpolled(claim, monotonicMs);
   }
 
-  #isAttended({ id, session }: Claim): boolean {
+  #isPolled({ id, session }: Claim): boolean {
     return this.#listeners.has(id) || this.#sessionListeners.has(session.id);
   }
 
-  noteAnswered(claim: Claim, monotonicMs: number): void {
+  noteResponded(claim: Claim, monotonicMs: number): void {
     if (claim.state === "ended") return;
     // This response reports the claim to its client.
-    this.#noteHeard(claim.id);
-    this.#noteUnattended(claim, monotonicMs);
+    this.#noteReported(claim.id);
+    this.#noteUnpolled(claim, monotonicMs);
   }
 
-  #noteUnattended(claim: Claim, monotonicMs: number): void {
+  #noteUnpolled(claim: Claim, monotonicMs: number): void {
     const shouldCancel = claim.state === "waiting" && claim.terms.cancelOnDisconnect;
     // Reinsert the claim to keep the map ordered by time.
-    this.#unattendedSince.delete(claim.id);
-    if (shouldCancel && !this.#isAttended(claim)) this.#unattendedSince.set(claim.id, { claim, since: monotonicMs });
+    this.#unpolledSince.delete(claim.id);
+    if (shouldCancel && !this.#isPolled(claim))
+      this.#unpolledSince.set(claim.id, { claim, since: monotonicMs });
   }
 
   /**
@@ -129,8 +130,8 @@ export class Attachments {
    * connected.
    */
   startTerm(waiting: Iterable<Claim>, monotonicMs: number): void {
-    this.#isTenured = true;
-    for (const claim of waiting) this.#noteUnattended(claim, monotonicMs);
+    this.#hasTermStarted = true;
+    for (const claim of waiting) this.#noteUnpolled(claim, monotonicMs);
   }
 
   /**
@@ -138,21 +139,21 @@ export class Attachments {
    * cancels while another request is in flight.
    */
   abandon(claim: Claim): CancelRequest | undefined {
-    if (!claim.terms.cancelOnDisconnect || this.#isAttended(claim)) return undefined;
-    if (this.#isRequested(claim)) {
-      if (claim.state !== "ended") this.#left.add(claim.id);
+    if (!claim.terms.cancelOnDisconnect || this.#isPolled(claim)) return undefined;
+    if (this.#hasRequestInFlight(claim)) {
+      if (claim.state !== "ended") this.#aborted.add(claim.id);
       return undefined;
     }
     if (claim.state === "waiting") {
-      if (this.#unheard.has(claim.id)) this.#gone.add(claim.id);
+      if (this.#unreported.has(claim.id)) this.#disconnected.add(claim.id);
       return { claimId: claim.id, fence: undefined };
     }
-    return claim.state === "held" ? this.#giveBack(claim) : undefined;
+    return claim.state === "held" ? this.#cancelUnreported(claim) : undefined;
   }
 
   /** Returns the cancel that releases a grant, or undefined if a response has already reported the claim. */
-  #giveBack(claim: Claim): CancelRequest | undefined {
-    if (!this.#unheard.has(claim.id) || claim.grant === undefined) return undefined;
+  #cancelUnreported(claim: Claim): CancelRequest | undefined {
+    if (!this.#unreported.has(claim.id) || claim.grant === undefined) return undefined;
     return { claimId: claim.id, fence: claim.grant.fence };
   }
 
@@ -161,10 +162,10 @@ export class Attachments {
    * outcome.
    */
   noteNew(changes: readonly ClaimChange[]): void {
-    if (!this.#isTenured) return;
+    if (!this.#hasTermStarted) return;
     for (const { claim, state } of changes) {
-      if (state === "waiting") this.#unheard.add(claim.id);
-      if (claim.end?.denial?.kind === "already-held") this.#noteHeard(claim.end.denial.claimId);
+      if (state === "waiting") this.#unreported.add(claim.id);
+      if (claim.end?.denial?.kind === "already-held") this.#noteReported(claim.end.denial.claimId);
     }
   }
 
@@ -172,9 +173,9 @@ export class Attachments {
    * Marks a claim as known to a client, so that its hold is not released when the original requester
    * disconnects.
    */
-  #noteHeard(claimId: string): void {
-    this.#unheard.delete(claimId);
-    this.#gone.delete(claimId);
+  #noteReported(claimId: string): void {
+    this.#unreported.delete(claimId);
+    this.#disconnected.delete(claimId);
   }
 
   /**
@@ -186,11 +187,11 @@ export class Attachments {
     if (change.state === "waiting") return undefined;
     const listeners = this.#listeners.get(claim.id);
     this.#listeners.delete(claim.id);
-    this.#unattendedSince.delete(claim.id);
-    const wasDisconnected = this.#gone.delete(claim.id);
+    this.#unpolledSince.delete(claim.id);
+    const wasDisconnected = this.#disconnected.delete(claim.id);
     if (change.state === "ended") {
-      this.#unheard.delete(claim.id);
-      this.#left.delete(claim.id);
+      this.#unreported.delete(claim.id);
+      this.#aborted.delete(claim.id);
     }
     if (listeners !== undefined) for (const listener of listeners) listener(claim, view());
     const sessionListeners = this.#sessionListeners.get(claim.session.id);
@@ -198,23 +199,26 @@ export class Attachments {
       this.#sessionListeners.delete(claim.session.id);
       for (const listener of sessionListeners) listener(view());
     }
-    return change.state === "held" && wasDisconnected && listeners === undefined && sessionListeners === undefined
-      ? this.#giveBack(claim)
+    return change.state === "held" &&
+      wasDisconnected &&
+      listeners === undefined &&
+      sessionListeners === undefined
+      ? this.#cancelUnreported(claim)
       : undefined;
   }
 
   /** Removes and returns the waiting claims that have not been polled for `graceMs`. */
-  takeUnattended(monotonicMs: number, graceMs: number): readonly Claim[] {
+  takeUnpolled(monotonicMs: number, graceMs: number): readonly Claim[] {
     const expired: Claim[] = [];
     // The map is ordered by time, so stop at the first claim that is still within its grace period.
-    for (const { claim, since } of this.#unattendedSince.values()) {
+    for (const { claim, since } of this.#unpolledSince.values()) {
       if (monotonicMs - since < graceMs) break;
       expired.push(claim);
     }
-    for (const { id } of expired) this.#unattendedSince.delete(id);
+    for (const { id } of expired) this.#unpolledSince.delete(id);
     // A request may still be waiting for a quorum before it can watch the claim. The grace period restarts
     // when that request ends.
-    return expired.filter((claim) => !this.#isRequested(claim));
+    return expired.filter((claim) => !this.#hasRequestInFlight(claim));
   }
 
   /**
@@ -226,11 +230,11 @@ export class Attachments {
     const allSessionListeners = [...this.#sessionListeners.values()];
     this.#listeners.clear();
     this.#sessionListeners.clear();
-    this.#isTenured = false;
-    this.#unheard.clear();
-    this.#left.clear();
-    this.#unattendedSince.clear();
-    this.#gone.clear();
+    this.#hasTermStarted = false;
+    this.#unreported.clear();
+    this.#aborted.clear();
+    this.#unpolledSince.clear();
+    this.#disconnected.clear();
     for (const listeners of all) for (const listener of listeners) listener(undefined, view);
     for (const listeners of allSessionListeners) for (const listener of listeners) listener(undefined);
   }
@@ -248,7 +252,7 @@ function requestKey(sessionId: string, claimId: string): string {
  */
 export class UndeliveredGrants {
   readonly #claims = new Set<string>();
-  #answersHeldBack: (() => void)[] = [];
+  #deferredResponses: (() => void)[] = [];
   /**
    * Claims that were abandoned while responses were deferred for earlier ones. They are rechecked afterwards.
    */
@@ -268,7 +272,7 @@ export class UndeliveredGrants {
    * true if responses other than the ones deferred here are waiting.
    */
   add(claimId: string, isResponseWaiting: boolean): boolean {
-    if (!this.isEmpty && (isResponseWaiting || this.#answersHeldBack.length > 0)) {
+    if (!this.isEmpty && (isResponseWaiting || this.#deferredResponses.length > 0)) {
       this.#abandonedLater.push(claimId);
       return false;
     }
@@ -280,14 +284,14 @@ export class UndeliveredGrants {
     this.#claims.delete(claimId);
   }
 
-  holdBack(respond: () => void): void {
-    this.#answersHeldBack.push(respond);
+  deferResponse(respond: () => void): void {
+    this.#deferredResponses.push(respond);
   }
 
   /** Removes and returns the deferred responses. */
-  takeAnswers(): readonly (() => void)[] {
-    const responses = this.#answersHeldBack;
-    this.#answersHeldBack = [];
+  takeResponses(): readonly (() => void)[] {
+    const responses = this.#deferredResponses;
+    this.#deferredResponses = [];
     return responses;
   }
 

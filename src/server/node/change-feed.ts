@@ -58,7 +58,7 @@ export class Changes {
   #list: Change[] = [];
   #bytes = 0;
   #completeAfter: number;
-  #waiting: (() => void)[] = [];
+  #callbacks: (() => void)[] = [];
 
   /** `revision` is the revision of the state before the first entry is applied. */
   constructor(revision: number, bounds = defaultBounds) {
@@ -77,7 +77,7 @@ export class Changes {
   }
 
   /** Returns the index in `list` of the first change after `revision`. */
-  placeAfter(revision: number): number {
+  indexAfter(revision: number): number {
     let from = 0;
     let to = this.#list.length;
     while (from < to) {
@@ -93,7 +93,7 @@ export class Changes {
    * not throw.
    */
   onNext(run: () => void): void {
-    this.#waiting.push(run);
+    this.#callbacks.push(run);
   }
 
   /** Records the changes of an applied entry. `changes` only needs to stay valid during this call. */
@@ -111,8 +111,8 @@ export class Changes {
       this.#list.length - before.count > count * entryShare ||
       this.#bytes - before.bytes > bytes * entryShare;
     if (isTooLarge) return this.forgetAll(revision);
-    while (this.#list.length > count || this.#bytes > bytes) this.#forgetOldest();
-    if (this.#list.length > before.count) this.#tell();
+    while (this.#list.length > count || this.#bytes > bytes) this.#evictOldest();
+    if (this.#list.length > before.count) this.#notify();
   }
 
   /** Clears the feed after the state jumped to `revision` through changes that are not available. */
@@ -120,11 +120,11 @@ export class Changes {
     this.#list = [];
     this.#bytes = 0;
     this.#completeAfter = revision;
-    this.#tell();
+    this.#notify();
   }
 
   /** Evicts whole revisions, so that readers get either all changes of a revision or none. */
-  #forgetOldest(): void {
+  #evictOldest(): void {
     let count = Math.ceil(this.#list.length * evictionShare);
     const { revision } = this.#list[count - 1] as Change;
     while (this.#list[count]?.revision === revision) count++;
@@ -132,10 +132,10 @@ export class Changes {
     this.#completeAfter = revision;
   }
 
-  #tell(): void {
-    if (this.#waiting.length === 0) return;
-    const callbacks = this.#waiting;
-    this.#waiting = [];
+  #notify(): void {
+    if (this.#callbacks.length === 0) return;
+    const callbacks = this.#callbacks;
+    this.#callbacks = [];
     for (const run of callbacks) run();
   }
 }

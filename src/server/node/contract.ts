@@ -3,15 +3,15 @@
  * claim, inspect the status. The HTTP layer depends only on this file. Every callback runs synchronously
  * inside the node's turn. It must not throw, and the records passed to it are valid only until it returns.
  */
-import type { KeepAliveItem, Unstamped } from "../../core/locks/commands.ts";
+import type { KeepAliveItem, UnstampedCommand } from "../../core/locks/commands.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ReadableState } from "../../core/locks/records.ts";
-import type { ChangeRefusal } from "../../core/raft/types.ts";
+import type { ChangeRejection } from "../../core/raft/types.ts";
 import type { Joiner } from "../transport/contract.ts";
 import type { Changes } from "./change-feed.ts";
 
 /** A command without its timestamp, which the node adds. */
-export type Proposal = Unstamped;
+export type Proposal = UnstampedCommand;
 
 /** The result of a proposal. */
 export type Reply<T> =
@@ -189,14 +189,14 @@ export interface HoldfastNode {
    * Must be called when a request for this session and claim begins. If the claim belongs to the session, its
    * client counts as connected until the returned function is called, which must happen exactly once.
    */
-  attend(sessionId: string, claimId: string): () => void;
+  trackRequest(sessionId: string, claimId: string): () => void;
   /** Watches all claims of a live session. The client counts as connected for each of them. */
   watchSession(sessionId: string, listener: SessionListener): () => void;
   /**
    * Must be called when a response that reports this claim is written. From then on, the client knows of the
    * claim and may reconnect for it.
    */
-  noteAnswered(claimId: string): void;
+  noteResponded(claimId: string): void;
   /**
    * Must be called when a request for this claim is closed before its response is written. If the claim has
    * `cancelOnDisconnect` and no other request is in flight, cancels a waiting claim or releases a grant that
@@ -218,7 +218,7 @@ export interface HoldfastNode {
   changeMembers(
     request: MembershipRequest,
     options: { readonly expected?: number | undefined; readonly isDryRun?: boolean | undefined },
-  ): MembersAnswer;
+  ): MembershipResult;
   /**
    * Snapshots the applied state, unless a snapshot of it already exists. Calls `reply` once, possibly
    * synchronously.
@@ -232,7 +232,7 @@ export interface HoldfastNode {
     index: number,
     offset: number,
     bytesMax: number,
-    reply: (chunk: SnapshotPiece | undefined) => void,
+    reply: (chunk: SnapshotChunk | undefined) => void,
   ): void;
 }
 
@@ -244,7 +244,7 @@ export type SnapshotReply =
   | { readonly kind: "made"; readonly index: number; readonly bytes: number }
   | { readonly kind: "failed"; readonly why: string };
 
-export interface SnapshotPiece {
+export interface SnapshotChunk {
   readonly bytes: Uint8Array;
   /** Size of the whole file. */
   readonly total: number;
@@ -270,7 +270,7 @@ export interface JoinRequest {
 }
 
 /** The quorum size and fault tolerance of a set of voters. */
-export interface QuorumFacts {
+export interface QuorumSummary {
   readonly voters: readonly string[];
   /** The number of voters that must be running and able to reach each other. */
   readonly quorum: number;
@@ -286,9 +286,9 @@ export interface QuorumFacts {
  * - `name-taken`: a member already has that name, so the joining node can only replace it. `names` holds its
  *   ID.
  */
-export type PlanRefusal = "unknown" | "not-waiting" | "ambiguous" | "name-taken";
+export type PlanRejection = "unknown" | "not-waiting" | "ambiguous" | "name-taken";
 
-export type MembersAnswer =
+export type MembershipResult =
   | {
       /**
        * `started`: the change is in the log at `index`, and the leader will complete it. `done`: the
@@ -297,12 +297,12 @@ export type MembersAnswer =
       readonly kind: "started" | "done" | "dry-run";
       /** The index of the latest configuration. */
       readonly index: number;
-      readonly before: QuorumFacts;
-      readonly after: QuorumFacts;
+      readonly before: QuorumSummary;
+      readonly after: QuorumSummary;
     }
   | NotLeading
   | {
       readonly kind: "refused";
-      readonly reason: PlanRefusal | ChangeRefusal;
+      readonly reason: PlanRejection | ChangeRejection;
       readonly names: readonly string[];
     };

@@ -42,7 +42,7 @@ export class DivergenceCheck {
   /** The hash of the current span. Undefined if this member did not apply the span's first entry. */
   #span: Hasher | undefined;
   /** The hashes reported by each member, including this one, oldest first. */
-  readonly #told = new Map<MemberId, Tally[]>();
+  readonly #reported = new Map<MemberId, Tally[]>();
 
   constructor(self: MemberId) {
     this.#self = self;
@@ -80,23 +80,28 @@ export class DivergenceCheck {
     return tally;
   }
 
-  noteTold(from: MemberId, tally: Tally): void {
+  noteReported(from: MemberId, tally: Tally): void {
     this.#note(from, tally);
   }
 
   #note(member: MemberId, tally: Tally): void {
-    const reported = this.#told.get(member) ?? [];
-    this.#told.set(member, [...reported.filter(({ index }) => index !== tally.index), tally].slice(-spansKept));
+    const reported = this.#reported.get(member) ?? [];
+    this.#reported.set(
+      member,
+      [...reported.filter(({ index }) => index !== tally.index), tally].slice(-spansKept),
+    );
   }
 
   /**
    * Compares the reported hashes of the span that ends at `index`. Returns undefined unless some member's
    * hash differs from this member's.
    */
-  judge(index: LogIndex, configuration: Configuration): Disagreement | undefined {
+  compare(index: LogIndex, configuration: Configuration): Disagreement | undefined {
     const own = this.#hashOf(this.#self, index);
     if (own === undefined) return undefined;
-    const others = [...this.#told.keys()].filter((member) => (this.#hashOf(member, index) ?? own) !== own);
+    const others = [...this.#reported.keys()].filter(
+      (member) => (this.#hashOf(member, index) ?? own) !== own,
+    );
     if (others.length === 0) return undefined;
     const isAstray = others.some((one) => {
       const hash = this.#hashOf(one, index);
@@ -106,12 +111,12 @@ export class DivergenceCheck {
   }
 
   #hashOf(member: MemberId, at: LogIndex): number | undefined {
-    return this.#told.get(member)?.find(({ index }) => index === at)?.hash;
+    return this.#reported.get(member)?.find(({ index }) => index === at)?.hash;
   }
 
   /** Drops the reports of nodes that are no longer members. */
   keepOnly(isMember: (member: MemberId) => boolean): void {
-    for (const member of this.#told.keys()) if (!isMember(member)) this.#told.delete(member);
+    for (const member of this.#reported.keys()) if (!isMember(member)) this.#reported.delete(member);
   }
 }
 

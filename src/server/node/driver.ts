@@ -16,10 +16,10 @@ import { memberName } from "../../base/identity.ts";
 import { decodeCommand } from "../../core/codec/command.ts";
 import type { PeerMessage, Tally } from "../../core/codec/message.ts";
 import type { KeepAliveItem } from "../../core/locks/commands.ts";
-import { apply, isFounded, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
+import { apply, hasBootstrapped, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, LockState } from "../../core/locks/records.ts";
-import { createConfiguration, isNamed, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
+import { createConfiguration, isReplica, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type {
   Addresses,
@@ -37,15 +37,15 @@ import { Changes } from "./change-feed.ts";
 import type {
   ClaimListener,
   HoldfastNode,
-  MembersAnswer,
   MembershipRequest,
+  MembershipResult,
   NodeStatus,
   NotLeading,
   Proposal,
   ReadReply,
   Reply,
   SessionListener,
-  SnapshotPiece,
+  SnapshotChunk,
   SnapshotReply,
   View,
 } from "./contract.ts";
@@ -53,13 +53,16 @@ import { DivergenceCheck } from "./divergence-check.ts";
 import type { NodeDriver, NodeHost, NodeOptions } from "./host.ts";
 import { Lag } from "./lag.ts";
 import { LeaderTerm, type LeaderTermDeps, type LogFullness } from "./leader-term.ts";
-import { phaseOf, planMembers, quorumFacts } from "./membership-plan.ts";
+import { phaseOf, planMembers, quorumSummaryOf } from "./membership-plan.ts";
 import type { LoadedSnapshot } from "./snapshot-reader.ts";
 import { Snapshots } from "./snapshots.ts";
 import { memberStatuses } from "./status.ts";
 
 function configurationOf(initialMembers: readonly MemberId[]): ConfigurationAt {
-  return { index: 0, configuration: initialMembers.length === 0 ? noMembers : createConfiguration(initialMembers) };
+  return {
+    index: 0,
+    configuration: initialMembers.length === 0 ? noMembers : createConfiguration(initialMembers),
+  };
 }
 
 export function createNode(options: NodeOptions): NodeDriver {
@@ -79,7 +82,7 @@ class Driver implements NodeDriver {
   #leaderTerm: LeaderTerm | undefined;
   readonly #attachments = new Attachments();
   readonly #snapshots: Snapshots;
-  readonly #agreement: DivergenceCheck;
+  readonly #divergenceCheck: DivergenceCheck;
   readonly #knownVersion: number;
   readonly changes: Changes;
 
@@ -87,12 +90,12 @@ class Driver implements NodeDriver {
   #toApply: Entry[] = [];
   /** A snapshot that has been fetched, verified and stored. Set while Raft decides whether to install it. */
   #fetched: LoadedSnapshot | undefined;
-  #isTurnDue = false;
+  #isTurnScheduled = false;
   #isStopped = false;
   #isRemoved = false;
   #isWriting = false;
   /** The time of the last contact with the leader or, on the leader, with a quorum. */
-  #leaderHeardMs: number | undefined;
+  #lastContactMs: number | undefined;
   readonly #lag = new Lag();
   /** The member to which this node redirects clients after its removal. */
   #successor: MemberId | undefined;
@@ -100,10 +103,10 @@ class Driver implements NodeDriver {
   constructor(options: NodeOptions) {
     this.#options = options;
     this.#host = options.host;
-    this.#agreement = new DivergenceCheck(options.raft.self);
+    this.#divergenceCheck = new DivergenceCheck(options.raft.self);
     this.#knownVersion = options.knownVersion ?? newestVersion;
     const { hardState, boundary, entries } = options.storage.restored;
-    const { state, snapshot, configuration = configurationOf(options.founders) } = options.start;
+    const { state, snapshot, configuration = configurationOf(options.initialMembers) } = options.start;
     this.#state = state;
     this.changes = new Changes(state.revision);
     this.#raft = new Raft({
@@ -129,7 +132,7 @@ class Driver implements NodeDriver {
         self: raft.self,
         everyBytes: Math.min(limits.snapshotEveryBytes, limits.logBytes / 4),
         partBytes: limits.snapshotPartBytes,
-        patienceTicks: raft.electionTicks,
+        retryTicks: raft.electionTicks,
         host: {
           monotonicMs: () => host.monotonicMs(),
           send: (to, message) => host.send(to, message),
@@ -154,15 +157,14 @@ class Driver implements NodeDriver {
     );
   }
 
-  // ---- inputs
-  // --------------------------------------------------------------------------------------------------
+  // ---- inputs ---------------------------------------------------------------------------------------------
 
   tick(): void {
     if (this.#isStopped) return;
     const hasOutput = this.#raft.tick();
-    if (this.#raft.isQuorumFresh()) this.#leaderHeardMs = this.#host.monotonicMs();
+    if (this.#raft.isQuorumFresh()) this.#lastContactMs = this.#host.monotonicMs();
     this.#snapshots.tick();
-    this.#lag.pass(this.#options.tickMs, () => this.#raft.status().commitIndex);
+    this.#lag.advance(this.#options.tickMs, () => this.#raft.status().commitIndex);
     this.#leaderTerm?.tick();
     if (hasOutput) this.#turn();
   }
@@ -170,18 +172,18 @@ class Driver implements NodeDriver {
   message(from: MemberId, message: PeerMessage): void {
     if (this.#isStopped) return;
     if (message.kind === "snapshot-request") {
-      this.#raft.snapshotAsked(from, message.index, message.offset);
+      this.#raft.snapshotRequested(from, message.index, message.offset);
       return this.#snapshots.handleRequest(from, message);
     }
     if (message.kind === "snapshot-part") return this.#snapshots.handlePart(message);
     if (message.kind === "tally") return this.#handleTally(from, message);
     if (message.kind === "heartbeat-response" && message.term === this.#leaderTerm?.term)
-      this.#leaderTerm.roundTrips.noteAnswered(from, message.echo, this.#host.monotonicMs());
+      this.#leaderTerm.roundTrips.noteReply(from, message.echo, this.#host.monotonicMs());
     this.#raft.message(from, message);
     if (message.kind === "append") this.#lag.noteCommitted(message.leaderCommit);
     if (message.kind === "snapshot-offer") this.#lag.require(message.last.index);
     if (this.#raft.leader === from && message.term === this.#raft.currentTerm)
-      this.#leaderHeardMs = this.#host.monotonicMs();
+      this.#lastContactMs = this.#host.monotonicMs();
     this.#requestTurn();
   }
 
@@ -203,13 +205,13 @@ class Driver implements NodeDriver {
     };
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
-    this.#leadership()?.propose(proposal, reply);
+    this.#currentLeaderTerm()?.propose(proposal, reply);
   }
 
   keepAlive(item: KeepAliveItem, reply: (reply: Reply<KeepAliveOutcome>) => void): void {
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
-    this.#leadership()?.keepAlive(item, reply);
+    this.#currentLeaderTerm()?.keepAlive(item, reply);
   }
 
   read(callback: (reply: ReadReply) => void): void {
@@ -220,20 +222,20 @@ class Driver implements NodeDriver {
     };
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
-    this.#leadership()?.read(reply);
+    this.#currentLeaderTerm()?.read(reply);
   }
 
   watchClaim(claimId: string, listener: ClaimListener): () => void {
     return this.#attachments.watch(claimId, listener);
   }
 
-  attend(sessionId: string, claimId: string): () => void {
-    const stop = this.#attachments.attend(sessionId, claimId);
+  trackRequest(sessionId: string, claimId: string): () => void {
+    const stop = this.#attachments.trackRequest(sessionId, claimId);
     return () => {
       stop();
       const claim = this.#state.claims.get(claimId);
       if (claim !== undefined && this.#leaderTerm !== undefined)
-        this.#attachments.noteLeft(claim, this.#host.monotonicMs());
+        this.#attachments.noteRequestEnded(claim, this.#host.monotonicMs());
     };
   }
 
@@ -251,10 +253,10 @@ class Driver implements NodeDriver {
     for (const claim of claims) if (claim.state === "waiting") yield claim;
   }
 
-  noteAnswered(claimId: string): void {
+  noteResponded(claimId: string): void {
     const claim = this.#state.claims.get(claimId);
     if (claim !== undefined && this.#leaderTerm !== undefined) {
-      this.#attachments.noteAnswered(claim, this.#host.monotonicMs());
+      this.#attachments.noteResponded(claim, this.#host.monotonicMs());
     }
   }
 
@@ -279,7 +281,7 @@ class Driver implements NodeDriver {
       expected,
       isDryRun = false,
     }: { readonly expected?: number | undefined; readonly isDryRun?: boolean | undefined },
-  ): MembersAnswer {
+  ): MembershipResult {
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return notLeading;
     const at = this.members();
@@ -289,16 +291,16 @@ class Driver implements NodeDriver {
     if (planning.kind === "refused") return planning;
     if (planning.kind === "done") {
       const { before } = planning;
-      return { kind: "done", index, before: quorumFacts(before), after: quorumFacts(before) };
+      return { kind: "done", index, before: quorumSummaryOf(before), after: quorumSummaryOf(before) };
     }
     const { before, wished, addresses } = planning.plan;
-    const quorums = { before: quorumFacts(before), after: quorumFacts(wished) };
+    const quorums = { before: quorumSummaryOf(before), after: quorumSummaryOf(wished) };
     if (isDryRun) {
       const reason = this.#raft.mayChangeMembers(wished, index, addresses);
       if (reason !== undefined) return { kind: "refused", reason, names: [] };
       return { kind: "dry-run", index, ...quorums };
     }
-    const result = this.wish(wished, index, addresses);
+    const result = this.proposeVoters(wished, index, addresses);
     switch (result.kind) {
       case "accepted":
         return { kind: "started", index: result.index, ...quorums };
@@ -311,7 +313,7 @@ class Driver implements NodeDriver {
     }
   }
 
-  wish(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
+  proposeVoters(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
     const result = this.#raft.changeMembers(target, expected, addresses);
     this.#requestTurn();
     return result;
@@ -342,7 +344,7 @@ class Driver implements NodeDriver {
     index: LogIndex,
     offset: number,
     bytesMax: number,
-    reply: (chunk: SnapshotPiece | undefined) => void,
+    reply: (chunk: SnapshotChunk | undefined) => void,
   ): void {
     this.#snapshots.noteSent(index);
     this.#options.snapshotFiles.read(index, offset, bytesMax, (error, chunk) => {
@@ -367,14 +369,13 @@ class Driver implements NodeDriver {
     this.#snapshots.stop();
   }
 
-  // ---- the turn
-  // ------------------------------------------------------------------------------------------------
+  // ---- the turn -------------------------------------------------------------------------------------------
 
   #requestTurn(): void {
-    if (this.#isTurnDue || this.#isStopped) return;
-    this.#isTurnDue = true;
+    if (this.#isTurnScheduled || this.#isStopped) return;
+    this.#isTurnScheduled = true;
     this.#host.defer(() => {
-      this.#isTurnDue = false;
+      this.#isTurnScheduled = false;
       this.#turn();
     });
   }
@@ -385,7 +386,7 @@ class Driver implements NodeDriver {
     // Proposals that arrive during a write are batched into the next one.
     if (!this.#isWriting) this.#leaderTerm?.closeBatch();
     try {
-      this.#carryOut(this.#raft.takeOutput());
+      this.#executeOutput(this.#raft.takeOutput());
     } catch (error) {
       // A removed member reports its removal, rather than the newer cluster version that the others have
       // moved to.
@@ -395,20 +396,21 @@ class Driver implements NodeDriver {
     if (!this.#raft.isRemoved || this.#isStopped) return;
     const { leader } = this.#raft;
     const isKnown = leader !== undefined && leader !== this.#options.raft.self;
-    this.#successor = isKnown ? leader : this.#anotherOne();
+    this.#successor = isKnown ? leader : this.#anyConnectedMember();
     this.#isRemoved = true;
     this.stop();
     this.#host.removed();
   }
 
   /** Returns any connected member. */
-  #anotherOne(): MemberId | undefined {
+  #anyConnectedMember(): MemberId | undefined {
     const { configuration } = this.members();
     const connectedPeers = this.#host.peers().filter(({ connected }) => connected);
-    return connectedPeers.find(({ member }) => member !== undefined && isNamed(configuration, member))?.member;
+    return connectedPeers.find(({ member }) => member !== undefined && isReplica(configuration, member))
+      ?.member;
   }
 
-  #carryOut(output: RaftOutput): void {
+  #executeOutput(output: RaftOutput): void {
     for (const event of output.trace) this.#host.trace(event);
     for (const { to, message } of output.send) {
       if (message.kind === "heartbeat" && message.term === this.#leaderTerm?.term)
@@ -422,18 +424,18 @@ class Driver implements NodeDriver {
     if (output.install !== undefined) this.#install(output.install);
     for (const entry of output.committed) this.#toApply.push(entry);
     this.#leaderTerm?.noteReadsConfirmed(output.reads);
-    this.#applySome();
+    this.#applyBatch();
     if (this.#isStopped) return;
     // Must follow the install. Before it, the state is older than the configurations that Raft knows.
     if (output.trace.some(({ kind }) => kind === "configuration")) this.#noteConfiguration();
-    this.#leaderTerm?.answerReads();
+    this.#leaderTerm?.completeReads();
   }
 
   /**
    * Applies a bounded batch of committed entries. After a restart the whole log commits in one step, and
    * applying it all in one turn would starve ticks and messages.
    */
-  #applySome(): void {
+  #applyBatch(): void {
     for (const entry of this.#toApply.splice(0, appliesPerTurnMax)) {
       this.#applyEntry(entry);
       if (this.#isStopped) return;
@@ -459,11 +461,14 @@ class Driver implements NodeDriver {
   #install(last: LogBoundary): void {
     assert(this.#leaderTerm === undefined, "a leader never installs a snapshot");
     const { state } = present(this.#fetched, "the snapshot to install");
-    assert(state.revision === last.index && state.revision > this.#state.revision, "an installed snapshot advances the state");
+    assert(
+      state.revision === last.index && state.revision > this.#state.revision,
+      "an installed snapshot advances the state",
+    );
     this.#state = state;
     this.#toApply = [];
     this.#snapshots.noteInstalled(last);
-    this.#agreement.noteInstalled();
+    this.#divergenceCheck.noteInstalled();
     this.changes.forgetAll(last.index);
     this.#noteConfiguration();
     this.#host.installed?.(last);
@@ -472,7 +477,7 @@ class Driver implements NodeDriver {
   #noteConfiguration(): void {
     const newest = this.members();
     if (newest.configuration === noMembers) return;
-    this.#leaderTerm?.roundTrips.keepOnly((member) => isNamed(newest.configuration, member));
+    this.#leaderTerm?.roundTrips.keepOnly((member) => isReplica(newest.configuration, member));
     const applied = this.#raft.configurationAt(this.#state.revision);
     this.#host.reconfigured?.(applied.configuration === noMembers ? undefined : applied, newest);
   }
@@ -502,8 +507,7 @@ class Driver implements NodeDriver {
     this.#turn();
   }
 
-  // ---- leadership
-  // ----------------------------------------------------------------------------------------------
+  // ---- leadership -----------------------------------------------------------------------------------------
 
   /** Starts or ends the leader term to match Raft's role, which any input can change. */
   #noteRole(): void {
@@ -537,7 +541,7 @@ class Driver implements NodeDriver {
    * Returns the current leader term, which may have begun since the last turn. Returns undefined after
    * `stop`, when requests no longer get a response.
    */
-  #leadership(): LeaderTerm | undefined {
+  #currentLeaderTerm(): LeaderTerm | undefined {
     this.#noteRole();
     return this.#isStopped ? undefined : this.#leaderTerm;
   }
@@ -559,8 +563,7 @@ class Driver implements NodeDriver {
     return usedBytes < logBytes ? "no" : usedBytes < logBytes * 1.1 ? "full" : "exhausted";
   }
 
-  // ---- applying and responding
-  // ---------------------------------------------------------------------------------
+  // ---- applying and responding ----------------------------------------------------------------------------
 
   #applyEntry(entry: Entry): void {
     const { index, term, time } = entry;
@@ -574,8 +577,8 @@ class Driver implements NodeDriver {
     const { outcome, changes } = apply(this.#state, applied, this.#knownVersion);
     if (this.#state.version > version)
       this.#host.trace({ kind: "version", version: this.#state.version, index });
-    const tally = this.#agreement.noteApplied(entry.index, outcome, changes, this.#state);
-    if (tally !== undefined) this.#tell(tally);
+    const tally = this.#divergenceCheck.noteApplied(entry.index, outcome, changes, this.#state);
+    if (tally !== undefined) this.#broadcastTally(tally);
     // The node stopped because a quorum disagrees with its result, so do not report that result to any
     // client.
     if (this.#isStopped) return;
@@ -591,22 +594,22 @@ class Driver implements NodeDriver {
    * Sends the tally to all members, not only the leader, because the leader's own state may be the faulty
    * one.
    */
-  #tell(tally: Tally): void {
+  #broadcastTally(tally: Tally): void {
     const { configuration } = this.members();
-    this.#agreement.keepOnly((member) => isNamed(configuration, member));
+    this.#divergenceCheck.keepOnly((member) => isReplica(configuration, member));
     for (const member of replicasWithout(configuration, this.#options.raft.self))
       this.#host.send(member, tally);
     this.#compare(tally.index);
   }
 
   #handleTally(from: MemberId, tally: Tally): void {
-    if (!isNamed(this.members().configuration, from)) return;
-    this.#agreement.noteTold(from, tally);
+    if (!isReplica(this.members().configuration, from)) return;
+    this.#divergenceCheck.noteReported(from, tally);
     this.#compare(tally.index);
   }
 
   #compare(index: LogIndex): void {
-    const disagreement = this.#agreement.judge(index, this.members().configuration);
+    const disagreement = this.#divergenceCheck.compare(index, this.members().configuration);
     if (disagreement === undefined) return;
     this.#host.trace(disagreement);
     if (!disagreement.isAstray) return;
@@ -622,8 +625,7 @@ class Driver implements NodeDriver {
     return this.isServing ? this.#leaderTerm?.view() : undefined;
   }
 
-  // ---- status
-  // --------------------------------------------------------------------------------------------------
+  // ---- status ---------------------------------------------------------------------------------------------
 
   get term(): number {
     return this.#raft.currentTerm;
@@ -636,9 +638,9 @@ class Driver implements NodeDriver {
     const quietMs =
       isLeader && this.#raft.isQuorumFresh()
         ? 0
-        : this.#leaderHeardMs === undefined
+        : this.#lastContactMs === undefined
           ? undefined
-          : this.#host.monotonicMs() - this.#leaderHeardMs;
+          : this.#host.monotonicMs() - this.#lastContactMs;
     return {
       ...(this.#isRemoved ? { isRemoved: true } : undefined),
       name: this.#options.name,
@@ -652,7 +654,7 @@ class Driver implements NodeDriver {
       missing: this.#lag.missing(this.#state.revision, commitIndex, this.#host.peers()),
       fetching: this.#snapshots.fetching,
       logBytes: this.#options.storage.logBytes,
-      isFounded: isFounded(this.#state, this.#options.clusterId),
+      isFounded: hasBootstrapped(this.#state, this.#options.clusterId),
       isServing: this.isServing,
       quietMs,
       members: memberStatuses({
@@ -667,7 +669,7 @@ class Driver implements NodeDriver {
         index: raft.configuration.index,
         phase: phaseOf(raft.configuration),
         isCommitted: raft.configuration.index <= commitIndex,
-        quorum: quorumFacts(raft.configuration.configuration.voters).quorum,
+        quorum: quorumSummaryOf(raft.configuration.configuration.voters).quorum,
       },
       joiners: this.#host.joiners?.() ?? [],
     };

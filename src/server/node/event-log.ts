@@ -12,7 +12,7 @@ import type { NodeEvent } from "./host.ts";
 import { RateLimit } from "./rate-limit.ts";
 
 export interface EventLogOptions {
-  readonly say: Logger;
+  readonly log: Logger;
   readonly monotonicMs: () => number;
   /**
    * Returns the milliseconds since the last contact with the leader or, on the leader, with a quorum.
@@ -22,7 +22,7 @@ export interface EventLogOptions {
 }
 
 /** The maximum number of ended holds and sessions logged per second. */
-export const endsToldMax = 20;
+export const endLogsPerSecondMax = 20;
 
 /** The maximum number of lock names per log line. */
 const namesMax = 5;
@@ -46,7 +46,7 @@ export class EventLog {
   readonly #options: EventLogOptions;
   /** Set while this node knows of no leader. */
   #leaderless: { readonly sinceMs: number; isReasonLogged: boolean } | undefined;
-  readonly #ends = new RateLimit(endsToldMax, 1_000);
+  readonly #ends = new RateLimit(endLogsPerSecondMax, 1_000);
 
   constructor(options: EventLogOptions) {
     this.#options = options;
@@ -61,22 +61,22 @@ export class EventLog {
       case "campaign":
         return this.#noteCampaign(event.term, event.reason);
       case "role":
-        return this.#say("info", kind, { ...fields, ...this.#noteLeader(event.leader) });
+        return this.#log("info", kind, { ...fields, ...this.#noteLeader(event.leader) });
       case "leader-lost":
-        return this.#say("info", kind, { ...fields, leader: memberName(event.leader) });
+        return this.#log("info", kind, { ...fields, leader: memberName(event.leader) });
       // These events mean that work is being redone. If they recur, check for a slow disk or network, a limit
       // that is too low, or a member whose state has diverged.
       case "snapshot-dropped":
       case "fetch-dropped":
       case "disagreement":
-        return this.#say("warn", kind, fields);
+        return this.#log("warn", kind, fields);
       default:
-        return this.#say("info", kind, fields);
+        return this.#log("info", kind, fields);
     }
   }
 
-  #say(level: LogLevel, event: string, fields: Readonly<Record<string, unknown>>): void {
-    this.#options.say(level, event, fields);
+  #log(level: LogLevel, event: string, fields: Readonly<Record<string, unknown>>): void {
+    this.#options.log(level, event, fields);
   }
 
   /**
@@ -87,7 +87,7 @@ export class EventLog {
     const outage = this.#beginLeaderless();
     if (outage.isReasonLogged) return;
     outage.isReasonLogged = true;
-    this.#say("info", "campaign", { term, reason, quietMs: this.#quietMs() });
+    this.#log("info", "campaign", { term, reason, quietMs: this.#quietMs() });
   }
 
   #noteLeader(leader: string | undefined): Readonly<Record<string, unknown>> {
@@ -126,7 +126,7 @@ export class EventLog {
       losses.set(outcome.session, { held: 0, waiting: 0, names: [] });
     if (outcome.kind === "session-killed" && outcome.vouched !== undefined) {
       const { ref, label } = outcome.session;
-      this.#say("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
+      this.#log("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
     }
     for (const { claim, state } of changes) {
       if (state !== "ended" || !involuntaryReasons.has(claim.end?.reason)) continue;
@@ -138,7 +138,7 @@ export class EventLog {
     for (const [session, { held, waiting, names }] of losses) {
       const { ref, label, end, ttlMs } = session;
       const why = end?.reason === "killed" ? { why: end.note } : { ttlMs };
-      this.#tellEnd(`session-${end?.reason}`, { session: ref, label, held, waiting, names, ...why });
+      this.#logEnd(`session-${end?.reason}`, { session: ref, label, held, waiting, names, ...why });
     }
   }
 
@@ -153,12 +153,12 @@ export class EventLog {
       heldMs,
       why: revocation?.note,
     };
-    this.#tellEnd(event, fields);
+    this.#logEnd(event, fields);
   }
 
-  #tellEnd(event: string, fields: Readonly<Record<string, unknown>>): void {
+  #logEnd(event: string, fields: Readonly<Record<string, unknown>>): void {
     const suppression = this.#ends.take(this.#options.monotonicMs());
-    if (suppression !== undefined) this.#say("warn", event, { ...fields, ...suppression });
+    if (suppression !== undefined) this.#log("warn", event, { ...fields, ...suppression });
   }
 }
 

@@ -98,7 +98,7 @@ export interface NodeOptions {
    * The voters to use until the log contains a configuration. Empty for a member that joins a running
    * cluster.
    */
-  readonly founders: readonly MemberId[];
+  readonly initialMembers: readonly MemberId[];
   readonly prng: Prng;
   readonly storage: RaftStorage;
   /** The snapshots in the same data directory as `storage`. `snapshot-loader.ts` builds `start` from both. */
@@ -133,7 +133,7 @@ export interface NodeLimits {
    * The maximum total length of all labels, owners and metadata in the state. Requests that would exceed it
    * are rejected, because every member keeps the whole state in memory.
    */
-  readonly texts: number;
+  readonly textLength: number;
   /**
    * The memory budget for live claims, excluding their strings (see `claimBytes`). New claims are rejected
    * once it is reached.
@@ -155,7 +155,7 @@ export interface NodeDriver extends HoldfastNode {
    * Starts a membership change to these voters and addresses, provided that the latest configuration is at
    * index `expected`.
    */
-  wish(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult;
+  proposeVoters(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult;
   /** Returns the latest configuration in the log, committed or not. */
   members(): ConfigurationAt;
   /** The leader's ID, if this node knows of one. */

@@ -32,7 +32,7 @@ export class Lag {
    * Advances time by `ms`. Time is counted in ticks, so a pause of the whole process does not make entries
    * overdue.
    */
-  pass(ms: number, commitIndex: () => LogIndex): void {
+  advance(ms: number, commitIndex: () => LogIndex): void {
     this.#elapsedMs += ms;
     if (this.#elapsedMs < periodMs) return;
     this.#elapsedMs = 0;

@@ -8,7 +8,7 @@ import { commandBytesMax, decodeCommand, encodeStamped } from "../../core/codec/
 import { DecodeError } from "../../core/codec/entry.ts";
 import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
-import { isFounded, timeLogIntervalMs } from "../../core/locks/machine.ts";
+import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
 import { claimBytes, commandTextLength } from "../../core/locks/memory-usage.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, LockState } from "../../core/locks/records.ts";
@@ -20,11 +20,11 @@ import { type ClusterClock, createClusterClock } from "./clock.ts";
 import type { NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
 import type { NodeHost, NodeOptions } from "./host.ts";
 import {
-  Pending,
+  PendingProposals,
+  type ProposalCallback,
   ProposalQueue,
   type ProposalResult,
   type QueuedProposal,
-  type Waiter,
 } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { RoundTrips } from "./round-trips.ts";
@@ -76,20 +76,20 @@ const allowedWhenFull: ReadonlySet<Proposal["kind"]> = new Set([
 export class LeaderTerm {
   readonly term: number;
   readonly roundTrips = new RoundTrips();
-  readonly #parts: LeaderTermDeps;
+  readonly #deps: LeaderTermDeps;
   readonly #options: NodeOptions;
   readonly #host: NodeHost;
   readonly #raft: Raft;
   readonly #attachments: Attachments;
   readonly #clock: ClusterClock;
   readonly #queue = new ProposalQueue();
-  readonly #pending = new Pending();
+  readonly #pending = new PendingProposals();
   readonly #reads = new Reads();
   readonly #undelivered = new UndeliveredGrants();
   /** The total string length of the proposals that are not applied yet. */
-  #textsUnderWay = 0;
+  #pendingTextLength = 0;
   #isTimeProposed = false;
-  #isFoundProposed = false;
+  #isBootstrapProposed = false;
   #isVersionProposed = false;
 
   /**
@@ -99,7 +99,7 @@ export class LeaderTerm {
   constructor(deps: LeaderTermDeps, term: number) {
     const { options, raft, attachments } = deps;
     this.term = term;
-    this.#parts = deps;
+    this.#deps = deps;
     this.#options = options;
     this.#host = options.host;
     this.#raft = raft;
@@ -112,11 +112,11 @@ export class LeaderTerm {
   }
 
   get #state(): LockState {
-    return this.#parts.state();
+    return this.#deps.state();
   }
 
   get #isFounded(): boolean {
-    return isFounded(this.#state, this.#options.clusterId);
+    return hasBootstrapped(this.#state, this.#options.clusterId);
   }
 
   /** True once an entry of this term has been applied and the cluster is bootstrapped. */
@@ -127,18 +127,17 @@ export class LeaderTerm {
   /** Ends the term and responds to every pending request. */
   end(view: View): void {
     this.#undelivered.clear();
-    this.#reads.dropAll(this.#parts.notLeadingNow());
+    this.#reads.dropAll(this.#deps.notLeadingNow());
     this.#queue.dropAll();
     this.#pending.dropAll();
     this.#attachments.endTerm(view);
-    for (const respond of this.#undelivered.takeAnswers()) respond();
+    for (const respond of this.#undelivered.takeResponses()) respond();
   }
 
-  // ---- requests
-  // ------------------------------------------------------------------------------------------------
+  // ---- requests -------------------------------------------------------------------------------------------
 
   propose(proposal: Proposal, reply: (reply: Reply<Outcome>) => void): void {
-    const fullness = this.#parts.logFullness();
+    const fullness = this.#deps.logFullness();
     if (fullness === "exhausted" || (fullness === "full" && !allowedWhenFull.has(proposal.kind))) {
       return reply({ kind: "overloaded", reason: "log-full" });
     }
@@ -146,22 +145,27 @@ export class LeaderTerm {
       return reply({ kind: "overloaded", reason: "queue" });
     }
     const textLength = commandTextLength(proposal);
-    if (textLength > 0 && this.#state.textLength + this.#textsUnderWay + textLength > this.#options.limits.texts)
+    if (
+      textLength > 0 &&
+      this.#state.textLength + this.#pendingTextLength + textLength > this.#options.limits.textLength
+    )
       return reply({ kind: "overloaded", reason: "notes" });
     if (addsClaims(proposal) && claimBytes(this.#state) >= this.#options.limits.claimBytes)
       return reply({ kind: "overloaded", reason: "claims" });
-    this.#textsUnderWay += textLength;
+    this.#pendingTextLength += textLength;
     this.#queue.add(proposal, (result) => {
-      this.#textsUnderWay -= textLength;
-      this.#answer(result, reply);
+      this.#pendingTextLength -= textLength;
+      this.#respond(result, reply);
     });
-    this.#parts.requestTurn();
+    this.#deps.requestTurn();
   }
 
   /** Queues a renewal. It is proposed on the next tick, or earlier together with any other entry. */
   keepAlive(item: KeepAliveItem, reply: (reply: Reply<KeepAliveOutcome>) => void): void {
-    if (this.#parts.logFullness() === "exhausted") return reply({ kind: "overloaded", reason: "log-full" });
-    this.#queue.addKeepAlive(item, (result) => reply(result.kind === "applied" ? result : this.#unanswered(result)));
+    if (this.#deps.logFullness() === "exhausted") return reply({ kind: "overloaded", reason: "log-full" });
+    this.#queue.addKeepAlive(item, (result) =>
+      reply(result.kind === "applied" ? result : this.#toFailureReply(result)),
+    );
     const session = this.#state.sessions.get(item.sessionId);
     // Do not delay this renewal: it may acknowledge the end of a hold that other claims are waiting for, and
     // a client should learn quickly that its session has ended.
@@ -171,7 +175,7 @@ export class LeaderTerm {
   read(reply: (reply: ReadReply) => void): void {
     const isRegistered = this.#raft.readIndex(this.#reads.register(reply));
     assert(isRegistered, "a leader accepts reads");
-    this.#parts.requestTurn();
+    this.#deps.requestTurn();
   }
 
   /** Handles a request for this claim that was closed before its response was written. */
@@ -180,24 +184,24 @@ export class LeaderTerm {
     if (claim !== undefined) this.#proposeCancel(this.#attachments.abandon(claim));
   }
 
-  #unanswered(
+  #toFailureReply(
     result: Exclude<ProposalResult, { kind: "applied" }>,
   ): Exclude<Reply<never>, { kind: "applied" }> {
     if (result.kind === "unknown") return { kind: "indeterminate" };
-    return result.kind === "unwritable" ? result : this.#parts.notLeadingNow();
+    return result.kind === "unwritable" ? result : this.#deps.notLeadingNow();
   }
 
   /**
    * Responds to a proposal. A response about a grant that is being cancelled is deferred until the cancel is
    * applied.
    */
-  #answer(result: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
-    if (result.kind !== "applied") return reply(this.#unanswered(result));
+  #respond(result: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
+    if (result.kind !== "applied") return reply(this.#toFailureReply(result));
     const { outcome, revision } = result;
     if (!("claim" in outcome) || !this.#undelivered.has(outcome.claim.id)) return reply(result);
     const { kind } = outcome;
     const isOwnClaim = kind === "claim" || kind === "shrunk";
-    this.#undelivered.holdBack(() => {
+    this.#undelivered.deferResponse(() => {
       // Look up the claim again, because the outcome's record is no longer updated once its hold has been
       // packed.
       const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
@@ -209,9 +213,9 @@ export class LeaderTerm {
     });
   }
 
-  #releaseHeldBack(): void {
-    for (const respond of this.#undelivered.takeAnswers()) respond();
-    this.answerReads();
+  #flushDeferred(): void {
+    for (const respond of this.#undelivered.takeResponses()) respond();
+    this.completeReads();
     for (const claimId of this.#undelivered.takeAbandoned()) this.abandon(claimId);
   }
 
@@ -220,11 +224,11 @@ export class LeaderTerm {
   }
 
   dropRead(readId: number): void {
-    this.#reads.drop(readId, this.#parts.notLeadingNow());
+    this.#reads.drop(readId, this.#deps.notLeadingNow());
   }
 
-  answerReads(): void {
-    if (this.#undelivered.isEmpty) this.#reads.answerReady(this.#state.revision, this.view);
+  completeReads(): void {
+    if (this.#undelivered.isEmpty) this.#reads.completeReady(this.#state.revision, this.view);
   }
 
   /** Passed around as a function, so that a view is created only if a listener needs one. */
@@ -232,8 +236,7 @@ export class LeaderTerm {
     return { state: this.#state, clusterTimeMs: this.#stamp(), revision: this.#state.revision };
   };
 
-  // ---- time and the leader's own proposals
-  // ---------------------------------------------------------------------
+  // ---- time and the leader's own proposals ----------------------------------------------------------------
 
   /** Reads the cluster clock. Rule 2 requires this on every tick and in the step that appends. */
   #stamp(): number {
@@ -241,7 +244,7 @@ export class LeaderTerm {
       monotonicMs: this.#host.monotonicMs(),
       lastStampMs: this.#raft.lastTime(),
       // Stop the clock while time cannot be logged. Otherwise a full log would expire sessions.
-      mayRun: this.#raft.isQuorumFresh() && this.#parts.logFullness() !== "exhausted",
+      mayRun: this.#raft.isQuorumFresh() && this.#deps.logFullness() !== "exhausted",
     });
   }
 
@@ -252,11 +255,11 @@ export class LeaderTerm {
     const { settings } = this.#state;
     assert(settings !== undefined, "a serving leader has settings");
     const { disconnectGraceMs } = settings;
-    for (const { id } of this.#attachments.takeUnattended(this.#host.monotonicMs(), disconnectGraceMs)) {
+    for (const { id } of this.#attachments.takeUnpolled(this.#host.monotonicMs(), disconnectGraceMs)) {
       this.#proposeCancel({ claimId: id, fence: undefined });
     }
     this.#maybeAdvanceTime(now);
-    this.#maybeRelieve();
+    this.#maybeFreeLogSpace();
     this.#maybeRaiseVersion();
   }
 
@@ -267,7 +270,7 @@ export class LeaderTerm {
    */
   #maybeRaiseVersion(): void {
     const { version } = this.#state;
-    const { knownVersion } = this.#parts;
+    const { knownVersion } = this.#deps;
     if (version >= knownVersion || this.#isVersionProposed) return;
     const known = new Map(this.#host.peers().map((peer) => [peer.member, peer.knownVersion]));
     const { configuration } = this.#raft.status().configuration;
@@ -284,9 +287,8 @@ export class LeaderTerm {
    * Proposes an empty time entry if the log is full although every entry is already in a snapshot. The new
    * entry allows another snapshot, which frees log space.
    */
-  #maybeRelieve(): void {
-    if (this.#isTimeProposed || this.#parts.logFullness() === "no" || !this.#parts.isSnapshotCurrent())
-      return;
+  #maybeFreeLogSpace(): void {
+    if (this.#isTimeProposed || this.#deps.logFullness() === "no" || !this.#deps.isSnapshotCurrent()) return;
     this.#proposeTime();
   }
 
@@ -295,7 +297,7 @@ export class LeaderTerm {
    * leader change (rule 5).
    */
   #maybeAdvanceTime(now: number): void {
-    if (this.#isTimeProposed || this.#parts.logFullness() === "exhausted") return;
+    if (this.#isTimeProposed || this.#deps.logFullness() === "exhausted") return;
     const deadline = nextDeadline(this.#state);
     if (deadline === undefined) return;
     if (now < deadline && now - this.#state.now < timeLogIntervalMs(this.#state)) return;
@@ -313,11 +315,11 @@ export class LeaderTerm {
    * Bootstraps the cluster, once: the first leader proposes the settings (unless a backup provided them) and
    * the first fencing token (rule 8).
    */
-  #maybeFound(): void {
+  #maybeBootstrap(): void {
     const { clusterId, settings } = this.#options;
     const hasTermStarted = this.#state.revision >= this.#raft.termStartIndex;
-    if (this.#isFounded || this.#isFoundProposed || !hasTermStarted) return;
-    this.#isFoundProposed = true;
+    if (this.#isFounded || this.#isBootstrapProposed || !hasTermStarted) return;
+    this.#isBootstrapProposed = true;
     const firstFence = Math.floor(this.#host.wallMs() / 1000) * 2 ** 20;
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
   }
@@ -330,23 +332,26 @@ export class LeaderTerm {
     this.#queue.add({ kind: "cancel", claimId, fence }, () => {
       // A cancel without a fencing token releases no grant, so no response is waiting for it.
       if (fence !== undefined) this.#undelivered.remove(claimId);
-      if (this.#undelivered.isEmpty) this.#releaseHeldBack();
+      if (this.#undelivered.isEmpty) this.#flushDeferred();
     });
-    this.#parts.requestTurn();
+    this.#deps.requestTurn();
   }
 
-  // ---- appending
-  // -------------------------------------------------------------------------------------------------
+  // ---- appending ------------------------------------------------------------------------------------------
 
   /**
    * Appends the proposals that arrived during the last write, all with one timestamp taken now. An earlier
    * timestamp would make leases shorter than their clients expect.
    */
   closeBatch(): void {
-    this.#maybeFound();
+    this.#maybeBootstrap();
     const taken = this.#takeBatch();
     const wallMs = Math.floor(this.#host.wallMs());
-    const batch: { readonly bytes: Uint8Array; readonly command: Command; readonly waiter: Waiter }[] = [];
+    const batch: {
+      readonly bytes: Uint8Array;
+      readonly command: Command;
+      readonly waiter: ProposalCallback;
+    }[] = [];
     let size = 0;
     let tried = 0;
     for (const { proposal, waiter } of taken) {
@@ -380,12 +385,11 @@ export class LeaderTerm {
     const capacity = this.#raft.proposalCapacity();
     if (capacity === 0) return [];
     if (!this.#isFounded) return this.#queue.takeOnly("found");
-    if (this.#parts.logFullness() === "exhausted") return this.#queue.takeOnly("advance-time");
+    if (this.#deps.logFullness() === "exhausted") return this.#queue.takeOnly("advance-time");
     return this.#queue.takeBatch(Math.min(capacity, batchMax));
   }
 
-  // ---- applying
-  // --------------------------------------------------------------------------------------------------
+  // ---- applying -------------------------------------------------------------------------------------------
 
   /** Returns the command of an entry that this leader proposed. */
   commandOf(index: LogIndex, term: number): Command | undefined {
@@ -407,13 +411,13 @@ export class LeaderTerm {
     // One entry sweeps a limited number of deadlines. If due ones remain, propose another time entry
     // immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);
-    if (this.#queue.size > 0) this.#parts.requestTurn();
+    if (this.#queue.size > 0) this.#deps.requestTurn();
   }
 
   #startAttachments(): void {
     const waiting = [...this.#state.claims.busy()].filter(({ state }) => state === "waiting");
     this.#attachments.startTerm(waiting, this.#host.monotonicMs());
-    this.#parts.requestTurn();
+    this.#deps.requestTurn();
   }
 }
 

@@ -5,7 +5,7 @@
  * start now (`raft/conf-change.ts`).
  */
 import { memberId, memberName } from "../../base/identity.ts";
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import { addressOf, learnersOf, replicasOf } from "../../core/raft/configuration.ts";
 import type {
   Addresses,
@@ -15,7 +15,13 @@ import type {
   MemberId,
 } from "../../core/raft/types.ts";
 import type { Joiner } from "../transport/contract.ts";
-import type { ChangePhase, JoinRequest, MembershipRequest, PlanRefusal, QuorumFacts } from "./contract.ts";
+import type {
+  ChangePhase,
+  JoinRequest,
+  MembershipRequest,
+  PlanRejection,
+  QuorumSummary,
+} from "./contract.ts";
 
 interface MembersPlan {
   readonly before: readonly MemberId[];
@@ -28,7 +34,7 @@ export type MembersPlanning =
   | { readonly kind: "plan"; readonly plan: MembersPlan }
   /** The membership is already as requested, or a change to it is in progress. */
   | { readonly kind: "done"; readonly before: readonly MemberId[] }
-  | { readonly kind: "refused"; readonly reason: PlanRefusal; readonly names: readonly string[] };
+  | { readonly kind: "refused"; readonly reason: PlanRejection; readonly names: readonly string[] };
 
 interface MembershipContext {
   /** The latest configuration, committed or not. */
@@ -59,7 +65,9 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
   const joinerName = request.kind === "replace" ? (request.by ?? request.name) : request.name;
   // A learner or new voter may still be listed as waiting to join, because not every node knows yet that it
   // was added.
-  const waiting = joiners.filter(({ member }) => memberName(member) === joinerName && !before.includes(member));
+  const waiting = joiners.filter(
+    ({ member }) => memberName(member) === joinerName && !before.includes(member),
+  );
   const candidates =
     request.incarnation === undefined
       ? waiting
@@ -75,11 +83,15 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
   if (candidates.length > 1)
     return { kind: "refused", reason: "ambiguous", names: candidates.map(({ member }) => member) };
   if (joiner === undefined) {
-    if (request.kind === "add" && named !== undefined) return planAddressChange(request, named, { before, addresses });
+    if (request.kind === "add" && named !== undefined)
+      return planAddressChange(request, named, { before, addresses });
     return { kind: "refused", reason: "not-waiting", names: joiners.map(({ member }) => memberName(member)) };
   }
   const { member } = joiner;
-  const joinerAddresses: MemberAddresses = { peer: request.peer ?? joiner.peer, http: request.http ?? joiner.http };
+  const joinerAddresses: MemberAddresses = {
+    peer: request.peer ?? joiner.peer,
+    http: request.http ?? joiner.http,
+  };
   const replaced = request.kind === "replace" ? named : undefined;
   const taken = before.find((id) => memberName(id) === joinerName && id !== replaced);
   if (taken !== undefined) return { kind: "refused", reason: "name-taken", names: [taken] };
@@ -120,7 +132,7 @@ function planAddressChange(
  * the leader if that is one of the two, because clients are redirected to the leader. Otherwise it resolves
  * to the new member.
  */
-export function memberMeant(
+export function resolveMember(
   configuration: Configuration,
   idOrName: string,
   leader: MemberId | undefined,
@@ -129,9 +141,9 @@ export function memberMeant(
   return named.find((id) => id === idOrName) ?? named.find((id) => id === leader) ?? named.at(-1);
 }
 
-export function quorumFacts(voters: readonly MemberId[]): QuorumFacts {
+export function quorumSummaryOf(voters: readonly MemberId[]): QuorumSummary {
   const quorum = Math.floor(voters.length / 2) + 1;
-  return { voters: voters.map(memberName).sort(compareText), quorum, mayFail: voters.length - quorum };
+  return { voters: voters.map(memberName).sort(compareStrings), quorum, mayFail: voters.length - quorum };
 }
 
 export function phaseOf({ configuration }: ConfigurationAt): ChangePhase {

@@ -22,21 +22,21 @@ export type ProposalResult =
   | { readonly kind: "unwritable" };
 
 /** Receives the result of a proposal. Called exactly once. */
-export type Waiter = (result: ProposalResult) => void;
+export type ProposalCallback = (result: ProposalResult) => void;
 
 export interface QueuedProposal {
   readonly proposal: Proposal;
-  readonly waiter: Waiter;
+  readonly waiter: ProposalCallback;
 }
 
 /** The result of one session's renewal. */
-export type RenewalFate =
+export type RenewalResult =
   | { readonly kind: "applied"; readonly outcome: KeepAliveOutcome; readonly revision: number }
   | Exclude<ProposalResult, { kind: "applied" }>;
 
 interface QueuedKeepAlive {
   readonly item: KeepAliveItem;
-  readonly waiter: (result: RenewalFate) => void;
+  readonly waiter: (result: RenewalResult) => void;
 }
 
 /** The maximum number of sessions renewed by one entry. */
@@ -62,11 +62,11 @@ export class ProposalQueue {
     return this.#proposals.length;
   }
 
-  add(proposal: Proposal, waiter: Waiter): void {
+  add(proposal: Proposal, waiter: ProposalCallback): void {
     this.#proposals.push({ proposal, waiter });
   }
 
-  addFirst(proposal: Proposal, waiter: Waiter): void {
+  addFirst(proposal: Proposal, waiter: ProposalCallback): void {
     this.#proposals.unshift({ proposal, waiter });
   }
 
@@ -74,7 +74,7 @@ export class ProposalQueue {
    * Queues a keepalive. It is proposed on the next tick, or earlier together with any other entry (SEMANTICS
    * rule 3). If many sessions are renewing, it waits a few more ticks so that they can share entries.
    */
-  addKeepAlive(item: KeepAliveItem, waiter: (result: RenewalFate) => void): void {
+  addKeepAlive(item: KeepAliveItem, waiter: (result: RenewalResult) => void): void {
     if (this.#keepAlives.length === 0) {
       this.#ticksWaited = 0;
       this.#isUrgent = false;
@@ -146,7 +146,9 @@ function batchRenewals(batch: readonly QueuedKeepAlive[]): QueuedProposal {
 }
 
 function outcomeAt(outcome: Outcome, i: number): KeepAliveOutcome {
-  assert(outcome.kind === "keep-alive", "a keep-alive command has a keep-alive outcome", { kind: outcome.kind });
+  assert(outcome.kind === "keep-alive", "a keep-alive command has a keep-alive outcome", {
+    kind: outcome.kind,
+  });
   const item = outcome.items[i];
   assert(item !== undefined, "every keepalive has an outcome");
   return item;
@@ -157,10 +159,10 @@ interface PendingProposal {
   readonly term: number;
   /** The decoded command of the entry. */
   readonly command: Command;
-  readonly waiter: Waiter;
+  readonly waiter: ProposalCallback;
 }
 
-export class Pending {
+export class PendingProposals {
   /** Kept in log order, which is also the order in which entries are applied. */
   #awaited = new LinkedList<PendingProposal>();
 

@@ -5,7 +5,7 @@
 import type { Logger } from "../../base/logger.ts";
 
 export interface ReachabilityLogOptions {
-  readonly say: Logger;
+  readonly log: Logger;
   readonly monotonicMs: () => number;
 }
 
@@ -15,7 +15,7 @@ export interface Presence {
 }
 
 /** How long an outage must last to be reported. Longer than a restart or an election takes. */
-export const patienceMs = 5_000;
+export const unreachableAfterMs = 5_000;
 
 interface Outage {
   readonly sinceMs: number;
@@ -25,7 +25,7 @@ interface Outage {
 export class ReachabilityLog {
   readonly #options: ReachabilityLogOptions;
   /** The outages of unreachable members, by name. */
-  readonly #away = new Map<string, Outage>();
+  readonly #outages = new Map<string, Outage>();
   #leaderless: Outage | undefined;
 
   constructor(options: ReachabilityLogOptions) {
@@ -37,16 +37,16 @@ export class ReachabilityLog {
     const nowMs = this.#options.monotonicMs();
     const down = members.filter(({ state }) => state === "down").map(({ name }) => name);
     for (const name of down) {
-      const outage = this.#away.get(name) ?? { sinceMs: nowMs, isReported: false };
-      this.#away.set(name, outage);
-      this.#tell(outage, nowMs, "member-unreachable", { member: name });
+      const outage = this.#outages.get(name) ?? { sinceMs: nowMs, isReported: false };
+      this.#outages.set(name, outage);
+      this.#maybeReport(outage, nowMs, "member-unreachable", { member: name });
     }
-    for (const [name, { sinceMs, isReported }] of this.#away) {
+    for (const [name, { sinceMs, isReported }] of this.#outages) {
       if (down.includes(name)) continue;
-      this.#away.delete(name);
+      this.#outages.delete(name);
       // Do not report a removed member as reachable.
       if (isReported && members.some((member) => member.name === name))
-        this.#options.say("info", "member-reachable", { member: name, afterMs: Math.round(nowMs - sinceMs) });
+        this.#options.log("info", "member-reachable", { member: name, afterMs: Math.round(nowMs - sinceMs) });
     }
     if (leader !== undefined) this.#leaderless = undefined;
     else {
@@ -55,14 +55,19 @@ export class ReachabilityLog {
         unreachable: down,
         text: "this node cannot grant locks; if a quorum is running elsewhere, it continues to serve",
       };
-      this.#tell(this.#leaderless, nowMs, "no-leader", fields);
+      this.#maybeReport(this.#leaderless, nowMs, "no-leader", fields);
     }
   }
 
-  #tell(outage: Outage, nowMs: number, event: string, fields: Readonly<Record<string, unknown>>): void {
+  #maybeReport(
+    outage: Outage,
+    nowMs: number,
+    event: string,
+    fields: Readonly<Record<string, unknown>>,
+  ): void {
     const forMs = nowMs - outage.sinceMs;
-    if (outage.isReported || forMs < patienceMs) return;
+    if (outage.isReported || forMs < unreachableAfterMs) return;
     outage.isReported = true;
-    this.#options.say("warn", event, { ...fields, forMs: Math.round(forMs) });
+    this.#options.log("warn", event, { ...fields, forMs: Math.round(forMs) });
   }
 }

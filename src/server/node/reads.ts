@@ -28,7 +28,7 @@ export class Reads {
     return (this.#ready[0]?.index ?? Infinity) <= revision;
   }
 
-  answerReady(revision: number, view: () => View): void {
+  completeReady(revision: number, view: () => View): void {
     while (this.isAnyReady(revision)) {
       const { readId } = this.#ready.shift() as ReadReady;
       this.#take(readId)?.({ kind: "confirmed", view: view() });

@@ -22,7 +22,7 @@ export class RoundTrips {
   }
 
   /** Records a member's reply to the heartbeat identified by `echo`. */
-  noteAnswered(from: MemberId, echo: Echo, nowMs: number): void {
+  noteReply(from: MemberId, echo: Echo, nowMs: number): void {
     const trip = this.#trips.get(from);
     if (trip?.sent === undefined) return;
     const { echo: sent, atMs } = trip.sent;

@@ -9,7 +9,7 @@ import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks
 import { createLockState } from "../../core/locks/packed/state.ts";
 import type { TableOptions } from "../../core/locks/packed/table.ts";
 import type { LockState } from "../../core/locks/records.ts";
-import { heldAt, isSamePlace } from "../../core/raft/chain.ts";
+import { isSamePrefix, retainedAt } from "../../core/raft/chain.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
 import type { SnapshotFiles, StoredState } from "../storage/contract.ts";
 import {
@@ -24,7 +24,7 @@ import {
  * The number of entries before the latest snapshot that are loaded at startup. A follower that needs older
  * entries gets the snapshot instead.
  */
-export const entriesBefore = 10_000;
+export const entriesBeforeSnapshot = 10_000;
 
 /** The initial state of the lock machine and the Raft core. */
 export interface StartState {
@@ -108,5 +108,5 @@ function checkEntries(entries: readonly Entry[], known: number): void {
 
 /** Returns the reason why the snapshot does not match the log, or undefined if it does. */
 function logMismatchOf(last: LogBoundary, stored: StoredState): string | undefined {
-  return isSamePlace(heldAt(stored, last.index), last) ? undefined : "it does not match the log";
+  return isSamePrefix(retainedAt(stored, last.index), last) ? undefined : "it does not match the log";
 }

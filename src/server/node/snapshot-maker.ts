@@ -16,7 +16,7 @@ import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
 import { readWhole, SnapshotReader } from "./snapshot-reader.ts";
 
 /** A job to snapshot the state as of `header.last`. */
-export interface SnapshotOrder {
+export interface SnapshotJob {
   /** The index of the snapshot to start from, or 0 for the empty state. */
   readonly base: LogIndex;
   readonly header: SnapshotHeader;
@@ -29,7 +29,7 @@ export interface SnapshotOrder {
 /** Supplies one or more entries starting at `from`, or undefined if the job was cancelled. */
 export type EntrySource = (from: LogIndex, take: (entries: readonly Entry[] | undefined) => void) => void;
 
-export type MadeSnapshot =
+export type SnapshotJobResult =
   | { readonly kind: "made"; readonly bytes: number; readonly stateHash: string }
   | { readonly kind: "called-off" }
   /** A failure unrelated to the disk, such as insufficient memory for a second state. A retry may succeed. */
@@ -38,7 +38,7 @@ export type MadeSnapshot =
 
 export interface SnapshotMaker {
   /** Starts a job. Only one may run at a time. `done` is called once, asynchronously. */
-  make(job: SnapshotOrder, entries: EntrySource, done: (result: MadeSnapshot) => void): void;
+  make(job: SnapshotJob, entries: EntrySource, done: (result: SnapshotJobResult) => void): void;
   /** Cancels the running job without calling its `done`. */
   close(): Promise<void>;
 }
@@ -60,9 +60,9 @@ export function createInlineMaker(files: SnapshotFiles): SnapshotMaker {
 /** Runs one snapshot job. An unreadable base snapshot counts as a disk failure. */
 export function makeSnapshot(
   files: SnapshotFiles,
-  { base, header }: SnapshotOrder,
+  { base, header }: SnapshotJob,
   entries: EntrySource,
-  done: (result: MadeSnapshot) => void,
+  done: (result: SnapshotJobResult) => void,
 ): void {
   const catchUp = (state: LockState): void => {
     if (state.revision === header.last.index) return write(state);
@@ -97,7 +97,7 @@ export function writeSnapshot(
   files: SnapshotFiles,
   header: SnapshotHeader,
   state: LockState,
-  done: (result: Extract<MadeSnapshot, { readonly kind: "made" | "failed" }>) => void,
+  done: (result: Extract<SnapshotJobResult, { readonly kind: "made" | "failed" }>) => void,
 ): void {
   files.create(header.last.index, "own", (error, file) => {
     if (error !== undefined || file === undefined)

@@ -89,8 +89,7 @@ export class SnapshotReader {
       // The checksums prove that the bytes are intact. The hash proves that they decode to the original
       // state.
       const hash = trailer.isHashedByName ? stateHashByName(state) : stateHash(state);
-      if (hash !== trailer.stateHash)
-        throw new SnapshotDamage("its state does not match the recorded hash");
+      if (hash !== trailer.stateHash) throw new SnapshotDamage("its state does not match the recorded hash");
       const { clusterId, last, configuration } = header;
       return { clusterId, last, configuration, state };
     });
@@ -113,7 +112,7 @@ function translateErrors<T>(read: () => T): T {
   }
 }
 
-export type WholeRead =
+export type SnapshotReadResult =
   | { readonly kind: "loaded"; readonly loaded: LoadedSnapshot; readonly bytes: number }
   /** The file is missing or corrupt. */
   | { readonly kind: "damaged"; readonly why: string }
@@ -128,8 +127,12 @@ export type WholeRead =
 type ReadChunk = (offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array) => void;
 
 /** Reads and verifies a complete snapshot file. */
-export function readWhole(reader: SnapshotReader, read: ReadChunk, done: (result: WholeRead) => void): void {
-  readPieces(reader, read, (result) => {
+export function readWhole(
+  reader: SnapshotReader,
+  read: ReadChunk,
+  done: (result: SnapshotReadResult) => void,
+): void {
+  feedChunks(reader, read, (result) => {
     if (result.kind !== "read") return done(result);
     const loaded = damageOr(() => reader.end());
     if (loaded instanceof Error) return done({ kind: "damaged", why: loaded.message });
@@ -137,18 +140,18 @@ export function readWhole(reader: SnapshotReader, read: ReadChunk, done: (result
   });
 }
 
-export type PiecesRead =
+export type ChunksReadResult =
   | { readonly kind: "read"; readonly bytes: number }
-  | Exclude<WholeRead, { readonly kind: "loaded" }>;
+  | Exclude<SnapshotReadResult, { readonly kind: "loaded" }>;
 
 /** Feeds a possibly partial snapshot file to `reader`, and reports the number of bytes read. */
-export function readPieces(
+export function feedChunks(
   reader: SnapshotReader,
   read: ReadChunk,
-  done: (result: PiecesRead) => void,
+  done: (result: ChunksReadResult) => void,
 ): void {
   /** The failure of an earlier chunk. It is reported only once no read is in flight. */
-  let failure: PiecesRead | undefined;
+  let failure: ChunksReadResult | undefined;
   /**
    * The buffer of the last verified chunk, which a later read reuses. Two buffers thus suffice for a file of
    * any size. Allocating a buffer takes longer than filling it.
@@ -174,7 +177,7 @@ export function readPieces(
   next(0);
 }
 
-function failureOf(result: void | SnapshotDamage | NewerVersionError): PiecesRead | undefined {
+function failureOf(result: void | SnapshotDamage | NewerVersionError): ChunksReadResult | undefined {
   if (result instanceof NewerVersionError) return { kind: "outgrown", error: result };
   return result instanceof SnapshotDamage ? { kind: "damaged", why: result.message } : undefined;
 }

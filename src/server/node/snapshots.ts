@@ -16,11 +16,11 @@ import { NewerVersionError } from "../../core/locks/machine.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex, MemberId } from "../../core/raft/types.ts";
 import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
 import type { FetchStatus } from "./contract.ts";
-import type { EntrySource, MadeSnapshot, SnapshotMaker } from "./snapshot-maker.ts";
+import type { EntrySource, SnapshotJobResult, SnapshotMaker } from "./snapshot-maker.ts";
 import {
   damageOr,
+  feedChunks,
   type LoadedSnapshot,
-  readPieces,
   SnapshotDamage,
   SnapshotReader,
   type SnapshotScope,
@@ -51,7 +51,7 @@ export interface SnapshotsOptions {
   /** The maximum number of snapshot bytes per reply. */
   readonly partBytes: number;
   /** A request for a part is retried after this many ticks without a reply. */
-  readonly patienceTicks: number;
+  readonly retryTicks: number;
   readonly host: SnapshotsHost;
 }
 
@@ -77,7 +77,7 @@ interface SnapshotsHost {
 }
 
 /** The result of an on-demand snapshot. */
-export type OnDemand =
+export type OnDemandResult =
   | { readonly kind: "made"; readonly index: LogIndex }
   | { readonly kind: "failed"; readonly why: string };
 
@@ -118,7 +118,7 @@ const backupIdleMs = 30_000;
 const offerTimeoutFactor = 8;
 
 export class Snapshots {
-  readonly #o: SnapshotsOptions;
+  readonly #options: SnapshotsOptions;
   /** This member's latest snapshot. */
   #newest: LogBoundary | undefined;
   /** The bytes of entries applied since the latest snapshot. */
@@ -130,15 +130,15 @@ export class Snapshots {
   #fetch: Fetch | undefined;
   #forcedNotBeforeMs = 0;
   /** The number of upcoming snapshots to create at full priority. */
-  #lateLeft = 0;
+  #fullPriorityLeft = 0;
   /** For each snapshot, the time at which a backup last requested a part. */
   readonly #sentAtMs = new Map<LogIndex, number>();
   #isStopped = false;
   /** Callers waiting for a snapshot that covers at least `index`. */
-  #asked: { readonly index: LogIndex; readonly done: (result: OnDemand) => void }[] = [];
+  #requests: { readonly index: LogIndex; readonly done: (result: OnDemandResult) => void }[] = [];
 
   constructor(options: SnapshotsOptions, newest: LogBoundary | undefined) {
-    this.#o = options;
+    this.#options = options;
     this.#newest = newest;
     this.#threshold = this.#nextThreshold();
   }
@@ -148,7 +148,7 @@ export class Snapshots {
    * not all snapshot at the same time.
    */
   #nextThreshold(): number {
-    const { self, everyBytes } = this.#o;
+    const { self, everyBytes } = this.#options;
     const hash = createHasher()
       .text(self)
       .uint(this.#newest?.index ?? 0)
@@ -158,11 +158,10 @@ export class Snapshots {
 
   stop(): void {
     this.#isStopped = true;
-    this.#answerAsked({ kind: "failed", why: "this node is stopping" });
+    this.#completeRequests({ kind: "failed", why: "this node is stopping" });
   }
 
-  // ---- creating
-  // ------------------------------------------------------------------------------------------------
+  // ---- creating -------------------------------------------------------------------------------------------
 
   noteApplied(entry: Entry): void {
     this.#bytesBehind += entryBytes(entry);
@@ -175,7 +174,7 @@ export class Snapshots {
    */
   maybeMake(last: () => LogBoundary, isLogFull: boolean): void {
     if (this.#making !== undefined || this.#bytesBehind === 0) return;
-    const isForced = isLogFull && this.#o.host.monotonicMs() >= this.#forcedNotBeforeMs;
+    const isForced = isLogFull && this.#options.host.monotonicMs() >= this.#forcedNotBeforeMs;
     if (isForced || this.#bytesBehind >= this.#threshold) this.#make(last());
   }
 
@@ -183,11 +182,11 @@ export class Snapshots {
    * Snapshots the applied state, unless a snapshot of it already exists. Calls `done` once, possibly
    * synchronously.
    */
-  makeNow(last: () => LogBoundary, done: (result: OnDemand) => void): void {
+  makeNow(last: () => LogBoundary, done: (result: OnDemandResult) => void): void {
     const boundary = last();
     if (boundary.index <= (this.#newest?.index ?? 0))
       return done({ kind: "made", index: this.#newest?.index ?? 0 });
-    this.#asked.push({ index: boundary.index, done });
+    this.#requests.push({ index: boundary.index, done });
     if (this.#making === undefined) this.#make(boundary);
   }
 
@@ -196,17 +195,18 @@ export class Snapshots {
    * newer entries.
    */
   #handleEnded(failure: string | undefined): void {
-    if (failure !== undefined) return this.#answerAsked({ kind: "failed", why: failure });
+    if (failure !== undefined) return this.#completeRequests({ kind: "failed", why: failure });
     const index = this.#newest?.index ?? 0;
-    const waiting = this.#asked;
-    this.#asked = waiting.filter((request) => request.index > index);
+    const waiting = this.#requests;
+    this.#requests = waiting.filter((request) => request.index > index);
     for (const request of waiting) if (request.index <= index) request.done({ kind: "made", index });
-    const [next] = this.#asked;
-    if (next !== undefined && this.#making === undefined) this.#make(this.#o.host.boundaryAt(next.index));
+    const [next] = this.#requests;
+    if (next !== undefined && this.#making === undefined)
+      this.#make(this.#options.host.boundaryAt(next.index));
   }
 
-  #answerAsked(result: OnDemand): void {
-    for (const { done } of this.#asked.splice(0)) done(result);
+  #completeRequests(result: OnDemandResult): void {
+    for (const { done } of this.#requests.splice(0)) done(result);
   }
 
   /** True if the latest snapshot covers every applied entry. */
@@ -215,7 +215,7 @@ export class Snapshots {
   }
 
   #make(last: LogBoundary): void {
-    const { scope, maker, host, everyBytes } = this.#o;
+    const { scope, maker, host, everyBytes } = this.#options;
     const base = this.#newest?.index ?? 0;
     if (last.index <= base) return;
     const making = { last, isCancelled: false };
@@ -227,8 +227,8 @@ export class Snapshots {
       take(making.isCancelled || this.#isStopped ? undefined : host.entries(from, last.index, feedBytes));
     const { clusterId } = scope;
     const header = { clusterId, last, configuration: host.configurationAt(last.index) };
-    const isLate = this.#lateLeft > 0;
-    if (isLate) this.#lateLeft--;
+    const isLate = this.#fullPriorityLeft > 0;
+    if (isLate) this.#fullPriorityLeft--;
     maker.make({ base, header, isLate }, entries, (result) =>
       this.#run(() => {
         this.#making = undefined;
@@ -243,7 +243,7 @@ export class Snapshots {
         }
         this.#newest = last;
         this.#bytesBehind -= bytesBefore;
-        if (this.#bytesBehind >= slowFactor * everyBytes) this.#lateLeft = fullPriorityCount;
+        if (this.#bytesBehind >= slowFactor * everyBytes) this.#fullPriorityLeft = fullPriorityCount;
         const ms = Math.round(host.monotonicMs() - beganMs);
         host.trace({ kind: "snapshot-made", index: last.index, bytes: result.bytes, ms });
         host.taken(last);
@@ -254,7 +254,7 @@ export class Snapshots {
 
   /** Runs a completion handler of the files or the maker, unless this instance has been stopped. */
   #run(completion: () => void): void {
-    if (!this.#isStopped) this.#o.host.guard(completion);
+    if (!this.#isStopped) this.#options.host.guard(completion);
   }
 
   /**
@@ -270,7 +270,7 @@ export class Snapshots {
 
   /** Records that a backup requested a part of this snapshot. */
   noteSent(index: LogIndex): void {
-    this.#sentAtMs.set(index, this.#o.host.monotonicMs());
+    this.#sentAtMs.set(index, this.#options.host.monotonicMs());
   }
 
   /**
@@ -278,19 +278,18 @@ export class Snapshots {
    * a backup is reading.
    */
   noteBoundary(boundary: LogIndex): void {
-    const sinceMs = this.#o.host.monotonicMs() - backupIdleMs;
+    const sinceMs = this.#options.host.monotonicMs() - backupIdleMs;
     for (const [index, atMs] of this.#sentAtMs) if (atMs < sinceMs) this.#sentAtMs.delete(index);
     const from = Math.min(boundary, ...this.#sentAtMs.keys());
-    this.#o.files.keepOnly(from, Number.MAX_SAFE_INTEGER, (error) => {
-      if (error !== undefined) this.#run(() => this.#o.host.storageFailed(error));
+    this.#options.files.keepOnly(from, Number.MAX_SAFE_INTEGER, (error) => {
+      if (error !== undefined) this.#run(() => this.#options.host.storageFailed(error));
     });
   }
 
-  // ---- serving
-  // -------------------------------------------------------------------------------------------------
+  // ---- serving --------------------------------------------------------------------------------------------
 
   handleRequest(from: MemberId, { index, offset }: SnapshotRequest): void {
-    const { files, host, partBytes } = this.#o;
+    const { files, host, partBytes } = this.#options;
     files.read(index, offset, partBytes, (error, chunk) =>
       this.#run(() => {
         if (error !== undefined) return host.storageFailed(error);
@@ -300,8 +299,7 @@ export class Snapshots {
     );
   }
 
-  // ---- fetching
-  // ------------------------------------------------------------------------------------------------------
+  // ---- fetching -------------------------------------------------------------------------------------------
 
   get fetching(): FetchStatus | undefined {
     if (this.#fetch === undefined) return undefined;
@@ -314,10 +312,10 @@ export class Snapshots {
     if (fetch === undefined) return;
     fetch.offeredTicks++;
     if (fetch.requestTicks === undefined) return;
-    const { patienceTicks: retryTicks } = this.#o;
+    const { retryTicks } = this.#options;
     if (fetch.offeredTicks > offerTimeoutFactor * retryTicks)
       return this.#dropFetch("keep", "it is no longer offered");
-    if (++fetch.requestTicks >= retryTicks) this.#ask(fetch);
+    if (++fetch.requestTicks >= retryTicks) this.#requestPart(fetch);
   }
 
   /** Starts or continues fetching the snapshot that the Raft core needs. Called again on every heartbeat. */
@@ -338,7 +336,7 @@ export class Snapshots {
   }
 
   #begin(from: MemberId, last: LogBoundary): void {
-    const { files, scope, host } = this.#o;
+    const { files, scope, host } = this.#options;
     const reader = new SnapshotReader(scope, last.index);
     const beganMs = host.monotonicMs();
     const waiting = { file: undefined, requestTicks: undefined, offeredTicks: 0, total: undefined };
@@ -349,17 +347,17 @@ export class Snapshots {
         if (error !== undefined || file === undefined)
           return host.storageFailed(error ?? new Error("no file"));
         host.trace({ kind: "fetch-begun", index: last.index, from: fetch.from, have: file.bytes });
-        this.#readHeld(fetch, file);
+        this.#readPartial(fetch, file);
       }),
     );
   }
 
   /** Feeds the bytes kept from an earlier transfer to the reader, as if they had just arrived. */
-  #readHeld(fetch: Fetch, file: UnfinishedFile): void {
+  #readPartial(fetch: Fetch, file: UnfinishedFile): void {
     if (file.bytes === 0) return this.#opened(fetch, file);
-    readPieces(fetch.reader, file.read.bind(file), (result) =>
+    feedChunks(fetch.reader, file.read.bind(file), (result) =>
       this.#run(() => {
-        if (result.kind === "failed") return this.#o.host.storageFailed(result.error);
+        if (result.kind === "failed") return this.#options.host.storageFailed(result.error);
         if (result.kind === "outgrown") throw result.error;
         if (result.kind === "read") return this.#opened(fetch, file);
         fetch.file = file;
@@ -370,14 +368,14 @@ export class Snapshots {
 
   #opened(fetch: Fetch, file: UnfinishedFile): void {
     fetch.file = file;
-    this.#ask(fetch);
+    this.#requestPart(fetch);
   }
 
-  #ask(fetch: Fetch): void {
+  #requestPart(fetch: Fetch): void {
     const { file, from, last } = fetch;
     if (file === undefined) return;
     fetch.requestTicks = 0;
-    this.#o.host.send(from, { kind: "snapshot-request", index: last.index, offset: file.bytes });
+    this.#options.host.send(from, { kind: "snapshot-request", index: last.index, offset: file.bytes });
   }
 
   handlePart(part: SnapshotPart): void {
@@ -396,10 +394,10 @@ export class Snapshots {
     fetch.requestTicks = undefined;
     file.append(part.bytes, (error) =>
       this.#run(() => {
-        if (error !== undefined) return this.#o.host.storageFailed(error);
+        if (error !== undefined) return this.#options.host.storageFailed(error);
         assert(this.#fetch === fetch, "a transfer is not aborted during file I/O");
         if (file.bytes >= part.total) return this.#complete(fetch, file);
-        this.#ask(fetch);
+        this.#requestPart(fetch);
       }),
     );
   }
@@ -409,7 +407,7 @@ export class Snapshots {
    * complete, verified and durable.
    */
   #complete(fetch: Fetch, file: UnfinishedFile): void {
-    const { host } = this.#o;
+    const { host } = this.#options;
     const loaded = damageOr(() => fetch.reader.end());
     if (loaded instanceof Error) return this.#dropDamaged(loaded);
     fetch.requestTicks = undefined;
@@ -434,14 +432,14 @@ export class Snapshots {
     const fetch = this.#fetch;
     if (fetch?.file === undefined) return;
     this.#fetch = undefined;
-    this.#o.host.trace({ kind: "fetch-dropped", index: fetch.last.index, why });
+    this.#options.host.trace({ kind: "fetch-dropped", index: fetch.last.index, why });
     fetch.file.abandon(how, (error) => {
-      if (error !== undefined) this.#run(() => this.#o.host.storageFailed(error));
+      if (error !== undefined) this.#run(() => this.#options.host.storageFailed(error));
     });
   }
 }
 
-function dropReasonOf(result: Exclude<MadeSnapshot, { kind: "failed" }>): string {
+function dropReasonOf(result: Exclude<SnapshotJobResult, { kind: "failed" }>): string {
   if (result.kind === "interrupted") return result.why;
   return "another snapshot was installed in the meantime";
 }

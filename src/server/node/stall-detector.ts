@@ -7,7 +7,7 @@ import type { Logger } from "../../base/logger.ts";
 import { RateLimit } from "./rate-limit.ts";
 
 export interface StallDetectorOptions {
-  readonly say: Logger;
+  readonly log: Logger;
   readonly tickMs: number;
   /** Durable writes that take longer than this are logged. */
   readonly slowWriteMs: number;
@@ -39,10 +39,10 @@ export class StallDetector {
 
   constructor(options: StallDetectorOptions) {
     this.#options = options;
-    this.#last = this.#look();
+    this.#last = this.#sample();
   }
 
-  #look(): UsageSample {
+  #sample(): UsageSample {
     const { monotonicMs, cpuMs, gcMs } = this.#options;
     return { atMs: monotonicMs(), cpuMs: cpuMs(), gcMs: gcMs() };
   }
@@ -54,9 +54,9 @@ export class StallDetector {
   noteTick(): { readonly lateMs: number; readonly isLate: boolean } {
     const { tickMs } = this.#options;
     const before = this.#last;
-    const now = this.#look();
+    const now = this.#sample();
     this.#last = now;
-    this.#tellLate(now);
+    this.#logLateTick(now);
     const ms = now.atMs - before.atMs - tickMs;
     const lateMs = Math.max(0, ms);
     if (ms <= lateTicks * tickMs) return { lateMs, isLate: false };
@@ -64,7 +64,7 @@ export class StallDetector {
     return { lateMs, isLate: true };
   }
 
-  #tellLate(now: UsageSample): void {
+  #logLateTick(now: UsageSample): void {
     const late = this.#late;
     this.#late = undefined;
     const suppression = late && this.#ticks.take(now.atMs);
@@ -73,16 +73,19 @@ export class StallDetector {
     const gcMs = now.gcMs - before.gcMs;
     const cause = gcMs >= ms / 2 ? "gc" : cpuMs >= ms / 2 ? "cpu" : "not-run";
     const fields = { ms: Math.round(ms), cause, gcMs: Math.round(gcMs), cpuMs: Math.round(cpuMs) };
-    this.#options.say("warn", "late", { ...fields, ...suppression, text: causes[cause] });
+    this.#options.log("warn", "late", { ...fields, ...suppression, text: causes[cause] });
   }
 
   /** Must be called after each durable write. Logs the write if it was slow. */
   noteWrite(entries: number, ms: number): void {
-    const { slowWriteMs, monotonicMs, say: log } = this.#options;
+    const { slowWriteMs, monotonicMs, log } = this.#options;
     const suppression = ms > slowWriteMs ? this.#writes.take(monotonicMs()) : undefined;
     if (suppression === undefined) return;
     const fields = { ms: Math.round(ms), cause: "fsync", entries, ...suppression };
-    log("warn", "slow-disk", { ...fields, text: "votes, responses and commits are delayed by slow disk writes" });
+    log("warn", "slow-disk", {
+      ...fields,
+      text: "votes, responses and commits are delayed by slow disk writes",
+    });
   }
 }
 

@@ -5,7 +5,7 @@ import type { FollowerStatus, RaftStatus } from "../../core/raft/status.ts";
 import type { Configuration, MemberId } from "../../core/raft/types.ts";
 import type { PeerStatus } from "../transport/contract.ts";
 import type { MemberStatus } from "./contract.ts";
-import { patienceMs } from "./reachability-log.ts";
+import { unreachableAfterMs } from "./reachability-log.ts";
 import type { RoundTrips } from "./round-trips.ts";
 
 export function memberStatuses(sources: {
@@ -33,7 +33,7 @@ export function memberStatuses(sources: {
         ? peer?.lastContactMs
         : silentTicks * sources.tickMs;
     // A hung process keeps its connections open, so being connected is not enough.
-    const isReachable = peer?.connected === true && (lastContactMs ?? 0) < patienceMs;
+    const isReachable = peer?.connected === true && (lastContactMs ?? 0) < unreachableAfterMs;
     return {
       name,
       member,

@@ -44,10 +44,7 @@ export async function readBackup(path: string, expected?: string): Promise<Backu
       : new BackupError("file", `${path} cannot be read: ${error.message}`, error);
   });
   if (expected === undefined || backup.sha256 === expected) return backup;
-  throw new BackupError(
-    "damaged",
-    `${path} is not the backup that this data directory was initialized with`,
-  );
+  throw new BackupError("damaged", `${path} is not the backup that this data directory was initialized with`);
 }
 
 /**
@@ -57,7 +54,7 @@ export async function readBackup(path: string, expected?: string): Promise<Backu
 export async function receiveBackup(parts: Parts, path: string): Promise<Backup> {
   // Use a unique temporary file, so that concurrent writers to the same path do not share one.
   const temporary = `${path}.${randomBytes(6).toString("hex")}.part`;
-  const cancelCleanup = removedAtTheEnd(() => rmSync(temporary, { force: true }));
+  const cancelCleanup = removeOnExit(() => rmSync(temporary, { force: true }));
   const file = await open(temporary, "wx", 0o600).catch((error: Error) => {
     cancelCleanup();
     throw new BackupError("file", `cannot write ${temporary}: ${error.message}`, error);
@@ -74,7 +71,11 @@ export async function receiveBackup(parts: Parts, path: string): Promise<Backup>
   } catch (error) {
     if (error instanceof NewerVersionError) throw newerReleaseError("the downloaded backup", error);
     if (!(error instanceof SnapshotDamage)) throw error;
-    throw new BackupError("damaged", `the downloaded backup is incomplete or corrupt: ${error.message}`, error);
+    throw new BackupError(
+      "damaged",
+      `the downloaded backup is incomplete or corrupt: ${error.message}`,
+      error,
+    );
   } finally {
     await file.close().catch(() => undefined);
     await rm(temporary, { force: true });
@@ -114,7 +115,7 @@ async function syncFolder(path: string): Promise<void> {
  * Calls `remove` however the process exits, except on SIGKILL. Used for files that contain session IDs and
  * must not outlive the process. Returns a function that cancels the cleanup.
  */
-export function removedAtTheEnd(remove: () => void): () => void {
+export function removeOnExit(remove: () => void): () => void {
   const end = (_: NodeJS.Signals, number: number): never => process.exit(128 + number);
   const signals = ["SIGHUP", "SIGINT", "SIGTERM"] as const;
   process.on("exit", remove);

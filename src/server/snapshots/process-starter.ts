@@ -9,26 +9,26 @@ import { existsSync } from "node:fs";
 import { constants } from "node:os";
 
 /** The callbacks for one run of the program. */
-export interface Run {
-  hear(message: unknown): void;
+export interface ProcessRun {
+  onMessage(message: unknown): void;
   /** Called once, after `run` has returned, unless `stop` is called first. */
-  ended(end: RunEnd): void;
+  ended(end: ProcessExit): void;
 }
 
-export interface RunEnd {
+export interface ProcessExit {
   /** True if the exit code was 0. */
   readonly isClean: boolean;
   /** The exit code, the signal name, or the reason why the process could not be started. */
   readonly why: string;
   /** The tail of the program's stderr. */
-  readonly lastWords: string;
+  readonly stderrTail: string;
 }
 
 /**
  * Called for each process whose priority the program inherits, before the program runs. `hasOwnSession` is
  * true if that process is a session leader.
  */
-export type Began = (pid: number | undefined, hasOwnSession: boolean) => void;
+export type SpawnListener = (pid: number | undefined, hasOwnSession: boolean) => void;
 
 const shell = "/bin/sh";
 /**
@@ -51,34 +51,34 @@ const stderrTailMax = 2_000;
 
 export class ProcessStarter {
   readonly #program: string;
-  readonly #began: Began;
+  readonly #onSpawn: SpawnListener;
   readonly #hasShell: boolean;
   /** The shell or, if there is no shell, the running program itself. */
   #child: ChildProcess | undefined;
-  #run: Run | undefined;
+  #run: ProcessRun | undefined;
   #lastWords = "";
 
   /** `program` is the path of a module. */
-  constructor(program: string, onSpawn: Began, hasShell = existsSync(shell)) {
+  constructor(program: string, onSpawn: SpawnListener, hasShell = existsSync(shell)) {
     this.#program = program;
-    this.#began = onSpawn;
+    this.#onSpawn = onSpawn;
     this.#hasShell = hasShell;
     try {
-      if (hasShell) this.#child = this.#begin();
+      if (hasShell) this.#child = this.#spawn();
     } catch {
       // The first `run` retries and reports the error.
     }
   }
 
   /** Starts a run. Only one may be active at a time. Throws if no process can be started. */
-  run(run: Run): void {
-    this.#child ??= this.#begin();
+  run(run: ProcessRun): void {
+    this.#child ??= this.#spawn();
     this.#run = run;
     this.#lastWords = "";
     this.#child.stdin?.write("\n");
   }
 
-  tell(message: object): void {
+  send(message: object): void {
     if (this.#child?.connected === true) this.#child.send(message);
   }
 
@@ -96,7 +96,7 @@ export class ProcessStarter {
     await closed;
   }
 
-  #begin(): ChildProcess {
+  #spawn(): ChildProcess {
     const { execPath } = process;
     const execArgv = [...process.execArgv, ...options];
     const child = this.#hasShell
@@ -111,9 +111,9 @@ export class ProcessStarter {
           stdio: ["ignore", "ignore", "pipe", "ipc"],
         });
     killOnExit(child);
-    this.#began(child.pid, this.#hasShell);
+    this.#onSpawn(child.pid, this.#hasShell);
     child.on("message", (message) => {
-      if (this.#child === child) this.#run?.hear(message);
+      if (this.#child === child) this.#run?.onMessage(message);
     });
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#lastWords = (this.#lastWords + text).slice(-stderrTailMax);
@@ -152,7 +152,7 @@ export class ProcessStarter {
     const signal = Object.entries(constants.signals).find(([, number]) => number + 128 === how)?.[0];
     const stderrTail =
       how === 0 || existsSync(this.#program) ? this.#lastWords.trim() : missingProgramMessage(this.#program);
-    run?.ended({ isClean: how === 0, why: signal ?? String(how), lastWords: stderrTail });
+    run?.ended({ isClean: how === 0, why: signal ?? String(how), stderrTail });
   }
 }
 

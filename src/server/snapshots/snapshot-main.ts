@@ -6,7 +6,7 @@
 import { writeFileSync } from "node:fs";
 import { decodeEntry } from "../../core/codec/entry.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
-import { type EntrySource, type MadeSnapshot, makeSnapshot } from "../node/snapshot-maker.ts";
+import { type EntrySource, makeSnapshot, type SnapshotJobResult } from "../node/snapshot-maker.ts";
 import { snapshotFilesIn } from "../storage/snapshot-files.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
@@ -53,7 +53,7 @@ function prefetchEntries(last: LogIndex): EntrySource {
 }
 
 process.once("message", ({ path, order: job }: SnapshotTask) => {
-  const ended = (made: MadeSnapshot): void => send({ kind: "ended", made }, () => process.exit());
+  const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });
 // Only a running node replies to this message, so no snapshot is created if the node was killed while this

@@ -8,17 +8,17 @@
 import { writeFileSync } from "node:fs";
 import * as os from "node:os";
 import { fileURLToPath } from "node:url";
-import { errorText } from "../../base/error-text.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 import { encodeEntry } from "../../core/codec/entry.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
-import type { MadeSnapshot, SnapshotMaker, SnapshotOrder } from "../node/snapshot-maker.ts";
-import { ProcessStarter, type RunEnd } from "./process-starter.ts";
+import type { SnapshotJob, SnapshotJobResult, SnapshotMaker } from "../node/snapshot-maker.ts";
+import { type ProcessExit, ProcessStarter } from "./process-starter.ts";
 
 /** The task sent to the child process. */
 export interface SnapshotTask {
   /** The path of the snapshot directory, which must exist. */
   readonly path: string;
-  readonly order: SnapshotOrder;
+  readonly order: SnapshotJob;
 }
 
 /**
@@ -28,7 +28,7 @@ export interface SnapshotTask {
 export type FromMaker =
   | { readonly kind: "begun" }
   | { readonly kind: "more"; readonly from: LogIndex }
-  | { readonly kind: "ended"; readonly made: MadeSnapshot };
+  | { readonly kind: "ended"; readonly made: SnapshotJobResult };
 
 /** The reply to `more`: entries in their on-disk encoding, or undefined if the job was cancelled. */
 export interface ToMaker {
@@ -37,7 +37,7 @@ export interface ToMaker {
 
 const main = fileURLToPath(new URL("./snapshot-main.js", import.meta.url));
 
-type Starter = Pick<ProcessStarter, "run" | "tell" | "stop">;
+type Starter = Pick<ProcessStarter, "run" | "send" | "stop">;
 
 /**
  * `background` starts processes at low priority, and `normal` at the node's priority. Two starters are needed
@@ -69,16 +69,16 @@ export function createProcessMaker(
   return {
     make(job, entries, done) {
       const starter = job.isLate === true ? normal : background;
-      let result: MadeSnapshot | undefined;
+      let result: SnapshotJobResult | undefined;
       const onMessage = (message: FromMaker): void => {
-        if (message.kind === "begun") starter.tell({ path, order: job } satisfies SnapshotTask);
+        if (message.kind === "begun") starter.send({ path, order: job } satisfies SnapshotTask);
         else if (message.kind === "ended") result = message.made;
         else
           entries(message.from, (batch) =>
-            starter.tell({ entries: batch?.map(encodeEntry) } satisfies ToMaker),
+            starter.send({ entries: batch?.map(encodeEntry) } satisfies ToMaker),
           );
       };
-      const ended = ({ isClean, why, lastWords: stderrTail }: RunEnd): void => {
+      const ended = ({ isClean, why, stderrTail }: ProcessExit): void => {
         // Messages to the child may still be in flight, and must not reach the next child.
         if (!isClean || result === undefined) void starter.stop();
         // A failed snapshot does not harm the node. If none succeeds, writes are rejected once the log is
@@ -87,10 +87,10 @@ export function createProcessMaker(
         done(result ?? { kind: "interrupted", why: message });
       };
       try {
-        starter.run({ hear: (message) => onMessage(message as FromMaker), ended });
+        starter.run({ onMessage: (message) => onMessage(message as FromMaker), ended });
       } catch (error) {
         // For example, out of memory. This must not stop the node.
-        const why = `cannot start the snapshot process: ${errorText(error)}`;
+        const why = `cannot start the snapshot process: ${errorMessageOf(error)}`;
         setImmediate(() => isClosed || done({ kind: "interrupted", why }));
       }
     },

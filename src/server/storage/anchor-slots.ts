@@ -81,23 +81,23 @@ export function openAnchor(bytes: Uint8Array, device: SlotDevice): AnchorFile {
 }
 
 /** Decodes both slots in order, with undefined for an invalid slot. Throws NewerFormatError. */
-export function readSlots(bytes: Uint8Array): readonly (Slot | undefined)[] {
+export function readSlots(bytes: Uint8Array): readonly (AnchorSlot | undefined)[] {
   return [readSlot(bytes, 0), readSlot(bytes, 1)];
 }
 
-export interface Slot {
+export interface AnchorSlot {
   readonly sequence: number;
   readonly state: AnchorState;
 }
 
 class SlotAnchor implements AnchorFile {
   readonly #device: SlotDevice;
-  #newest: Slot;
+  #newest: AnchorSlot;
   #writing = false;
   #closed = false;
   #failure: Error | undefined;
 
-  constructor(device: SlotDevice, newest: Slot) {
+  constructor(device: SlotDevice, newest: AnchorSlot) {
     this.#device = device;
     this.#newest = newest;
   }
@@ -109,17 +109,21 @@ class SlotAnchor implements AnchorFile {
   write(state: AnchorState, done: (error: Error | undefined) => void): void {
     assert(!this.#writing, "one anchor write at a time");
     assert(!this.#closed, "the anchor is open");
-    assert(state.step >= this.state.step && state.term >= this.state.term, "the anchor's step and term never decrease", {
-      from: this.state,
-      to: state,
-    });
+    assert(
+      state.step >= this.state.step && state.term >= this.state.term,
+      "the anchor's step and term never decrease",
+      {
+        from: this.state,
+        to: state,
+      },
+    );
     if (this.#failure !== undefined) {
       const failure = this.#failure;
       this.#device.defer(() => done(failure));
       return;
     }
     this.#writing = true;
-    const next: Slot = { sequence: this.#newest.sequence + 1, state };
+    const next: AnchorSlot = { sequence: this.#newest.sequence + 1, state };
     const position = (next.sequence % 2) * slotSpacing;
     this.#device.write(encodeSlot(state, next.sequence), position, (error) => {
       this.#writing = false;
@@ -165,7 +169,7 @@ const encoder = new TextEncoder();
  * Returns undefined if the slot is torn, corrupt or missing, or if its sequence number belongs to the other
  * slot.
  */
-function readSlot(file: Uint8Array, slotIndex: 0 | 1): Slot | undefined {
+function readSlot(file: Uint8Array, slotIndex: 0 | 1): AnchorSlot | undefined {
   const start = slotIndex * slotSpacing;
   const bytes = new Uint8Array(file.subarray(start, start + slotBytes));
   if (bytes.length !== slotBytes) return undefined;
@@ -173,7 +177,9 @@ function readSlot(file: Uint8Array, slotIndex: 0 | 1): Slot | undefined {
   if (view.getUint32(crcOffset, true) !== crc32(bytes, 0, crcOffset)) return undefined;
   if (view.getUint32(0, true) !== magic) return undefined;
   if (view.getUint16(4, true) !== anchorFormat) {
-    throw new NewerFormatError(`the anchor has format ${view.getUint16(4, true)}, but this release supports format ${anchorFormat}`);
+    throw new NewerFormatError(
+      `the anchor has format ${view.getUint16(4, true)}, but this release supports format ${anchorFormat}`,
+    );
   }
   try {
     const slot = decodeSlot(bytes, view);
@@ -184,7 +190,7 @@ function readSlot(file: Uint8Array, slotIndex: 0 | 1): Slot | undefined {
   }
 }
 
-function decodeSlot(bytes: Uint8Array, view: DataView): Slot {
+function decodeSlot(bytes: Uint8Array, view: DataView): AnchorSlot {
   let offset = headerBytes;
   const readString = (): string => {
     const length = view.getUint16(offset, true);

@@ -59,7 +59,9 @@ function deviceOf(file: number): SlotDevice {
 }
 
 function shortWriteError(written: number, expected: number): Error | undefined {
-  return written === expected ? undefined : new Error(`short write to the anchor: ${written} of ${expected} bytes`);
+  return written === expected
+    ? undefined
+    : new Error(`short write to the anchor: ${written} of ${expected} bytes`);
 }
 
 function maybeFsync(file: number): Error | undefined {

@@ -33,7 +33,7 @@ export function compactionBound(step: number): Uint8Array {
 }
 
 export class Compactor {
-  readonly #rooms: CompactedRanges;
+  readonly #db: CompactedRanges;
   /**
    * The space before this index has been reclaimed. Starts at 0 in each process, because the previous process
    * may not have finished.
@@ -42,10 +42,10 @@ export class Compactor {
   /** All entries up to this index have been deleted. */
   #free: LogIndex = 0;
   #work: Promise<void> | undefined;
-  #isEnding = false;
+  #isStopping = false;
 
   constructor(db: CompactedRanges) {
-    this.#rooms = db;
+    this.#db = db;
   }
 
   /**
@@ -54,8 +54,8 @@ export class Compactor {
    */
   free(index: LogIndex, failed: (error: Error) => void): void {
     this.#free = index;
-    if (this.#work !== undefined || this.#isEnding) return;
-    this.#work = this.#giveBack().then(
+    if (this.#work !== undefined || this.#isStopping) return;
+    this.#work = this.#reclaim().then(
       () => {
         this.#work = undefined;
       },
@@ -65,20 +65,20 @@ export class Compactor {
 
   /** Stops compacting and resolves when no compaction is running. The next process reclaims the rest. */
   async end(): Promise<void> {
-    this.#isEnding = true;
+    this.#isStopping = true;
     await this.#work;
   }
 
-  async #giveBack(): Promise<void> {
-    while (!this.#isEnding && (await this.#size(this.#free)) >= reclaimBytesMin) {
-      const to = await this.#pieceEnd();
-      if (this.#isEnding) return;
-      await this.#rooms.compactRange(entryKey(this.#done), entryKey(to));
+  async #reclaim(): Promise<void> {
+    while (!this.#isStopping && (await this.#size(this.#free)) >= reclaimBytesMin) {
+      const to = await this.#chunkEnd();
+      if (this.#isStopping) return;
+      await this.#db.compactRange(entryKey(this.#done), entryKey(to));
       this.#done = to;
     }
   }
 
-  async #pieceEnd(): Promise<LogIndex> {
+  async #chunkEnd(): Promise<LogIndex> {
     let to = this.#free;
     while (to > this.#done + 1 && (await this.#size(to)) > chunkBytesMax)
       to = this.#done + Math.ceil((to - this.#done) / 2);
@@ -86,6 +86,6 @@ export class Compactor {
   }
 
   #size(to: LogIndex): Promise<number> {
-    return this.#rooms.approximateSize(entryKey(this.#done), entryKey(to));
+    return this.#db.approximateSize(entryKey(this.#done), entryKey(to));
   }
 }

@@ -111,9 +111,9 @@ export interface SnapshotFiles {
 }
 
 export type FileDone = (error: Error | undefined) => void;
-export type ReadDone = (error: Error | undefined, chunk: FilePiece | undefined) => void;
+export type ReadDone = (error: Error | undefined, chunk: FileChunk | undefined) => void;
 
-export interface FilePiece {
+export interface FileChunk {
   readonly bytes: Uint8Array;
   /** Size of the whole file. */
   readonly total: number;

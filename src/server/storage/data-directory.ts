@@ -20,27 +20,27 @@ import type { LogBoundary } from "../../core/raft/types.ts";
 import { anchorFileName, createAnchorFile, nameBytesMax, openAnchorFile } from "./anchor.ts";
 import type { AnchorFile } from "./anchor-slots.ts";
 import type { RaftStorage } from "./contract.ts";
-import { checkWhole, renewAnchor } from "./directory-check.ts";
+import { checkConsistency, renewAnchor } from "./directory-check.ts";
 import {
   asDirectoryError,
   DamageError,
   DataDirectoryError,
   failure,
+  formatStorageError,
   isEnvironmentError,
   isLocked,
   LossError,
   rereadOnDamage,
-  storageErrorText,
 } from "./failure.ts";
-import { copyDurably, makeFolder, replaceFile, restrict, syncDirectory } from "./files.ts";
+import { copyDurably, ensureDirectory, replaceFile, restrict, syncDirectory } from "./files.ts";
 import { identityFileName, readIdentity, writeIdentity } from "./identity.ts";
 import { checkLevelLogs, type TornFiles } from "./level-log.ts";
 import { createLevelStorage } from "./level-storage.ts";
 import {
-  encodeFounding,
+  bootstrapKey,
+  encodeBootstrapRecord,
   encodeHead,
   encodeStart,
-  foundingKey,
   headKey,
   type StoreHead,
   startKey,
@@ -103,7 +103,7 @@ interface ClusterBinding {
 export const storeDirectoryName = "store";
 export const snapshotsDirectoryName = "snapshots";
 const backupFileName = "backup";
-export const refusalFileName = "REFUSED";
+export const rejectionFileName = "REFUSED";
 
 /**
  * The entries that `init` ignores when it checks that a directory is empty: the one on a fresh ext4 volume,
@@ -127,7 +127,10 @@ export function initDataDirectory(options: {
 }): Identity {
   const { clusterName, name, joins = false, isUnattended = false, backup } = options;
   assert(!joins || backup === undefined, "a joining node is not restored from a backup");
-  assert(Buffer.byteLength(name) <= nameBytesMax, "the configuration limits the length of names", { name, nameBytesMax });
+  assert(Buffer.byteLength(name) <= nameBytesMax, "the configuration limits the length of names", {
+    name,
+    nameBytesMax,
+  });
   const path = resolve(options.path);
   const identity: Identity = {
     format: joins || backup !== undefined ? 2 : 1,
@@ -142,7 +145,7 @@ export function initDataDirectory(options: {
     ...(backup === undefined ? {} : { seed: backup.sha256 }),
   };
   try {
-    makeFolder(path);
+    ensureDirectory(path);
     const found = readdirSync(path).filter((name) => !ignoredNames.has(name));
     if (found.length > 0) {
       const what = `${path} is not empty: it contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? ", …" : ""}`;
@@ -153,7 +156,7 @@ export function initDataDirectory(options: {
     writeIdentity(path, identity);
   } catch (error) {
     if (error instanceof DataDirectoryError) throw error;
-    const what = `cannot create the data directory ${path}: ${storageErrorText(error)}`;
+    const what = `cannot create the data directory ${path}: ${formatStorageError(error)}`;
     throw new DataDirectoryError({ code: "unusable", path, what }, error);
   }
   return identity;
@@ -172,7 +175,7 @@ export async function openDataDirectory(options: {
 }): Promise<NewDirectory | FoundedDirectory> {
   const path = resolve(options.path);
   try {
-    checkRefusal(path);
+    checkNotRejected(path);
     const identity = identify(path, options.expect);
     if (identity.state === "removed") {
       const what = `${path} belongs to ${identityMember(identity)}, which has been removed from its cluster`;
@@ -210,17 +213,21 @@ function identify(path: string, expect: { readonly clusterName: string; readonly
  * Throws if an earlier startup recorded damage, or on an I/O error. LevelDB erases the evidence of corruption
  * when it opens a database, so without this record the next startup would succeed. Never writes.
  */
-export function checkRefusal(path: string): void {
+export function checkNotRejected(path: string): void {
   if (!statSync(path).isDirectory()) throw failure("unusable", path, `${path} is not a directory`);
   let text: string;
   try {
-    text = readFileSync(join(path, refusalFileName), "utf8");
+    text = readFileSync(join(path, rejectionFileName), "utf8");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
     throw error;
   }
   const code = text.startsWith("lost") ? "lost" : "damaged";
-  throw failure(code, path, `${path} was rejected by an earlier startup (${join(path, refusalFileName)}): ${text.trim()}`);
+  throw failure(
+    code,
+    path,
+    `${path} was rejected by an earlier startup (${join(path, rejectionFileName)}): ${text.trim()}`,
+  );
 }
 
 async function openNew(path: string, identity: Identity): Promise<NewDirectory> {
@@ -253,13 +260,13 @@ async function openNew(path: string, identity: Identity): Promise<NewDirectory> 
  */
 async function openUnboundStore(path: string): Promise<StoreDatabase> {
   // Create the directory here, because LevelDB would make it world-readable.
-  makeFolder(path);
+  ensureDirectory(path);
   try {
     return await openDatabase(path, true);
   } catch (error) {
     if (isLocked(error) || isEnvironmentError(error)) throw error;
     rmSync(path, { recursive: true, force: true });
-    makeFolder(path);
+    ensureDirectory(path);
     return openDatabase(path, true);
   }
 }
@@ -276,8 +283,13 @@ async function bind(
     "the log starts after a snapshot exactly when there is a backup",
   );
   const isInitialMember = founders[before.name] === before.incarnation;
-  assert(isInitialMember === (since === 0), "exactly the initial members are in the roster", { founders, since });
-  assert(isInitialMember === (before.state === "new"), "a joining node does not bootstrap a cluster", { state: before.state });
+  assert(isInitialMember === (since === 0), "exactly the initial members are in the roster", {
+    founders,
+    since,
+  });
+  assert(isInitialMember === (before.state === "new"), "a joining node does not bootstrap a cluster", {
+    state: before.state,
+  });
   const member = identityMember(before);
   const { index, term, chain } = start ?? { index: 0, term: 0, chain: chainStart };
   const hardState = { currentTerm: term, votedFor: undefined };
@@ -285,7 +297,7 @@ async function bind(
   const logStart = start && { boundary: start, last: start };
   const batch = db.batch();
   for await (const key of db.keys()) batch.del(key);
-  batch.put(foundingKey, encodeFounding({ clusterId, memberId: member, founders }));
+  batch.put(bootstrapKey, encodeBootstrapRecord({ clusterId, memberId: member, founders }));
   batch.put(headKey, encodeHead(head));
   if (logStart !== undefined) batch.put(startKey, encodeStart(logStart));
   await batch.write({ sync: true });
@@ -354,7 +366,7 @@ async function openFounded(
     anchor = await rereadOnDamage(async () => openAnchorFile(join(path, anchorFileName)));
     const store = db;
     const content = await rereadOnDamage(() => readStore(store, entriesBefore));
-    const head = checkWhole(identity, anchor, content);
+    const head = checkConsistency(identity, anchor, content);
     checkInfoLog();
     await rewriteAnchor(anchor, head);
     const { clusterId, memberId: member } = anchor.state;
@@ -420,7 +432,7 @@ function lossWhenMissing(error: unknown, hasStore: boolean): unknown {
 function recordRejection(path: string, rejection: DataDirectoryError): void {
   try {
     const what = rejection.message.split("\n")[0];
-    replaceFile(join(path, refusalFileName), Buffer.from(`${rejection.code}: ${what}\n`));
+    replaceFile(join(path, rejectionFileName), Buffer.from(`${rejection.code}: ${what}\n`));
   } catch {
     // Ignore the error: an unwritable disk is most likely also the cause of the rejection.
   }

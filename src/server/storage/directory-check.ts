@@ -6,14 +6,14 @@ import { assert } from "../../base/assert.ts";
 import { type Identity, memberId } from "../../base/identity.ts";
 import type { AnchorFile } from "./anchor-slots.ts";
 import { DamageError, LossError } from "./failure.ts";
-import { isFounding, type StoreHead } from "./records.ts";
+import { matchesBootstrapRecord, type StoreHead } from "./records.ts";
 import type { StoreContent } from "./store-reader.ts";
 
 /**
  * Returns the head record from which the node resumes. Throws DamageError, LossError, DecodeError or
  * NewerFormatError.
  */
-export function checkWhole(identity: Identity, anchor: AnchorFile, content: StoreContent): StoreHead {
+export function checkConsistency(identity: Identity, anchor: AnchorFile, content: StoreContent): StoreHead {
   const { clusterId, founders } = identity;
   assert(clusterId !== undefined && founders !== undefined, "a bound identity has a cluster ID and a roster");
   const self = memberId(identity.name, identity.incarnation);
@@ -23,7 +23,7 @@ export function checkWhole(identity: Identity, anchor: AnchorFile, content: Stor
   }
   const { head, founding } = content;
   if (head === undefined || founding === undefined) throw new LossError("the store is empty");
-  if (!isFounding(founding, { clusterId, memberId: self, founders })) {
+  if (!matchesBootstrapRecord(founding, { clusterId, memberId: self, founders })) {
     throw new DamageError("the store belongs to another node");
   }
   const { currentTerm, votedFor } = head.hardState;
@@ -38,7 +38,9 @@ export function checkWhole(identity: Identity, anchor: AnchorFile, content: Stor
     );
   }
   if (head.step === state.step && (currentTerm !== state.term || votedFor !== state.vote)) {
-    throw new DamageError(`the store and the anchor disagree about the term or the vote at step ${head.step}`);
+    throw new DamageError(
+      `the store and the anchor disagree about the term or the vote at step ${head.step}`,
+    );
   }
   return head;
 }

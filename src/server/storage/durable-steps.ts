@@ -15,9 +15,9 @@
  */
 
 import { assert, assertInteger } from "../../base/assert.ts";
-import { errorText } from "../../base/error-text.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 import { decodeEntry, encodeEntry, entryBytes } from "../../core/codec/entry.ts";
-import { chainOf, emptyBoundary, isSamePlace } from "../../core/raft/chain.ts";
+import { chainOf, emptyBoundary, isSamePrefix } from "../../core/raft/chain.ts";
 import type {
   Entry,
   HardState,
@@ -170,15 +170,18 @@ class StepStorage implements RaftStorage {
     const end = extend(cut, step.entries);
     const head = nextHead(this.#head, step.hardState, end);
     if (step.snapshot !== undefined) checkSnapshot(step.snapshot, this.#boundary, end);
-    const [toDelete, stale] = splitRanges(this.#stale, Math.max(deletionsPerStepMin, 2 * step.entries.length));
+    const [toDelete, stale] = splitRanges(
+      this.#stale,
+      Math.max(deletionsPerStepMin, 2 * step.entries.length),
+    );
     this.#writing = true;
     this.#parts.store.commit(
       (batch) => this.#fill(batch, step, toDelete, head),
       (error) => {
         if (error !== undefined) return this.#finish(this.#fail(error), done);
         this.#stale = stale;
-        this.#follow(step, end);
-        this.#freeRoom();
+        this.#updateAfterCommit(step, end);
+        this.#reclaimSpace();
         this.#stored(head, done);
       },
     );
@@ -198,11 +201,11 @@ class StepStorage implements RaftStorage {
   }
 
   /** Updates the in-memory bookkeeping after the store has committed the step. */
-  #follow({ truncateFrom, entries, snapshot }: DurableStep, end: LogBoundary): void {
+  #updateAfterCommit({ truncateFrom, entries, snapshot }: DurableStep, end: LogBoundary): void {
     const before = this.#boundary.index;
     const heldTo = this.#end.index;
-    if (snapshot?.isInstalled === true) this.#forget(0);
-    else if (truncateFrom !== undefined) this.#forget(truncateFrom - before - 1);
+    if (snapshot?.isInstalled === true) this.#truncateSizes(0);
+    else if (truncateFrom !== undefined) this.#truncateSizes(truncateFrom - before - 1);
     for (const entry of entries) this.#sizes.push(sizeOf(entry));
     this.#bytes += sum(this.#sizes.slice(this.#sizes.length - entries.length));
     this.#end = end;
@@ -220,7 +223,7 @@ class StepStorage implements RaftStorage {
    * Lets the store reclaim the space of deleted entries. They are deleted lowest first, which can take many
    * steps after a delayed snapshot, so space is reclaimed incrementally.
    */
-  #freeRoom(): void {
+  #reclaimSpace(): void {
     const kept = [...this.#stale, ...(this.#unread === undefined ? [] : [this.#unread])];
     const index = Math.min(this.#boundary.index, ...kept.map(({ from }) => from - 1));
     const least = this.#stale.length > 0 ? deletionsPerFreeMin : 1;
@@ -230,7 +233,7 @@ class StepStorage implements RaftStorage {
   }
 
   /** Discards the sizes of all but the first `count` entries. */
-  #forget(count: number): void {
+  #truncateSizes(count: number): void {
     this.#bytes -= sum(this.#sizes.splice(count));
   }
 
@@ -259,7 +262,7 @@ class StepStorage implements RaftStorage {
 
   /** Records a fatal error. Only the first one is kept, because later errors are its consequences. */
   #fail(error: unknown): Error {
-    const text = errorText(error);
+    const text = errorMessageOf(error);
     this.#failure ??= new Error(`storage failed: ${text}`, { cause: error });
     return this.#failure;
   }
@@ -275,10 +278,16 @@ class StepStorage implements RaftStorage {
       const isInside = truncateFrom >= from && truncateFrom <= to;
       assert(isInside, "truncation begins inside the log", { truncateFrom, from, to });
       const covered = this.#start?.last.index ?? 0;
-      assert(truncateFrom > covered, "truncation never removes entries that a snapshot covers", { truncateFrom, covered });
+      assert(truncateFrom > covered, "truncation never removes entries that a snapshot covers", {
+        truncateFrom,
+        covered,
+      });
     }
     if (snapshot?.isInstalled === true) {
-      assert(truncateFrom === undefined, "a snapshot install replaces the whole log, so it has no truncation");
+      assert(
+        truncateFrom === undefined,
+        "a snapshot install replaces the whole log, so it has no truncation",
+      );
       return snapshot.boundary;
     }
     if (snapshot !== undefined) {
@@ -289,7 +298,7 @@ class StepStorage implements RaftStorage {
       assert(isHeld, "only durable entries are compacted (invariant 11)", { boundary, from, kept });
       const held = this.#tryBoundaryAt(boundary.index);
       if (held instanceof Error) return held;
-      assert(isSamePlace(held, boundary), "the boundary is an entry of this log", { held, boundary });
+      assert(isSamePrefix(held, boundary), "the boundary is an entry of this log", { held, boundary });
     }
     return truncateFrom === undefined ? this.#end : this.#tryBoundaryAt(truncateFrom - 1);
   }
@@ -410,12 +419,18 @@ function checkSnapshot(
   before: LogBoundary,
   end: LogBoundary,
 ): void {
-  assert(!isInstalled || boundary.index > before.index, "an installed snapshot advances the log boundary", { before, boundary });
+  assert(!isInstalled || boundary.index > before.index, "an installed snapshot advances the log boundary", {
+    before,
+    boundary,
+  });
   assert(boundary.index <= last.index, "the log starts at or before its latest snapshot", {
     boundary,
     last,
   });
-  assert(last.index <= end.index, "a snapshot covers only entries that are durable after the step", { last, end });
+  assert(last.index <= end.index, "a snapshot covers only entries that are durable after the step", {
+    last,
+    end,
+  });
 }
 
 function checkStep(step: DurableStep, head: StoreHead): void {

@@ -103,8 +103,8 @@ export function asDirectoryError(path: string, error: unknown): DataDirectoryErr
     return failure("missing", path, `data directory ${path} does not exist`, error);
   }
   if (isEnvironmentError(error))
-    return failure("unusable", path, `cannot use ${path}: ${storageErrorText(error)}`, error);
-  return failure("damaged", path, `${path} is damaged: ${storageErrorText(error)}`, error);
+    return failure("unusable", path, `cannot use ${path}: ${formatStorageError(error)}`, error);
+  return failure("damaged", path, `${path} is damaged: ${formatStorageError(error)}`, error);
 }
 
 /**
@@ -134,7 +134,7 @@ export function failure(
  * Formats an error together with its cause, because `level` wraps LevelDB's message in "Database failed to
  * open".
  */
-export function storageErrorText(error: unknown): string {
+export function formatStorageError(error: unknown): string {
   const cause = (error as Error | undefined)?.cause;
   const text = error instanceof Error ? messageWithErrno(error) : String(error);
   return cause instanceof Error ? `${text} (${cause.message})` : text;

@@ -21,7 +21,7 @@ import { dirname, resolve } from "node:path";
  * Creates a directory and its missing parents, accessible only to their owner. Syncs the parent of each new
  * directory to make it durable. Throws on an I/O error.
  */
-export function makeFolder(path: string): void {
+export function ensureDirectory(path: string): void {
   const first = mkdirSync(path, { recursive: true, mode: 0o700 });
   if (first !== undefined) for (const folder of foldersFrom(first, path)) syncDirectory(dirname(folder));
   else syncIfAllowed(dirname(path));

@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
 import { crc32 } from "../../base/hash.ts";
 import type { Identity, IdentityState, Roster } from "../../base/identity.ts";
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import { NewerFormatError } from "../../core/codec/entry.ts";
 import { DamageError } from "./failure.ts";
 import { replaceFile } from "./files.ts";
@@ -104,7 +104,8 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
  */
 function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2): Identity {
   const { clusterName, name, incarnation, state, clusterId, founders, seed } = value;
-  if (typeof clusterName !== "string" || clusterName === "") throw new DamageError("clusterName is not a non-empty string");
+  if (typeof clusterName !== "string" || clusterName === "")
+    throw new DamageError("clusterName is not a non-empty string");
   if (typeof name !== "string" || name === "") throw new DamageError("name is not a non-empty string");
   if (!isIncarnation(incarnation)) throw new DamageError("incarnation is not 32 hex digits");
   if (!isState(state)) throw new DamageError(`identity state ${String(state)} is unknown`);
@@ -124,13 +125,16 @@ function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2):
   } as const;
   if (state === "new" || state === "joining")
     return { ...common, clusterId: undefined, founders: undefined, since: undefined };
-  if (typeof clusterId !== "string" || clusterId === "") throw new DamageError("clusterId is not a non-empty string");
+  if (typeof clusterId !== "string" || clusterId === "")
+    throw new DamageError("clusterId is not a non-empty string");
   if (!isRoster(founders)) throw new DamageError("founders is not a map of names to incarnations");
   const { since = 0 } = value;
   if (!isIndex(since)) throw new DamageError("since is not a log index");
   const isInitialMember = Object.hasOwn(founders, name) && founders[name] === incarnation;
   if (isInitialMember !== (since === 0)) {
-    const what = isInitialMember ? "the node is listed in founders, but since is not 0" : "since is 0, but the node is not listed in founders";
+    const what = isInitialMember
+      ? "the node is listed in founders, but since is not 0"
+      : "since is 0, but the node is not listed in founders";
     throw new DamageError(what);
   }
   return { ...common, clusterId, founders, since };
@@ -158,7 +162,7 @@ function isRoster(value: unknown): value is Roster {
 
 /** Sorts a roster by name, so that every node serializes it to the same bytes. */
 export function sortedRoster(roster: Roster): Roster {
-  return Object.fromEntries(Object.entries(roster).sort(([a], [b]) => compareText(a, b)));
+  return Object.fromEntries(Object.entries(roster).sort(([a], [b]) => compareStrings(a, b)));
 }
 
 function crcHex(bytes: Uint8Array): string {

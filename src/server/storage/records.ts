@@ -27,7 +27,7 @@ export interface StoreHead {
 }
 
 /** Identifies the owner of this store. Written once, in step 1. */
-export interface FoundingRecord {
+export interface BootstrapRecord {
   readonly clusterId: string;
   readonly memberId: MemberId;
   readonly founders: Roster;
@@ -49,7 +49,7 @@ const crcBytes = 4;
 export const entryKeyBytes = 9;
 
 export const headKey: Uint8Array = Uint8Array.of(0, 1);
-export const foundingKey: Uint8Array = Uint8Array.of(0, 2);
+export const bootstrapKey: Uint8Array = Uint8Array.of(0, 2);
 export const startKey: Uint8Array = Uint8Array.of(0, 3);
 
 export function entryKey(index: LogIndex): Uint8Array {
@@ -145,7 +145,7 @@ export function decodeStart(bytes: Uint8Array): LogStart {
   return start;
 }
 
-export function encodeFounding(record: FoundingRecord): Uint8Array {
+export function encodeBootstrapRecord(record: BootstrapRecord): Uint8Array {
   const json = encoder.encode(formatBootstrapRecord(record));
   const bytes = new Uint8Array(1 + json.length + crcBytes);
   bytes[0] = recordFormat;
@@ -157,13 +157,15 @@ export function encodeFounding(record: FoundingRecord): Uint8Array {
  * Returns true if `bytes` encode exactly this record. Throws DecodeError or NewerFormatError if they are not
  * a valid record.
  */
-export function isFounding(bytes: Uint8Array, record: FoundingRecord): boolean {
+export function matchesBootstrapRecord(bytes: Uint8Array, record: BootstrapRecord): boolean {
   openRecord(bytes, 1, "bootstrap record");
-  return new TextDecoder().decode(bytes.subarray(1, bytes.length - crcBytes)) === formatBootstrapRecord(record);
+  return (
+    new TextDecoder().decode(bytes.subarray(1, bytes.length - crcBytes)) === formatBootstrapRecord(record)
+  );
 }
 
 /** Returns canonical JSON: equal records always produce the same string. */
-function formatBootstrapRecord(record: FoundingRecord): string {
+function formatBootstrapRecord(record: BootstrapRecord): string {
   const { clusterId, memberId } = record;
   return JSON.stringify({ clusterId, memberId, founders: sortedRoster(record.founders) });
 }
@@ -181,6 +183,7 @@ function openRecord(bytes: Uint8Array, minimum: number, recordName: string): Dat
   if (view.getUint32(bytes.length - crcBytes, true) !== crc32(bytes, 0, bytes.length - crcBytes)) {
     throw new DecodeError(`${recordName} has a CRC mismatch`);
   }
-  if (bytes[0] !== recordFormat) throw new NewerFormatError(`${recordName} has format ${bytes[0]}, but this release supports format 1`);
+  if (bytes[0] !== recordFormat)
+    throw new NewerFormatError(`${recordName} has format ${bytes[0]}, but this release supports format 1`);
   return view;
 }

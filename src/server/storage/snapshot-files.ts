@@ -12,15 +12,15 @@ import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
-import type { FileDone, FilePiece, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
-import { makeFolder } from "./files.ts";
+import type { FileChunk, FileDone, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
+import { ensureDirectory } from "./files.ts";
 
 /** A file is synced after every this many appended bytes. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
 /** Opens the snapshot directory at `path`, creating it if needed. Throws on an I/O error. */
 export function openSnapshotFiles(path: string): SnapshotFiles {
-  makeFolder(path);
+  ensureDirectory(path);
   return new FolderFiles(path);
 }
 
@@ -55,20 +55,20 @@ class FolderFiles implements SnapshotFiles {
   keepOnly(from: LogIndex, to: LogIndex, done: FileDone): void {
     const change = async (): Promise<void> => {
       for (const index of await this.#indexes())
-        if (index < from || index > to) await rm(this.#whole(index), { force: true });
+        if (index < from || index > to) await rm(this.#finalPath(index), { force: true });
     };
     settle(this.#serialize(change), done);
   }
 
   read(index: LogIndex, offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array): void {
     const bytes = memory?.length === bytesMax ? memory : new Uint8Array(Math.max(0, bytesMax));
-    settle<FilePiece | undefined>(this.#read(index, offset, bytes), done);
+    settle<FileChunk | undefined>(this.#read(index, offset, bytes), done);
   }
 
-  async #read(index: LogIndex, offset: number, memory: Uint8Array): Promise<FilePiece | undefined> {
+  async #read(index: LogIndex, offset: number, memory: Uint8Array): Promise<FileChunk | undefined> {
     let file: FileHandle;
     try {
-      file = await open(this.#whole(index), "r");
+      file = await open(this.#finalPath(index), "r");
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       throw error;
@@ -99,7 +99,7 @@ class FolderFiles implements SnapshotFiles {
       const { size } = await handle.stat();
       const file: Unfinished = new Unfinished(handle, size, {
         path,
-        to: this.#whole(index),
+        to: this.#finalPath(index),
         folder: this.#path,
         serialize: (change) => this.#serialize(change),
         ended: () => this.#unfinished.delete(file),
@@ -115,7 +115,7 @@ class FolderFiles implements SnapshotFiles {
     await Promise.all([...this.#unfinished].map((file) => file.end()));
   }
 
-  #whole(index: LogIndex): string {
+  #finalPath(index: LogIndex): string {
     return join(this.#path, `${index}.snap`);
   }
 
@@ -139,7 +139,7 @@ interface FileContext {
 
 class Unfinished implements UnfinishedFile {
   readonly #handle: FileHandle;
-  readonly #place: FileContext;
+  readonly #context: FileContext;
   #bytes: number;
   #unsynced = 0;
   #isEnded = false;
@@ -149,7 +149,7 @@ class Unfinished implements UnfinishedFile {
   constructor(handle: FileHandle, bytes: number, context: FileContext) {
     this.#handle = handle;
     this.#bytes = bytes;
-    this.#place = context;
+    this.#context = context;
   }
 
   get bytes(): number {
@@ -161,14 +161,14 @@ class Unfinished implements UnfinishedFile {
     const memory = new Uint8Array(Math.max(0, Math.min(bytesMax, total - offset)));
     const read = fill(memory, this.#handle, offset);
     settle(
-      this.#noted(read).then((bytes) => ({ bytes, total })),
+      this.#track(read).then((bytes) => ({ bytes, total })),
       done,
     );
   }
 
   append(bytes: Uint8Array, done: FileDone): void {
     assert(!this.#isEnded, "nothing is appended to a closed file");
-    settle(this.#noted(this.#append(bytes)), done);
+    settle(this.#track(this.#append(bytes)), done);
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
@@ -185,11 +185,11 @@ class Unfinished implements UnfinishedFile {
   }
 
   finish(done: FileDone): void {
-    settle(this.#noted(this.#place.serialize(() => this.#finish())), done);
+    settle(this.#track(this.#context.serialize(() => this.#finish())), done);
   }
 
   async #finish(): Promise<void> {
-    const { path, to, folder } = this.#place;
+    const { path, to, folder } = this.#context;
     await this.#handle.sync();
     await this.end();
     await rename(path, to);
@@ -205,12 +205,12 @@ class Unfinished implements UnfinishedFile {
     const abandon = async (): Promise<void> => {
       await this.#work;
       await this.end();
-      if (how === "remove") await rm(this.#place.path, { force: true });
+      if (how === "remove") await rm(this.#context.path, { force: true });
     };
-    settle(this.#place.serialize(abandon), done);
+    settle(this.#context.serialize(abandon), done);
   }
 
-  #noted<T>(work: Promise<T>): Promise<T> {
+  #track<T>(work: Promise<T>): Promise<T> {
     this.#work = work.catch(() => undefined);
     return work;
   }
@@ -219,7 +219,7 @@ class Unfinished implements UnfinishedFile {
   async end(): Promise<void> {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    this.#place.ended();
+    this.#context.ended();
     await this.#handle.close();
   }
 }

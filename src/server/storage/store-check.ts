@@ -118,7 +118,7 @@ export async function readStore(db: StoreDatabase, entriesBefore?: number): Prom
   // would hide the latest record.
   const records = await db.iterator({ lt: entryKey(0), limit: recordsMax }).all();
   for (const [key, value] of records) reader.add(key, value);
-  const { givenUp: droppedTo, from } = reader.places();
+  const { droppedTo, from } = reader.readBounds();
   const reads = [
     checkKeysBeforeLog(db),
     readEntries(db, Math.max(from, droppedTo + 1), reader),

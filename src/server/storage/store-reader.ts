@@ -4,7 +4,7 @@
  */
 import { decodeEntry } from "../../core/codec/entry.ts";
 import { Slab } from "../../core/codec/slab.ts";
-import { chainOf, emptyBoundary, heldAt, isSamePlace } from "../../core/raft/chain.ts";
+import { chainOf, emptyBoundary, isSamePrefix, retainedAt } from "../../core/raft/chain.ts";
 import type { Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
 import { DamageError } from "./failure.ts";
 import { decodeHead, decodeKey, decodeStart, type LogStart, type StoreHead } from "./records.ts";
@@ -43,7 +43,7 @@ export interface StoreReader {
    * Returns which entries to read. Call it after adding the metadata records. For entries up to `droppedTo`,
    * only the keys are read. Entries between `droppedTo` and `from` are skipped.
    */
-  places(): { readonly givenUp: LogIndex; readonly from: LogIndex };
+  readBounds(): { readonly droppedTo: LogIndex; readonly from: LogIndex };
   add(key: Uint8Array, value: Uint8Array): void;
   end(): StoreContent;
 }
@@ -79,7 +79,7 @@ export function createStoreReader(entriesBefore = Infinity): StoreReader {
       boundary = { index, term, time, chain };
       return;
     }
-    const problem = misfitOf(entries.at(-1) ?? requireBoundary(boundary), entry);
+    const problem = discontinuityOf(entries.at(-1) ?? requireBoundary(boundary), entry);
     if (problem !== undefined) throw new DamageError(problem);
     entries.push(entry);
   };
@@ -90,7 +90,7 @@ export function createStoreReader(entriesBefore = Infinity): StoreReader {
   };
 
   return {
-    places: () => ({ givenUp: start?.boundary.index ?? 0, from }),
+    readBounds: () => ({ droppedTo: start?.boundary.index ?? 0, from }),
     add(key, value) {
       const decoded = decodeKey(key);
       if (decoded.kind === "head") head = decodeHead(value);
@@ -117,21 +117,23 @@ function addTo(ranges: IndexRange[], index: LogIndex): void {
 
 /** Throws unless the latest snapshot ends at an entry of this log. */
 function checkStart({ last }: LogStart, log: Pick<StoreContent, "boundary" | "entries">): void {
-  const held = heldAt(log, last.index);
+  const held = retainedAt(log, last.index);
   if (held === undefined) throw new DamageError(`the log ends before the snapshot at ${last.index}`);
-  if (!isSamePlace(held, last)) throw new DamageError(`the snapshot at ${last.index} does not match the log`);
+  if (!isSamePrefix(held, last))
+    throw new DamageError(`the snapshot at ${last.index} does not match the log`);
 }
 
 /**
  * Returns the reason why `entry` does not follow the previous entry or boundary, or undefined if it does. If
  * the previous entry is unreadable, only its index is checked.
  */
-export function misfitOf(
+export function discontinuityOf(
   { index, term = 0, time = 0, chain }: Pick<LogBoundary, "index"> & Partial<LogBoundary>,
   entry: Entry,
 ): string | undefined {
   if (entry.index !== index + 1) return `entries ${index + 1} to ${entry.index - 1} are missing`;
-  if (entry.term < term || entry.time < time) return `entry ${entry.index} has a lower term or time than its predecessor`;
+  if (entry.term < term || entry.time < time)
+    return `entry ${entry.index} has a lower term or time than its predecessor`;
   const isNext = chain === undefined || entry.chain === chainOf(chain, entry);
   return isNext ? undefined : `the hash chain breaks at entry ${entry.index}`;
 }

@@ -29,7 +29,7 @@ export class Admission {
    * Decides on a candidate. Calls back once, possibly synchronously, and never with `probe`. `silent` holds
    * the connections that have already failed a liveness probe.
    */
-  judge(
+  decide(
     candidate: Candidate,
     done: (verdict: HelloVerdict) => void,
     silent: ReadonlySet<Connection> = new Set(),
@@ -43,7 +43,7 @@ export class Admission {
     }
     probeAll(rivals, this.#aliveWithinMs, (alive) => {
       if (alive) done(this.#check(candidate, "alive"));
-      else this.judge(candidate, done, new Set([...silent, ...rivals]));
+      else this.decide(candidate, done, new Set([...silent, ...rivals]));
     });
   }
 
@@ -57,7 +57,7 @@ export class Admission {
    * an earlier process of the same incarnation has exited.
    */
   remember(hello: Hello, step = hello.step): boolean {
-    return this.#memory.meet(helloMember(hello), hello.bootId, promisedStep({ ...hello, step }));
+    return this.#memory.record(helloMember(hello), hello.bootId, promisedStep({ ...hello, step }));
   }
 }
 
@@ -80,7 +80,7 @@ function probeAll(
 ): void {
   let remaining = connections.length;
   for (const connection of connections) {
-    connection.askAlive(timeoutMs, (alive) => {
+    connection.probeLiveness(timeoutMs, (alive) => {
       if (remaining === 0) return;
       remaining = alive ? 0 : remaining - 1;
       if (alive || remaining === 0) done(alive);

@@ -6,8 +6,8 @@
 
 import { type Identity, memberName } from "../../base/identity.ts";
 import type { LogLevel } from "../../base/logger.ts";
-import type { TransportMembers, TransportRefusal } from "./contract.ts";
-import { decideFounding, decideJoining, type Foundation } from "./founding.ts";
+import { type ClusterEnrollment, decideBootstrap, decideJoining } from "./bootstrap-decision.ts";
+import type { TransportMembers, TransportRejection } from "./contract.ts";
 import type { Hello } from "./hello.ts";
 
 /** The parts of the transport that `Bootstrap` depends on. */
@@ -15,16 +15,16 @@ export interface BootstrapHost {
   /** Returns the HELLOs of all established connections. */
   hellos(): readonly Hello[];
   /** Records a member's address that was learned from a HELLO. */
-  heard(name: string, address: string): void;
+  learnAddress(name: string, address: string): void;
   notice(level: LogLevel, key: string, text: string): void;
-  refuse(rejection: TransportRefusal): void;
+  refuse(rejection: TransportRejection): void;
 }
 
 export class Bootstrap {
   /**
    * Resolves with the cluster that this node must record on disk. Stays pending after a rejection or a close.
    */
-  readonly foundation: Promise<Foundation>;
+  readonly foundation: Promise<ClusterEnrollment>;
   /**
    * The members to start with, as reported by the member that announced this node's addition, or by the host.
    */
@@ -32,12 +32,12 @@ export class Bootstrap {
   readonly #identity: Identity;
   readonly #digest: string;
   /** The member names in the cluster file, including this node's. */
-  readonly #founders: readonly string[];
+  readonly #initialMembers: readonly string[];
   readonly #host: BootstrapHost;
   readonly #leaseMs: number;
   /** The cluster that this node is ready to bootstrap, and the time at which it became ready. */
-  #possible: { readonly clusterId: string; readonly sinceMs: number } | undefined;
-  #resolve: ((foundation: Foundation) => void) | undefined;
+  #readyToBootstrap: { readonly clusterId: string; readonly sinceMs: number } | undefined;
+  #resolve: ((foundation: ClusterEnrollment) => void) | undefined;
 
   /** `leaseMs` is how long clients of a previous cluster may still consider their locks valid. */
   constructor(
@@ -49,7 +49,7 @@ export class Bootstrap {
   ) {
     this.#identity = identity;
     this.#digest = digest;
-    this.#founders = initialMembers;
+    this.#initialMembers = initialMembers;
     this.#host = host;
     this.#leaseMs = leaseMs;
     this.foundation = new Promise((resolve) => {
@@ -61,25 +61,25 @@ export class Bootstrap {
   advance(): void {
     if (this.#resolve === undefined) return;
     if (this.#identity.state === "joining") this.#maybeJoin();
-    else this.#maybeFound();
+    else this.#maybeBootstrap();
   }
 
-  #decided(foundation: Foundation): void {
+  #decided(foundation: ClusterEnrollment): void {
     this.#resolve?.(foundation);
     this.#resolve = undefined;
   }
 
-  #maybeFound(): void {
-    const decision = decideFounding({
+  #maybeBootstrap(): void {
+    const decision = decideBootstrap({
       identity: this.#identity,
       digest: this.#digest,
-      founders: this.#founders,
+      founders: this.#initialMembers,
       hellos: this.#host.hellos(),
     });
     if (decision.kind === "refuse") return this.#host.refuse(decision.refusal);
-    if (decision.kind === "found" && this.#mayFollowAnother(decision.foundation)) return;
+    if (decision.kind === "found" && this.#mustAwaitOldLeases(decision.foundation)) return;
     if (decision.kind !== "waiting") return this.#decided(decision.foundation);
-    this.#possible = undefined;
+    this.#readyToBootstrap = undefined;
     const { missing, ambiguous } = decision;
     if (missing.length > 0) {
       const text = `waiting for ${missing.join(", ")}: all initial members must be running for the cluster's first start`;
@@ -94,11 +94,12 @@ export class Bootstrap {
    * cluster's processes have exited, because this cluster's processes now use their addresses, so no lease
    * can be renewed.
    */
-  #mayFollowAnother({ clusterId }: Foundation): boolean {
+  #mustAwaitOldLeases({ clusterId }: ClusterEnrollment): boolean {
     if (this.#identity.isUnattended !== true) return false;
     const nowMs = performance.now();
-    if (this.#possible?.clusterId !== clusterId) this.#possible = { clusterId, sinceMs: nowMs };
-    const remainingMs = this.#possible.sinceMs + this.#leaseMs - nowMs;
+    if (this.#readyToBootstrap?.clusterId !== clusterId)
+      this.#readyToBootstrap = { clusterId, sinceMs: nowMs };
+    const remainingMs = this.#readyToBootstrap.sinceMs + this.#leaseMs - nowMs;
     if (remainingMs <= 0) return false;
     const seconds = Math.ceil(this.#leaseMs / 1000);
     const text =
@@ -114,11 +115,11 @@ export class Bootstrap {
     // The leader learns of a joining node only from that node itself, so dial every member, including those
     // that are not in the cluster file.
     for (const { id, peer } of hellos.flatMap(({ known }) => known?.members ?? []))
-      if (peer !== undefined && memberName(id) !== name) this.#host.heard(memberName(id), peer);
+      if (peer !== undefined && memberName(id) !== name) this.#host.learnAddress(memberName(id), peer);
     const decision = decideJoining(this.#identity, hellos);
     if (decision.kind === "waiting") {
       const { members } = decision;
-      const others = this.#founders.filter((member) => member !== name);
+      const others = this.#initialMembers.filter((member) => member !== name);
       const text =
         members.length === 0
           ? `${name} is waiting to join a cluster: none of ${others.join(", ")} is reachable as a member`
@@ -127,7 +128,7 @@ export class Bootstrap {
     }
     const { index, members } = decision.known;
     this.members = {
-      members: members.map(({ id, peer }) => ({ id, places: peer === undefined ? [] : [peer] })),
+      members: members.map(({ id, peer }) => ({ id, addresses: peer === undefined ? [] : [peer] })),
       committed: { index, ids: members.map(({ id }) => id) },
     };
     this.#decided(decision.foundation);

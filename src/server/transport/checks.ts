@@ -5,7 +5,7 @@
  * in one term. docs/decisions/0005-membership.md; Raft §3.8 (what must survive a restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
-import type { RefusalCode, TransportRefusal } from "./contract.ts";
+import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
 import {
   type Hello,
   helloMember,
@@ -15,20 +15,20 @@ import {
   protocolMin,
 } from "./hello.ts";
 import {
-  clusterText,
-  duplicateText,
-  foundersText,
-  incarnationText,
-  makeRefusal,
-  nameText,
-  notAMemberText,
-  outgrownText,
-  protocolText,
-  reinitialisedText,
-  removedText,
-  rolledBackText,
-  targetText,
-} from "./refusal.ts";
+  bootstrapMismatchMessage,
+  createRejection,
+  duplicateMemberMessage,
+  notAMemberMessage,
+  otherIncarnationMessage,
+  outdatedBuildMessage,
+  protocolMismatchMessage,
+  reinitializedMessage,
+  removedMemberMessage,
+  rolledBackMessage,
+  wrongClusterMessage,
+  wrongNameMessage,
+  wrongTargetMessage,
+} from "./rejection.ts";
 
 export interface HelloContext {
   readonly identity: Identity;
@@ -55,47 +55,51 @@ export type HelloVerdict =
   | { readonly kind: "adopt" }
   /** Probe the connections with the other boot ID for liveness, then check again. */
   | { readonly kind: "probe" }
-  | { readonly kind: "refuse"; readonly refusal: TransportRefusal };
+  | { readonly kind: "refuse"; readonly refusal: TransportRejection };
 
 /** Runs the checks in their specified order. The first one that fails determines the rejection reason. */
 export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
   const { identity } = context;
   if (hello.protocolMin > protocolMax || hello.protocolMax < protocolMin) {
-    return reject("protocol", protocolText(identity.name, hello));
+    return reject("protocol", protocolMismatchMessage(identity.name, hello));
   }
-  if (hello.clusterName !== identity.clusterName) return reject("wrong-name", nameText(identity, hello));
-  if (memberName(hello.target) !== identity.name) return reject("wrong-target", targetText(identity, hello));
+  if (hello.clusterName !== identity.clusterName)
+    return reject("wrong-name", wrongNameMessage(identity, hello));
+  if (memberName(hello.target) !== identity.name)
+    return reject("wrong-target", wrongTargetMessage(identity, hello));
   if (identity.clusterId !== undefined && hello.clusterId !== undefined) {
     if (identity.clusterId !== hello.clusterId) {
-      return reject("wrong-cluster", clusterText(identity, hello));
+      return reject("wrong-cluster", wrongClusterMessage(identity, hello));
     }
   }
   if (identity.state === "new" && hello.state === "new" && hello.digest !== context.digest) {
-    return reject("wrong-founders", foundersText(identity, hello));
+    return reject("wrong-founders", bootstrapMismatchMessage(identity, hello));
   }
   if (isMember(hello) && isMember(identity) && wasRemoved(hello, context.known)) {
     const members = context.known?.members.map(({ id }) => id) ?? [];
-    return reject("removed", removedText(helloMember(hello), members));
+    return reject("removed", removedMemberMessage(helloMember(hello), members));
   }
   // This check must follow the one for removed members. A removed node may dial members that have since been
   // replaced, and their successors must still notify it of its removal.
   if (hello.target !== identity.name && hello.target !== identityMember(identity))
-    return reject("other-incarnation", incarnationText(identity, hello));
+    return reject("other-incarnation", otherIncarnationMessage(identity, hello));
   if (hello.state === "new" && isMember(identity)) {
     const known = knownIncarnation(identity.founders, hello.name);
-    if (known === undefined) return reject("not-a-member", notAMemberText(hello.name, identity.founders));
-    if (known !== hello.incarnation) return reject("reinitialised", reinitialisedText(hello.name, known));
+    if (known === undefined) return reject("not-a-member", notAMemberMessage(hello.name, identity.founders));
+    if (known !== hello.incarnation) return reject("reinitialised", reinitializedMessage(hello.name, known));
   }
   if (hello.name === identity.name && hello.incarnation === identity.incarnation) {
-    return reject("duplicate-member", duplicateText(hello));
+    return reject("duplicate-member", duplicateMemberMessage(hello));
   }
-  if (hello.knownVersion < context.version) return reject("outgrown", outgrownText(hello, context.version));
+  if (hello.knownVersion < context.version)
+    return reject("outgrown", outdatedBuildMessage(hello, context.version));
   if (context.otherBoot === "unknown") return { kind: "probe" };
-  if (context.otherBoot === "alive") return reject("duplicate-member", duplicateText(hello));
+  if (context.otherBoot === "alive") return reject("duplicate-member", duplicateMemberMessage(hello));
   // A `new` directory has acknowledged nothing, so its step counts as 0. It must still not replace a
   // directory that was bound to the cluster.
   const step = promisedStep(hello);
-  if (step < context.stepFloor) return reject("rolled-back", rolledBackText(hello, step, context.stepFloor));
+  if (step < context.stepFloor)
+    return reject("rolled-back", rolledBackMessage(hello, step, context.stepFloor));
   return isMember(identity) && !isMember(hello) ? { kind: "adopt" } : { kind: "accept" };
 }
 
@@ -114,6 +118,6 @@ function wasRemoved(hello: Hello, known: KnownMembers | undefined): boolean {
   return !known.members.some(({ id }) => id === helloMember(hello));
 }
 
-function reject(code: RefusalCode, text: string): HelloVerdict {
-  return { kind: "refuse", refusal: makeRefusal(code, text) };
+function reject(code: HandshakeRejectionCode, text: string): HelloVerdict {
+  return { kind: "refuse", refusal: createRejection(code, text) };
 }

@@ -9,12 +9,18 @@ import { performance } from "node:perf_hooks";
 import { memberName } from "../../base/identity.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
 import { decodeMessage, encodeMessage, type PeerMessage } from "../../core/codec/message.ts";
-import type { Proof } from "../certs/verify-peer.ts";
+import type { PeerVerification } from "../certs/verify-peer.ts";
 import type { HelloVerdict } from "./checks.ts";
-import type { TransportRefusal } from "./contract.ts";
+import type { TransportRejection } from "./contract.ts";
 import { decodeHello, encodeHello, type Hello, helloMember } from "./hello.ts";
 import { type FrameKind, Link, type LinkLimits } from "./link.ts";
-import { certificateText, decodeRefusal, encodeRefusal, makeRefusal, protocolText } from "./refusal.ts";
+import {
+  badCertificateMessage,
+  createRejection,
+  decodeRejection,
+  encodeRejection,
+  protocolMismatchMessage,
+} from "./rejection.ts";
 
 export interface ConnectionOwner {
   /** Returns this node's HELLO. */
@@ -22,20 +28,20 @@ export interface ConnectionOwner {
   /** Returns the last durable step of this node's store. */
   step(): number;
   /** Reports the peer's current step, which every ping carries. The step in its HELLO may be weeks old. */
-  stepped(connection: Connection, step: number): void;
+  noteStep(connection: Connection, step: number): void;
   /**
    * Decides whether to accept a peer. Calls back exactly once, possibly synchronously, and never with
    * `probe`.
    */
-  judge(hello: Hello, done: (verdict: HelloVerdict) => void): void;
+  admit(hello: Hello, done: (verdict: HelloVerdict) => void): void;
   /** Called when this side has completed the HELLO exchange. */
   opened(connection: Connection): void;
   /** Called once. `error` describes a protocol error, and is undefined if the connection simply closed. */
   closed(connection: Connection, error: string | undefined): void;
   /** Called when the peer rejects this node. The connection then closes. */
-  refusedBy(connection: Connection, rejection: TransportRefusal): void;
+  rejectedBy(connection: Connection, rejection: TransportRejection): void;
   /** Called when this node rejects the peer. The connection then closes. */
-  refusing(connection: Connection, rejection: TransportRefusal): void;
+  rejecting(connection: Connection, rejection: TransportRejection): void;
   message(connection: Connection, message: PeerMessage): void;
   /** Delivers proxied traffic: requests from the peer's clients, or responses for this node's clients. */
   clients(connection: Connection, text: string): void;
@@ -68,12 +74,12 @@ export class Connection {
   readonly remote: string;
   readonly isSecure: boolean;
   /** The identity proven by the peer's certificate. Undefined without TLS. */
-  #proven: Extract<Proof, { kind: "member" }> | undefined;
+  #proven: Extract<PeerVerification, { kind: "member" }> | undefined;
   readonly #owner: ConnectionOwner;
   readonly #link: Link;
   readonly #handshakeTimer: NodeJS.Timeout;
   /** The liveness probes that are waiting for a pong, by nonce. */
-  readonly #asked = new Map<number, () => void>();
+  readonly #probes = new Map<number, () => void>();
   readonly #onClosed: (() => void)[] = [];
   #lastNonce = 0;
   #silentTicks = 0;
@@ -104,10 +110,11 @@ export class Connection {
   }
 
   /** Handles the result of the TLS handshake, which either identifies the peer as a member or rejects it. */
-  prove(verification: Proof): void {
+  prove(verification: PeerVerification): void {
     if (this.#isClosed) return;
     if (verification.kind === "refused") {
-      if (this.direction === "in") this.refuse(makeRefusal("certificate", certificateText(verification.why)));
+      if (this.direction === "in")
+        this.reject(createRejection("certificate", badCertificateMessage(verification.why)));
       else this.#link.destroy(verification.why);
       return;
     }
@@ -159,7 +166,7 @@ export class Connection {
   /**
    * Sends proxied client traffic, leaving queue capacity for Raft messages. Returns false if it was dropped.
    */
-  sendOfClients(text: string): boolean {
+  sendProxied(text: string): boolean {
     const hasCapacity = this.#isOpen && this.#link.waitingBytes < proxiedBytesMax;
     return hasCapacity && this.#link.send("clients", Buffer.from(text));
   }
@@ -175,23 +182,23 @@ export class Connection {
    * Pings the peer and calls back once: with true if the pong arrives within `timeoutMs`, or with false on a
    * timeout or close.
    */
-  askAlive(timeoutMs: number, done: (alive: boolean) => void): void {
+  probeLiveness(timeoutMs: number, done: (alive: boolean) => void): void {
     let isSettled = false;
     const settle = (alive: boolean): void => {
       if (isSettled) return;
       isSettled = true;
       clearTimeout(timer);
-      this.#asked.delete(nonce);
+      this.#probes.delete(nonce);
       done(alive);
     };
     const timer = setTimeout(() => settle(false), timeoutMs);
     const nonce = this.ping();
-    this.#asked.set(nonce, () => settle(true));
+    this.#probes.set(nonce, () => settle(true));
     this.#onClosed.push(() => settle(false));
     if (this.#isClosed) settle(false);
   }
 
-  async sayGoodbye(): Promise<void> {
+  async sendGoodbye(): Promise<void> {
     if (this.#isOpen) await this.#link.finish("goodbye");
     else this.#link.destroy();
   }
@@ -210,9 +217,9 @@ export class Connection {
         // Accept a rejection only as the reply to this node's own dial. An inbound peer must not be able to
         // reject this node.
         if (this.direction === "in" || this.#isOpen) return this.#link.destroy("unexpected rejection frame");
-        const rejection = this.#decode(() => decodeRefusal(body));
+        const rejection = this.#decode(() => decodeRejection(body));
         if (rejection === undefined) return;
-        this.#owner.refusedBy(this, rejection);
+        this.#owner.rejectedBy(this, rejection);
         return this.destroy();
       }
       case "ping":
@@ -220,7 +227,7 @@ export class Connection {
         return this.#handlePing(body);
       case "pong":
         if (body.length !== nonceBytes) return this.#link.destroy("malformed pong");
-        this.#asked.get(new DataView(body.buffer, body.byteOffset, nonceBytes).getUint32(0))?.();
+        this.#probes.get(new DataView(body.buffer, body.byteOffset, nonceBytes).getUint32(0))?.();
         return;
       case "goodbye":
         if (this.#isOpen) this.#owner.goodbye(this);
@@ -241,7 +248,7 @@ export class Connection {
     const step = body.length === pingBytes ? new DataView(body.buffer, body.byteOffset).getFloat64(4) : -1;
     if (!Number.isSafeInteger(step) || step < 0) return this.#link.destroy("malformed ping");
     this.#link.send("pong", body.subarray(0, nonceBytes));
-    if (this.#isOpen) this.#owner.stepped(this, step);
+    if (this.#isOpen) this.#owner.noteStep(this, step);
   }
 
   #handleHello(body: Uint8Array): void {
@@ -249,7 +256,8 @@ export class Connection {
     const hello = this.#decode(() => decodeHello(body));
     if (hello === undefined) return;
     const own = this.#owner.hello(this.target ?? "?");
-    if (!("name" in hello)) return this.refuse(makeRefusal("protocol", protocolText(own.name, hello)));
+    if (!("name" in hello))
+      return this.reject(createRejection("protocol", protocolMismatchMessage(own.name, hello)));
     // This node dialed itself, which is not an error. The kernel can connect a socket to itself if nothing is
     // listening, and a node that replaces a member may have that member's address.
     if (hello.bootId === own.bootId) return this.destroy();
@@ -258,15 +266,15 @@ export class Connection {
     }
     if (this.#proven !== undefined && this.#proven.name !== hello.name) {
       const reason = `${hello.name} presented the certificate of ${this.#proven.name}`;
-      return this.refuse(makeRefusal("certificate", certificateText(reason)));
+      return this.reject(createRejection("certificate", badCertificateMessage(reason)));
     }
     this.#hello = hello;
-    this.#owner.judge(hello, (verdict) => this.#answer(hello, verdict));
+    this.#owner.admit(hello, (verdict) => this.#handleVerdict(hello, verdict));
   }
 
-  #answer(hello: Hello, verdict: HelloVerdict): void {
+  #handleVerdict(hello: Hello, verdict: HelloVerdict): void {
     if (this.#isClosed) return;
-    if (verdict.kind === "refuse") return this.refuse(verdict.refusal);
+    if (verdict.kind === "refuse") return this.reject(verdict.refusal);
     clearTimeout(this.#handshakeTimer);
     if (this.direction === "in") this.#link.send("hello", encodeHello(this.#owner.hello(hello.name)));
     this.#link.trust();
@@ -276,9 +284,9 @@ export class Connection {
   }
 
   /** Sends the rejection to the peer and closes the connection. */
-  refuse(rejection: TransportRefusal): void {
-    this.#owner.refusing(this, rejection);
-    void this.#link.finish("refused", encodeRefusal(rejection));
+  reject(rejection: TransportRejection): void {
+    this.#owner.rejecting(this, rejection);
+    void this.#link.finish("refused", encodeRejection(rejection));
   }
 
   /** Returns the decoded value, or closes the connection and returns undefined if the bytes are malformed. */

@@ -32,7 +32,7 @@ export interface TransportEvents {
    * Reports that a peer permanently rejected this node in the handshake. The host prints the message and
    * exits with the rejection's code: 70 for `rolled-back`, 72 for `removed`, otherwise 78.
    */
-  refused(rejection: TransportRefusal): void;
+  refused(rejection: TransportRejection): void;
   /**
    * Delivers proxied traffic: requests from that member's clients, or responses for this node's clients
    * (guarantee 5).
@@ -47,14 +47,14 @@ export interface TransportEvents {
   notice(level: LogLevel, text: string): void;
 }
 
-export interface TransportRefusal {
-  readonly code: RefusalCode;
+export interface TransportRejection {
+  readonly code: HandshakeRejectionCode;
   /** Describes what happened, with the exact commands that fix it. */
   readonly text: string;
   readonly exitCode: number;
 }
 
-export type RefusalCode =
+export type HandshakeRejectionCode =
   | "protocol"
   | "wrong-name"
   | "wrong-target"
@@ -102,10 +102,10 @@ export interface Joiner {
 
 export interface TransportMembers {
   /**
-   * All members, including this node. Each peer is dialed at its `places`, which are `host:port` addresses
+   * All members, including this node. Each peer is dialed at its `addresses`, which are `host:port` strings
    * tried in order.
    */
-  readonly members: readonly { readonly id: MemberId; readonly places: readonly string[] }[];
+  readonly members: readonly { readonly id: MemberId; readonly addresses: readonly string[] }[];
   /**
    * The members of the latest configuration known to be committed, and the index of its entry (0 for the
    * initial members). They are sent in HELLOs and used to check inbound peers. Undefined while none is known,
@@ -125,7 +125,7 @@ export interface Transport {
    * Sends proxied client traffic. Returns false if it was not sent because the member is disconnected or
    * reads too slowly.
    */
-  sendOfClients(to: MemberId, text: string): boolean;
+  sendProxied(to: MemberId, text: string): boolean;
   probe(member: MemberId): void;
   peers(): readonly PeerStatus[];
   /** Returns the joining nodes, sorted by member ID. */

@@ -88,7 +88,7 @@ export interface Hello {
  * The HELLO of a build that has no protocol version in common with this one. Only its version range is
  * decoded.
  */
-export interface OtherProtocol {
+export interface IncompatibleHello {
   readonly protocolMin: number;
   readonly protocolMax: number;
 }
@@ -138,7 +138,8 @@ const roster: Shape<Roster> = {
   read(fields, what) {
     const pair = array(record({ name: plainName, incarnation: hex32 }));
     const pairs = list(pair).read(fields, what);
-    if (pairs.length === 0 || pairs.length > initialMembersMax) throw new DecodeError("the list of initial members is malformed");
+    if (pairs.length === 0 || pairs.length > initialMembersMax)
+      throw new DecodeError("the list of initial members is malformed");
     const isSorted = pairs.every(({ name }, i) => i === 0 || name > (pairs[i - 1]?.name ?? ""));
     if (!isSorted) throw new DecodeError("the list of initial members is not sorted");
     return Object.fromEntries(pairs.map(({ name, incarnation }) => [name, incarnation]));
@@ -179,7 +180,7 @@ const oneOrZero: Shape<boolean> = {
 };
 
 /** The fields that follow the protocol range. A newer build may append more. */
-const body = record<Omit<Hello, keyof OtherProtocol>>({
+const body = record<Omit<Hello, keyof IncompatibleHello>>({
   clusterName: matching(/^[^\p{Cc}]{1,256}$/u),
   digest: hex64,
   name: plainName,
@@ -217,7 +218,7 @@ export function encodeHello(hello: Hello): Uint8Array {
  * Decodes a HELLO. If the two builds have no protocol version in common, reads only the range, because the
  * rest may have changed. Throws DecodeError.
  */
-export function decodeHello(bytes: Uint8Array): Hello | OtherProtocol {
+export function decodeHello(bytes: Uint8Array): Hello | IncompatibleHello {
   const fields = Fields.of(new Source(bytes), "HELLO");
   if (fields.text("magic", textMax) !== magic) throw new DecodeError("not a HELLO");
   const range = { protocolMin: fields.integer("protocol", 1), protocolMax: fields.integer("protocol", 1) };

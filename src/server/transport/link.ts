@@ -11,7 +11,7 @@ import {
   createFrameDecoder,
   encodeFrame,
   type FrameDecoder,
-  strangerPayloadBytesMax,
+  handshakePayloadBytesMax,
 } from "../../core/codec/frame.ts";
 
 export type FrameKind = "hello" | "refused" | "ping" | "pong" | "goodbye" | "raft" | "clients";
@@ -66,7 +66,7 @@ export class Link {
     this.#socket = socket;
     this.#limits = limits;
     this.#events = events;
-    this.#decoder = createFrameDecoder(Math.min(strangerPayloadBytesMax, limits.frameBytesMax), crc32);
+    this.#decoder = createFrameDecoder(Math.min(handshakePayloadBytesMax, limits.frameBytesMax), crc32);
     socket.on("data", (chunk: Uint8Array) => this.#receive(chunk));
     socket.on("drain", () => this.#unblock());
     socket.on("end", () => this.destroy());

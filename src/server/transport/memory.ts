@@ -31,7 +31,7 @@ export class MemberMemory {
    * its previous process has exited. Steps with the same boot ID are never checked against each other,
    * because its HELLOs may arrive in any order.
    */
-  meet(member: string, bootId: string, step: number): boolean {
+  record(member: string, bootId: string, step: number): boolean {
     const history = this.#members.get(member) ?? { boots: new Map(), forgottenStep: 0 };
     this.#members.set(member, history);
     dropOldest(this.#members, membersMax);

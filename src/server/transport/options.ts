@@ -2,8 +2,8 @@
 import type { Identity } from "../../base/identity.ts";
 import { framePayloadBytesMax } from "../../core/codec/frame.ts";
 import type { PortTls } from "../certs/reloader.ts";
+import type { MemberAddress } from "./bootstrap-decision.ts";
 import type { TransportEvents } from "./contract.ts";
-import type { MemberAddress } from "./founding.ts";
 import type { LinkLimits } from "./link.ts";
 
 export interface TcpTransportOptions {
@@ -72,7 +72,7 @@ export interface TransportLimits extends LinkLimits {
    * The maximum number of inbound connections that have not completed the handshake. The oldest is closed to
    * admit a new one. Default 64.
    */
-  readonly strangersMax: number;
+  readonly unauthenticatedMax: number;
   /**
    * The maximum number of established connections, in both directions. Further ones are closed. Default 256.
    */
@@ -92,6 +92,6 @@ export const defaultLimits: TransportLimits = {
   frameBytesMax: framePayloadBytesMax,
   queueBytesMax: 2 * framePayloadBytesMax,
   queueFramesMax: 8192,
-  strangersMax: 64,
+  unauthenticatedMax: 64,
   connectionsMax: 256,
 };

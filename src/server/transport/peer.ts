@@ -44,7 +44,7 @@ export class Peer {
   http: string | undefined;
   /** Whether the peer's port is known to accept TLS. */
   speaksTls = false;
-  #places: readonly Address[] = [];
+  #addresses: readonly Address[] = [];
   /** The index of the address to dial next. */
   #next = 0;
   readonly #timing: PeerTiming;
@@ -61,7 +61,7 @@ export class Peer {
    */
   #closes = 0;
   /** The member that last completed an outbound handshake, and the address at which it did. */
-  #answered: { readonly member: string | undefined; readonly address: Address } | undefined;
+  #lastReached: { readonly member: string | undefined; readonly address: Address } | undefined;
   #lastFrameAtMs: number | undefined;
   #revision = 0;
   #stopped = false;
@@ -75,8 +75,8 @@ export class Peer {
   }
 
   /** True if the peer has at least one address to dial. */
-  get isDialled(): boolean {
-    return this.#places.length > 0;
+  get isDialed(): boolean {
+    return this.#addresses.length > 0;
   }
 
   /** The outbound connection that messages are sent on, if there is one. */
@@ -110,11 +110,14 @@ export class Peer {
   }
 
   /** Sets the addresses to dial, in order of preference. With no addresses, the peer is not dialed. */
-  setPlaces(addresses: readonly string[]): void {
+  setAddresses(addresses: readonly string[]): void {
     const next = [...new Set(addresses)].flatMap((text) => parseAddress(text) ?? []);
-    if (next.length === this.#places.length && next.every((address, i) => isSame(address, this.#places[i])))
+    if (
+      next.length === this.#addresses.length &&
+      next.every((address, i) => isSame(address, this.#addresses[i]))
+    )
       return;
-    this.#places = next;
+    this.#addresses = next;
     this.#next = 0;
     this.dial();
   }
@@ -124,7 +127,7 @@ export class Peer {
    * and to skip the backoff.
    */
   dial(): void {
-    const address = this.#places[this.#next % this.#places.length];
+    const address = this.#addresses[this.#next % this.#addresses.length];
     if (this.#stopped || address === undefined) return;
     if (this.#attempt !== undefined || this.#outbound !== undefined) return;
     clearTimeout(this.#retry);
@@ -168,7 +171,7 @@ export class Peer {
     const address = this.#attempt?.address;
     this.#attempt = undefined;
     this.#outbound = connection;
-    if (address !== undefined) this.#answered = { member: connection.member, address };
+    if (address !== undefined) this.#lastReached = { member: connection.member, address };
   }
 
   /** Handles the close of an established connection, or of an outbound handshake. */
@@ -177,7 +180,7 @@ export class Peer {
       if (this.#attempt?.connection !== connection) return;
       this.#attempt = undefined;
       this.#next += 1;
-      this.#pause();
+      this.#backOff();
       return;
     }
     this.#closes += 1;
@@ -185,7 +188,7 @@ export class Peer {
     if (this.#outbound === connection) this.#outbound = undefined;
     if (this.#outbound !== undefined) return;
     if (performance.now() - connection.openedAtMs < stableMs) {
-      this.#pause();
+      this.#backOff();
       return;
     }
     this.#failures = 0;
@@ -194,9 +197,9 @@ export class Peer {
 
   /** Checks immediately whether the peer's process has exited, and reports any evidence to `lost`. */
   probe(): void {
-    const lastReached = this.#answered?.address;
+    const lastReached = this.#lastReached?.address;
     if (lastReached !== undefined) {
-      const known = this.#places.findIndex((address) => isSame(address, lastReached));
+      const known = this.#addresses.findIndex((address) => isSame(address, lastReached));
       if (known >= 0) this.#next = known;
     }
     for (const connection of this.#connections) connection.ping();
@@ -220,7 +223,7 @@ export class Peer {
   }
 
   #handleDialFailed(address: Address, refused: boolean, closesAtStart: number): void {
-    const lastReached = this.#answered;
+    const lastReached = this.#lastReached;
     if (
       refused &&
       lastReached?.member !== undefined &&
@@ -234,10 +237,10 @@ export class Peer {
       this.#owner.lost(lastReached.member);
     }
     this.#next += 1;
-    this.#pause();
+    this.#backOff();
   }
 
-  #pause(): void {
+  #backOff(): void {
     if (this.#stopped || this.#attempt !== undefined) return;
     const backoffMs = Math.min(this.#timing.backoffMsMax, backoffMsMin * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 16);

@@ -14,13 +14,13 @@ import {
   type TLSSocket,
 } from "node:tls";
 import type { NodeCertificates } from "../certs/folder.ts";
-import { type Proof, proofOf } from "../certs/verify-peer.ts";
+import { type PeerVerification, verifyPeer } from "../certs/verify-peer.ts";
 
 export interface SecureHost {
   readonly clusterName: string;
   readonly handshakeTimeoutMs: number;
   /** Called when the TLS handshake of an inbound connection completes. */
-  accepted(stream: TLSSocket, verification: Proof): void;
+  accepted(stream: TLSSocket, verification: PeerVerification): void;
   /** Called when the TLS handshake of an inbound connection fails. `remote` is the peer's address. */
   failed(remote: string, why: string): void;
 }
@@ -42,7 +42,9 @@ export class SecureLayer {
       handshakeTimeout: host.handshakeTimeoutMs,
       sessionIdContext: "holdfast-peers",
     });
-    this.#server.on("secureConnection", (stream) => host.accepted(stream, proofOf(stream, host.clusterName)));
+    this.#server.on("secureConnection", (stream) =>
+      host.accepted(stream, verifyPeer(stream, host.clusterName)),
+    );
     this.#server.on("tlsClientError", (error, stream) => {
       host.failed(stream.remoteAddress ?? "a peer that disconnected", error.message);
       stream.destroy();
@@ -64,7 +66,7 @@ export class SecureLayer {
    * Starts the client side of the TLS handshake on a connected socket. Calls `prove` once, unless the socket
    * closes first.
    */
-  dial(socket: Socket, prove: (verification: Proof) => void): TLSSocket {
+  dial(socket: Socket, prove: (verification: PeerVerification) => void): TLSSocket {
     const stream = connect({
       socket,
       secureContext: this.#context,
@@ -77,7 +79,7 @@ export class SecureLayer {
     stream.once("error", failed);
     stream.once("secureConnect", () => {
       stream.off("error", failed);
-      prove(proofOf(stream, this.#host.clusterName));
+      prove(verifyPeer(stream, this.#host.clusterName));
     });
     return stream;
   }

@@ -14,13 +14,14 @@ import { assert, present } from "../../base/assert.ts";
 import { formatAddress } from "../../base/host-port.ts";
 import { type Identity, identityMember, isMember, memberName, rosterMembers } from "../../base/identity.ts";
 import type { LogLevel } from "../../base/logger.ts";
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { MemberId } from "../../core/raft/types.ts";
-import { tlsHandshake, whenSpoken } from "../certs/sniff-protocol.ts";
+import { peekFirstBytes, tlsHandshake } from "../certs/sniff-protocol.ts";
 import { type Address } from "./address.ts";
 import { Admission } from "./admission.ts";
 import { Bootstrap, type BootstrapHost } from "./bootstrap.ts";
+import { bootstrapDigest, type ClusterEnrollment } from "./bootstrap-decision.ts";
 import type { HelloVerdict } from "./checks.ts";
 import { Connection, type ConnectionOwner, remoteOf } from "./connection.ts";
 import type {
@@ -29,9 +30,8 @@ import type {
   Transport,
   TransportEvents,
   TransportMembers,
-  TransportRefusal,
+  TransportRejection,
 } from "./contract.ts";
-import { type Foundation, founderDigest } from "./founding.ts";
 import { type Hello, helloMember, type KnownMembers, protocolMax, protocolMin } from "./hello.ts";
 import {
   defaultLimits,
@@ -41,8 +41,8 @@ import {
   type TransportTiming,
 } from "./options.ts";
 import { Peer, type PeerOwner } from "./peer.ts";
-import { makeRefusal, tlsRequiredText } from "./refusal.ts";
-import { RefusalWeight } from "./refusal-policy.ts";
+import { createRejection, peerTlsRequiredMessage } from "./rejection.ts";
+import { RejectionPolicy } from "./rejection-policy.ts";
 import { SecureLayer } from "./secure.ts";
 
 export interface TcpTransport extends Transport {
@@ -54,7 +54,7 @@ export interface TcpTransport extends Transport {
    * it happens when a cluster adds it. Stays pending after a rejection or a close, and for an existing
    * member.
    */
-  foundation(): Promise<Foundation>;
+  foundation(): Promise<ClusterEnrollment>;
   /**
    * Starts Raft traffic with this member's identity. Call it once, and only for a node that was `new` or
    * `joining`.
@@ -114,44 +114,47 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   readonly #server: Server;
   readonly #digest: string;
   readonly #admission: Admission;
-  readonly #refusals = new RefusalWeight();
+  readonly #rejectionPolicy = new RejectionPolicy();
   /** Keyed by member ID, or by name if the incarnation is unknown (see the file header). */
   readonly #peers = new Map<string, Peer>();
   readonly #peerOf = new WeakMap<Connection, Peer>();
   /** On a joining node, the addresses learned from peers for members that are not in its cluster file. */
-  readonly #heardPlaces = new Map<string, string>();
+  readonly #learnedAddresses = new Map<string, string>();
   #members: TransportMembers | undefined;
   /**
    * True while the members are known only from the identity file. Any of them may have been replaced since.
    */
-  #goesByFounders = false;
+  #isUsingInitialMembers = false;
   /** Set until this node has entered its cluster. */
   #entering: Bootstrap | undefined;
   /**
    * Inbound sockets whose HELLO has not been accepted yet, keyed by remote address and port, oldest first.
    */
-  readonly #strangers = new Map<string, Socket>();
+  readonly #unauthenticated = new Map<string, Socket>();
   readonly #secure: SecureLayer | undefined;
   /** The time of the last certificate change. Older connections are replaced, one per tick. */
   #renewedAtMs = 0;
   readonly #noticedAt = new Map<string, number>();
-  readonly #foundation: Promise<Foundation>;
+  readonly #foundation: Promise<ClusterEnrollment>;
   #identity: Identity;
   #ticks = 0;
   #ticker: NodeJS.Timeout | undefined;
-  #isRefused = false;
+  #isRejected = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: TcpTransportOptions, server: Server) {
     this.#options = options;
     this.#timing = { ...defaultTiming, ...options.timing };
     this.#limits = { ...defaultLimits, ...options.limits };
-    assert(this.#timing.handshakeTimeoutMs > this.#timing.aliveWithinMs, "the handshake timeout exceeds the liveness probe timeout");
+    assert(
+      this.#timing.handshakeTimeoutMs > this.#timing.aliveWithinMs,
+      "the handshake timeout exceeds the liveness probe timeout",
+    );
     this.#admission = new Admission(this.#timing.aliveWithinMs);
     this.#events = options.events;
     this.#server = server;
     this.#identity = options.identity;
-    this.#digest = founderDigest({
+    this.#digest = bootstrapDigest({
       ...options,
       clusterKey: options.clusterKey,
       seed: options.identity.seed,
@@ -185,7 +188,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#server.on("connection", (socket) => this.#accept(socket));
     this.#server.on("error", (error) => this.notice("warn", "server", `peer port: ${error.message}`));
     this.#ticker = setInterval(() => this.#tick(), this.#timing.tickMs);
-    if (this.#entering === undefined) return this.#useFounders();
+    if (this.#entering === undefined) return this.#useInitialMembers();
     for (const { id } of this.#options.members) this.#dialByName(id);
     this.#entering.advance();
   }
@@ -194,33 +197,33 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
    * Uses the initial members until the host sets the current ones. A node that joined later is instead dialed
    * by the members that added it.
    */
-  #useFounders(): void {
+  #useInitialMembers(): void {
     const { state, founders } = this.#identity;
     if (state !== "founded" || founders === undefined) return;
     const ids = rosterMembers(founders);
-    this.setMembers({ members: ids.map((id) => ({ id, places: [] })), committed: { index: 0, ids } });
-    this.#goesByFounders = true;
+    this.setMembers({ members: ids.map((id) => ({ id, addresses: [] })), committed: { index: 0, ids } });
+    this.#isUsingInitialMembers = true;
   }
 
   #dialByName(name: string): void {
     if (name === this.#options.name) return;
-    this.#peer(name).setPlaces(this.#placesOf(name, []));
+    this.#peer(name).setAddresses(this.#addressesOf(name, []));
   }
 
   /**
    * Returns the addresses to dial for a member. The local cluster file's address comes first, because an
    * address that works for other nodes may not work from here.
    */
-  #placesOf(name: string, places: readonly string[]): readonly string[] {
+  #addressesOf(name: string, addresses: readonly string[]): readonly string[] {
     const inFile = this.#options.members.find(({ id }) => id === name);
-    const learned = this.#heardPlaces.get(name);
+    const learned = this.#learnedAddresses.get(name);
     const all = [
       ...(inFile === undefined ? [] : [formatAddress(inFile)]),
-      ...places,
+      ...addresses,
       ...(learned === undefined ? [] : [learned]),
     ];
     // Never dial this node's own address, which a member that it replaced may have had.
-    return all.filter((address) => address !== formatAddress(this.#ownPlace()));
+    return all.filter((address) => address !== formatAddress(this.#ownAddress()));
   }
 
   /**
@@ -238,14 +241,14 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       this.#entering.members = members;
       return;
     }
-    this.#goesByFounders = false;
+    this.#isUsingInitialMembers = false;
     const before = this.#members?.committed;
     // Never replace a committed configuration with an older one.
     const isOlder = before !== undefined && (members.committed?.index ?? -1) < before.index;
     this.#members = isOlder ? { ...members, committed: before } : members;
     const named = new Set(members.members.map(({ id }) => id));
-    for (const [id, peer] of this.#peers) if (!named.has(id)) peer.setPlaces([]);
-    for (const { id, places } of members.members) {
+    for (const [id, peer] of this.#peers) if (!named.has(id)) peer.setAddresses([]);
+    for (const { id, addresses } of members.members) {
       if (id === identityMember(this.#options.identity)) continue;
       const before = this.#peer(id);
       // Fall back to the advertised address if neither the cluster file nor the configuration has one.
@@ -255,15 +258,15 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       if (before.connections.some(({ hello }) => hello?.state === "joining")) before.reset();
       // Look up the peer again, because `reset` may have dropped it if only its connections kept it alive.
       const peer = this.#peer(id);
-      peer.setPlaces(this.#placesOf(peer.name, [...places, ...advertised]));
+      peer.setAddresses(this.#addressesOf(peer.name, [...addresses, ...advertised]));
     }
-    this.#dropStrangers();
+    this.#dropUnusedPeers();
   }
 
   /** Removes the peers that have no address and no connection. */
-  #dropStrangers(): void {
+  #dropUnusedPeers(): void {
     for (const [id, peer] of this.#peers) {
-      if (peer.isDialled || peer.connections.length > 0) continue;
+      if (peer.isDialed || peer.connections.length > 0) continue;
       peer.stop();
       this.#peers.delete(id);
     }
@@ -275,7 +278,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       if (hello?.state !== "joining") continue;
       found.set(helloMember(hello), { member: helloMember(hello), peer: hello.peer, http: hello.http });
     }
-    return [...found.values()].sort((a, b) => compareText(a.member, b.member));
+    return [...found.values()].sort((a, b) => compareStrings(a.member, b.member));
   }
 
   get port(): number {
@@ -285,7 +288,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   send(to: MemberId, message: PeerMessage): void {
     const connection = this.#peers.get(to)?.outbound;
-    if (connection === undefined || connection.member !== to || !this.#talksRaft(connection)) return;
+    if (connection === undefined || connection.member !== to || !this.#carriesRaft(connection)) return;
     if (connection.send(message)) return;
     this.notice(
       "warn",
@@ -298,9 +301,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#peers.get(member)?.outbound?.hello?.takesClients;
   }
 
-  sendOfClients(to: MemberId, text: string): boolean {
+  sendProxied(to: MemberId, text: string): boolean {
     const connection = this.#peers.get(to)?.outbound;
-    return connection?.member === to && this.#talksRaft(connection) && connection.sendOfClients(text);
+    return connection?.member === to && this.#carriesRaft(connection) && connection.sendProxied(text);
   }
 
   probe(member: MemberId): void {
@@ -316,7 +319,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return ids.flatMap(({ id }) => this.#peers.get(id)?.status() ?? []);
   }
 
-  foundation(): Promise<Foundation> {
+  foundation(): Promise<ClusterEnrollment> {
     return this.#foundation;
   }
 
@@ -333,7 +336,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       peer.reset();
     }
     this.#peers.clear();
-    this.#useFounders();
+    this.#useInitialMembers();
     if (members !== undefined) this.setMembers(members);
   }
 
@@ -347,8 +350,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     clearInterval(this.#ticker);
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const peer of this.#peers.values()) peer.stop();
-    const goodbyes = this.#connections().map((connection) => connection.sayGoodbye());
-    for (const socket of this.#strangers.values()) socket.destroy();
+    const goodbyes = this.#connections().map((connection) => connection.sendGoodbye());
+    for (const socket of this.#unauthenticated.values()) socket.destroy();
     await Promise.all([stopped, ...goodbyes]);
   }
 
@@ -360,22 +363,22 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       return;
     }
     const remote = remoteOf(socket);
-    this.#strangers.set(remote, socket);
-    socket.once("close", () => this.#strangers.delete(remote));
-    for (const [key, oldest] of this.#strangers) {
-      if (this.#strangers.size <= this.#limits.strangersMax) break;
-      this.#strangers.delete(key);
+    this.#unauthenticated.set(remote, socket);
+    socket.once("close", () => this.#unauthenticated.delete(remote));
+    for (const [key, oldest] of this.#unauthenticated) {
+      if (this.#unauthenticated.size <= this.#limits.unauthenticatedMax) break;
+      this.#unauthenticated.delete(key);
       oldest.destroy();
     }
     const secure = this.#secure;
     if (secure === undefined) return void this.#connection(socket, undefined, false);
-    whenSpoken(socket, this.#timing.handshakeTimeoutMs, ([firstByte]) => {
+    peekFirstBytes(socket, this.#timing.handshakeTimeoutMs, ([firstByte]) => {
       const isTls = firstByte === tlsHandshake;
       if (isTls) return secure.accept(socket);
       const connection = this.#connection(socket, undefined, false);
       if (!this.#isPlainAllowed()) {
-        const text = tlsRequiredText(this.#options.name);
-        connection.refuse(makeRefusal("tls-required", text));
+        const text = peerTlsRequiredMessage(this.#options.name);
+        connection.reject(createRejection("tls-required", text));
       }
     });
   }
@@ -427,7 +430,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       founders,
       since,
       known: this.#known(),
-      peer: formatAddress(this.#ownPlace()),
+      peer: formatAddress(this.#ownAddress()),
       http: this.#options.http,
       bootId: this.#options.bootId,
       step: this.#options.step(),
@@ -443,11 +446,11 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.step();
   }
 
-  stepped({ hello }: Connection, step: number): void {
+  noteStep({ hello }: Connection, step: number): void {
     if (hello !== undefined) this.#admission.remember(hello, step);
   }
 
-  #ownPlace(): Address {
+  #ownAddress(): Address {
     return present(
       this.#options.members.find(({ id }) => id === this.#options.name),
       "the node is among the members",
@@ -459,13 +462,13 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     const { members, committed } = this.#members;
     if (committed === undefined) return undefined;
     const known = committed.ids.map((id) => {
-      const places = members.find((one) => one.id === id)?.places ?? [];
-      return { id, peer: this.#placesOf(memberName(id), places)[0] };
+      const addresses = members.find((one) => one.id === id)?.addresses ?? [];
+      return { id, peer: this.#addressesOf(memberName(id), addresses)[0] };
     });
     return { index: committed.index, members: known };
   }
 
-  judge(hello: Hello, done: (verdict: HelloVerdict) => void): void {
+  admit(hello: Hello, done: (verdict: HelloVerdict) => void): void {
     const self = () => ({
       identity: this.#identity,
       digest: this.#digest,
@@ -476,19 +479,19 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       this.#connections().filter(
         (connection) => connection.hello !== undefined && connection.member === helloMember(hello),
       );
-    this.#admission.judge({ hello, self, connections }, done);
+    this.#admission.decide({ hello, self, connections }, done);
   }
 
   opened(connection: Connection): void {
     const { hello, member } = connection;
     assert(hello !== undefined && member !== undefined, "an open connection has received a HELLO");
-    if (connection.direction === "in") this.#strangers.delete(connection.remote);
+    if (connection.direction === "in") this.#unauthenticated.delete(connection.remote);
     const isOneTooMany = this.#connections().length >= this.#limits.connectionsMax;
     if (isOneTooMany || this.#closing !== undefined) {
       connection.destroy();
       return;
     }
-    const peer = this.#peerOf.get(connection) ?? this.#callingPeer(hello);
+    const peer = this.#peerOf.get(connection) ?? this.#inboundPeer(hello);
     if (peer.member !== undefined && peer.member !== member) {
       connection.destroy();
       return;
@@ -496,7 +499,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#peerOf.set(connection, peer);
     peer.speaksTls = hello.speaksTls;
     if (this.#admission.remember(hello)) this.#events.leaderLost(member);
-    if (connection.direction === "out") this.#refusals.clear(hello.name);
+    if (connection.direction === "out") this.#rejectionPolicy.clear(hello.name);
     peer.opened(connection);
     this.#maybeEnter();
   }
@@ -506,13 +509,13 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
    * because it is waiting to join. A member is dialed back at its advertised address, because this node sends
    * only on outbound connections.
    */
-  #callingPeer(hello: Hello): Peer {
+  #inboundPeer(hello: Hello): Peer {
     const member = helloMember(hello);
     const known =
       this.#peers.get(member) ?? (isMember(this.#identity) ? undefined : this.#peers.get(hello.name));
     if (known !== undefined) return known;
     const peer = this.#peer(isMember(this.#identity) ? member : hello.name);
-    if (isMember(hello)) peer.setPlaces([hello.peer]);
+    if (isMember(hello)) peer.setAddresses([hello.peer]);
     return peer;
   }
 
@@ -529,34 +532,34 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     if (name === undefined) return;
     this.#peerOf.get(connection)?.closed(connection);
     if (connection.member !== undefined) this.#events.cut?.(connection.member);
-    this.#forgetCallers();
+    this.#forgetUnknownPeers();
   }
 
   /** Stops dialing nodes that are in no local configuration once their last connection has closed. */
-  #forgetCallers(): void {
+  #forgetUnknownPeers(): void {
     for (const [id, peer] of this.#peers)
-      if (peer.connections.length === 0 && !this.#isNamed(id)) peer.setPlaces([]);
-    this.#dropStrangers();
+      if (peer.connections.length === 0 && !this.#isNamed(id)) peer.setAddresses([]);
+    this.#dropUnusedPeers();
   }
 
   #isNamed(id: string): boolean {
     if (isMember(this.#identity)) return this.#members?.members.some((one) => one.id === id) ?? false;
-    return this.#heardPlaces.has(id) || this.#options.members.some((one) => one.id === id);
+    return this.#learnedAddresses.has(id) || this.#options.members.some((one) => one.id === id);
   }
 
   // ---- messages and evidence
 
-  #talksRaft(connection: Connection): boolean {
+  #carriesRaft(connection: Connection): boolean {
     return isMember(this.#identity) && connection.hello !== undefined && isMember(connection.hello);
   }
 
   message(connection: Connection, message: PeerMessage): void {
-    if (connection.member === undefined || !this.#talksRaft(connection)) return;
+    if (connection.member === undefined || !this.#carriesRaft(connection)) return;
     this.#events.message(connection.member, message);
   }
 
   clients(connection: Connection, text: string): void {
-    if (connection.member !== undefined && this.#talksRaft(connection))
+    if (connection.member !== undefined && this.#carriesRaft(connection))
       this.#events.clients?.(connection.member, text);
   }
 
@@ -574,12 +577,12 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   // ---- rejections, bootstrap, maintenance
 
-  refusing(connection: Connection, rejection: TransportRefusal): void {
+  rejecting(connection: Connection, rejection: TransportRejection): void {
     const text = `rejected ${connection.hello?.name ?? "a connection"} (${connection.remote}): ${rejection.text}`;
     this.notice("warn", `refusing ${hostOf(connection.remote)} ${rejection.code}`, text);
   }
 
-  refusedBy(connection: Connection, rejection: TransportRefusal): void {
+  rejectedBy(connection: Connection, rejection: TransportRejection): void {
     if (connection.target === undefined) return;
     const peer = this.#peerOf.get(connection);
     if (rejection.code === "tls-required" && this.#secure !== undefined && peer !== undefined) {
@@ -592,7 +595,13 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     const others = this.#others();
     const knowsLeader = this.#options.knowsLeader();
     const isBound = isMember(this.#identity);
-    const severity = this.#refusals.weigh({ from, code: rejection.code, isMember: isBound, others, knowsLeader });
+    const severity = this.#rejectionPolicy.classify({
+      from,
+      code: rejection.code,
+      isMember: isBound,
+      others,
+      knowsLeader,
+    });
     const text = `${from} (${connection.remote}) rejected this node (${rejection.code}): ${rejection.text}`;
     if (severity === "final") this.refuse({ ...rejection, text });
     else this.notice("warn", `refused ${from} ${rejection.code}`, text);
@@ -605,13 +614,14 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   #mayBeReplaced(target: string): boolean {
     const members = this.#members?.members ?? [];
     return (
-      this.#goesByFounders || members.some(({ id }) => id !== target && memberName(id) === memberName(target))
+      this.#isUsingInitialMembers ||
+      members.some(({ id }) => id !== target && memberName(id) === memberName(target))
     );
   }
 
-  refuse(rejection: TransportRefusal): void {
-    if (this.#isRefused || this.#closing !== undefined) return;
-    this.#isRefused = true;
+  refuse(rejection: TransportRejection): void {
+    if (this.#isRejected || this.#closing !== undefined) return;
+    this.#isRejected = true;
     this.#events.refused(rejection);
   }
 
@@ -624,16 +634,17 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   #maybeEnter(): void {
-    if (!this.#isRefused) this.#entering?.advance();
+    if (!this.#isRejected) this.#entering?.advance();
   }
 
   hellos(): readonly Hello[] {
     return this.#connections().flatMap(({ hello }) => hello ?? []);
   }
 
-  heard(name: string, address: string): void {
-    if (this.#heardPlaces.get(name) === address || this.#heardPlaces.size >= learnedAddressesMax) return;
-    this.#heardPlaces.set(name, address);
+  learnAddress(name: string, address: string): void {
+    if (this.#learnedAddresses.get(name) === address || this.#learnedAddresses.size >= learnedAddressesMax)
+      return;
+    this.#learnedAddresses.set(name, address);
     this.#dialByName(name);
   }
 

@@ -7,10 +7,10 @@
 import { assert } from "../../../base/assert.ts";
 import { numberAt } from "../../../base/numbers.ts";
 import { areSameTerms, type ClaimTerms, type ResourceRequest } from "../commands.ts";
-import type { Claim, ClaimEndReason, ClaimFacts, Session } from "../records.ts";
+import type { Claim, ClaimEndReason, PlainClaim, Session } from "../records.ts";
 import { KeyIndex } from "./key-index.ts";
-import { type Cause, isSameCause } from "./refusals.ts";
-import { type ChainEnds, RowChain, Rows, rowOf } from "./rows.ts";
+import { type ClaimEndCause, isSameCause } from "./rejections.ts";
+import { offsetInPage, RowList, type RowListEnds, Rows } from "./rows.ts";
 
 /** Column indexes common to all rows. */
 export const enqueuedRevision = 0;
@@ -43,7 +43,7 @@ interface RequestShape {
 }
 
 /** The record shared by several rows of one session. */
-export interface Shared extends RequestShape, Cause {
+export interface SharedRecord extends RequestShape, ClaimEndCause {
   readonly session: Session;
   /** Undefined for a held claim. */
   readonly reason: ClaimEndReason | undefined;
@@ -65,18 +65,18 @@ function isAlike({ asked: a, terms: one }: RequestShape, { asked: b, terms: othe
  * A table of packed claims. `R` includes `Claim` if claims that do not fit in a row are stored whole, instead
  * of a shared record.
  */
-export class ClaimRows<R extends Shared | Claim = Shared> {
+export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   readonly rows: Rows<R>;
   readonly byId: KeyIndex;
   /** Links the rows of each session into a list. */
-  readonly inSession: RowChain;
+  readonly inSession: RowList;
   /** Returns the ends of a session's list in this table. */
-  readonly listOf: (session: Session) => ChainEnds;
+  readonly listOf: (session: Session) => RowListEnds;
 
-  constructor(columns: number, listOf: (session: Session) => ChainEnds) {
+  constructor(columns: number, listOf: (session: Session) => RowListEnds) {
     this.rows = new Rows(columns);
-    this.byId = new KeyIndex((position) => this.rows.firstText(position));
-    this.inSession = new RowChain(this.rows, sessionLinks);
+    this.byId = new KeyIndex((position) => this.rows.firstString(position));
+    this.inSession = new RowList(this.rows, sessionLinks);
     this.listOf = listOf;
   }
 
@@ -87,10 +87,10 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
   /**
    * Returns the record of the session's newest claim if it equals `wanted`, and otherwise `wanted` itself.
    */
-  shared(wanted: Shared): Shared {
+  shared(wanted: SharedRecord): SharedRecord {
     const { newest } = this.listOf(wanted.session);
     if (newest === 0) return wanted;
-    const last: Shared | Claim = this.rows.record(newest);
+    const last: SharedRecord | Claim = this.rows.record(newest);
     const isSame =
       !isClaim(last) && last.reason === wanted.reason && isAlike(last, wanted) && isSameCause(last, wanted);
     return isSame ? last : wanted;
@@ -105,7 +105,7 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
     if (position === 0) return 0;
     const { grant } = claim;
     const { numbers } = this.rows.push(claim.id, name, record);
-    const at = this.rows.columns * rowOf(position);
+    const at = this.rows.columns * offsetInPage(position);
     numbers[at + enqueuedRevision] = claim.enqueuedRevision;
     numbers[at + enqueuedAt] = claim.enqueuedAt;
     numbers[at + waitDeadline] = claim.waitDeadline ?? -1;
@@ -132,9 +132,9 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
     return last;
   }
 
-  factsAt(position: number, { asked, terms, reason, refusal, denial }: Shared): ClaimFacts {
+  fieldsAt(position: number, { asked, terms, reason, refusal, denial }: SharedRecord): PlainClaim {
     const { strings, numbers } = this.rows.page(position);
-    const row = rowOf(position);
+    const row = offsetInPage(position);
     const at = this.rows.columns * row;
     const waited = numberAt(numbers, at + waitDeadline);
     const granted = numberAt(numbers, at + fence);
@@ -197,11 +197,11 @@ export class ClaimRows<R extends Shared | Claim = Shared> {
 }
 
 /** Returns the claim's memory cost in single-resource claims: one per requested resource, and at least 1. */
-export function weightOf(record: Shared | Claim): number {
+export function weightOf(record: SharedRecord | Claim): number {
   return isClaim(record) ? Math.max(1, record.asked.length) : 1;
 }
 
-export function isClaim(record: Shared | Claim): record is Claim {
+export function isClaim(record: SharedRecord | Claim): record is Claim {
   return "id" in record;
 }
 

@@ -4,9 +4,9 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { type Claim, createClaim, type Session } from "../records.ts";
-import { ClaimRows, columns, fence, isClaim, type Shared, weightOf } from "./claim-rows.ts";
-import { KnownBlockers } from "./refusals.ts";
-import { type ChainEnds, emptyChain, RowChain } from "./rows.ts";
+import { ClaimRows, columns, fence, isClaim, type SharedRecord, weightOf } from "./claim-rows.ts";
+import { BlockerCache } from "./rejections.ts";
+import { emptyRowList, RowList, type RowListEnds } from "./rows.ts";
 
 const allLinks = columns;
 
@@ -14,15 +14,15 @@ const allLinks = columns;
  * The table of remembered claims. A claim that does not fit in a row, such as a multi-resource claim, is
  * stored as a whole record.
  */
-export class EndedClaims extends ClaimRows<Shared | Claim> {
-  readonly #inAll: RowChain;
+export class EndedClaims extends ClaimRows<SharedRecord | Claim> {
+  readonly #inAll: RowList;
   /** The global list of remembered claims, in the order in which they ended. */
-  readonly all = emptyChain();
-  readonly #blockers = new KnownBlockers();
+  readonly all = emptyRowList();
+  readonly #blockers = new BlockerCache();
 
-  constructor(listOf: (session: Session) => ChainEnds) {
+  constructor(listOf: (session: Session) => RowListEnds) {
     super(columns + 2, listOf);
-    this.#inAll = new RowChain(this.rows, allLinks);
+    this.#inAll = new RowList(this.rows, allLinks);
   }
 
   /** Appends a claim to its session's list and to the global list. */
@@ -42,9 +42,15 @@ export class EndedClaims extends ClaimRows<Shared | Claim> {
     const { reason, denial } = end;
     const rejection = end.refusal && this.#blockers.share(end.refusal, 1_000 + this.size / 4);
     const isPlain = claim.asked.length === 1 && end.revision === revision;
-    const shared = isPlain && request ? this.shared({ session, asked: request, terms, reason, refusal: rejection, denial }) : claim;
+    const shared =
+      isPlain && request
+        ? this.shared({ session, asked: request, terms, reason, refusal: rejection, denial })
+        : claim;
     if (shared === claim && rejection !== undefined) claim.end = { ...end, refusal: rejection };
-    const position = this.push(claim, shared === claim ? "" : (request?.name ?? ""), shared, [revision, end.at]);
+    const position = this.push(claim, shared === claim ? "" : (request?.name ?? ""), shared, [
+      revision,
+      end.at,
+    ]);
     if (position === 0) return false;
     this.rows.setNumber(position, allLinks, 0);
     return true;
@@ -52,7 +58,7 @@ export class EndedClaims extends ClaimRows<Shared | Claim> {
 
   /** Appends a remembered claim to the global list. Returns false if the ID is unknown or already listed. */
   addToAll(id: string): boolean {
-    const position = this.byId.placeOf(id);
+    const position = this.byId.positionOf(id);
     if (position === 0 || this.#inAll.has(this.all, position)) return false;
     this.#addToAll(position);
     return true;
@@ -71,7 +77,7 @@ export class EndedClaims extends ClaimRows<Shared | Claim> {
 
   copyAt(position: number): Claim {
     const shared = this.rows.record(position);
-    return isClaim(shared) ? shared : createClaim(shared.session, this.factsAt(position, shared), []);
+    return isClaim(shared) ? shared : createClaim(shared.session, this.fieldsAt(position, shared), []);
   }
 
   /**
@@ -87,6 +93,6 @@ export class EndedClaims extends ClaimRows<Shared | Claim> {
   /** Yields all claim IDs in the order in which the claims ended. */
   *ids(): Generator<string, void, undefined> {
     for (let position = this.all.oldest; position !== 0; position = this.#inAll.newerThan(position))
-      yield this.rows.firstText(position);
+      yield this.rows.firstString(position);
   }
 }

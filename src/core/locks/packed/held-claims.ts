@@ -8,21 +8,21 @@ import { TopK } from "../../../base/top-k.ts";
 import type { LockRequest } from "../commands.ts";
 import {
   type Claim,
-  type ClaimFacts,
+  type ClaimSelector,
   createClaim,
   isSortedSet,
   type LockMarks,
+  type PlainClaim,
   type Session,
-  type Wanted,
 } from "../records.ts";
-import { isAlone, joinHolders, lockRecord } from "../resources.ts";
+import { isUncontendedHold, joinHolders, lockRecord } from "../resources.ts";
 import { ClaimRows, columns, fence, grantedAt, lockRevision, otherMark } from "./claim-rows.ts";
 import { KeyIndex } from "./key-index.ts";
-import type { ChainEnds } from "./rows.ts";
+import type { RowListEnds } from "./rows.ts";
 
 /** The fields of a packed hold and of its lock. */
-export interface Hold {
-  readonly claim: ClaimFacts;
+export interface PackedHold {
+  readonly claim: PlainClaim;
   readonly lock: LockMarks;
 }
 
@@ -30,9 +30,9 @@ export class HeldClaims extends ClaimRows {
   /** Index by lock name. A hold has the same position here as in `byId`. */
   readonly byName: KeyIndex;
 
-  constructor(listOf: (session: Session) => ChainEnds) {
+  constructor(listOf: (session: Session) => RowListEnds) {
     super(columns, listOf);
-    this.byName = new KeyIndex((position) => this.rows.secondText(position));
+    this.byName = new KeyIndex((position) => this.rows.secondString(position));
   }
 
   /** Packs a hold and its lock. Returns false and changes nothing if a row cannot represent them. */
@@ -43,7 +43,7 @@ export class HeldClaims extends ClaimRows {
     if (grant === undefined || grant.revision !== changed || claim.revocation !== undefined) return false;
     if (terms.maxHoldMs !== undefined || terms.minHoldMs !== undefined) return false;
     if (request === undefined || claimed === undefined || claimed.mode === "permits") return false;
-    if (claim.resources.length !== 1 || !isAlone(claim)) return false;
+    if (claim.resources.length !== 1 || !isUncontendedHold(claim)) return false;
     const { name, revision, exclusiveMark, sharedMark } = claimed.resource;
     const isExclusive = claimed.mode === "exclusive";
     if (grant.fence !== (isExclusive ? exclusiveMark : sharedMark)) return false;
@@ -56,7 +56,9 @@ export class HeldClaims extends ClaimRows {
       denial: undefined,
     });
     const position = this.push(claim, name, shared, [revision, isExclusive ? sharedMark : exclusiveMark]);
-    assert(position !== 0 && this.byName.add(name) === position, "a hold must be packed only once", { claim: claim.id });
+    assert(position !== 0 && this.byName.add(name) === position, "a hold must be packed only once", {
+      claim: claim.id,
+    });
     return true;
   }
 
@@ -65,14 +67,14 @@ export class HeldClaims extends ClaimRows {
     return super.remove(position);
   }
 
-  holdAt(position: number): Hold {
+  holdAt(position: number): PackedHold {
     const { rows } = this;
     const shared = rows.record(position);
     const own = rows.number(position, fence);
     const other = rows.number(position, otherMark);
     const isExclusive = shared.asked.kind === "lock" && shared.asked.mode === "exclusive";
     return {
-      claim: this.factsAt(position, shared),
+      claim: this.fieldsAt(position, shared),
       lock: {
         revision: rows.number(position, lockRevision),
         exclusiveMark: isExclusive ? own : other,
@@ -82,13 +84,13 @@ export class HeldClaims extends ClaimRows {
   }
 
   /** Returns copies of the oldest matching holds. Reads every row's grant time, but only a few names. */
-  oldest({ count, isWanted }: Wanted): readonly Claim[] {
+  oldest({ count, isWanted }: ClaimSelector): readonly Claim[] {
     const { rows } = this;
     const found = new TopK<number>(count);
     for (let position = 1; position <= this.size; position++) {
       const at = rows.number(position, grantedAt);
       if (at >= found.limit || isSortedSet(rows.record(position))) continue;
-      if (isWanted(rows.secondText(position))) found.add(at, position);
+      if (isWanted(rows.secondString(position))) found.add(at, position);
     }
     return found.items().map((position) => this.copyAt(position));
   }
@@ -108,7 +110,7 @@ export class HeldClaims extends ClaimRows {
   }
 }
 
-function claimOf(session: Session, fields: ClaimFacts, marks: LockMarks): Claim {
+function claimOf(session: Session, fields: PlainClaim, marks: LockMarks): Claim {
   const { name, mode } = fields.asked[0] as LockRequest;
   const lock = lockRecord(name, marks);
   const claimed = { resource: lock, mode };

@@ -5,9 +5,9 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { barrierEnd } from "../barriers.ts";
-import { claimTextLength, moreNames, noteBytes, sessionTextLength } from "../memory-usage.ts";
+import { claimTextLength, extraResourcesLength, noteBytes, sessionTextLength } from "../memory-usage.ts";
 import { ownerOf } from "../owners.ts";
-import { checkShares } from "../quotas.ts";
+import { checkTokenUsage } from "../quotas.ts";
 import {
   type Barrier,
   type Claim,
@@ -19,7 +19,7 @@ import {
   type Session,
   turnOf,
 } from "../records.ts";
-import { isClear, isGrantable, standingOf } from "../resources.ts";
+import { claimedPartOf, isClear, isGrantable } from "../resources.ts";
 import { slotsOf } from "../slots.ts";
 import { allQueuesVersion } from "../versions.ts";
 import { enqueuedRevision, grantedRevision } from "./claim-rows.ts";
@@ -41,10 +41,13 @@ export function checkLockState(state: LockState): void {
   assert(set === state.setSemaphores, "wrong count of persistent semaphores");
   for (const barrier of state.barriers.values()) checkBarrier(state, barrier);
   checkSessions(state);
-  checkShares(state);
+  checkTokenUsage(state);
   checkTextLength(state);
   checkTable(state);
-  assert(state.eased.size + state.awake.length === 0, "an entry must check every waiter that it may have unblocked");
+  assert(
+    state.eased.size + state.awake.length === 0,
+    "an entry must check every waiter that it may have unblocked",
+  );
 }
 
 /**
@@ -54,9 +57,11 @@ export function checkLockState(state: LockState): void {
 function checkTable(state: LockState): void {
   const { held, ended } = tableOf(state);
   for (const { id } of state.claims.busy())
-    assert(held.byId.placeOf(id) + ended.byId.placeOf(id) === 0, "duplicate claim in the table", { id });
+    assert(held.byId.positionOf(id) + ended.byId.positionOf(id) === 0, "duplicate claim in the table", {
+      id,
+    });
   for (const { name } of state.resources.busy())
-    assert(held.byName.placeOf(name) === 0, "duplicate lock in the table (I1)", { name });
+    assert(held.byName.positionOf(name) === 0, "duplicate lock in the table (I1)", { name });
   for (let position = 1; position <= held.size; position++) {
     const enqueued = held.rows.number(position, enqueuedRevision);
     const isValid = hasValidRevisions(enqueued, held.rows.number(position, grantedRevision), state.revision);
@@ -64,7 +69,7 @@ function checkTable(state: LockState): void {
   }
   let ordered = 0;
   for (const id of ended.ids()) {
-    assert(held.byId.placeOf(id) === 0, "a remembered claim must not also be a packed hold");
+    assert(held.byId.positionOf(id) === 0, "a remembered claim must not also be a packed hold");
     assert(ordered++ < ended.size, "the list of remembered claims must not contain a cycle");
   }
   assert(
@@ -108,7 +113,10 @@ function checkClaims(state: LockState): void {
   }
   // `checkEnded` verified that each ended claim is in its session's `unseenEnds`. Equal counts prove that
   // those lists contain nothing else.
-  assert(ended === unseen, "the unacknowledged ends must be exactly the ended claims that are not yet remembered");
+  assert(
+    ended === unseen,
+    "the unacknowledged ends must be exactly the ended claims that are not yet remembered",
+  );
   assert(held + waiting === owned, "sessions must list exactly the live claims");
   checkFences(state, fences.subarray(0, granted));
 }
@@ -119,9 +127,10 @@ function checkTextLength(state: LockState): void {
   for (const session of state.sessions.values()) length += sessionTextLength(session);
   for (const { state: claimState, terms, asked } of state.claims.busy())
     if (claimState !== "ended") length += claimTextLength(terms, asked);
-  for (let position = 1; position <= held.size; position++) length += claimTextLength(held.rows.record(position).terms);
+  for (let position = 1; position <= held.size; position++)
+    length += claimTextLength(held.rows.record(position).terms);
   for (const { resources } of state.barriers.values())
-    length += moreNames(resources.map(({ resource }) => resource));
+    length += extraResourcesLength(resources.map(({ resource }) => resource));
   assert(length === state.textLength, "wrong total string length", { length });
   let bytes = 0;
   for (const note of state.notes.values()) bytes += noteBytes(note);
@@ -186,13 +195,29 @@ function checkLive(state: LockState, claim: Claim): void {
     "a live claim's revisions must refer to applied entries",
     details,
   );
-  assert(listsOf(session).unpacked.get(claim.id) === claim, "a live claim must be listed by its session", details);
+  assert(
+    listsOf(session).unpacked.get(claim.id) === claim,
+    "a live claim must be listed by its session",
+    details,
+  );
   assert(session.end === undefined, "an ended session must not have a live claim (I5)", details);
   for (const { resource } of resources) {
     const { queue, holders, name } = resource;
-    assert(queue.has(claim) === !isHeld, "a claim must be in the queue if and only if it is waiting (I4)", details);
-    assert(holders.has(claim) === isHeld, "a claim must be among the holders if and only if it is held (I4)", details);
-    assert(state.resources.get(name) === resource, "a live claim must refer to an existing resource", details);
+    assert(
+      queue.has(claim) === !isHeld,
+      "a claim must be in the queue if and only if it is waiting (I4)",
+      details,
+    );
+    assert(
+      holders.has(claim) === isHeld,
+      "a claim must be among the holders if and only if it is held (I4)",
+      details,
+    );
+    assert(
+      state.resources.get(name) === resource,
+      "a live claim must refer to an existing resource",
+      details,
+    );
   }
   // A grantable waiter should already have been granted, unless it is due. Earlier versions missed some.
   const isDue = Math.min(session.expiresAt, ownDeadline(claim)) <= state.now;
@@ -214,7 +239,9 @@ function checkResource(state: LockState, resource: Resource): void {
   const named = [...queue].filter(({ session }) => session.isOneHolder).length;
   assert(resource.namedWaiters === named, "wrong count of named-holder waiters", { name });
   for (const barrier of barriers)
-    assert(state.barriers.get(barrier.fence) === barrier, "a barrier must be indexed by its fencing token", { name });
+    assert(state.barriers.get(barrier.fence) === barrier, "a barrier must be indexed by its fencing token", {
+      name,
+    });
   if (resource.kind === "lock") checkLock(resource);
   else checkSemaphore(resource);
   const isUsed = holders.size > 0 || queue.size > 0 || barriers.size > 0;
@@ -226,7 +253,7 @@ function checkResource(state: LockState, resource: Resource): void {
 function checkLock(lock: Lock): void {
   const { mode, holders, name } = lock;
   const details = { lock: name };
-  const modeOf = (claim: Claim): string | undefined => standingOf(claim, lock)?.mode;
+  const modeOf = (claim: Claim): string | undefined => claimedPartOf(claim, lock)?.mode;
   assert(holders.size <= 1 || mode === "shared", "conflicting holds on one lock (I1)", details);
   assert(holders.size > 0 || mode === undefined, "a lock without holders must not have a mode", details);
   for (const holder of holders)
@@ -247,7 +274,7 @@ function checkWaiters(lock: Lock): void {
   let exclusive = 0;
   let isPassed = true;
   for (const waiter of lock.queue) {
-    const isShared = standingOf(waiter, lock)?.mode === "shared";
+    const isShared = claimedPartOf(waiter, lock)?.mode === "shared";
     const isFirst = !isShared && exclusive++ === 0;
     const isConsistent = !isFirst || lock.firstExclusive === undefined || lock.firstExclusive === waiter;
     assert(isConsistent, "firstExclusive must be the first exclusive waiter", details);
@@ -256,7 +283,11 @@ function checkWaiters(lock: Lock): void {
     assert(!isPassed || isSkippable, "a lock must not skip a waiter that it blocks", details);
   }
   assert(lock.exclusiveWaiters === exclusive, "wrong count of exclusive waiters", details);
-  assert(exclusive > 0 || lock.firstExclusive === undefined, "firstExclusive must be unset without exclusive waiters", details);
+  assert(
+    exclusive > 0 || lock.firstExclusive === undefined,
+    "firstExclusive must be unset without exclusive waiters",
+    details,
+  );
 }
 
 function checkSemaphore(semaphore: Semaphore): void {
@@ -272,9 +303,13 @@ function checkSemaphore(semaphore: Semaphore): void {
   assert(permitsIn(holders) === held, "wrong count of held permits", details);
   assert(permitsIn(barriers) === cooling, "wrong count of cooling permits", details);
   const slots = slotsOf(semaphore);
-  assert(new Set(slots).size === slots.length, "duplicate slot number among holds and barriers (I13)", details);
+  assert(
+    new Set(slots).size === slots.length,
+    "duplicate slot number among holds and barriers (I13)",
+    details,
+  );
   for (const waiter of queue) {
-    const claimed = standingOf(waiter, semaphore);
+    const claimed = claimedPartOf(waiter, semaphore);
     const isPossible = claimed?.mode === "permits" && claimed.permits <= capacity;
     assert(isPossible, "a waiter must not request more permits than the capacity", details);
   }
@@ -282,7 +317,11 @@ function checkSemaphore(semaphore: Semaphore): void {
 
 function checkBarrier(state: LockState, barrier: Barrier): void {
   const details = { fence: barrier.fence };
-  assert(barrierEnd(barrier) > state.now || state.budgetLeft <= 0, "an expired barrier was not removed", details);
+  assert(
+    barrierEnd(barrier) > state.now || state.budgetLeft <= 0,
+    "an expired barrier was not removed",
+    details,
+  );
   for (const { resource } of barrier.resources)
     assert(resource.barriers.has(barrier), "each resource of a barrier must list it", details);
 }
@@ -298,15 +337,25 @@ function checkOwners({ claims, owners, isOneHolder, ref }: Session): void {
     if (claim.state === "waiting") {
       entries += keys.length;
       for (const key of keys)
-        assert(owners.get(key)?.waits.has(claim) === true, "a waiting claim is missing from the owner index", details);
+        assert(
+          owners.get(key)?.waits.has(claim) === true,
+          "a waiting claim is missing from the owner index",
+          details,
+        );
       continue;
     }
     entries++;
-    assert(ownerOf(claim)?.holds.has(claim) === true, "a held claim is missing from the owner index", details);
+    assert(
+      ownerOf(claim)?.holds.has(claim) === true,
+      "a held claim is missing from the owner index",
+      details,
+    );
   }
   for (const { waits, holds } of owners.values()) {
     entries -= waits.size + holds.size;
-    assert(isOneHolder || waits.size <= 1, "an owner must have at most one waiting claim (SEMANTICS §3)", { session: ref });
+    assert(isOneHolder || waits.size <= 1, "an owner must have at most one waiting claim (SEMANTICS §3)", {
+      session: ref,
+    });
   }
   assert(entries === 0, "the owner index must contain only live claims", { session: ref });
 }
@@ -318,7 +367,11 @@ function checkSessions(state: LockState): void {
     const details = { session: ref };
     assert(session.end === undefined, "an ended session must not be listed as live", details);
     assert(seen <= lastRenewal, "a session must not acknowledge a revision after its last renewal", details);
-    assert(graceLeftMs >= 0 && graceLeftMs <= ttlMs, "the remaining grace must be between 0 and the TTL", details);
+    assert(
+      graceLeftMs >= 0 && graceLeftMs <= ttlMs,
+      "the remaining grace must be between 0 and the TTL",
+      details,
+    );
     assert(expiresAt > now || budgetLeft <= 0, "a due session was not swept", details);
     assert(sessionsByRef.get(ref) === session, "a session must be indexed by its ref", details);
     checkOwners(session);

@@ -5,19 +5,19 @@
 export class KeyIndex {
   /** Returns the key at a position. The key must not change while it is indexed. */
   readonly keyAt: (position: number) => string;
-  readonly #places = new Map<string, number>();
+  readonly #positions = new Map<string, number>();
 
   constructor(keyAt: (position: number) => string) {
     this.keyAt = keyAt;
   }
 
   get size(): number {
-    return this.#places.size;
+    return this.#positions.size;
   }
 
   /** Returns the key's position, or 0 if it is not indexed. */
-  placeOf(key: string): number {
-    return this.#places.get(key) ?? 0;
+  positionOf(key: string): number {
+    return this.#positions.get(key) ?? 0;
   }
 
   /**
@@ -25,9 +25,9 @@ export class KeyIndex {
    * exists.
    */
   add(key: string): number {
-    if (this.#places.has(key)) return 0;
+    if (this.#positions.has(key)) return 0;
     const position = this.size + 1;
-    this.#places.set(key, position);
+    this.#positions.set(key, position);
     return position;
   }
 
@@ -35,8 +35,8 @@ export class KeyIndex {
   remove(position: number): number {
     const last = this.size;
     const moved = this.keyAt(last);
-    this.#places.delete(this.keyAt(position));
-    if (position !== last) this.#places.set(moved, position);
+    this.#positions.delete(this.keyAt(position));
+    if (position !== last) this.#positions.set(moved, position);
     return last;
   }
 }

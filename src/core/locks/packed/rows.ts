@@ -5,7 +5,7 @@
  */
 
 /** Up to `pageRows` rows. `offsetInPage` locates a position within its page. */
-export interface Page<R> {
+export interface RowPage<R> {
   /** Row n's strings are at indexes 2n and 2n + 1. */
   readonly strings: string[];
   readonly records: R[];
@@ -17,13 +17,13 @@ const pageBits = 8;
 const pageRows = 1 << pageBits;
 
 /** Returns the 0-based row of a position within its page. */
-export function rowOf(position: number): number {
+export function offsetInPage(position: number): number {
   return (position - 1) & (pageRows - 1);
 }
 
 export class Rows<R> {
   readonly columns: number;
-  readonly #pages: Page<R>[] = [];
+  readonly #pages: RowPage<R>[] = [];
   #size = 0;
 
   constructor(columns: number) {
@@ -31,32 +31,32 @@ export class Rows<R> {
   }
 
   /** Returns the page that contains an existing position. */
-  page(position: number): Page<R> {
-    return this.#pages[(position - 1) >>> pageBits] as Page<R>;
+  page(position: number): RowPage<R> {
+    return this.#pages[(position - 1) >>> pageBits] as RowPage<R>;
   }
 
-  firstText(position: number): string {
-    return this.page(position).strings[2 * rowOf(position)] as string;
+  firstString(position: number): string {
+    return this.page(position).strings[2 * offsetInPage(position)] as string;
   }
 
-  secondText(position: number): string {
-    return this.page(position).strings[2 * rowOf(position) + 1] as string;
+  secondString(position: number): string {
+    return this.page(position).strings[2 * offsetInPage(position) + 1] as string;
   }
 
   record(position: number): R {
-    return this.page(position).records[rowOf(position)] as R;
+    return this.page(position).records[offsetInPage(position)] as R;
   }
 
   number(position: number, column: number): number {
-    return this.page(position).numbers[this.columns * rowOf(position) + column] as number;
+    return this.page(position).numbers[this.columns * offsetInPage(position) + column] as number;
   }
 
   setNumber(position: number, column: number, value: number): void {
-    this.page(position).numbers[this.columns * rowOf(position) + column] = value;
+    this.page(position).numbers[this.columns * offsetInPage(position) + column] = value;
   }
 
   /** Appends a row and returns its page, in which the caller must set all of the row's numbers. */
-  push(first: string, second: string, record: R): Page<R> {
+  push(first: string, second: string, record: R): RowPage<R> {
     const page = this.#openPage();
     this.#size++;
     page.strings.push(first);
@@ -66,7 +66,7 @@ export class Rows<R> {
   }
 
   /** Returns the page for the next row, allocating it if needed. */
-  #openPage(): Page<R> {
+  #openPage(): RowPage<R> {
     const open = this.#pages[this.#size >>> pageBits];
     if (open !== undefined) return open;
     const page = {
@@ -83,7 +83,7 @@ export class Rows<R> {
     const last = this.#size--;
     const from = this.page(last);
     const to = this.page(position);
-    const row = rowOf(position);
+    const row = offsetInPage(position);
     const second = from.strings.pop() as string;
     const first = from.strings.pop() as string;
     const record = from.records.pop() as R;
@@ -91,7 +91,7 @@ export class Rows<R> {
       to.strings[2 * row] = first;
       to.strings[2 * row + 1] = second;
       to.records[row] = record;
-      const at = this.columns * rowOf(last);
+      const at = this.columns * offsetInPage(last);
       to.numbers.set(from.numbers.subarray(at, at + this.columns), this.columns * row);
     }
     // Keep one spare page, so that adding and removing rows at a page boundary does not allocate each time.
@@ -100,7 +100,7 @@ export class Rows<R> {
 }
 
 /** The head and tail positions of a list of rows, 0 if it is empty. Only `RowList` modifies them. */
-export interface ChainEnds {
+export interface RowListEnds {
   oldest: number;
   newest: number;
   size: number;
@@ -108,7 +108,7 @@ export interface ChainEnds {
   weight: number;
 }
 
-export function emptyChain(): ChainEnds {
+export function emptyRowList(): RowListEnds {
   return { oldest: 0, newest: 0, size: 0, weight: 0 };
 }
 
@@ -116,7 +116,7 @@ export function emptyChain(): ChainEnds {
  * Intrusive doubly linked lists of rows. A row is in at most one list, and stores its neighbors' positions in
  * two columns (0 at either end).
  */
-export class RowChain {
+export class RowList {
   readonly #rows: Rows<unknown>;
   readonly #older: number;
   readonly #newer: number;
@@ -129,7 +129,7 @@ export class RowChain {
   }
 
   /** Appends a row to the list. */
-  add(ends: ChainEnds, position: number, weight = 1): void {
+  add(ends: RowListEnds, position: number, weight = 1): void {
     this.#rows.setNumber(position, this.#older, ends.newest);
     this.#rows.setNumber(position, this.#newer, 0);
     if (ends.newest === 0) ends.oldest = position;
@@ -140,7 +140,7 @@ export class RowChain {
   }
 
   /** Removes a row, which must be in this list. `weight` must match the value passed to `add`. */
-  remove(ends: ChainEnds, position: number, weight = 1): void {
+  remove(ends: RowListEnds, position: number, weight = 1): void {
     const older = this.#rows.number(position, this.#older);
     const newer = this.#rows.number(position, this.#newer);
     if (older === 0) ends.oldest = newer;
@@ -152,7 +152,7 @@ export class RowChain {
   }
 
   /** Updates the neighbors' links after a row has moved to `position`. */
-  moved(ends: ChainEnds, position: number): void {
+  moved(ends: RowListEnds, position: number): void {
     const older = this.#rows.number(position, this.#older);
     const newer = this.#rows.number(position, this.#newer);
     if (older === 0) ends.oldest = position;
@@ -161,7 +161,7 @@ export class RowChain {
     else this.#rows.setNumber(newer, this.#older, position);
   }
 
-  has(ends: ChainEnds, position: number): boolean {
+  has(ends: RowListEnds, position: number): boolean {
     return this.#rows.number(position, this.#older) !== 0 || ends.oldest === position;
   }
 

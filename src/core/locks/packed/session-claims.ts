@@ -2,8 +2,8 @@
 import { type Claim, compareAge, type Session, type SessionClaims } from "../records.ts";
 import { endRevision, enqueuedRevision, fence, grantedRevision } from "./claim-rows.ts";
 import type { EndedClaims } from "./ended-claims.ts";
-import type { HeldClaims, Hold } from "./held-claims.ts";
-import { emptyChain } from "./rows.ts";
+import type { HeldClaims, PackedHold } from "./held-claims.ts";
+import { emptyRowList } from "./rows.ts";
 
 export class PackedSessionClaims implements SessionClaims {
   readonly #held: HeldClaims;
@@ -11,9 +11,9 @@ export class PackedSessionClaims implements SessionClaims {
   /** Unpacked live claims, by ID. */
   readonly unpacked = new Map<string, Claim>();
   /** The session's rows in `HeldClaims`. */
-  readonly heldRows = emptyChain();
+  readonly heldRows = emptyRowList();
   /** The session's rows in `EndedClaims`. */
-  readonly endedRows = emptyChain();
+  readonly endedRows = emptyRowList();
 
   constructor(held: HeldClaims, ended: EndedClaims) {
     this.#held = held;
@@ -38,7 +38,7 @@ export class PackedSessionClaims implements SessionClaims {
   }
 
   /** Yields all live claims, oldest first, with packed ones as a `PackedHold`. */
-  records(): Generator<Claim | Hold, void, undefined> {
+  records(): Generator<Claim | PackedHold, void, undefined> {
     return this.#byAge(0, (position) => this.#held.holdAt(position));
   }
 
@@ -57,7 +57,8 @@ export class PackedSessionClaims implements SessionClaims {
     const unpacked = this.busy().filter(({ revision }) => revision > since);
     let yielded = 0;
     for (const position of positions) {
-      for (let next = unpacked[yielded]; next && isBefore(next, position); next = unpacked[++yielded]) yield next;
+      for (let next = unpacked[yielded]; next && isBefore(next, position); next = unpacked[++yielded])
+        yield next;
       yield read(position);
     }
     yield* unpacked.slice(yielded);

@@ -9,8 +9,8 @@
  * Which holds are packed is not part of the replicated state, and can differ between members.
  */
 import { SlotMap } from "../../../base/slot-map.ts";
-import { noteOwner, noteOwnerEnd } from "../owners.ts";
-import type { Claim, Forgotten, Records, Resource, Session, SessionClaims, Table } from "../records.ts";
+import { indexOwner, unindexOwner } from "../owners.ts";
+import type { Claim, ClaimTable, Forgotten, Records, Resource, Session, SessionClaims } from "../records.ts";
 import { endRevision } from "./claim-rows.ts";
 import { EndedClaims } from "./ended-claims.ts";
 import { HeldClaims } from "./held-claims.ts";
@@ -31,7 +31,7 @@ export interface TableOptions {
  */
 const scanBatch = 4;
 
-export class PackedTable implements Table {
+export class PackedTable implements ClaimTable {
   readonly #unpackedClaims = new SlotMap<string, Claim>();
   readonly #unpackedResources = new SlotMap<string, Resource>();
   readonly held: HeldClaims;
@@ -40,7 +40,7 @@ export class PackedTable implements Table {
   readonly resources: Records<Resource>;
   readonly #idleEntries: number;
   /** Cursor over the IDs of the unpacked claims to check next. */
-  #next = this.#unpackedClaims.keys();
+  #scanCursor = this.#unpackedClaims.keys();
 
   constructor({ idleEntries = 10_000 }: TableOptions) {
     this.#idleEntries = idleEntries;
@@ -59,28 +59,28 @@ export class PackedTable implements Table {
   claim(id: string): Claim | undefined {
     const unpacked = this.#unpackedClaims.get(id);
     if (unpacked !== undefined) return unpacked;
-    const held = this.held.byId.placeOf(id);
+    const held = this.held.byId.positionOf(id);
     if (held !== 0) return this.#unpack(held);
-    const ended = this.ended.byId.placeOf(id);
+    const ended = this.ended.byId.positionOf(id);
     return ended === 0 ? undefined : this.ended.copyAt(ended);
   }
 
   resource(name: string): Resource | undefined {
     const unpacked = this.#unpackedResources.get(name);
     if (unpacked !== undefined) return unpacked;
-    const position = this.held.byName.placeOf(name);
+    const position = this.held.byName.positionOf(name);
     return position === 0 ? undefined : lockOf(this.#unpack(position));
   }
 
   add(record: Claim | Resource): boolean {
     if ("kind" in record) {
       const { name } = record;
-      if (this.held.byName.placeOf(name) !== 0 || this.#unpackedResources.has(name)) return false;
+      if (this.held.byName.positionOf(name) !== 0 || this.#unpackedResources.has(name)) return false;
       this.#unpackedResources.set(name, record);
       return true;
     }
     const { id } = record;
-    const isPacked = this.held.byId.placeOf(id) !== 0 || this.ended.byId.placeOf(id) !== 0;
+    const isPacked = this.held.byId.positionOf(id) !== 0 || this.ended.byId.positionOf(id) !== 0;
     if (isPacked || this.#unpackedClaims.has(id)) return false;
     this.#unpackedClaims.set(id, record);
     if (record.state !== "ended") listsOf(record.session).unpacked.set(record.id, record);
@@ -116,7 +116,7 @@ export class PackedTable implements Table {
     if (weight <= max) return undefined;
     const { rows } = this.ended;
     const forgotten = {
-      id: rows.firstText(oldest),
+      id: rows.firstString(oldest),
       session: rows.record(oldest).session,
       revision: rows.number(oldest, endRevision),
     };
@@ -127,10 +127,10 @@ export class PackedTable implements Table {
   tidy(revision: number): void {
     const unpacked = this.#unpackedClaims;
     for (let i = 0; i < scanBatch && unpacked.size > 0; i++) {
-      let next = this.#next.next();
+      let next = this.#scanCursor.next();
       if (next.done === true) {
-        this.#next = unpacked.keys();
-        next = this.#next.next();
+        this.#scanCursor = unpacked.keys();
+        next = this.#scanCursor.next();
       }
       const claim = unpacked.get(next.value as string) as Claim;
       if (revision - claim.revision >= this.#idleEntries) this.pack(claim);
@@ -140,7 +140,7 @@ export class PackedTable implements Table {
   /** Packs a hold. Returns false and changes nothing if the claim must remain a record. */
   pack(claim: Claim): boolean {
     if (!this.held.add(claim)) return false;
-    noteOwnerEnd(claim);
+    unindexOwner(claim);
     this.end(claim);
     this.drop(claim);
     this.drop(lockOf(claim));
@@ -153,7 +153,7 @@ export class PackedTable implements Table {
     this.#unpackedClaims.set(claim.id, claim);
     this.#unpackedResources.set(lock.name, lock);
     listsOf(claim.session).unpacked.set(claim.id, claim);
-    noteOwner(claim);
+    indexOwner(claim);
     return claim;
   }
 }
@@ -181,7 +181,7 @@ class RecordsView<V extends object> implements Records<V> {
     const unpacked = this.#unpacked.get(key);
     if (unpacked !== undefined) return unpacked;
     for (const { index, copyAt } of this.#packed) {
-      const position = index.placeOf(key);
+      const position = index.positionOf(key);
       if (position !== 0) return copyAt(position);
     }
     return undefined;
@@ -194,7 +194,8 @@ class RecordsView<V extends object> implements Records<V> {
   *values(isWanted: (key: string) => boolean = () => true): Generator<V, void, undefined> {
     for (const key of this.#unpacked.keys()) if (isWanted(key)) yield this.#unpacked.get(key) as V;
     for (const { index, copyAt } of this.#packed)
-      for (let position = 1; position <= index.size; position++) if (isWanted(index.keyAt(position))) yield copyAt(position);
+      for (let position = 1; position <= index.size; position++)
+        if (isWanted(index.keyAt(position))) yield copyAt(position);
   }
 }
 

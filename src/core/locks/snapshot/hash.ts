@@ -5,21 +5,21 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { createHasher, type Hasher, hashHex } from "../../../base/hash.ts";
-import { compareText } from "../../../base/order.ts";
+import { compareStrings } from "../../../base/order.ts";
 import type { Metadata } from "../commands.ts";
-import type { Hold } from "../packed/held-claims.ts";
+import type { PackedHold } from "../packed/held-claims.ts";
 import { listsOf } from "../packed/session-claims.ts";
 import type {
   Barrier,
   Claim,
   ClaimedResource,
-  ClaimFacts,
+  ClaimRejection,
   LockState,
-  Refusal,
+  PlainClaim,
   Resource,
   Session,
 } from "../records.ts";
-import { isAlone, isWithHolder } from "../resources.ts";
+import { isEmbeddedInHolder, isUncontendedHold } from "../resources.ts";
 import { settingNames } from "../settings.ts";
 
 const noResources: Claim["resources"] = [];
@@ -29,9 +29,9 @@ export function stateHash(state: LockState): string {
   const hasher = createHasher();
   const sum = new ResourceSum();
   hashSessions(hasher, state, sum);
-  for (const resource of state.resources.busy()) if (!isWithHolder(resource)) sum.add(resource);
+  for (const resource of state.resources.busy()) if (!isEmbeddedInHolder(resource)) sum.add(resource);
   assert(sum.count === state.resources.size, "every lock and semaphore must be hashed once");
-  sum.endIn(hasher);
+  sum.writeTo(hasher);
   return hashHex(hasher.digest());
 }
 
@@ -39,7 +39,7 @@ export function stateHash(state: LockState): string {
 export function stateHashByName(state: LockState): string {
   const hasher = createHasher();
   hashSessions(hasher, state);
-  const resources = [...state.resources.values()].sort((a, b) => compareText(a.name, b.name));
+  const resources = [...state.resources.values()].sort((a, b) => compareStrings(a.name, b.name));
   for (const resource of resources) hashResource(hasher, resource);
   return hashHex(hasher.digest());
 }
@@ -60,7 +60,7 @@ class ResourceSum {
   }
 
   /** Adds the lock of a packed hold, producing the same hash as its unpacked record. */
-  addLockOf({ claim, lock }: Hold): void {
+  addLockOf({ claim, lock }: PackedHold): void {
     const resourceHasher = createHasher()
       .text("lock")
       .text(claim.asked[0]?.name ?? "");
@@ -74,7 +74,7 @@ class ResourceSum {
     this.count++;
   }
 
-  endIn(hasher: Hasher): void {
+  writeTo(hasher: Hasher): void {
     hasher.uint(this.count).uint(this.#high).uint(this.#low);
   }
 }
@@ -129,13 +129,14 @@ function hashSession(hasher: Hasher, session: Session, sum?: ResourceSum): void 
       sum?.addLockOf(record);
     } else {
       hashClaim(hasher, record, record.resources);
-      if (sum !== undefined && isAlone(record)) for (const { resource } of record.resources) sum.add(resource);
+      if (sum !== undefined && isUncontendedHold(record))
+        for (const { resource } of record.resources) sum.add(resource);
     }
   }
   for (const claim of session.claims.ended()) hashClaim(hasher.text("ended"), claim);
 }
 
-function hashClaim(hasher: Hasher, claim: ClaimFacts, resources?: Claim["resources"]): void {
+function hashClaim(hasher: Hasher, claim: PlainClaim, resources?: Claim["resources"]): void {
   const { terms, grant, end } = claim;
   hasher.text(claim.id).text(claim.state).uint(claim.revision);
   hasher.uint(claim.enqueuedRevision).uint(claim.enqueuedAt);
@@ -174,7 +175,7 @@ function hashClaim(hasher: Hasher, claim: ClaimFacts, resources?: Claim["resourc
   }
 }
 
-function hashRejection(hasher: Hasher, rejection: Refusal): void {
+function hashRejection(hasher: Hasher, rejection: ClaimRejection): void {
   hasher.text(rejection.reason).uint(rejection.queueLength);
   hasher.uint(rejection.availableAt ?? -1);
   if (rejection.name !== undefined) hasher.text("name").text(rejection.name);

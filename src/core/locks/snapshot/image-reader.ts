@@ -3,10 +3,10 @@
  * for every later entry (I12). Counters, owners, modes and deadline marks are recomputed from the records.
  */
 
-import { errorText } from "../../../base/error-text.ts";
-import { keepBarrier } from "../barriers.ts";
+import { errorMessageOf } from "../../../base/error-message.ts";
+import { addBarrier } from "../barriers.ts";
 import type { ResourceRequest } from "../commands.ts";
-import { fileClaim } from "../live-claims.ts";
+import { indexClaim } from "../live-claims.ts";
 import { storeNote } from "../note-store.ts";
 import { checkLockState } from "../packed/invariants.ts";
 import { createLockState, tableOf } from "../packed/state.ts";
@@ -23,13 +23,13 @@ import {
 } from "../records.ts";
 import { createSemaphore, joinHolders, joinQueue, lockRecord } from "../resources.ts";
 import { addRevoked } from "../revoked.ts";
-import { fileSession } from "../sessions.ts";
+import { insertSession } from "../sessions.ts";
 import type {
   BarrierImage,
   ClaimedImage,
   ClaimImage,
+  ClaimListImage,
   ImageRecord,
-  MembersImage,
   SemaphoreImage,
   SessionImage,
 } from "./image.ts";
@@ -46,14 +46,15 @@ export class ImageReader {
   /** Enqueue revision and fencing token (if held) of the current session's last live claim. */
   #youngest = { revision: 0, fence: 0 };
   #hasHead = false;
-  #placed = 0;
+  #linkedCount = 0;
 
   constructor(options?: TableOptions) {
     this.#state = createLockState(options);
   }
 
   add(record: ImageRecord): void {
-    if (this.#hasHead === (record.kind === "head")) throw new ImageError("the image must begin with exactly one head record");
+    if (this.#hasHead === (record.kind === "head"))
+      throw new ImageError("the image must begin with exactly one head record");
     switch (record.kind) {
       case "head": {
         const { kind: _, ...plain } = record;
@@ -63,8 +64,7 @@ export class ImageReader {
       }
       case "token": {
         const { kind: _, ...token } = record;
-        if (this.#state.tokens.has(token.name))
-          throw new ImageError(`duplicate token ${token.name}`);
+        if (this.#state.tokens.has(token.name)) throw new ImageError(`duplicate token ${token.name}`);
         this.#state.tokens = new Map(this.#state.tokens).set(token.name, token);
         return;
       }
@@ -84,7 +84,7 @@ export class ImageReader {
         return;
       case "holders":
       case "queue":
-        for (const id of record.claimIds) this.#place(record, id);
+        for (const id of record.claimIds) this.#linkClaim(record, id);
         return;
       case "barrier":
         return this.#addBarrier(record);
@@ -110,12 +110,12 @@ export class ImageReader {
   end(): LockState {
     const state = this.#state;
     if (!this.#hasHead) throw new ImageError("missing head record");
-    if (this.#placed !== state.heldCount + state.waitingCount)
+    if (this.#linkedCount !== state.heldCount + state.waitingCount)
       throw new ImageError("a live claim is missing from the holders or queue of its resource");
     try {
       checkLockState(state);
     } catch (error) {
-      throw new ImageError(errorText(error), { cause: error });
+      throw new ImageError(errorMessageOf(error), { cause: error });
     }
     return state;
   }
@@ -138,12 +138,12 @@ export class ImageReader {
     const { id, ref } = record;
     if (sessions.has(id) || tombstones.has(id) || sessionsByRef.has(ref))
       throw new ImageError(`duplicate session ${ref}`);
-    this.#session = fileSession(this.#state, record);
+    this.#session = insertSession(this.#state, record);
     this.#youngest = { revision: 0, fence: 0 };
   }
 
   /** Returns why a live claim cannot follow the previous one, or undefined if it can. */
-  #misfitOf(
+  #orderErrorOf(
     { id, owners, isOneHolder }: Session,
     next: { readonly revision: number; readonly fence: number },
     owner: string | undefined,
@@ -167,10 +167,11 @@ export class ImageReader {
     if ((location === "live") === hasEnded || (record.state === "ended") !== hasEnded)
       throw new ImageError(`claim ${id} has an inconsistent state, end and place`);
     const next = { revision: record.enqueuedRevision, fence: record.grant?.fence ?? 0 };
-    const orderError = hasEnded ? undefined : this.#misfitOf(session, next, record.terms.owner);
+    const orderError = hasEnded ? undefined : this.#orderErrorOf(session, next, record.terms.owner);
     if (orderError !== undefined) throw new ImageError(`claim ${id} ${orderError}`);
     const claim = createClaim(session, record, []);
-    const isNew = location === "remembered" ? tableOf(state).ended.addToSession(claim) : state.table.add(claim);
+    const isNew =
+      location === "remembered" ? tableOf(state).ended.addToSession(claim) : state.table.add(claim);
     if (!isNew) throw new ImageError(`duplicate claim ${id}`);
     if (location === "remembered") return;
     if (end !== undefined) {
@@ -180,15 +181,15 @@ export class ImageReader {
     claim.resources =
       locks === undefined
         ? claim.asked.map((request, i) =>
-            this.#claimedBy(
+            this.#resolveResource(
               `claim ${id}`,
               claimedImage(request, kept[i]),
               request.kind === "semaphore" && request.isNumbered === true ? (slots?.[i] ?? []) : undefined,
             ),
           )
-        : this.#lockedBy(claim, locks);
+        : this.#addEmbeddedLocks(claim, locks);
     if (claim.revocation !== undefined) addRevoked(state, claim);
-    fileClaim(state, claim);
+    indexClaim(state, claim);
     if (claim.state === "held" && claim.grant === undefined)
       throw new ImageError(`claim ${id} is held without a grant`);
     // Pack immediately: most holds have long been idle, and a record for each would use too much memory.
@@ -199,7 +200,7 @@ export class ImageReader {
    * Resolves the resource that a claim or barrier refers to, and its part of it. `subject` names the claim or
    * barrier in error messages.
    */
-  #claimedBy(
+  #resolveResource(
     subject: string,
     { name, mode, permits, kept }: ClaimedImage,
     slots: readonly number[] | undefined,
@@ -212,20 +213,21 @@ export class ImageReader {
   }
 
   /** Creates the locks that are embedded in their holder's record. */
-  #lockedBy(claim: Claim, locks: readonly LockMarks[]): readonly ClaimedResource[] {
+  #addEmbeddedLocks(claim: Claim, locks: readonly LockMarks[]): readonly ClaimedResource[] {
     const { id, asked, state } = claim;
     if (state !== "held" || locks.length !== asked.length || locks.length === 0)
       throw new ImageError(`claim ${id} has embedded locks that do not match its hold`);
-    this.#placed++;
+    this.#linkedCount++;
     return asked.map((one, i) => {
-      if (one.kind !== "lock") throw new ImageError(`claim ${id} has embedded locks but requests a semaphore`);
+      if (one.kind !== "lock")
+        throw new ImageError(`claim ${id} has embedded locks but requests a semaphore`);
       const claimed = { resource: this.#addLock(one.name, locks[i] as LockMarks), mode: one.mode };
       joinHolders(claim, claimed);
       return claimed;
     });
   }
 
-  #place({ kind, name }: MembersImage, id: string): void {
+  #linkClaim({ kind, name }: ClaimListImage, id: string): void {
     const claim = this.#state.table.claim(id);
     if (claim === undefined) throw new ImageError(`unknown claim ${id}`);
     const claimed = claim.resources.find(({ resource }) => resource.name === name);
@@ -236,7 +238,7 @@ export class ImageReader {
       throw new ImageError(`claim ${id} is ${claim.state} and cannot be in the ${kind} of ${name}`);
     if (kind === "queue") joinQueue(claim, claimed);
     else joinHolders(claim, claimed);
-    if (claimed === claim.resources[0]) this.#placed++;
+    if (claimed === claim.resources[0]) this.#linkedCount++;
   }
 
   #addBarrier(image: BarrierImage): void {
@@ -244,13 +246,14 @@ export class ImageReader {
     const state = this.#state;
     if (state.barriers.has(fence)) throw new ImageError(`duplicate barrier for fencing token ${fence}`);
     const claimed = resources.map((one, i) =>
-      this.#claimedBy(`barrier for fencing token ${fence}`, one, slots?.[i]),
+      this.#resolveResource(`barrier for fencing token ${fence}`, one, slots?.[i]),
     );
     const barrier = { fence, resources: claimed, delayUntil, handBackUntil, realm };
-    if (claimId === undefined) return keepBarrier(state, barrier);
+    if (claimId === undefined) return addBarrier(state, barrier);
     const session = state.sessions.get(sessionId ?? "");
-    if (session === undefined) throw new ImageError(`barrier for fencing token ${fence} does not refer to a live session`);
-    keepBarrier(state, { ...barrier, claimId, session, isClaimStored: true });
+    if (session === undefined)
+      throw new ImageError(`barrier for fencing token ${fence} does not refer to a live session`);
+    addBarrier(state, { ...barrier, claimId, session, isClaimStored: true });
   }
 }
 

@@ -11,24 +11,24 @@
  * else. The lock machine version precedes the records, in the snapshot header, so a build that does not
  * support it stops reading there.
  */
-import { compareText } from "../../../base/order.ts";
+import { compareStrings } from "../../../base/order.ts";
 import { listsOf } from "../packed/session-claims.ts";
 import type {
   Barrier,
   Claim,
   ClaimedResource,
-  ClaimFacts,
   Lock,
   LockMarks,
   LockNote,
   LockState,
+  PlainClaim,
+  PlainSession,
   Resource,
   Semaphore,
   Session,
-  SessionFacts,
   Token,
 } from "../records.ts";
-import { isAlone, isWithHolder } from "../resources.ts";
+import { isEmbeddedInHolder, isUncontendedHold } from "../resources.ts";
 
 export type ImageRecord =
   | HeadImage
@@ -38,7 +38,7 @@ export type ImageRecord =
   | SessionImage
   | ClaimImage
   | RememberedImage
-  | MembersImage
+  | ClaimListImage
   | BarrierImage
   | NoteImage;
 
@@ -65,14 +65,14 @@ export interface SemaphoreImage
   extends Pick<Semaphore, "kind" | "name" | "revision" | "capacity" | "isSet"> {}
 
 /** A session record, followed by its claims. Live sessions come before ended ones. */
-export interface SessionImage extends SessionFacts {
+export interface SessionImage extends PlainSession {
   readonly kind: "session";
 }
 
 /**
  * A claim of the preceding session. Live claims come first, then unacknowledged ends, then remembered claims.
  */
-export interface ClaimImage extends ClaimFacts {
+export interface ClaimImage extends PlainClaim {
   readonly kind: "claim";
   readonly place: "live" | "unseen" | "remembered";
   /** Permits held of each resource, in the order of `asked`; 0 for a lock. Empty once the claim has ended. */
@@ -92,7 +92,7 @@ interface RememberedImage {
 }
 
 /** The holders or the waiters of a resource, in order. May span several records. */
-export interface MembersImage {
+export interface ClaimListImage {
   readonly kind: "holders" | "queue";
   readonly name: string;
   readonly claimIds: readonly string[];
@@ -132,9 +132,9 @@ export function* imageOf(state: LockState): Generator<ImageRecord, void, undefin
   yield { kind: "head", settings, clusterId, fence, now, termStart, wallMs, revision, budgetLeft };
   for (const token of state.tokens.values()) yield { kind: "token", ...token };
   const standalone: Resource[] = [];
-  for (const resource of state.resources.busy()) if (!isWithHolder(resource)) standalone.push(resource);
+  for (const resource of state.resources.busy()) if (!isEmbeddedInHolder(resource)) standalone.push(resource);
   // Sort by name, because the order in the table depends on this member's history.
-  standalone.sort((a, b) => compareText(a.name, b.name));
+  standalone.sort((a, b) => compareStrings(a.name, b.name));
   for (const resource of standalone) yield resourceImage(resource);
   for (const session of state.sessions.values()) yield* sessionImages(session);
   for (const session of state.ended) yield* sessionImages(session);
@@ -161,14 +161,18 @@ function* sessionImages(session: Session): Generator<ImageRecord, void, undefine
   const { claims, owners: _, isOneHolder: __, unseenEnds, ...fields } = session;
   yield { kind: "session", ...fields };
   for (const record of listsOf(session).records())
-    yield "lock" in record ? claimImage(record.claim, "live", [0], [record.lock]) : imageOfClaim(record, "live");
+    yield "lock" in record
+      ? claimImage(record.claim, "live", [0], [record.lock])
+      : imageOfClaim(record, "live");
   for (const claim of unseenEnds) yield imageOfClaim(claim, "unseen");
   for (const claim of claims.ended()) yield imageOfClaim(claim, "remembered");
 }
 
 function imageOfClaim(claim: Claim, location: ClaimImage["place"]): ClaimImage {
   const kept = claim.resources.map((claimed) => (claimed.mode === "permits" ? claimed.kept : 0));
-  const locks = isAlone(claim) ? claim.resources.map(({ resource }) => marksOf(resource as Lock)) : undefined;
+  const locks = isUncontendedHold(claim)
+    ? claim.resources.map(({ resource }) => marksOf(resource as Lock))
+    : undefined;
   return { ...claimImage(claim, location, kept, locks), slots: slotsImage(claim.resources) };
 }
 
@@ -178,7 +182,7 @@ function slotsImage(resources: readonly ClaimedResource[]): SlotsImage | undefin
 }
 
 function claimImage(
-  claim: ClaimFacts,
+  claim: PlainClaim,
   location: ClaimImage["place"],
   kept: ClaimImage["kept"],
   locks: ClaimImage["locks"],

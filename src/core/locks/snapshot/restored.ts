@@ -4,7 +4,7 @@
  * resumes from the backup's value. All members that restore the same backup reach the same state.
  */
 import { assert } from "../../../base/assert.ts";
-import { compareText } from "../../../base/order.ts";
+import { compareStrings } from "../../../base/order.ts";
 import { apply } from "../machine.ts";
 import type { LockState } from "../records.ts";
 
@@ -23,7 +23,7 @@ export const fenceLeap = 2 ** 32;
  */
 export function prepareRestore(state: LockState): void {
   assert(state.settings !== undefined, "only a backup of a bootstrapped cluster can be restored");
-  const refs = [...state.sessions.values()].map(({ ref }) => ref).sort(compareText);
+  const refs = [...state.sessions.values()].map(({ ref }) => ref).sort(compareStrings);
   for (const sessionRef of refs) {
     const { revision, now: time, wallMs } = state;
     const command = { kind: "kill-session", sessionRef, note: "restored from a backup", wallMs } as const;

@@ -29,7 +29,7 @@ export function createContext(
     host,
     inbox,
     inFlight: new LinkedList(),
-    places: new FairShare(limits.requests),
+    requestSlots: new FairShare(limits.requests),
     connections: new WeakMap(),
     bodyBytes: 0,
     isClosing: false,

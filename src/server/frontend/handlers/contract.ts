@@ -45,9 +45,9 @@ export interface HttpServerOptions extends GateOptions {
   /** Supplies the body of `GET /metrics`, which is empty if this option is omitted. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
   /** Called after each response. `route` is an ID from the route table, or `none`. */
-  answered?(route: string, status: number, ms: number): void;
+  onResponse?(route: string, status: number, ms: number): void;
   /** Called for each error response, including errors inside a batch response. */
-  refused?(code: string): void;
+  onRejection?(code: string): void;
   /**
    * Returns true if the process is about to exit. The node still serves requests, but `/readyz` reports not
    * ready.
@@ -94,9 +94,9 @@ export interface HttpServer {
   /** Number of pending watch requests (`GET /v1/changes`). */
   readonly watchers: number;
   /** Handles a message that another member passed to `OtherMembers.send`. */
-  hear(member: string, message: string): void;
+  handlePeerMessage(member: string, message: string): void;
   /** Handles the loss of a connection to the given member. */
-  cut(member: string): void;
+  handlePeerDisconnect(member: string): void;
   /** Fails in-flight requests with 503 `shutting-down` and closes all connections. Idempotent. */
   close(): Promise<void>;
 }

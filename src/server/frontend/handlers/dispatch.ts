@@ -8,30 +8,30 @@
 import { type RouteId, routeOf } from "../../../api/routes.ts";
 import { ownerOf } from "../listener/fair-share.ts";
 import { Exchange, type HttpRequest } from "./exchange.ts";
-import type { Answer } from "./handler-request.ts";
+import type { Dispatch } from "./handler-request.ts";
 import { notStarted, type Problem, tooManyRequests } from "./render/problems.ts";
-import { refuseConfirmed } from "./request/authorize.ts";
+import { rejectAfterConfirmedRead } from "./request/authorize.ts";
 import { handlers } from "./routes/table.ts";
 
-export const answer: Answer = (context, incoming) => {
+export const dispatch: Dispatch = (context, incoming) => {
   const { options } = context;
-  const { request, match, target, admitted: authorization, identify } = incoming;
+  const { request, match, target, authorization, identify } = incoming;
   const { problem, isDoubtful } = authorization;
   if (problem !== undefined) return problem;
-  const validationError = isDoubtful ? undefined : faultOf(match.id, request);
+  const validationError = isDoubtful ? undefined : validateForRoute(match.id, request);
   if (validationError !== undefined) return validationError;
   if (context.isClosing) return shuttingDown;
   const node = options.node();
   if (node === undefined) {
     const detail = notStarted(options, request.caller);
-    return { code: "no-leader", detail, facts: { reason: "not-started" } };
+    return { code: "no-leader", detail, fields: { reason: "not-started" } };
   }
   const caller = ownerOf(request.caller);
-  if (!context.places.take(caller)) return tooManyRequests;
+  if (!context.requestSlots.take(caller)) return tooManyRequests;
   const exchange = new Exchange(context, incoming, { node, target, param: match.param });
-  exchange.onEnd(() => context.places.giveBack(caller));
-  if (isDoubtful) refuseConfirmed(exchange, identify, match);
-  else exchange.guard(() => handlers[match.id](exchange, answer, incoming));
+  exchange.onEnd(() => context.requestSlots.release(caller));
+  if (isDoubtful) rejectAfterConfirmedRead(exchange, identify, match);
+  else exchange.guard(() => handlers[match.id](exchange, dispatch, incoming));
   return undefined;
 };
 
@@ -43,7 +43,7 @@ export const shuttingDown: Problem = {
 /**
  * Validates the request's body and query against the route's schemas. Returns the validation error, if any.
  */
-export function faultOf(
+export function validateForRoute(
   id: RouteId,
   { body, query, validateRequest }: Pick<HttpRequest, "body" | "query" | "validateRequest">,
 ): Problem | undefined {

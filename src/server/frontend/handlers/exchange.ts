@@ -15,19 +15,19 @@ import type { FairShare } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { Inbox } from "./load-shedding/request-queue.ts";
-import { AnswerBudget } from "./load-shedding/response-budget.ts";
+import { ResponseBudget } from "./load-shedding/response-budget.ts";
 import { leaderUrl, type Unapplied, unappliedProblem } from "./render/outcomes.ts";
 import {
-  bugFound,
   commonHeaders,
-  type Facts,
   headersFor,
   jsonType,
   olderMembers,
   type Problem,
   ProblemError,
+  type ProblemFields,
   problemBody,
   problemType,
+  reportBug,
   tooManyRequests,
   unreadProblem,
 } from "./render/problems.ts";
@@ -66,17 +66,17 @@ export interface HttpRequest {
 interface BatchPart {
   /** The enclosing batch request, which outlives this operation. */
   readonly whole: Exchange;
-  readonly room: AnswerBudget;
+  readonly budget: ResponseBudget;
   /**
    * Records a live claim that this operation's response mentions. The client learns of the claim only from
    * the batch response.
    */
-  readonly names: (claimId: string) => void;
+  readonly addNamedClaim: (claimId: string) => void;
   /**
    * Returns the error for a read if the batch's results are already so large that the read's result would be
    * rejected anyway.
    */
-  readonly noRoom: () => Problem | undefined;
+  readonly checkBudget: () => Problem | undefined;
 }
 
 /** Writes the response. The body is a string or a stream. */
@@ -95,7 +95,7 @@ export interface HttpContext {
   readonly inbox: Pick<Inbox, "take">;
   readonly inFlight: LinkedList<Exchange>;
   /** Slots for in-flight requests, shared fairly between callers. */
-  readonly places: FairShare;
+  readonly requestSlots: FairShare;
   /**
    * In-flight requests by connection. When a connection closes, all its requests are treated as disconnected.
    */
@@ -132,7 +132,7 @@ export class ClientConnection extends LinkedList<Exchange> {
 }
 
 /** The outcome of a proposal, and the state immediately after it was applied. */
-export interface Applied {
+export interface AppliedProposal {
   readonly outcome: Outcome;
   readonly revision: number;
   readonly view: View;
@@ -154,20 +154,20 @@ export class Exchange {
   /** True while the outcome of a write is unknown. */
   #isWriting = false;
   /** Server-generated IDs for this request. Set once a proposal has been submitted. */
-  #made: Facts | undefined;
+  #generatedIds: ProblemFields | undefined;
   #headers: Record<string, string> = {};
   readonly #cleanUps: (() => void)[] = [];
   #hungUp: (() => void) | undefined;
   #shutDown: (() => void) | undefined;
-  readonly #respond: Respond;
+  readonly #writeResponse: Respond;
   readonly connection: ClientConnection;
   /** This request's nodes in the server-wide list and in its connection's list. */
   readonly #links: readonly [ListNode<Exchange>, ListNode<Exchange>];
 
   /** Returns the budget that limits the response's size and the names that it may reveal to this caller. */
-  room(): AnswerBudget {
+  budget(): ResponseBudget {
     const { part, caller } = this.request;
-    return part?.room ?? new AnswerBudget((name) => hasRole(caller, "read", name));
+    return part?.budget ?? new ResponseBudget((name) => hasRole(caller, "read", name));
   }
 
   /** `connection` holds the in-flight requests of the same connection. */
@@ -182,7 +182,7 @@ export class Exchange {
   ) {
     this.context = context;
     this.request = from.request;
-    this.#respond = from.respond;
+    this.#writeResponse = from.respond;
     this.connection = from.connection;
     this.node = route.node;
     this.target = route.target;
@@ -211,9 +211,9 @@ export class Exchange {
    * Marks the start of a write whose outcome is unknown. `generatedIds` are server-generated IDs that the
    * client needs in order to retry.
    */
-  beginWrite(generatedIds: Facts = {}): void {
+  beginWrite(generatedIds: ProblemFields = {}): void {
     this.#isWriting = true;
-    this.#made = generatedIds;
+    this.#generatedIds = generatedIds;
   }
 
   /** Marks the end of the write. Returns true if the client is still waiting for the response. */
@@ -229,11 +229,14 @@ export class Exchange {
    */
   write(
     proposal: Proposal,
-    onApplied: (applied: Applied) => void,
+    onApplied: (applied: AppliedProposal) => void,
     {
       generatedIds,
-      unheard: onDisconnected,
-    }: { readonly generatedIds?: Facts | undefined; readonly unheard?: (outcome: Outcome) => void } = {},
+      onDisconnected,
+    }: {
+      readonly generatedIds?: ProblemFields | undefined;
+      readonly onDisconnected?: (outcome: Outcome) => void;
+    } = {},
   ): void {
     const { node } = this;
     this.beginWrite(generatedIds);
@@ -282,7 +285,7 @@ export class Exchange {
       let confirmed: View | undefined = reply.view;
       const finishRead = (): void => {
         if (this.#isOver) return;
-        const budgetProblem = this.request.part?.noRoom();
+        const budgetProblem = this.request.part?.checkBudget();
         const notLeading = confirmed === undefined ? node.notLeading() : undefined;
         if (budgetProblem !== undefined) this.problem(budgetProblem);
         else if (notLeading !== undefined) this.sendToLeader(notLeading);
@@ -290,7 +293,7 @@ export class Exchange {
       };
       context.inbox.take(false, {
         handle: () => this.guard(finishRead),
-        refuse: () => this.problem(tooManyRequests),
+        reject: () => this.problem(tooManyRequests),
       });
       confirmed = undefined;
     });
@@ -301,7 +304,7 @@ export class Exchange {
    * command of this version would crash a member with an older release and prevent it from restarting. `what`
    * is the subject and verb of the error message.
    */
-  whenAllKnow(version: number, what: string, then: (state: View["state"]) => void): void {
+  requireVersion(version: number, what: string, then: (state: View["state"]) => void): void {
     this.readConfirmed(({ state }) => {
       if (state.version >= version) return then(state);
       this.problem(olderMembers(what));
@@ -320,7 +323,10 @@ export class Exchange {
     }
     const { settings } = this.node.staleView().state;
     if (settings !== undefined) return settings;
-    throw new ProblemError({ code: "no-leader", detail: "The cluster is still bootstrapping. Retry shortly." });
+    throw new ProblemError({
+      code: "no-leader",
+      detail: "The cluster is still bootstrapping. Retry shortly.",
+    });
   }
 
   /**
@@ -361,19 +367,19 @@ export class Exchange {
    * Sends a JSON response. `named` lists the live claims that it mentions, which count as known to their
    * client from then on.
    */
-  answer(status: number, body: object, named?: readonly string[]): void {
+  respond(status: number, body: object, named?: readonly string[]): void {
     if (this.#isOver) return;
     // Serialize before ending the request, so that the client still gets a 500 if serialization fails.
-    this.guard(() => this.answerText(status, JSON.stringify(body), named));
+    this.guard(() => this.respondJson(status, JSON.stringify(body), named));
   }
 
   /** Like `respond`, for a body that is already serialized. */
-  answerText(status: number, json: string, named: readonly string[] = []): void {
+  respondJson(status: number, json: string, named: readonly string[] = []): void {
     if (!this.#end()) return;
     const { part } = this.request;
     for (const claimId of named)
-      if (part === undefined) this.node.noteAnswered(claimId);
-      else part.names(claimId);
+      if (part === undefined) this.node.noteResponded(claimId);
+      else part.addNamedClaim(claimId);
     this.#write(status, jsonType, json);
   }
 
@@ -387,7 +393,7 @@ export class Exchange {
     }
     const headers = commonHeaders(this.context.options, this.requestId);
     Object.assign(headers, this.#headers, { "content-type": type, "content-length": String(bytes) });
-    this.#respond(200, headers, body);
+    this.#writeResponse(200, headers, body);
   }
 
   problem(problem: Problem): void {
@@ -399,8 +405,8 @@ export class Exchange {
     this.#write(body.status, problemType, json);
   }
 
-  refuse(code: Problem["code"], detail: string, fields?: Facts): void {
-    this.problem({ code, detail, ...(fields === undefined ? undefined : { facts: fields }) });
+  reject(code: Problem["code"], detail: string, fields?: ProblemFields): void {
+    this.problem({ code, detail, ...(fields === undefined ? undefined : { fields }) });
   }
 
   /**
@@ -417,7 +423,7 @@ export class Exchange {
   }
 
   /** Sends the error response for a proposal that was not applied. */
-  sendUnapplied(reply: Unapplied, generatedIds?: Facts): void {
+  sendUnapplied(reply: Unapplied, generatedIds?: ProblemFields): void {
     if (reply.kind === "not-leader") this.sendToLeader(reply);
     else this.problem(unappliedProblem(this.context.options, reply, generatedIds));
   }
@@ -429,8 +435,8 @@ export class Exchange {
   sendShuttingDown(): void {
     this.setHeader("connection", "close");
     if (this.#isWriting && this.#shutDown !== undefined) this.#shutDown();
-    else if (this.#isWriting) this.sendUnapplied({ kind: "indeterminate" }, this.#made);
-    else this.refuse("shutting-down", "This node is shutting down. Retry on another node.");
+    else if (this.#isWriting) this.sendUnapplied({ kind: "indeterminate" }, this.#generatedIds);
+    else this.reject("shutting-down", "This node is shutting down. Retry on another node.");
   }
 
   /**
@@ -439,14 +445,14 @@ export class Exchange {
    * many unread responses, skips `work` and sends a short error instead.
    */
   guard(work: () => void): void {
-    if (!this.#isOver && this.connection.unread >= this.context.limits.answersBytes)
-      return this.problem(unreadProblem(this.#made));
+    if (!this.#isOver && this.connection.unread >= this.context.limits.responseBytes)
+      return this.problem(unreadProblem(this.#generatedIds));
     try {
       work();
     } catch (error) {
       if (error instanceof InvariantError) throw error;
       if (error instanceof ProblemError) return this.problem(error.problem);
-      this.problem(bugFound(this.context.options, error, this.requestId));
+      this.problem(reportBug(this.context.options, error, this.requestId));
     }
   }
 
@@ -463,6 +469,6 @@ export class Exchange {
     const headers = commonHeaders(this.context.options, this.requestId);
     Object.assign(headers, this.#headers);
     headers["content-type"] = type;
-    this.#respond(status, headers, json);
+    this.#writeResponse(status, headers, json);
   }
 }

@@ -10,12 +10,12 @@
 import { parse as parseJson } from "secure-json-parse";
 import { errorEntry } from "../../../api/errors.ts";
 import { movedCode, queuedStatus } from "../../../api/frames.ts";
-import { batchMax, type FrameAsked, frameAsked } from "../../../api/schemas.ts";
+import { batchMax, type RequestFrame, requestFrame } from "../../../api/schemas.ts";
 import type { Identified } from "../listener/authenticate.ts";
-import { answer } from "./dispatch.ts";
+import { dispatch } from "./dispatch.ts";
 import { ClientConnection, type HttpContext } from "./exchange.ts";
 import type { HandlerRequest, NodeRoute } from "./handler-request.ts";
-import { type Problem, problemBody, tooManyRequests, tooManyUnanswered } from "./render/problems.ts";
+import { type Problem, problemBody, tooManyPending, tooManyRequests } from "./render/problems.ts";
 import { audit } from "./request/audit.ts";
 import { authorize } from "./request/authorize.ts";
 import { routeOfTarget } from "./request/targets.ts";
@@ -61,10 +61,10 @@ export class Frames {
   readonly #from: FrameCaller;
   /** Prefix of this connection's request IDs. */
   readonly #id: string;
-  readonly #underWay = new ClientConnection(() => this.#carrier.unread() + this.#characters);
-  readonly #unanswered = new Set<number>();
+  readonly #inFlight = new ClientConnection(() => this.#carrier.unread() + this.#characters);
+  readonly #pending = new Set<number>();
   /** Responses buffered during the current event loop iteration. */
-  #answers: string[] = [];
+  #responses: string[] = [];
   /** Total length of `#responses`, in characters. */
   #characters = 0;
   #isClosed = false;
@@ -80,14 +80,14 @@ export class Frames {
 
   /** True if no request is pending and all responses have been sent. */
   get isIdle(): boolean {
-    return this.#unanswered.size === 0 && this.#answers.length === 0;
+    return this.#pending.size === 0 && this.#responses.length === 0;
   }
 
   /**
    * Handles one frame, which holds a request or an array of requests. If `isOverloaded` is set, rejects each
    * request.
    */
-  take(text: string, isOverloaded = false): void {
+  handleFrame(text: string, isOverloaded = false): void {
     let parsed: unknown;
     try {
       parsed = parseJson(text);
@@ -95,18 +95,19 @@ export class Frames {
       return this.#close(unreadableCode, "a frame must be JSON: a request or an array of requests");
     }
     const list: readonly unknown[] = Array.isArray(parsed) ? parsed : [parsed];
-    if (list.length > batchMax) return this.#close(unreadableCode, `a frame may contain at most ${batchMax} requests`);
+    if (list.length > batchMax)
+      return this.#close(unreadableCode, `a frame may contain at most ${batchMax} requests`);
     for (const each of list) {
       // Clients rely on no request being executed after the connection has closed.
       if (this.#isClosed) return;
-      this.#takeOne(each, isOverloaded);
+      this.#handleRequest(each, isOverloaded);
     }
   }
 
   /** Handles a client disconnect by abandoning all pending requests. */
   handleClose(): void {
     this.#isClosed = true;
-    for (const exchange of this.#underWay) exchange.handleHangUp();
+    for (const exchange of this.#inFlight) exchange.handleHangUp();
   }
 
   /**
@@ -115,27 +116,27 @@ export class Frames {
    */
   handleCut(): void {
     this.#isClosed = true;
-    for (const exchange of this.#underWay) exchange.sendShuttingDown();
+    for (const exchange of this.#inFlight) exchange.sendShuttingDown();
   }
 
-  #takeOne(parsed: unknown, isOverloaded: boolean): void {
-    const { n } = (parsed ?? {}) as Partial<FrameAsked>;
-    if (typeof n !== "number" || !Number.isSafeInteger(n) || this.#unanswered.has(n)) {
+  #handleRequest(parsed: unknown, isOverloaded: boolean): void {
+    const { n } = (parsed ?? {}) as Partial<RequestFrame>;
+    if (typeof n !== "number" || !Number.isSafeInteger(n) || this.#pending.has(n)) {
       const reason = "each request needs an integer n that is unique among the connection's pending requests";
       return this.#close(unreadableCode, reason);
     }
-    this.#unanswered.add(n);
-    if (isOverloaded) return this.#refuse(n, tooManyRequests);
-    const validationError = validateRequest(parsed, frameAsked);
-    if (validationError !== undefined) return this.#refuse(n, validationError);
-    const request = parsed as FrameAsked;
+    this.#pending.add(n);
+    if (isOverloaded) return this.#reject(n, tooManyRequests);
+    const validationError = validateRequest(parsed, requestFrame);
+    if (validationError !== undefined) return this.#reject(n, validationError);
+    const request = parsed as RequestFrame;
     const found = routeOfTarget(request.method, request.path, this.#context.limits.urlCharacters);
-    if ("problem" in found) this.#refuse(n, found.problem);
+    if ("problem" in found) this.#reject(n, found.problem);
     else this.#handle(request, found.match, found.query);
   }
 
   #handle(
-    { n, path: target, session, body = {} }: FrameAsked,
+    { n, path: target, session, body = {} }: RequestFrame,
     match: HandlerRequest["match"],
     query: object,
   ): void {
@@ -148,72 +149,72 @@ export class Frames {
     if (rejection !== undefined)
       audit(this.#context, match, { caller, from, status: errorEntry(rejection.code).status, requestId });
     const startedMs = this.#carrier.nowMs();
-    const isFull = this.#underWay.size >= this.#context.limits.framesUnanswered;
+    const isFull = this.#inFlight.size >= this.#context.limits.pendingFrames;
     const problem = isFull
-      ? tooManyUnanswered
-      : answer(this.#context, {
+      ? tooManyPending
+      : dispatch(this.#context, {
           request: {
             id: requestId,
             headers: session === undefined ? {} : { "holdfast-session": session },
             query,
             body,
             caller,
-            queued: () => this.#say(`{"n":${n},"status":${queuedStatus}}`),
+            queued: () => this.#enqueue(`{"n":${n},"status":${queuedStatus}}`),
             validateRequest,
           },
           match,
           target,
-          admitted: authorization,
+          authorization,
           identify,
-          connection: this.#underWay,
+          connection: this.#inFlight,
           respond: (status, headers, text) => {
             this.#leaderUrl = status === 307 ? headers["holdfast-leader"] : undefined;
-            this.#answer(n, status, String(text), headers["location"]);
-            options.answered?.(id, status, this.#carrier.nowMs() - startedMs);
+            this.#respond(n, status, String(text), headers["location"]);
+            options.onResponse?.(id, status, this.#carrier.nowMs() - startedMs);
             audit(this.#context, match, { caller, from, status, requestId });
           },
         });
-    if (problem !== undefined) this.#refuse(n, problem, id);
+    if (problem !== undefined) this.#reject(n, problem, id);
   }
 
   #idOf(n: number): string {
     return `${this.#id}-${n.toString(36)}`;
   }
 
-  #refuse(n: number, problem: Problem, route: NodeRoute | "none" = "none"): void {
+  #reject(n: number, problem: Problem, route: NodeRoute | "none" = "none"): void {
     const { options } = this.#context;
     const body = problemBody(problem, this.#idOf(n), options);
-    options.answered?.(route, body.status, 0);
-    this.#answer(n, body.status, JSON.stringify(body));
+    options.onResponse?.(route, body.status, 0);
+    this.#respond(n, body.status, JSON.stringify(body));
   }
 
-  #answer(n: number, status: number, body: string, location?: string): void {
-    this.#unanswered.delete(n);
+  #respond(n: number, status: number, body: string, location?: string): void {
+    this.#pending.delete(n);
     const at = location === undefined ? "" : `,"location":${JSON.stringify(location)}`;
-    this.#say(`{"n":${n},"status":${status}${at},"body":${body}}`);
+    this.#enqueue(`{"n":${n},"status":${status}${at},"body":${body}}`);
   }
 
   /**
    * Buffers a response until the end of the event loop iteration, because the per-frame overhead exceeds the
    * cost of the payload.
    */
-  #say(text: string): void {
-    this.#answers.push(text);
+  #enqueue(text: string): void {
+    this.#responses.push(text);
     this.#characters += text.length;
     if (this.#characters > frameCharacters) this.#flush();
-    else if (this.#answers.length === 1) this.#carrier.afterTurn(() => this.#flush());
+    else if (this.#responses.length === 1) this.#carrier.afterTurn(() => this.#flush());
   }
 
   #flush(): void {
-    const responses = this.#answers;
-    this.#answers = [];
+    const responses = this.#responses;
+    this.#responses = [];
     this.#characters = 0;
     if (this.#isClosed || responses.length === 0) return;
     this.#carrier.send(responses.length === 1 ? (responses[0] as string) : `[${responses.join(",")}]`);
     const url = this.#leaderUrl;
     // If the URL is too long for a close reason, the connection stays open and each response names the
     // leader.
-    if (url !== undefined && this.#unanswered.size === 0 && Buffer.byteLength(url) <= reasonBytesMax)
+    if (url !== undefined && this.#pending.size === 0 && Buffer.byteLength(url) <= reasonBytesMax)
       this.#close(movedCode, url);
   }
 

@@ -17,7 +17,7 @@ export interface HandlerRequest {
   /** The raw path and query. */
   readonly target: string;
   /** The result of `authorize` for the caller. */
-  readonly admitted: Authorization;
+  readonly authorization: Authorization;
   /** Called again if the caller appears to lack a permission. */
   readonly identify: () => Identified;
   /** The in-flight requests of the same connection. */
@@ -29,4 +29,4 @@ export interface HandlerRequest {
  * Returns a problem if the request is rejected before it reaches its handler. Otherwise `respond` is called
  * with the response, now or later.
  */
-export type Answer = (context: HttpContext, request: HandlerRequest) => Problem | undefined;
+export type Dispatch = (context: HttpContext, request: HandlerRequest) => Problem | undefined;

@@ -3,7 +3,7 @@
  * handlers as network requests.
  */
 import type { Identified } from "../listener/authenticate.ts";
-import { answer } from "./dispatch.ts";
+import { dispatch } from "./dispatch.ts";
 import { ClientConnection, type HttpContext, type HttpRequest, type Respond } from "./exchange.ts";
 import { commonHeaders, problemBody } from "./render/problems.ts";
 import { authorize } from "./request/authorize.ts";
@@ -25,15 +25,27 @@ export interface LocalRequest {
  * Dispatches a request in-process and calls `respond` once, unless the returned function is called first to
  * simulate a disconnect. Throws if the route does not exist.
  */
-export function askHere(context: HttpContext, localRequest: LocalRequest, respond: Respond): () => void {
-  const { id, method, target, headers = {}, body = {}, identify, validateRequest = () => undefined } = localRequest;
+export function dispatchLocal(
+  context: HttpContext,
+  localRequest: LocalRequest,
+  respond: Respond,
+): () => void {
+  const {
+    id,
+    method,
+    target,
+    headers = {},
+    body = {},
+    identify,
+    validateRequest = () => undefined,
+  } = localRequest;
   const found = routeOfTarget(method, target, Infinity);
   if ("problem" in found) throw new Error(`${method} ${target}: ${found.problem.detail}`);
   const { match, query } = found;
   const authorization = authorize(identify(), match);
   const connection = new ClientConnection();
   const request = { id, headers, query, body, caller: authorization.caller, validateRequest };
-  const problem = answer(context, { request, match, target, admitted: authorization, identify, connection, respond });
+  const problem = dispatch(context, { request, match, target, authorization, identify, connection, respond });
   if (problem !== undefined) {
     const errorBody = problemBody(problem, id, context.options);
     respond(errorBody.status, commonHeaders(context.options, id), JSON.stringify(errorBody));

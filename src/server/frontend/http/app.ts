@@ -18,7 +18,7 @@ import {
   type FastifyRequest,
   fastify,
 } from "fastify";
-import { callerFault } from "../../../api/cross-origin.ts";
+import { originRejectionOf } from "../../../api/cross-origin.ts";
 import {
   matchRoute,
   methodsOf,
@@ -29,31 +29,31 @@ import {
 } from "../../../api/routes.ts";
 import { contextFor } from "../handlers/context.ts";
 import type { HttpServerOptions } from "../handlers/contract.ts";
-import { answer, faultOf, shuttingDown } from "../handlers/dispatch.ts";
+import { dispatch, shuttingDown, validateForRoute } from "../handlers/dispatch.ts";
 import { ClientConnection, type HttpContext, type HttpRequest } from "../handlers/exchange.ts";
 import type { HandlerRequest, NodeRoute } from "../handlers/handler-request.ts";
 import {
-  bugFound,
   commonHeaders,
   headersFor,
   type Problem,
   ProblemError,
   problemBody,
   problemType,
+  reportBug,
+  tooManyPending,
   tooManyRequests,
-  tooManyUnanswered,
 } from "../handlers/render/problems.ts";
 import { audit } from "../handlers/request/audit.ts";
 import { type Authorization, authorize } from "../handlers/request/authorize.ts";
-import { targetFault, unmatched } from "../handlers/request/targets.ts";
+import { unmatched, validateTarget } from "../handlers/request/targets.ts";
 import { compileAhead, validateRequest } from "../handlers/request/validate.ts";
 import { handlers } from "../handlers/routes/table.ts";
-import { identifyAnybody, identifyCaller, isSecure } from "../listener/authenticate.ts";
-import { hasNoRoom } from "../listener/connection-slots.ts";
+import { identifyCaller, identifyWithoutSlot, isSecure } from "../listener/authenticate.ts";
+import { wasDeniedSlot } from "../listener/connection-slots.ts";
 import { handleClientError, heldBytes, noteRequest } from "./client-error.ts";
-import { type LeaderProxy, passOn } from "./leader-proxy.ts";
-import { answerPage, answerPageFile, loadPage } from "./page.ts";
-import { answerHealth, answerMetrics, answerOpenApi } from "./probes.ts";
+import { type LeaderProxy, proxyToLeader } from "./leader-proxy.ts";
+import { loadPage, servePage, servePageFile } from "./page.ts";
+import { serveHealth, serveMetrics, serveOpenApi } from "./probes.ts";
 import { problemOfError } from "./request-errors.ts";
 
 /** A request's route match, kept until its handler runs. */
@@ -118,7 +118,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
         if (problem === undefined) done();
         else sendProblem(context, problem, request, reply);
       },
-      refuse: () => sendProblem(context, tooManyRequests, request, reply),
+      reject: () => sendProblem(context, tooManyRequests, request, reply),
     });
   });
   app.addHook("onResponse", (request, reply, done) => {
@@ -126,7 +126,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
       recordResponse(context, request, reply);
     } catch (error) {
       // The response has already been sent, and Fastify would swallow the error.
-      bugFound(options, error, request.id);
+      reportBug(options, error, request.id);
     }
     done();
   });
@@ -138,9 +138,14 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
 function recordResponse(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
   const { match, address = "?" } = targetOf(request);
   const { statusCode: status, elapsedTime } = reply;
-  context.options.answered?.(match.kind === "route" ? match.id : "none", status, elapsedTime);
+  context.options.onResponse?.(match.kind === "route" ? match.id : "none", status, elapsedTime);
   if (match.kind === "route")
-    audit(context, match, { caller: authorizationOf(request).caller, from: address, status, requestId: request.id });
+    audit(context, match, {
+      caller: authorizationOf(request).caller,
+      from: address,
+      status,
+      requestId: request.id,
+    });
 }
 
 /** Rewrites the URL to the matching route's ID. Unmatched requests go to a path that has no Fastify route. */
@@ -152,7 +157,12 @@ function route(message: Message): string {
   const rawPath = question < 0 ? path : path.slice(0, question);
   const match = matchRoute(message.method ?? "GET", rawPath);
   const address = message.socket.remoteAddress;
-  message[targetKey] = { target: path, match, address, ...(authority === undefined ? undefined : { authority }) };
+  message[targetKey] = {
+    target: path,
+    match,
+    address,
+    ...(authority === undefined ? undefined : { authority }),
+  };
   if (match.kind !== "route") return "/";
   return `/${match.id}${question < 0 ? "" : path.slice(question)}`;
 }
@@ -170,9 +180,10 @@ function problemBeforeBody(context: HttpContext, request: FastifyRequest): Probl
   const { isClosing, limits } = context;
   const { target, match } = targetOf(request);
   const message: Message = request.raw;
-  const identified = (isHealthCheck(match) ? identifyAnybody : identifyCaller)(context.options, message);
+  const identified = (isHealthCheck(match) ? identifyWithoutSlot : identifyCaller)(context.options, message);
   if ("problem" in identified && identified.problem.code === "tls-required") return identified.problem;
-  if (!hasOneHost(message)) return { code: "bad-request", detail: "An HTTP/1.1 request must have exactly one Host header." };
+  if (!hasOneHost(message))
+    return { code: "bad-request", detail: "An HTTP/1.1 request must have exactly one Host header." };
   if ("caller" in identified)
     message[authorizationKey] = { caller: identified.caller, problem: undefined, isDoubtful: false };
   if (!isHealthCheck(match)) {
@@ -180,8 +191,8 @@ function problemBeforeBody(context: HttpContext, request: FastifyRequest): Probl
     const error = identified.caller.id === undefined ? checkBrowserRequest(context, request.raw) : undefined;
     if (error !== undefined && !(error.code === "foreign-origin" && isPageFile(match))) return error;
   }
-  if (hasNoRoom(message.socket) && !isHealthCheck(match)) return tooManyClients(context.options);
-  const targetError = targetFault(target, limits.urlCharacters);
+  if (wasDeniedSlot(message.socket) && !isHealthCheck(match)) return tooManyClients(context.options);
+  const targetError = validateTarget(target, limits.urlCharacters);
   if (targetError !== undefined) return targetError;
   if (match.kind !== "route") return unmatched(match, request.method);
   if ("caller" in identified) {
@@ -199,7 +210,11 @@ const largeBodyBytes = 16_384;
  * Counts a large body toward the memory limit until its request completes. Returns an error if the limit
  * would be exceeded.
  */
-function reserveBody(context: HttpContext, request: FastifyRequest, { raw }: FastifyReply): Problem | undefined {
+function reserveBody(
+  context: HttpContext,
+  request: FastifyRequest,
+  { raw }: FastifyReply,
+): Problem | undefined {
   const { headers, routeOptions } = request;
   const isOfUnknownLength = headers["transfer-encoding"] !== undefined;
   const bytes = isOfUnknownLength ? routeOptions.bodyLimit : Number(headers["content-length"] ?? 0);
@@ -219,7 +234,7 @@ function tooManyClients({ connections }: HttpServerOptions): Problem {
   return {
     code: "overloaded",
     detail,
-    facts: { reason: "connections", limit: "node.connections", max: connections },
+    fields: { reason: "connections", limit: "node.connections", max: connections },
   };
 }
 
@@ -232,7 +247,7 @@ const notKnownYet: Problem = {
 const tooManyBytes: Problem = {
   code: "overloaded",
   detail: "Request bodies in flight on this node have reached their memory limit. Back off and retry.",
-  facts: { reason: "memory" },
+  fields: { reason: "memory" },
 };
 
 /**
@@ -251,7 +266,7 @@ export function isConnecting(
   if (!hasOneHost(request)) return false;
   const identified = identifyCaller(context.options, request);
   const { caller, problem, isDoubtful } = authorize(identified, { kind: "route", id: "connect", param: "" });
-  if (hasNoRoom(request.socket)) return false;
+  if (wasDeniedSlot(request.socket)) return false;
   if (problem !== undefined || isDoubtful) return false;
   if (caller.id === undefined && checkBrowserRequest(context, request) !== undefined) return false;
   if (node.notLeading() === undefined) return true;
@@ -294,7 +309,7 @@ function checkBrowserRequest({ options }: HttpContext, request: Message): Proble
   const { host, origin, "sec-fetch-site": fetchSite } = request.headers;
   const { authority = host } = request[targetKey] ?? {};
   const caller = { authority, origin, fetchSite: fetchSite?.toString() };
-  return callerFault(caller, (name) => options.isKnownHost?.(name) === true);
+  return originRejectionOf(caller, (name) => options.isKnownHost?.(name) === true);
 }
 
 /**
@@ -333,9 +348,11 @@ function addRoute(
       // A missing body counts as an empty one.
       if (routeOf(id).body !== undefined && request.body === undefined) request.body = {};
       if (Object.hasOwn(handlers, id))
-        return serveNodeRoute(context, { id: id as NodeRoute, errands: proxy }, request, reply);
+        return serveNodeRoute(context, { id: id as NodeRoute, proxy }, request, reply);
       const { query, body } = request;
-      const error = authorizationOf(request).isDoubtful ? undefined : faultOf(id, { query, body, validateRequest });
+      const error = authorizationOf(request).isDoubtful
+        ? undefined
+        : validateForRoute(id, { query, body, validateRequest });
       if (error !== undefined) sendProblem(context, error, request, reply);
       else serveProcessRoute(context, id, request, reply);
     },
@@ -351,13 +368,13 @@ function serveProcessRoute(
 ): void {
   const failed = (error: unknown): void => sendError(context, error, request, reply);
   const { match } = targetOf(request);
-  if (id === "get-openapi") answerOpenApi(context, request, reply);
-  else if (id === "get-metrics") answerMetrics(context, request, reply, failed);
-  else if (id === "get-page") answerPage(context, authorizationOf(request).caller, request, reply, failed);
+  if (id === "get-openapi") serveOpenApi(context, request, reply);
+  else if (id === "get-metrics") serveMetrics(context, request, reply, failed);
+  else if (id === "get-page") servePage(context, authorizationOf(request).caller, request, reply, failed);
   else if (id === "livez" || id === "readyz") {
     const isForeign = checkBrowserRequest(context, request.raw) !== undefined;
-    answerHealth(context, { id, isStranger: isForeign }, request, reply);
-  } else if (match.kind !== "route" || !answerPageFile(context, match.param, request, reply))
+    serveHealth(context, { id, isForeign }, request, reply);
+  } else if (match.kind !== "route" || !servePageFile(context, match.param, request, reply))
     sendProblem(context, { code: "not-found", detail: "The status page has no such file." }, request, reply);
 }
 
@@ -375,7 +392,7 @@ function setIdleTimeout(socket: Partial<Pick<Socket, "setTimeout">>, ms: number)
 
 function serveNodeRoute(
   context: HttpContext,
-  { id, errands: proxy }: { readonly id: NodeRoute; readonly errands: LeaderProxy | undefined },
+  { id, proxy }: { readonly id: NodeRoute; readonly proxy: LeaderProxy | undefined },
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
@@ -384,24 +401,24 @@ function serveNodeRoute(
   // Checked here rather than in a hook, because all pipelined requests in a packet pass the hooks before the
   // first is handled.
   if (connection.size >= context.limits.requestsPerConnection)
-    return sendProblem(context, tooManyUnanswered, request, reply);
+    return sendProblem(context, tooManyPending, request, reply);
   const isLong = longRoutes.has(id);
   if (isLong) setIdleTimeout(socket, 0);
   const { target, match, address = "?" } = targetOf(request);
   const httpRequest = requestOf(request, id);
   const proxied = { id, method: request.method, target, request: httpRequest, address };
-  const problem = answer(contextFor(context, socket), {
+  const problem = dispatch(contextFor(context, socket), {
     request: httpRequest,
     match: match as HandlerRequest["match"],
     target,
-    admitted: authorizationOf(request),
+    authorization: authorizationOf(request),
     identify: () => identifyCaller(context.options, request.raw),
     connection,
     respond: (status, headers, text) => {
       // Leave the idle timeout disabled while another request is in flight on this connection.
       if (isLong && connection.size === 0) setIdleTimeout(socket, context.limits.stalledMs);
-      if (status === 307 && proxy?.mayTake(proxied) === true)
-        return passOn(proxy, proxied, reply, { status, headers, text: String(text) });
+      if (status === 307 && proxy?.canProxy(proxied) === true)
+        return proxyToLeader(proxy, proxied, reply, { status, headers, text: String(text) });
       reply.code(status).headers(headers).send(text);
     },
   });
@@ -450,7 +467,7 @@ function sendProblem(
   if (match.kind === "wrong-method") reply.header("allow", match.allow.join(", "));
   // Keep the connection open: closing it while the client is still sending could lose the response.
   if (problem.code === "too-large") reply.removeHeader("connection");
-  if (context.isClosing || hasNoRoom(request.raw.socket)) reply.header("connection", "close");
+  if (context.isClosing || wasDeniedSlot(request.raw.socket)) reply.header("connection", "close");
   reply
     .code(body.status)
     .headers(commonHeaders(context.options, request.id))
@@ -473,16 +490,11 @@ function afterBody(message: IncomingMessage, run: () => void): void {
 }
 
 /** Responds to an error thrown by a handler or earlier in the request pipeline. */
-function sendError(
-  context: HttpContext,
-  error: unknown,
-  request: FastifyRequest,
-  reply: FastifyReply,
-): void {
+function sendError(context: HttpContext, error: unknown, request: FastifyRequest, reply: FastifyReply): void {
   const known =
     error instanceof ProblemError ? error.problem : problemOfError(error as FastifyError, context);
   if (known !== undefined) return sendProblem(context, known, request, reply);
-  sendProblem(context, bugFound(context.options, error, request.id), request, reply);
+  sendProblem(context, reportBug(context.options, error, request.id), request, reply);
 }
 
 /** Accepts only UTF-8 JSON bodies. Other encodings are rejected rather than guessed. */

@@ -48,7 +48,7 @@ function isAwaited(socket: Socket): boolean {
  * Calls `run` once all earlier requests on the connection have been responded to. Never calls it if the
  * connection closes first.
  */
-export function afterAnswers(socket: Socket, run: () => void): void {
+export function afterPendingResponses(socket: Socket, run: () => void): void {
   const open = requests.get(socket)?.find(({ response }) => !response.writableFinished);
   if (open === undefined) return run();
   // The socket has no other error listener at this point, and an error closes it anyway.
@@ -56,7 +56,7 @@ export function afterAnswers(socket: Socket, run: () => void): void {
   socket.on("error", ignore);
   open.response.once("close", () => {
     socket.off("error", ignore);
-    if (!socket.destroyed) afterAnswers(socket, run);
+    if (!socket.destroyed) afterPendingResponses(socket, run);
   });
 }
 

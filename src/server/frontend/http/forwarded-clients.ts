@@ -6,27 +6,27 @@
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCarrier, Frames, isRenewal } from "../handlers/frames.ts";
-import { runsWithoutBug } from "../handlers/render/problems.ts";
+import { runGuarded } from "../handlers/render/problems.ts";
 import { identifyCaller, VouchedFor } from "../listener/authenticate.ts";
-import type { ForwardedAnswers, ForwardedCaller, ForwardedFrames } from "./forwarding.ts";
+import type { ForwardedCaller, ForwardedFrames, ForwardedResponses } from "./forwarding.ts";
 import type { SocketsParts } from "./websockets.ts";
 
 /** RFC 6455 close code for an internal server error. */
 const internalErrorCode = 1011;
 
-type ForwardedResponse = ForwardedAnswers["answers"][number];
+type ForwardedResponse = ForwardedResponses["answers"][number];
 
 interface RemoteClient {
   readonly frames: Frames;
   /** Number of frames received from this client. */
-  taken: number;
+  received: number;
   /** Responses that have not been sent yet. */
-  readonly answers: ForwardedResponse[];
+  readonly responses: ForwardedResponse[];
   /**
    * Response characters produced for this client (`produced`), and read by it according to its member
    * (`read`).
    */
-  said: number;
+  produced: number;
   read: number;
 }
 
@@ -53,7 +53,7 @@ export class ForwardedClients {
     this.#parts = parts;
   }
 
-  hear(member: string, message: ForwardedFrames): void {
+  handleMessage(member: string, message: ForwardedFrames): void {
     const { link } = message;
     let from = this.#links.get(member);
     if (from?.number !== link) {
@@ -61,11 +61,11 @@ export class ForwardedClients {
       from = new LinkFrom(this.#context, link, this.#parts, (text) => this.#members.send(member, text));
       this.#links.set(member, from);
     }
-    from.hear(message);
+    from.handleMessage(message);
   }
 
   /** Handles the loss of a connection to the member, which will register its clients again. */
-  cut(member: string): void {
+  handlePeerDisconnect(member: string): void {
     this.#links.get(member)?.end();
     this.#links.delete(member);
   }
@@ -81,14 +81,14 @@ class LinkFrom {
   #turn: (() => void)[] = [];
   #isTurnDue = false;
   /** Clients with unsent responses, in round-robin order. */
-  readonly #speaking = new Set<RemoteClient>();
+  readonly #withUnsent = new Set<RemoteClient>();
   /** Total length of the unsent responses. */
   #characters = 0;
   /** The next message to the member, kept until it is sent successfully. */
-  #part: string | undefined;
+  #message: string | undefined;
   #isWaiting = false;
   /** True if the member reports how much its clients have read. Older releases do not. */
-  #tellsRead = false;
+  #reportsRead = false;
 
   constructor(context: HttpContext, number: number, { newId }: Parts, send: (text: string) => boolean) {
     this.#context = context;
@@ -97,10 +97,10 @@ class LinkFrom {
     this.#send = send;
   }
 
-  hear({ frames, read }: ForwardedFrames): void {
+  handleMessage({ frames, read }: ForwardedFrames): void {
     // This node is no longer the leader. The member will discover the new leader and forward there.
-    if (this.#isAway) return this.end();
-    this.#tellsRead ||= read !== undefined;
+    if (this.#isNotLeader) return this.end();
+    this.#reportsRead ||= read !== undefined;
     for (const [id, characters] of read ?? []) {
       const client = this.#clients.get(id);
       if (client !== undefined) client.read = characters;
@@ -116,22 +116,22 @@ class LinkFrom {
         continue;
       }
       const take = (isOverloaded: boolean): void => {
-        client.taken++;
-        this.#guard(id, () => client.frames.take(text, isOverloaded));
+        client.received++;
+        this.#guard(id, () => client.frames.handleFrame(text, isOverloaded));
       };
-      this.#context.inbox.take(isRenewal(text), { handle: () => take(false), refuse: () => take(true) });
+      this.#context.inbox.take(isRenewal(text), { handle: () => take(false), reject: () => take(true) });
     }
   }
 
   end(): void {
     for (const { frames } of this.#clients.values()) frames.handleCut();
     this.#clients.clear();
-    this.#speaking.clear();
+    this.#withUnsent.clear();
     this.#characters = 0;
-    this.#part = undefined;
+    this.#message = undefined;
   }
 
-  get #isAway(): boolean {
+  get #isNotLeader(): boolean {
     return this.#context.options.node()?.notLeading() !== undefined;
   }
 
@@ -144,12 +144,12 @@ class LinkFrom {
         this.#endTurnSoon();
       },
       unread: () => this.#unread(client),
-      send: (text) => this.#answer(client, [id, text, client.frames.isIdle ? client.taken : 0]),
+      send: (text) => this.#enqueue(client, [id, text, client.frames.isIdle ? client.received : 0]),
       close: (code, reason) => this.#close(id, client, code, reason),
     };
     const identify = () => identifyCaller(this.#context.options, { headers, socket });
     const frames = new Frames(this.#context, carrier, this.#newId(), { identify, address });
-    const client: RemoteClient = { frames, taken: 0, answers: [], said: 0, read: 0 };
+    const client: RemoteClient = { frames, received: 0, responses: [], produced: 0, read: 0 };
     this.#clients.set(id, client);
     return client;
   }
@@ -158,25 +158,25 @@ class LinkFrom {
    * Returns the client's unread response size. If the member itself is not reading, all its clients are
    * treated as over the limit.
    */
-  #unread({ answers: responses, said: produced, read }: RemoteClient): number {
-    if (this.#characters > 2 * this.#context.limits.answersBytes) return Infinity;
-    if (this.#tellsRead) return produced - read;
+  #unread({ responses, produced, read }: RemoteClient): number {
+    if (this.#characters > 2 * this.#context.limits.responseBytes) return Infinity;
+    if (this.#reportsRead) return produced - read;
     return responses.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
   }
 
-  #answer(client: RemoteClient, response: ForwardedResponse): void {
+  #enqueue(client: RemoteClient, response: ForwardedResponse): void {
     const characters = response[1]?.length ?? 0;
-    client.answers.push(response);
-    client.said += characters;
+    client.responses.push(response);
+    client.produced += characters;
     this.#characters += characters;
-    this.#speaking.add(client);
+    this.#withUnsent.add(client);
     this.#endTurnSoon();
   }
 
   /** Drops the unsent responses of a disconnected client. */
   #forget(client: RemoteClient): void {
-    if (!this.#speaking.delete(client)) return;
-    for (const [, text] of client.answers) this.#characters -= text?.length ?? 0;
+    if (!this.#withUnsent.delete(client)) return;
+    for (const [, text] of client.responses) this.#characters -= text?.length ?? 0;
   }
 
   #endTurnSoon(): void {
@@ -190,16 +190,16 @@ class LinkFrom {
     this.#turn = [];
     for (const run of turn) run();
     this.#isTurnDue = false;
-    if (this.#isAway) this.end();
-    if (!this.#isWaiting) this.#sendParts();
+    if (this.#isNotLeader) this.end();
+    if (!this.#isWaiting) this.#sendMessages();
   }
 
-  #sendParts(): void {
+  #sendMessages(): void {
     for (;;) {
-      this.#part ??= this.#nextPart();
-      if (this.#part === undefined) return;
-      if (!this.#send(this.#part)) break;
-      this.#part = undefined;
+      this.#message ??= this.#nextMessage();
+      if (this.#message === undefined) return;
+      if (!this.#send(this.#message)) break;
+      this.#message = undefined;
     }
     this.#isWaiting = true;
     setTimeout(() => {
@@ -209,30 +209,30 @@ class LinkFrom {
   }
 
   /** Builds the next message from each client's oldest response, round-robin. */
-  #nextPart(): string | undefined {
+  #nextMessage(): string | undefined {
     const responses: ForwardedResponse[] = [];
     const before = this.#characters;
-    for (const client of this.#speaking) {
-      const response = client.answers.shift() as ForwardedResponse;
+    for (const client of this.#withUnsent) {
+      const response = client.responses.shift() as ForwardedResponse;
       responses.push(response);
       this.#characters -= response[1]?.length ?? 0;
-      this.#speaking.delete(client);
+      this.#withUnsent.delete(client);
       // Re-adding moves the client to the end of the set, where this loop reaches it again.
-      if (client.answers.length > 0) this.#speaking.add(client);
+      if (client.responses.length > 0) this.#withUnsent.add(client);
       if (before - this.#characters >= messageCharacters) break;
     }
-    const part: ForwardedAnswers = { link: this.number, answers: responses };
+    const part: ForwardedResponses = { link: this.number, answers: responses };
     return responses.length === 0 ? undefined : JSON.stringify(part);
   }
 
   #close(id: number, client: RemoteClient, code: number, reason: string): void {
     this.#clients.delete(id);
-    this.#answer(client, [id, null, code, reason]);
+    this.#enqueue(client, [id, null, code, reason]);
   }
 
   /** Runs client code so that an error outside a request closes only that client's connection. */
   #guard(id: number, run: () => void): void {
-    if (runsWithoutBug(this.#context.options, "connection", run)) return;
+    if (runGuarded(this.#context.options, "connection", run)) return;
     const client = this.#clients.get(id);
     if (client === undefined) return;
     client.frames.handleClose();

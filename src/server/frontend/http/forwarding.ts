@@ -23,7 +23,7 @@ export interface ForwardedCaller {
  * A message from the leader to a forwarding member. `done` is the number of frames that the leader has fully
  * responded to, if the client has no pending request, and otherwise 0.
  */
-export interface ForwardedAnswers {
+export interface ForwardedResponses {
   readonly link: number;
   readonly answers: readonly (
     | readonly [client: number, text: string, done: number, reason?: undefined]
@@ -52,7 +52,7 @@ export interface ConnectedClient {
   /** True for a client that cannot be redirected. */
   readonly mustStay?: boolean;
   /** Sends a response frame to the client. */
-  answer(text: string): void;
+  send(text: string): void;
   /** Returns true if the client has read nearly all of its responses. */
   isReading(): boolean;
   close(code: number, reason: string): void;
@@ -104,40 +104,40 @@ export class Forwarding {
   readonly #context: HttpContext;
   readonly #members: OtherMembers;
   readonly #clients = new Map<number, ForwardedClient>();
-  #looking: NodeJS.Timeout | undefined;
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #pollTimer: NodeJS.Timeout | undefined;
+  #polledMs = Number.NEGATIVE_INFINITY;
   /** Result of the last poll. */
-  #seen: ServingNode = "here";
+  #serving: ServingNode = "here";
   #lastId = 0;
   #link: Link | undefined;
   #lastLink: number;
   #outbox: Frame[] = [];
   #characters = 0;
   /** True once a message has been sent over this link. */
-  #isBegun = false;
+  #hasSent = false;
   /** Clients with large responses whose read progress has not been reported to the leader yet. */
   readonly #readers = new Set<number>();
   #isFlushDue = false;
   /** True while the leader is not reading fast enough (backpressure). */
   #isStuck = false;
   /** The last time a leader was known. */
-  #ledMs = Number.NEGATIVE_INFINITY;
-  #sentOn = 0;
-  #sentOnSinceMs = Number.NEGATIVE_INFINITY;
+  #leaderSeenMs = Number.NEGATIVE_INFINITY;
+  #redirected = 0;
+  #redirectedSinceMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: HttpContext, members: OtherMembers) {
     this.#context = context;
     this.#members = members;
     // Start at a random number, so that link numbers differ after a restart.
     this.#lastLink = Number.parseInt(context.host.randomHex(5), 16);
-    this.#lookAfter(pollEveryMs);
+    this.#pollAfter(pollEveryMs);
   }
 
-  #lookAfter(ms: number): void {
-    clearTimeout(this.#looking);
-    this.#looking = setTimeout(() => {
-      this.#look();
-      this.#lookAfter(this.#clients.size > 0 ? pollEveryMs : idlePollMs);
+  #pollAfter(ms: number): void {
+    clearTimeout(this.#pollTimer);
+    this.#pollTimer = setTimeout(() => {
+      this.#poll();
+      this.#pollAfter(this.#clients.size > 0 ? pollEveryMs : idlePollMs);
     }, ms).unref();
   }
 
@@ -146,7 +146,7 @@ export class Forwarding {
    * disconnected.
    */
   close(): void {
-    clearTimeout(this.#looking);
+    clearTimeout(this.#pollTimer);
     this.#clients.clear();
   }
 
@@ -155,18 +155,18 @@ export class Forwarding {
    * While another node is the leader, each call counts as one new client.
    */
   mayStay(): boolean {
-    if (performance.now() - this.#lookedMs > 2 * pollEveryMs) this.#look();
-    return this.#seen === "none" || (this.#seen !== "here" && !this.#isSentOn());
+    if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
+    return this.#serving === "none" || (this.#serving !== "here" && !this.#takeRedirect());
   }
 
   /** Counts a new client, and returns true if it is within the current window's redirect quota. */
-  #isSentOn(): boolean {
+  #takeRedirect(): boolean {
     const nowMs = performance.now();
-    if (nowMs - this.#sentOnSinceMs > redirectWindowMs) {
-      this.#sentOnSinceMs = nowMs;
-      this.#sentOn = 0;
+    if (nowMs - this.#redirectedSinceMs > redirectWindowMs) {
+      this.#redirectedSinceMs = nowMs;
+      this.#redirected = 0;
     }
-    return ++this.#sentOn <= this.#members.redirectedClients;
+    return ++this.#redirected <= this.#members.redirectedClients;
   }
 
   /** Starts forwarding a client for which `mayStay` returned true. */
@@ -176,9 +176,9 @@ export class Forwarding {
       this.#send(who === undefined ? [id, text] : [id, text, who], isDeferrable),
     );
     this.#clients.set(id, client);
-    if (this.#clients.size === 1) this.#lookAfter(pollEveryMs);
+    if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
     // Deferred, because the caller needs the return value before the client can be told to leave.
-    if (this.#link === undefined) setImmediate(() => this.#look());
+    if (this.#link === undefined) setImmediate(() => this.#poll());
     return {
       take: (text) => client.take(text),
       end: () => {
@@ -187,25 +187,25 @@ export class Forwarding {
     };
   }
 
-  #answering(): ServingNode {
+  #findServingNode(): ServingNode {
     const node = this.#context.options.node();
     const nowMs = performance.now();
     if (node === undefined) return "here";
     const leader = node.notLeading() === undefined ? "here" : this.#members.leader();
-    if (leader === undefined) return nowMs - this.#ledMs < leaderWaitMs ? "none" : "here";
-    this.#ledMs = nowMs;
+    if (leader === undefined) return nowMs - this.#leaderSeenMs < leaderWaitMs ? "none" : "here";
+    this.#leaderSeenMs = nowMs;
     // An older leader does not accept forwarded frames, so its clients are redirected.
     if (leader === "here" || !leader.takesClients) return "here";
     return { member: leader.member, term: node.term };
   }
 
-  #look(): void {
-    const serving = this.#answering();
-    this.#seen = serving;
-    this.#lookedMs = performance.now();
+  #poll(): void {
+    const serving = this.#findServingNode();
+    this.#serving = serving;
+    this.#polledMs = performance.now();
     const link = this.#link;
     if (typeof serving === "object" && serving.member === link?.member && serving.term === link.term)
-      return this.#goOn();
+      return this.#resume();
     this.#unlink();
     if (serving === "none") return;
     if (serving !== "here") this.#link = { number: ++this.#lastLink, ...serving };
@@ -213,11 +213,11 @@ export class Forwarding {
       // Clients that connected while there was no leader are only now assigned to be forwarded or redirected.
       const isLeaving =
         this.#link === undefined ||
-        (client.isNew && client.isWaiting && !client.mustStay && this.#isSentOn());
+        (client.isNew && client.isWaiting && !client.mustStay && this.#takeRedirect());
       if (isLeaving) {
         this.#clients.delete(id);
         client.leave();
-      } else client.goOn();
+      } else client.resume();
     }
   }
 
@@ -227,28 +227,28 @@ export class Forwarding {
     this.#outbox = [];
     this.#characters = 0;
     this.#isStuck = false;
-    this.#isBegun = false;
+    this.#hasSent = false;
     this.#readers.clear();
-    for (const [id, client] of this.#clients) if (!client.mayGoOn()) this.#clients.delete(id);
+    for (const [id, client] of this.#clients) if (!client.handleLinkLost()) this.#clients.delete(id);
   }
 
-  #goOn(): void {
+  #resume(): void {
     const wasStuck = this.#isStuck;
     this.#flush();
     if (!wasStuck || this.#isStuck) return;
-    for (const client of this.#clients.values()) client.goOn();
+    for (const client of this.#clients.values()) client.resume();
   }
 
   /** Handles the loss of a connection to the member. Frames or responses may have been lost. */
-  cut(member: string): void {
+  handlePeerDisconnect(member: string): void {
     if (this.#link?.member === member) this.#unlink();
   }
 
-  hear(member: string, { link, answers: responses }: ForwardedAnswers): void {
+  handleMessage(member: string, { link, answers: responses }: ForwardedResponses): void {
     if (this.#link?.member !== member || this.#link.number !== link) return;
     for (const response of responses) {
       const client = this.#clients.get(response[0]);
-      client?.hear(response);
+      client?.handleResponse(response);
       if (client !== undefined && client.unreported >= readCharacters) this.#readers.add(response[0]);
     }
   }
@@ -275,11 +275,11 @@ export class Forwarding {
     const { number: link, member } = this.#link;
     const read = this.#read();
     if (this.#outbox.length === 0 && read.length === 0) return;
-    const includesRead = !this.#isBegun || read.length > 0;
+    const includesRead = !this.#hasSent || read.length > 0;
     const message: ForwardedFrames = { link, frames: this.#outbox, ...(includesRead && { read }) };
     this.#isStuck = !this.#members.send(member, JSON.stringify(message));
     if (this.#isStuck) return;
-    this.#isBegun = true;
+    this.#hasSent = true;
     for (const [id] of read) {
       this.#readers.delete(id);
       this.#clients.get(id)?.noteReported();
@@ -315,10 +315,10 @@ class ForwardedClient {
   /** Number of frames sent over this link. */
   #sent = 0;
   /** Response characters received over this link, and those reported to the leader as read. */
-  #heard = 0;
+  #received = 0;
   #reported = 0;
   /** Pending frames, if all of them are safe to resend. Otherwise undefined. */
-  #unanswered: string[] | undefined = [];
+  #resendable: string[] | undefined = [];
 
   constructor(connected: ConnectedClient, send: Send) {
     this.#connected = connected;
@@ -334,13 +334,13 @@ class ForwardedClient {
   }
 
   take(text: string): void {
-    if (this.isWaiting || !this.#pass(text)) {
+    if (this.isWaiting || !this.#forward(text)) {
       this.#waiting.push(text);
       this.#connected.pause();
     }
   }
 
-  #pass(text: string): boolean {
+  #forward(text: string): boolean {
     const isResendable = isRenewal(text);
     // Renewals can wait for the next poll, because the leader batches them for longer than that anyway. A
     // renewal with `seen` may free a lock, so it is sent immediately.
@@ -350,34 +350,34 @@ class ForwardedClient {
     this.isNew = false;
     this.#sent++;
     // Bound the list, in case a client never waits for its responses.
-    if (isResendable && this.#unanswered !== undefined && this.#unanswered.length < resendableMax)
-      this.#unanswered.push(text);
-    else this.#unanswered = undefined;
+    if (isResendable && this.#resendable !== undefined && this.#resendable.length < resendableMax)
+      this.#resendable.push(text);
+    else this.#resendable = undefined;
     return true;
   }
 
-  hear([, text, done, reason]: ForwardedAnswers["answers"][number]): void {
+  handleResponse([, text, done, reason]: ForwardedResponses["answers"][number]): void {
     if (text === null) return this.#connected.close(done, reason ?? "");
-    if (done === this.#sent) this.#unanswered = [];
-    this.#heard += text.length;
-    this.#connected.answer(text);
+    if (done === this.#sent) this.#resendable = [];
+    this.#received += text.length;
+    this.#connected.send(text);
   }
 
   get unreported(): number {
-    return this.#heard - this.#reported;
+    return this.#received - this.#reported;
   }
 
   /** Characters that the client has read, or undefined until it has read nearly all of its responses. */
   get read(): number | undefined {
-    return this.#connected.isReading() ? this.#heard : undefined;
+    return this.#connected.isReading() ? this.#received : undefined;
   }
 
   noteReported(): void {
-    this.#reported = this.#heard;
+    this.#reported = this.#received;
   }
 
   /** Sends the held-back frames now that the leader is reachable again. */
-  goOn(): void {
+  resume(): void {
     if (!this.isWaiting) return;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -389,15 +389,15 @@ class ForwardedClient {
    * Handles the loss of the link. If the outcome of the client's pending requests is unknown, terminates its
    * connection and returns false.
    */
-  mayGoOn(): boolean {
-    if (this.#unanswered === undefined) {
+  handleLinkLost(): boolean {
+    if (this.#resendable === undefined) {
       this.#connected.cutOff();
       return false;
     }
-    this.#waiting = [...this.#unanswered, ...this.#waiting];
-    this.#unanswered = [];
+    this.#waiting = [...this.#resendable, ...this.#waiting];
+    this.#resendable = [];
     this.#sent = 0;
-    this.#heard = 0;
+    this.#received = 0;
     this.#reported = 0;
     this.isKnown = false;
     return true;

@@ -5,7 +5,7 @@
  */
 import type { FastifyReply } from "fastify";
 import { routeOf } from "../../../api/routes.ts";
-import type { FrameAsked } from "../../../api/schemas.ts";
+import type { RequestFrame } from "../../../api/schemas.ts";
 import type { HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpRequest } from "../handlers/exchange.ts";
 import type { NodeRoute } from "../handlers/handler-request.ts";
@@ -30,7 +30,7 @@ interface ProxiedResponse {
 }
 
 /** Responds with the leader's response, or with `redirect` if the request did not reach a leader. */
-export function passOn(
+export function proxyToLeader(
   proxy: LeaderProxy,
   proxied: ProxiedRequest,
   reply: FastifyReply,
@@ -47,17 +47,17 @@ export function passOn(
 
 export class LeaderProxy {
   readonly #options: HttpServerOptions;
-  readonly #passing: Forwarding;
-  #underWay = 0;
+  readonly #forwarding: Forwarding;
+  #inFlight = 0;
 
   constructor(options: HttpServerOptions, forwarding: Forwarding) {
     this.#options = options;
-    this.#passing = forwarding;
+    this.#forwarding = forwarding;
   }
 
-  mayTake({ id, request }: Pick<ProxiedRequest, "id" | "request">): boolean {
+  canProxy({ id, request }: Pick<ProxiedRequest, "id" | "request">): boolean {
     const isRequested = request.headers["holdfast-pass-on"] !== undefined;
-    return isRequested && routeOf(id).needs === "operate" && this.#underWay < proxiedMax;
+    return isRequested && routeOf(id).needs === "operate" && this.#inFlight < proxiedMax;
   }
 
   /**
@@ -65,20 +65,20 @@ export class LeaderProxy {
    * function to call if the client disconnects.
    */
   take(proxied: ProxiedRequest, done: (response: ProxiedResponse | undefined) => void): () => void {
-    this.#underWay++;
+    this.#inFlight++;
     let hasEnded = false;
     const end = (then: () => void): void => {
       if (hasEnded) return;
       hasEnded = true;
-      this.#underWay--;
+      this.#inFlight--;
       forwarder.end();
       then();
     };
     const lose = (): void => end(() => done(this.#lost(proxied)));
-    const forwarder = this.#passing.add({
+    const forwarder = this.#forwarding.add({
       who: callerOf(proxied),
       mustStay: true,
-      answer: (text) => end(() => done(parseResponse(text))),
+      send: (text) => end(() => done(parseResponse(text))),
       isReading: () => true,
       close: lose,
       cutOff: lose,
@@ -91,7 +91,8 @@ export class LeaderProxy {
   }
 
   #lost({ request }: ProxiedRequest): ProxiedResponse {
-    const detail = "The connection to the leader was lost mid-request, so the outcome is unknown. Retry the request.";
+    const detail =
+      "The connection to the leader was lost mid-request, so the outcome is unknown. Retry the request.";
     const body = problemBody({ code: "indeterminate", detail }, request.id, this.#options);
     return { status: body.status, body: JSON.stringify(body) };
   }
@@ -109,7 +110,7 @@ function callerOf({ address, request }: ProxiedRequest): ForwardedCaller {
 }
 
 function frameOf({ method, target, request }: ProxiedRequest): string {
-  const frame: FrameAsked = { n: 1, method, path: target, body: request.body as Record<string, unknown> };
+  const frame: RequestFrame = { n: 1, method, path: target, body: request.body as Record<string, unknown> };
   return JSON.stringify(frame);
 }
 

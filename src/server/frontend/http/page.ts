@@ -7,17 +7,17 @@ import { readdirSync, readFileSync } from "node:fs";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Caller } from "../../../api/access.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
-import { askHere } from "../handlers/local.ts";
+import { dispatchLocal } from "../handlers/local.ts";
 import { commonHeaders, notStarted } from "../handlers/render/problems.ts";
-import { refusalOf } from "../handlers/request/authorize.ts";
+import { routeRejectionOf } from "../handlers/request/authorize.ts";
 import { validateRequest } from "../handlers/request/validate.ts";
-import { later } from "../page/clock.ts";
-import { type Ask, loadPageData } from "../page/load.ts";
+import { advanceTimes } from "../page/clock.ts";
+import { type HttpGet, loadPageData } from "../page/load.ts";
 import { overview } from "../page/location.ts";
-import { type PageData, Refused } from "../page/model.ts";
+import { type PageData, PageLoadError } from "../page/model.ts";
 import { icon, style } from "../page/style.ts";
 import { htmlOf, part } from "../page/vdom.ts";
-import { pageOf, type Shown, titleOf } from "../page/view.ts";
+import { type PageState, pageOf, titleOf } from "../page/view.ts";
 
 interface PageFile {
   readonly type: string;
@@ -55,7 +55,7 @@ export function loadPage(): void {
 }
 
 /** Serves a static file. Returns false if it does not exist. */
-export function answerPageFile(
+export function servePageFile(
   { options }: HttpContext,
   name: string,
   request: FastifyRequest,
@@ -70,7 +70,7 @@ export function answerPageFile(
 /** Timeout for the data rendered into the document. The script refetches the data as soon as it loads. */
 const loadTimeoutMs = 1_000;
 
-export function answerPage(
+export function servePage(
   context: HttpContext,
   caller: Caller,
   request: FastifyRequest,
@@ -87,10 +87,8 @@ async function documentFor(context: HttpContext, caller: Caller, request: Fastif
   const { seen, refused } = await loadDataFor(context, caller, request);
   const needsToken = refused?.status === 401;
   const failure = refused === undefined || needsToken ? undefined : { title: refused.message, advice: [] };
-  const state: Shown = { seen, at: new Date().toISOString().replace(/\.\d+Z/, "Z"), trouble: failure };
-  const note = needsToken
-    ? "Viewing locks requires a token, and entering one requires JavaScript. "
-    : "";
+  const state: PageState = { seen, at: new Date().toISOString().replace(/\.\d+Z/, "Z"), failure };
+  const note = needsToken ? "Viewing locks requires a token, and entering one requires JavaScript. " : "";
   const head = part(
     "head",
     {},
@@ -115,21 +113,27 @@ async function loadDataFor(
   context: HttpContext,
   caller: Caller,
   { id }: FastifyRequest,
-): Promise<{ readonly seen?: PageData; readonly refused?: Refused }> {
+): Promise<{ readonly seen?: PageData; readonly refused?: PageLoadError }> {
   const { options, host } = context;
-  if (options.node() === undefined) return { refused: new Refused(503, notStarted(options, caller)) };
+  if (options.node() === undefined) return { refused: new PageLoadError(503, notStarted(options, caller)) };
   // Checked here rather than through a request, which would write an audit entry every time the page of a
   // secured cluster is opened.
-  const rejection = refusalOf(caller, { kind: "route", id: "get-cluster", param: "" });
-  if (rejection !== undefined) return { refused: new Refused(401, rejection.problem.detail) };
-  const get: Ask = (path) =>
+  const rejection = routeRejectionOf(caller, { kind: "route", id: "get-cluster", param: "" });
+  if (rejection !== undefined) return { refused: new PageLoadError(401, rejection.problem.detail) };
+  const get: HttpGet = (path) =>
     new Promise((resolve) => {
       const cancelTimer = host.after(loadTimeoutMs, () => {
         hangUp();
         resolve({ status: 503, body: { detail: "This node did not respond in time." } });
       });
-      const localRequest = { id, method: "GET", target: `/${path}`, identify: () => ({ caller }), validateRequest };
-      const hangUp = askHere(context, localRequest, (status, _headers, text) => {
+      const localRequest = {
+        id,
+        method: "GET",
+        target: `/${path}`,
+        identify: () => ({ caller }),
+        validateRequest,
+      };
+      const hangUp = dispatchLocal(context, localRequest, (status, _headers, text) => {
         cancelTimer();
         resolve({ status, body: JSON.parse(String(text)) });
       });
@@ -138,9 +142,9 @@ async function loadDataFor(
     const seen = await loadPageData(get, overview);
     const quietMs = options.node()?.status().quietMs ?? 0;
     const runsOut = seen.cluster.leader === undefined ? "nothing" : "all";
-    return { seen: { ...seen, found: later(seen.found, quietMs, runsOut) } };
+    return { seen: { ...seen, found: advanceTimes(seen.found, quietMs, runsOut) } };
   } catch (error) {
-    if (error instanceof Refused) return { refused: error };
+    if (error instanceof PageLoadError) return { refused: error };
     throw error;
   }
 }

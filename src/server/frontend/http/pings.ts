@@ -10,10 +10,10 @@ const portions = 50;
 
 export class Pings {
   readonly #sockets: ReadonlySet<WebSocket>;
-  readonly #barred: (socket: WebSocket) => string | undefined;
-  readonly #looking: NodeJS.Timeout;
+  readonly #closeReasonOf: (socket: WebSocket) => string | undefined;
+  readonly #timer: NodeJS.Timeout;
   /** Sockets that have sent a message since their last check. */
-  readonly #lively = new WeakSet<WebSocket>();
+  readonly #active = new WeakSet<WebSocket>();
   /** Sockets that have not acknowledged the last ping. */
   readonly #silent = new WeakSet<WebSocket>();
   #all: Iterator<WebSocket> | undefined;
@@ -21,7 +21,7 @@ export class Pings {
   #next: WebSocket | undefined;
   /** Ticks so far, and the tick at which each socket was last checked. */
   #portions = 0;
-  readonly #lookedAt = new WeakMap<WebSocket, number>();
+  readonly #checkedAt = new WeakMap<WebSocket, number>();
 
   /**
    * `closeReasonOf` returns a reason if a connection must be closed now, for example because its token was
@@ -33,34 +33,34 @@ export class Pings {
     closeReasonOf: (socket: WebSocket) => string | undefined,
   ) {
     this.#sockets = sockets;
-    this.#barred = closeReasonOf;
-    this.#looking = setInterval(() => this.#lookAtSome(), everyMs / portions).unref();
+    this.#closeReasonOf = closeReasonOf;
+    this.#timer = setInterval(() => this.#checkPortion(), everyMs / portions).unref();
   }
 
   /** Records that the client sent a message. */
-  heard(socket: WebSocket): void {
-    this.#lively.add(socket);
+  recordMessage(socket: WebSocket): void {
+    this.#active.add(socket);
   }
 
   /** Records that the client is still reading. */
-  reads(socket: WebSocket): void {
+  recordRead(socket: WebSocket): void {
     this.#silent.delete(socket);
   }
 
   stop(): void {
-    clearInterval(this.#looking);
+    clearInterval(this.#timer);
   }
 
-  #lookAtSome(): void {
+  #checkPortion(): void {
     this.#portions++;
     for (let left = Math.ceil(this.#sockets.size / portions); left > 0; left--) {
       if (this.#next === undefined || !this.#sockets.has(this.#next)) this.#next = this.#following();
       // With few sockets, a tick can reach a socket that is not due yet.
-      const checkedAt = this.#next && this.#lookedAt.get(this.#next);
+      const checkedAt = this.#next && this.#checkedAt.get(this.#next);
       if (this.#next === undefined || (checkedAt !== undefined && this.#portions < checkedAt + portions))
         return;
-      this.#lookedAt.set(this.#next, this.#portions);
-      this.#look(this.#next);
+      this.#checkedAt.set(this.#next, this.#portions);
+      this.#check(this.#next);
       this.#next = undefined;
     }
   }
@@ -74,10 +74,10 @@ export class Pings {
     return undefined;
   }
 
-  #look(socket: WebSocket): void {
-    const reason = this.#barred(socket);
+  #check(socket: WebSocket): void {
+    const reason = this.#closeReasonOf(socket);
     if (reason !== undefined) socket.close(1008, reason);
-    else if (this.#lively.delete(socket)) this.#silent.delete(socket);
+    else if (this.#active.delete(socket)) this.#silent.delete(socket);
     else if (this.#silent.has(socket)) socket.terminate();
     else {
       this.#silent.add(socket);

@@ -6,14 +6,14 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import { openApiDocument } from "../../../api/openapi.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { commonHeaders, jsonType } from "../handlers/render/problems.ts";
-import { refusalOf } from "../handlers/request/authorize.ts";
+import { routeRejectionOf } from "../handlers/request/authorize.ts";
 import { unreadyReasons } from "../handlers/routes/cluster.ts";
-import { identifyAnybody } from "../listener/authenticate.ts";
+import { identifyWithoutSlot } from "../listener/authenticate.ts";
 
 /** Serves the health checks for load balancers and supervisors. */
-export function answerHealth(
+export function serveHealth(
   context: HttpContext,
-  { id, isStranger: isForeign }: { readonly id: "livez" | "readyz"; readonly isStranger: boolean },
+  { id, isForeign }: { readonly id: "livez" | "readyz"; readonly isForeign: boolean },
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
@@ -31,15 +31,15 @@ export function answerHealth(
 }
 
 function mayMonitor({ options }: HttpContext, request: FastifyRequest): boolean {
-  const identified = identifyAnybody(options, request.raw);
+  const identified = identifyWithoutSlot(options, request.raw);
   const match = { kind: "route", id: "get-cluster", param: "" } as const;
-  return "caller" in identified && refusalOf(identified.caller, match) === undefined;
+  return "caller" in identified && routeRejectionOf(identified.caller, match) === undefined;
 }
 
 const noMetrics = { contentType: "text/plain; charset=utf-8", text: async () => "" };
 
 /** Serves the Prometheus metrics. Calls `failed` if collecting them fails. */
-export function answerMetrics(
+export function serveMetrics(
   { options }: HttpContext,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -54,7 +54,7 @@ export function answerMetrics(
 let openApi: string | undefined;
 
 /** Serves the OpenAPI document, which is built on the first request. */
-export function answerOpenApi(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
+export function serveOpenApi(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
   openApi ??= JSON.stringify(openApiDocument());
   reply.headers(commonHeaders(context.options, request.id)).type(jsonType).send(openApi);
 }

@@ -6,14 +6,14 @@ import { formatAddress } from "../../../base/host-port.ts";
 import { createContext } from "../handlers/context.ts";
 import type { HttpServer, HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../handlers/exchange.ts";
-import { runsWithoutBug } from "../handlers/render/problems.ts";
+import { runGuarded } from "../handlers/render/problems.ts";
 import { countWatchers } from "../handlers/watch/watchers.ts";
 import { type ListenerLimits, limitsFor } from "../listener/limits.ts";
 import { createListener, type Listener } from "../listener/listener.ts";
 import { createApp } from "./app.ts";
 import { heldBytes } from "./client-error.ts";
 import { ForwardedClients } from "./forwarded-clients.ts";
-import { type ForwardedAnswers, type ForwardedFrames, Forwarding } from "./forwarding.ts";
+import { type ForwardedFrames, type ForwardedResponses, Forwarding } from "./forwarding.ts";
 import { LeaderProxy } from "./leader-proxy.ts";
 import { type Sockets, serveSockets } from "./websockets.ts";
 
@@ -41,10 +41,10 @@ export async function createHttpServer(
   const parts = { newId: idsOf(context.host) };
   const { otherMembers } = options;
   const forwarding = otherMembers && {
-    on: new Forwarding(context, otherMembers),
-    from: new ForwardedClients(context, otherMembers, parts),
+    outbound: new Forwarding(context, otherMembers),
+    inbound: new ForwardedClients(context, otherMembers, parts),
   };
-  const app = createApp(context, forwarding && new LeaderProxy(options, forwarding.on));
+  const app = createApp(context, forwarding && new LeaderProxy(options, forwarding.outbound));
   await app.ready();
   const listener = createListener(app.server, options, limits, heldBytes);
   // Total header size is already limited. With a limit on the count, Node.js would silently drop the
@@ -52,7 +52,7 @@ export async function createHttpServer(
   app.server.maxHeadersCount = 0;
   // An unknown `Expect` value may be ignored (RFC 9110 §10.1.1), so the request is handled normally.
   app.server.on("checkExpectation", (request, response) => app.server.emit("request", request, response));
-  const sockets = serveSockets(app.server, context, { ...parts, passing: forwarding?.on });
+  const sockets = serveSockets(app.server, context, { ...parts, forwarding: forwarding?.outbound });
   await listen(listener.server, options.listen);
   return new RunningServer(context, app, { listener, sockets, forwarding });
 }
@@ -66,8 +66,8 @@ function idsOf(host: HttpHost): () => string {
 
 /** Both directions of client forwarding: to the leader, and from followers. */
 interface Forwarders {
-  readonly on: Forwarding;
-  readonly from: ForwardedClients;
+  readonly outbound: Forwarding;
+  readonly inbound: ForwardedClients;
 }
 
 /**
@@ -107,9 +107,9 @@ class RunningServer implements HttpServer {
   readonly port: number;
   readonly #context: HttpContext;
   readonly #app: FastifyInstance;
-  readonly #door: Listener;
+  readonly #listener: Listener;
   readonly #sockets: Sockets;
-  readonly #passing: Forwarders | undefined;
+  readonly #forwarding: Forwarders | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -119,35 +119,39 @@ class RunningServer implements HttpServer {
       listener,
       sockets,
       forwarding,
-    }: { readonly listener: Listener; readonly sockets: Sockets; readonly forwarding: Forwarders | undefined },
+    }: {
+      readonly listener: Listener;
+      readonly sockets: Sockets;
+      readonly forwarding: Forwarders | undefined;
+    },
   ) {
     this.#context = context;
     this.#app = app;
-    this.#passing = forwarding;
-    this.#door = listener;
+    this.#forwarding = forwarding;
+    this.#listener = listener;
     this.#sockets = sockets;
     this.port = (listener.server.address() as AddressInfo).port;
   }
 
   get connections(): number {
-    return this.#door.open;
+    return this.#listener.open;
   }
 
   get watchers(): number {
     return countWatchers(this.#context);
   }
 
-  hear(member: string, json: string): void {
-    runsWithoutBug(this.#context.options, "forwarded", () => {
-      const message = JSON.parse(json) as ForwardedFrames | ForwardedAnswers;
-      if ("frames" in message) this.#passing?.from.hear(member, message);
-      else this.#passing?.on.hear(member, message);
+  handlePeerMessage(member: string, json: string): void {
+    runGuarded(this.#context.options, "forwarded", () => {
+      const message = JSON.parse(json) as ForwardedFrames | ForwardedResponses;
+      if ("frames" in message) this.#forwarding?.inbound.handleMessage(member, message);
+      else this.#forwarding?.outbound.handleMessage(member, message);
     });
   }
 
-  cut(member: string): void {
-    this.#passing?.on.cut(member);
-    this.#passing?.from.cut(member);
+  handlePeerDisconnect(member: string): void {
+    this.#forwarding?.outbound.handlePeerDisconnect(member);
+    this.#forwarding?.inbound.handlePeerDisconnect(member);
   }
 
   close(): Promise<void> {
@@ -159,16 +163,16 @@ class RunningServer implements HttpServer {
   async #close(): Promise<void> {
     const { inFlight, limits } = this.#context;
     this.#context.isClosing = true;
-    const closed = new Promise<void>((resolve) => this.#door.close(resolve));
+    const closed = new Promise<void>((resolve) => this.#listener.close(resolve));
     for (const exchange of inFlight) if (!exchange.isWriting) exchange.sendShuttingDown();
     await this.#writesEnd(limits.closeGraceMs);
     for (const exchange of inFlight) exchange.sendShuttingDown();
     // Close the sockets after the responses, which are sent at the end of this event loop iteration.
     setImmediate(() => this.#sockets.close());
-    this.#passing?.on.close();
+    this.#forwarding?.outbound.close();
     await withTimeout(closed, limits.closeGraceMs / 2);
     this.#sockets.terminate();
-    this.#door.closeAll();
+    this.#listener.closeAll();
     await closed;
     await this.#app.close();
   }

@@ -7,25 +7,25 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { WebSocket } from "ws";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCaller, type FrameCarrier, Frames, isRenewal } from "../handlers/frames.ts";
-import { runsWithoutBug } from "../handlers/render/problems.ts";
+import { runGuarded } from "../handlers/render/problems.ts";
 import type { ConnectedClient, Forwarder, Forwarding } from "./forwarding.ts";
 import type { Pings } from "./pings.ts";
 
-export interface Opened {
+export interface OpenedSocket {
   readonly from: FrameCaller;
   readonly headers: IncomingHttpHeaders;
   readonly id: string;
   readonly pings: Pings;
-  readonly passing: Forwarding | undefined;
+  readonly forwarding: Forwarding | undefined;
 }
 
-export function serve(context: HttpContext, socket: WebSocket, opened: Opened): void {
-  const { from, id, pings, passing: forwarding } = opened;
+export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: OpenedSocket): void {
+  const { from, id, pings, forwarding } = opened;
   const { unreadBytes } = context.limits;
   // Backpressure: a client that does not read its responses stays paused until the ping check terminates its
   // connection.
   const written = (): void => {
-    pings.reads(socket);
+    pings.recordRead(socket);
     if (socket.isPaused && socket.bufferedAmount < unreadBytes) socket.resume();
   };
   const send = (text: string): void => {
@@ -37,7 +37,7 @@ export function serve(context: HttpContext, socket: WebSocket, opened: Opened): 
    * in turn.
    */
   const guard = (run: () => void): void => {
-    if (!runsWithoutBug(context.options, "connection", run)) socket.terminate();
+    if (!runGuarded(context.options, "connection", run)) socket.terminate();
   };
   const close = (code: number, reason: string): void => socket.close(code, reason);
   const carrier: FrameCarrier = {
@@ -52,7 +52,7 @@ export function serve(context: HttpContext, socket: WebSocket, opened: Opened): 
   let forwarder: Forwarder | undefined;
   const handleLocally = (text: string, isOverloaded = false): void => {
     frames ??= new Frames(context, carrier, id, from);
-    frames.take(text, isOverloaded);
+    frames.handleFrame(text, isOverloaded);
   };
   const client: ConnectedClient = {
     get who() {
@@ -63,7 +63,7 @@ export function serve(context: HttpContext, socket: WebSocket, opened: Opened): 
       };
       return { address: from.address, headers };
     },
-    answer: send,
+    send,
     isReading: () => socket.bufferedAmount < unreadBytes,
     close,
     pause: () => socket.pause(),
@@ -85,14 +85,14 @@ export function serve(context: HttpContext, socket: WebSocket, opened: Opened): 
     else forwarder.take(text);
   };
   if (isNotLeader()) forwarder = forwarding?.add(client);
-  socket.on("pong", () => pings.reads(socket));
+  socket.on("pong", () => pings.recordRead(socket));
   socket.on("message", (bytes, isBinary) => {
-    pings.heard(socket);
+    pings.recordMessage(socket);
     if (isBinary) return socket.close(1003, "only text frames are supported");
     const text = bytes.toString();
     context.inbox.take(isRenewal(text), {
       handle: () => guard(() => take(text)),
-      refuse: () => guard(() => handleLocally(text, true)),
+      reject: () => guard(() => handleLocally(text, true)),
     });
   });
   socket.on("close", () => {

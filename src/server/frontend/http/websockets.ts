@@ -12,10 +12,10 @@ import type { HttpContext } from "../handlers/exchange.ts";
 import type { FrameCaller } from "../handlers/frames.ts";
 import { type Identified, identifyCaller } from "../listener/authenticate.ts";
 import { isConnecting } from "./app.ts";
-import { afterAnswers } from "./client-error.ts";
+import { afterPendingResponses } from "./client-error.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { Pings } from "./pings.ts";
-import { serve } from "./websocket-client.ts";
+import { serveWebSocket } from "./websocket-client.ts";
 
 export interface Sockets {
   /** Starts a graceful close of all connections. */
@@ -32,7 +32,7 @@ const frameBytesMin = 65_536;
 
 export interface SocketsParts {
   /** If undefined, clients can connect only to the leader. */
-  readonly passing: Forwarding | undefined;
+  readonly forwarding: Forwarding | undefined;
   /** Generates a connection ID, which prefixes the connection's request IDs. */
   readonly newId: () => string;
 }
@@ -41,7 +41,7 @@ export interface SocketsParts {
 export function serveSockets(
   server: Server,
   context: HttpContext,
-  { passing: forwarding, newId }: SocketsParts,
+  { forwarding, newId }: SocketsParts,
 ): Sockets {
   const sockets = new WebSocketServer({
     noServer: true,
@@ -62,17 +62,17 @@ export function serveSockets(
         },
       };
       callers.set(opened, from);
-      serve(contextFor(context, socket), opened, {
+      serveWebSocket(contextFor(context, socket), opened, {
         from,
         headers: request.headers,
         id: newId(),
         pings,
-        passing: forwarding,
+        forwarding,
       });
     });
   };
   server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
-    afterAnswers(socket as Socket, () => upgrade(request, socket as Socket, head)),
+    afterPendingResponses(socket as Socket, () => upgrade(request, socket as Socket, head)),
   );
   const pings = new Pings(sockets.clients, context.limits.pingMs, (socket) => {
     const identified = callers.get(socket)?.identify();
@@ -81,7 +81,8 @@ export function serveSockets(
   return {
     close() {
       pings.stop();
-      for (const socket of sockets.clients) socket.close(1001, "this node is shutting down; connect to another node");
+      for (const socket of sockets.clients)
+        socket.close(1001, "this node is shutting down; connect to another node");
     },
     terminate() {
       for (const socket of sockets.clients) socket.terminate();

@@ -5,7 +5,14 @@
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import { TLSSocket } from "node:tls";
-import { allNames, type Caller, firstToken, type Grant, hasRole, type Role } from "../../../api/access.ts";
+import {
+  type AccessRole,
+  allNames,
+  type Caller,
+  firstToken,
+  hasRole,
+  type RoleGrant,
+} from "../../../api/access.ts";
 import type { ErrorCode } from "../../../api/errors.ts";
 import { isToken, tokenIdOf } from "../../../api/tokens.ts";
 import { realmOf, type Token } from "../../../core/locks/records.ts";
@@ -18,7 +25,7 @@ export interface AccessOptions {
   /** Hex-encoded SHA-256 hash of the first token, or undefined if there is none. */
   readonly adminHash: () => string | undefined;
   /** The role of a caller without a token. */
-  readonly anonymous: () => Role;
+  readonly anonymous: () => AccessRole;
 }
 
 export interface GateOptions {
@@ -31,14 +38,14 @@ export interface GateOptions {
 }
 
 /** The reason why a caller is denied access. */
-export interface Denial {
+export interface AccessDenial {
   readonly code: Extract<ErrorCode, "bad-request" | "forbidden" | "tls-required" | "unauthenticated">;
   /** A human-readable message that says what happened and what to do. */
   readonly detail: string;
-  readonly facts?: Readonly<Record<string, unknown>>;
+  readonly fields?: Readonly<Record<string, unknown>>;
 }
 
-export type Identified = { readonly caller: Caller } | { readonly problem: Denial };
+export type Identified = { readonly caller: Caller } | { readonly problem: AccessDenial };
 
 /**
  * The parts of a request that identify its sender. A Redis client's password is passed as the
@@ -65,7 +72,7 @@ export class VouchedFor {
 /** With access control disabled, every caller is an admin. */
 const unrestricted: Caller = { grants: [{ role: "admin", names: allNames }] };
 
-const tlsRequired: Denial = {
+const tlsRequired: AccessDenial = {
   code: "tls-required",
   detail: "This port requires TLS. Use https:// instead of http://.",
 };
@@ -75,7 +82,7 @@ export function isSecure(socket: object): boolean {
 }
 
 /** Returns true if the connection is unencrypted and this node now requires TLS. */
-export function isBarred({ tls }: Pick<GateOptions, "tls">, socket: object): boolean {
+export function violatesTlsPolicy({ tls }: Pick<GateOptions, "tls">, socket: object): boolean {
   return tls !== undefined && !isSecure(socket) && !tls.isPlainAllowed();
 }
 
@@ -101,7 +108,7 @@ export function identifyCaller(options: GateOptions, sender: Sender): Identified
 }
 
 /** Like `identifyCaller`, for a request that needs no role. Never takes a connection slot. */
-export function identifyAnybody(options: GateOptions, sender: Sender): Identified {
+export function identifyWithoutSlot(options: GateOptions, sender: Sender): Identified {
   noteRequestOf(sender.socket, false);
   return identifyCached(options, sender);
 }
@@ -111,7 +118,7 @@ export function identifyAnybody(options: GateOptions, sender: Sender): Identifie
  * permissions have changed.
  */
 function identifyCached(options: GateOptions, { headers, socket }: Sender): Identified {
-  if (isBarred(options, socket)) return { problem: tlsRequired };
+  if (violatesTlsPolicy(options, socket)) return { problem: tlsRequired };
   const access = options.access?.();
   if (access === undefined) return { caller: unrestricted };
   const node = options.node();
@@ -159,7 +166,10 @@ function identify(
     return { caller: { ...callerWith(found, id), ...(isUnsure && { isUnsure }) }, untilWallMs };
   // Verify the checksum last, because a known token does not need it.
   if (!isToken(token))
-    return unauthenticated("malformed", "The token is malformed. A token is 52 characters long and starts with hft_.");
+    return unauthenticated(
+      "malformed",
+      "The token is malformed. A token is 52 characters long and starts with hft_.",
+    );
   return { caller: { grants: [], id, isUnsure: true } };
 }
 
@@ -177,8 +187,8 @@ function tokenIn(headers: Sender["headers"]): string | undefined {
   return bearer !== undefined && own !== undefined && bearer !== own ? "" : (own ?? bearer);
 }
 
-export function grantsOf({ grants }: Token): readonly Grant[] {
-  return grants.map(([names, role]) => ({ names, role: role as Role }));
+export function grantsOf({ grants }: Token): readonly RoleGrant[] {
+  return grants.map(([names, role]) => ({ names, role: role as AccessRole }));
 }
 
 /** A token, and the time until which a particular secret of it is accepted. */
@@ -206,13 +216,13 @@ function tokenWith(node: HoldfastNode, hash: string): KnownSecret | undefined {
   return found.get(hash);
 }
 
-function unauthenticated(reason: string, detail: string): { readonly problem: Denial } {
-  return { problem: { code: "unauthenticated", detail, facts: { reason } } };
+function unauthenticated(reason: string, detail: string): { readonly problem: AccessDenial } {
+  return { problem: { code: "unauthenticated", detail, fields: { reason } } };
 }
 
-export const unknownToken: Denial = unauthenticated("unknown", "The token is not recognized.").problem;
+export const unknownToken: AccessDenial = unauthenticated("unknown", "The token is not recognized.").problem;
 
-export const expiredToken: Denial = unauthenticated(
+export const expiredToken: AccessDenial = unauthenticated(
   "expired",
   "The token has expired. It can still release its locks, but cannot acquire new ones.",
 ).problem;
@@ -225,12 +235,16 @@ export function hasExpired({ expiresWallMs }: Caller): boolean {
  * Returns a denial unless the caller has the role: for `name`, for all names if `name` is `*`, or for at
  * least one name if `name` is undefined.
  */
-export function lackOf(caller: Caller, role: Role, name: string | undefined): Denial | undefined {
+export function accessDenialOf(
+  caller: Caller,
+  role: AccessRole,
+  name: string | undefined,
+): AccessDenial | undefined {
   if (hasRole(caller, role, name)) return undefined;
   const needs = name === undefined ? { role } : { role, names: name };
   const what = name === undefined ? `the ${role} role` : `the ${role} role for ${name}`;
   if (caller.name !== undefined)
-    return { code: "forbidden", detail: `Token "${caller.name}" lacks ${what}.`, facts: { needs } };
+    return { code: "forbidden", detail: `Token "${caller.name}" lacks ${what}.`, fields: { needs } };
   const detail = `This request requires ${what}. Send a token in the Authorization (Bearer) or Holdfast-Token header.`;
-  return { code: "unauthenticated", detail, facts: { reason: "missing", needs } };
+  return { code: "unauthenticated", detail, fields: { reason: "missing", needs } };
 }

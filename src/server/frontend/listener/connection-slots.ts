@@ -16,7 +16,7 @@ export interface AcceptedConnection {
   /** The socket's `bytesRead` at its last recorded activity. */
   bytesRead: number;
   /** True if the connection needed a slot and none was available. */
-  isRefused: boolean;
+  wasDenied: boolean;
 }
 
 /** Connections by socket. A TLS connection is registered under both its TCP and its TLS socket. */
@@ -26,13 +26,13 @@ const bySocket = new WeakMap<object, AcceptedConnection>();
 export function noteRequestOf(socket: object, hasRight: boolean): void {
   const connection = bySocket.get(socket);
   if (connection === undefined) return;
-  if (hasRight) connection.isRefused = !connection.slots.take(connection);
-  else connection.slots.noteLife(connection);
+  if (hasRight) connection.wasDenied = !connection.slots.take(connection);
+  else connection.slots.recordActivity(connection);
 }
 
 /** Returns true if the client was denied a slot. It gets one error response that says so. */
-export function hasNoRoom(socket: object): boolean {
-  return bySocket.get(socket)?.isRefused === true;
+export function wasDeniedSlot(socket: object): boolean {
+  return bySocket.get(socket)?.wasDenied === true;
 }
 
 export class ConnectionSlots {
@@ -55,7 +55,7 @@ export class ConnectionSlots {
     return this.#taken.size + this.#unauthenticated.size;
   }
 
-  get areTaken(): boolean {
+  get isFull(): boolean {
     return this.#taken.size >= this.#max;
   }
 
@@ -66,7 +66,7 @@ export class ConnectionSlots {
       this.#unauthenticated.delete(idle);
       idle.socket.destroy();
     }
-    const connection: AcceptedConnection = { socket, slots: this, bytesRead: 0, isRefused: false };
+    const connection: AcceptedConnection = { socket, slots: this, bytesRead: 0, wasDenied: false };
     bySocket.set(socket, connection);
     this.#unauthenticated.add(connection);
     socket.once("close", () => {
@@ -79,12 +79,12 @@ export class ConnectionSlots {
   /** Assigns a slot. Returns false if none is left or the connection has been evicted. */
   take(connection: AcceptedConnection): boolean {
     if (this.#taken.has(connection)) return true;
-    if (this.areTaken || !this.#unauthenticated.delete(connection)) return false;
+    if (this.isFull || !this.#unauthenticated.delete(connection)) return false;
     this.#taken.add(connection);
     return true;
   }
 
-  noteLife(connection: AcceptedConnection): void {
+  recordActivity(connection: AcceptedConnection): void {
     const { bytesRead } = connection.socket;
     if (bytesRead === connection.bytesRead || !this.#unauthenticated.delete(connection)) return;
     connection.bytesRead = bytesRead;
@@ -93,7 +93,7 @@ export class ConnectionSlots {
 
   beginHandshake(connection: AcceptedConnection): void {
     const ends = endsOf(connection.socket);
-    this.noteLife(connection);
+    this.recordActivity(connection);
     this.#handshakes.set(ends, connection);
     connection.socket.once("close", () => {
       if (this.#handshakes.get(ends) === connection) this.#handshakes.delete(ends);
@@ -107,7 +107,7 @@ export class ConnectionSlots {
     this.#handshakes.delete(ends);
     if (connection === undefined) return undefined;
     bySocket.set(secured, connection);
-    this.noteLife(connection);
+    this.recordActivity(connection);
     return connection;
   }
 }

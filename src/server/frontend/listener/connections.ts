@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 import type { PortTls } from "../../certs/reloader.ts";
-import { isBarred } from "./authenticate.ts";
+import { violatesTlsPolicy } from "./authenticate.ts";
 import type { ListenerLimits } from "./limits.ts";
 import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
@@ -25,7 +25,7 @@ export class Connections {
   readonly #tls: PortTls | undefined;
   readonly #limits: ListenerLimits;
   readonly #open = new Set<Connection>();
-  #looking: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(tls: PortTls | undefined, limits: ListenerLimits) {
     this.#tls = tls;
@@ -34,36 +34,36 @@ export class Connections {
 
   /** Tracks a connection. `activity` reports its current state. */
   add(socket: Socket, { isHttp }: { readonly isHttp: boolean }, activity: () => Activity): void {
-    const barred = isHttp ? undefined : () => isBarred({ tls: this.#tls }, socket);
+    const barred = isHttp ? undefined : () => violatesTlsPolicy({ tls: this.#tls }, socket);
     const connection = { socket, timeout: new ProgressTimeout(this.#limits), activity, isBarred: barred };
     this.#open.add(connection);
-    if (this.#looking === undefined) this.#lookAfter(checkEveryMs);
+    if (this.#timer === undefined) this.#checkAfter(checkEveryMs);
     socket.once("close", () => this.#open.delete(connection));
   }
 
   closeAll(): void {
-    clearTimeout(this.#looking);
+    clearTimeout(this.#timer);
     for (const { socket } of this.#open) socket.destroy();
   }
 
-  #lookAfter(ms: number): void {
-    this.#looking = setTimeout(() => {
-      this.#looking = undefined;
+  #checkAfter(ms: number): void {
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
       // Stop the timer, so that an idle node does not wake up needlessly.
       if (this.#open.size === 0) return;
       const begunMs = performance.now();
-      this.#look(begunMs);
+      this.#check(begunMs);
       const pauseMs = (performance.now() - begunMs) / checkTimeShare;
-      this.#lookAfter(Math.min(Math.max(checkEveryMs, pauseMs), checkEveryMsMax));
+      this.#checkAfter(Math.min(Math.max(checkEveryMs, pauseMs), checkEveryMsMax));
     }, ms).unref();
   }
 
-  #look(nowMs: number): void {
+  #check(nowMs: number): void {
     const sizes: { readonly bytes: number; readonly socket: Socket }[] = [];
     let keptBytes = 0;
     for (const { socket, timeout, activity, isBarred: barred } of this.#open) {
       const now = activity();
-      if (timeout.isOver(now, nowMs) || barred?.()) socket.destroy();
+      if (timeout.hasExpired(now, nowMs) || barred?.()) socket.destroy();
       const bytes = socket.writableLength + now.keptBytes;
       keptBytes += bytes;
       if (bytes > 0) sizes.push({ bytes, socket });

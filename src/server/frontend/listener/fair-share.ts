@@ -31,7 +31,7 @@ export class FairShare {
     return true;
   }
 
-  giveBack(caller: string, amount = 1): void {
+  release(caller: string, amount = 1): void {
     const own = this.#taken.get(caller) ?? 0;
     if (own > amount) this.#taken.set(caller, own - amount);
     else this.#taken.delete(caller);

@@ -18,12 +18,12 @@ export class Handshakes {
   /** Calls `begin` in a later event loop iteration, unless the socket has closed by then. */
   add(socket: Socket, begin: () => void): void {
     socket.on("error", ignore);
-    if (this.#waiting.push({ socket, begin }) === 1) setImmediate(() => this.#goOn());
+    if (this.#waiting.push({ socket, begin }) === 1) setImmediate(() => this.#startNext());
   }
 
-  #goOn(): void {
+  #startNext(): void {
     const next = this.#waiting.splice(0, handshakesPerIteration);
-    if (this.#waiting.length > 0) setImmediate(() => this.#goOn());
+    if (this.#waiting.length > 0) setImmediate(() => this.#startNext());
     for (const { socket, begin } of next) {
       socket.off("error", ignore);
       if (!socket.destroyed) begin();

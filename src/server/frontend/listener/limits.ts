@@ -41,14 +41,14 @@ export interface ListenerLimits {
    * Maximum number of pending requests per WebSocket (`GET /v1/connect`), where each waiting claim is a
    * pending request.
    */
-  readonly framesUnanswered: number;
+  readonly pendingFrames: number;
   /** Unread response bytes at which the node stops reading from a WebSocket. */
   readonly unreadBytes: number;
   /**
    * Unread response bytes at which a connection of any protocol gets short errors instead of responses.
    * Invariant: > `unreadBytes`.
    */
-  readonly answersBytes: number;
+  readonly responseBytes: number;
   /**
    * WebSocket ping interval. The connection is closed if the previous ping was not acknowledged. Invariant: <
    * 60,000, after which many proxies close an idle connection.
@@ -76,9 +76,9 @@ export const defaultLimits: ListenerLimits = {
   headerBytes: 8_192,
   urlCharacters: 4_096,
   requestsPerConnection: 64,
-  framesUnanswered: 10_000,
+  pendingFrames: 10_000,
   unreadBytes: 1 << 20,
-  answersBytes: 1 << 24,
+  responseBytes: 1 << 24,
   pingMs: 25_000,
   keptBytes: 1 << 28,
   requests: 1 << 17,
@@ -94,11 +94,11 @@ const responseBytesMin = 1 << 22;
 /** Returns the limits scaled down for a small heap. The defaults assume 4 GB. */
 export function limitsFor(heapBytes = getHeapStatistics().heap_size_limit): ListenerLimits {
   const share = Math.min(1, heapBytes / 2 ** 32);
-  const { keptBytes, requests, answersBytes: responseBytes } = defaultLimits;
+  const { keptBytes, requests, responseBytes } = defaultLimits;
   return {
     ...defaultLimits,
     keptBytes: share * keptBytes,
     requests: share * requests,
-    answersBytes: Math.max(responseBytesMin, share * responseBytes),
+    responseBytes: Math.max(responseBytesMin, share * responseBytes),
   };
 }

@@ -11,7 +11,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createSecureServer, type SecureContextOptions } from "node:tls";
 import type { NodeCertificates } from "../../certs/folder.ts";
 import type { PortTls } from "../../certs/reloader.ts";
-import { tlsHandshake, whenSpoken } from "../../certs/sniff-protocol.ts";
+import { peekFirstBytes, tlsHandshake } from "../../certs/sniff-protocol.ts";
 import { isSecure } from "./authenticate.ts";
 import { type AcceptedConnection, ConnectionSlots } from "./connection-slots.ts";
 import { Connections } from "./connections.ts";
@@ -22,7 +22,7 @@ import type { Activity } from "./timeouts.ts";
 /** A protocol other than HTTP on the same port. */
 export interface OtherProtocol {
   /** The reply sent when the node has reached its connection limit. */
-  readonly noRoom: string;
+  readonly connectionLimitReply: string;
   /** Returns true if a connection's first bytes belong to this protocol. */
   takes(firstBytes: Buffer): boolean;
   /**
@@ -84,12 +84,12 @@ export function createListener(
   const serve = (socket: Socket, accepted: AcceptedConnection | undefined): void => {
     silent.add(socket);
     socket.on("close", () => silent.delete(socket));
-    whenSpoken(socket, limits.silentMs, (firstBytes) => {
+    peekFirstBytes(socket, limits.silentMs, (firstBytes) => {
       silent.delete(socket);
       const isHandshake = firstBytes[0] === tlsHandshake && !isSecure(socket);
       if (!isHandshake && others?.takes(firstBytes)) {
-        if (slots.areTaken) {
-          socket.on("error", () => undefined).write(others.noRoom);
+        if (slots.isFull) {
+          socket.on("error", () => undefined).write(others.connectionLimitReply);
           return socket.destroySoon();
         }
         const activity = others.serve(socket);

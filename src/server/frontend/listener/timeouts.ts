@@ -44,7 +44,7 @@ export class ProgressTimeout {
   }
 
   /** Returns true if the connection has timed out and must be closed. */
-  isOver(activity: Activity, nowMs: number): boolean {
+  hasExpired(activity: Activity, nowMs: number): boolean {
     if (activity.kind !== this.#last?.kind || activity.progress !== this.#last.progress)
       this.#sinceMs = nowMs;
     this.#last = activity;

@@ -13,7 +13,7 @@ const left: ReadonlySet<string> = new Set(["expiresInMs", "availableInMs", "wait
  */
 export type RunsOut = "all" | "no leases" | "nothing";
 
-export function later<T>(value: T, ms: number, runsOut: RunsOut): T {
+export function advanceTimes<T>(value: T, ms: number, runsOut: RunsOut): T {
   const change = (inner: unknown, name?: string): unknown => {
     // Durations in past changes are fixed.
     if (name === "changes") return inner;

@@ -1,17 +1,17 @@
 /** Reusable components of the status page. Pure. */
 import type { BlockerView, ResourceView, SessionView, WireMetadata } from "../../../api/types.ts";
-import { counted, duration, foreign, number } from "./format.ts";
-import type { Health } from "./health.ts";
+import { counted, duration, number, untrustedText } from "./format.ts";
+import type { ClusterHealth } from "./health.ts";
 import { hashOf } from "./location.ts";
 import type { NamedView } from "./model.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
-export interface Trouble {
+export interface BannerContent {
   readonly title: string;
   readonly advice: readonly string[];
 }
 
-export function banner(level: Health["level"], { title, advice }: Trouble): Tree {
+export function banner(level: ClusterHealth["level"], { title, advice }: BannerContent): Tree {
   const lines = advice.map((line) => part("p", {}, line));
   return part("div", { class: `banner ${level}` }, part("strong", {}, title), lines);
 }
@@ -37,7 +37,7 @@ export function stateOf(item: NamedView): Child {
   if (state === "free" && queueLength > 0)
     return "reserved for the first waiter, which also needs other resources";
   if (state === "delayed" && delayedBy !== undefined && !isAfterLoss(item)) {
-    const holder = foreign(delayedBy.label || delayedBy.sessionRef);
+    const holder = untrustedText(delayedBy.label || delayedBy.sessionRef);
     return [`available in ${duration(availableInMs)}: minimum hold time set by `, holder, " (--at-least)"];
   }
   if (state === "delayed")
@@ -61,7 +61,7 @@ export function manyHolders({ holders }: NamedView): string | undefined {
  * Returns true if a renewal is overdue. Clients renew after a third of the TTL, and are overdue after half of
  * it.
  */
-export function isSilent({ ttlMs, expiresInMs }: SessionView): boolean {
+export function isRenewalOverdue({ ttlMs, expiresInMs }: SessionView): boolean {
   return expiresInMs < ttlMs / 2;
 }
 
@@ -72,7 +72,10 @@ export function isSilent({ ttlMs, expiresInMs }: SessionView): boolean {
 export function leaseOf(session: SessionView, hasLeader: boolean): readonly [left: string, of: string] {
   const { ttlMs, expiresInMs } = session;
   if (!hasLeader) return ["–", `of ${duration(ttlMs)}, cannot be renewed without a leader`];
-  return [duration(expiresInMs), `of ${duration(ttlMs)}${isSilent(session) ? ", renewal overdue" : ""}`];
+  return [
+    duration(expiresInMs),
+    `of ${duration(ttlMs)}${isRenewalOverdue(session) ? ", renewal overdue" : ""}`,
+  ];
 }
 
 export function resourceLink(resource: ResourceView): Child {
@@ -82,32 +85,32 @@ export function resourceLink(resource: ResourceView): Child {
 }
 
 export function nameLink(kind: "lock" | "semaphore", name: string): Tree {
-  return part("a", { href: hashOf({ kind, name }), class: "name" }, foreign(name));
+  return part("a", { href: hashOf({ kind, name }), class: "name" }, untrustedText(name));
 }
 
 /** Renders a link to a session, with its label for readers and its ref for use in commands. */
-export function whoOf({ label, sessionRef }: Pick<BlockerView, "sessionRef" | "label">): Child {
+export function sessionLink({ label, sessionRef }: Pick<BlockerView, "sessionRef" | "label">): Child {
   const attributes = { href: hashOf({ kind: "session", ref: sessionRef }), class: "who" };
   if (label === "") return part("a", attributes, `session ${sessionRef}`);
-  return [part("a", attributes, foreign(label)), " ", part("span", { class: "ref" }, sessionRef)];
+  return [part("a", attributes, untrustedText(label)), " ", part("span", { class: "ref" }, sessionRef)];
 }
 
 /** Renders the heading of a detail page. The script focuses it after navigation. */
 export function heading(text: string): Tree {
   const size = text.length > longName ? "long" : undefined;
-  return part("h1", { id: "top", tabindex: "-1", class: size }, foreign(text));
+  return part("h1", { id: "top", tabindex: "-1", class: size }, untrustedText(text));
 }
 
 /** Longer headings use a smaller font. */
 const longName = 60;
 
 export function ownerOf({ owner }: { readonly owner?: string }): Child {
-  return owner === undefined ? undefined : ["owner ", foreign(owner)];
+  return owner === undefined ? undefined : ["owner ", untrustedText(owner)];
 }
 
 export function metadataOf(metadata: WireMetadata): Child {
   return Object.entries(metadata).map(([name, value]) =>
-    part("span", { class: "pair" }, foreign(`${name}=${value}`), " "),
+    part("span", { class: "pair" }, untrustedText(`${name}=${value}`), " "),
   );
 }
 
@@ -117,14 +120,14 @@ export function under(...children: readonly Child[]): Child {
   return line.children.length === 0 ? undefined : line;
 }
 
-export interface Row {
+export interface PageRow {
   /** Identifies the row's item, so that the row is moved rather than recreated when the order changes. */
   readonly key: string;
   readonly isBad?: boolean;
   readonly cells: readonly Child[];
 }
 
-export function table(title: string, head: readonly string[], rows: readonly Row[], none = ""): Tree {
+export function table(title: string, head: readonly string[], rows: readonly PageRow[], none = ""): Tree {
   return part(
     "section",
     {},

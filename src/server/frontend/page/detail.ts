@@ -1,5 +1,11 @@
 /** Detail pages for a single lock, semaphore or session. Pure. */
-import type { BlockerView, HolderView, PermitHolderView, SessionView, ToldView } from "../../../api/types.ts";
+import type {
+  BlockerView,
+  FeedEventView,
+  HolderView,
+  PermitHolderView,
+  SessionView,
+} from "../../../api/types.ts";
 import {
   heading,
   leaseOf,
@@ -7,14 +13,14 @@ import {
   metadataOf,
   nameLink,
   ownerOf,
-  type Row,
+  type PageRow,
   resourceLink,
+  sessionLink,
   stateOf,
   table,
   under,
-  whoOf,
 } from "./components.ts";
-import { counted, duration, foreign, number } from "./format.ts";
+import { counted, duration, number, untrustedText } from "./format.ts";
 import { itemName, type NamedView } from "./model.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
@@ -22,7 +28,7 @@ import { type Child, part, type Tree } from "./vdom.ts";
  * Renders a lock or semaphore. `revokeStatus` is the result of the last revoke attempt, or undefined if the
  * caller may not revoke.
  */
-export function namePage(item: NamedView, changes?: readonly ToldView[], revokeStatus?: string): Child {
+export function namePage(item: NamedView, changes?: readonly FeedEventView[], revokeStatus?: string): Child {
   const { holders, queue = [], queueLength } = item;
   const [first] = holders;
   const many = manyHolders(item);
@@ -36,7 +42,7 @@ export function namePage(item: NamedView, changes?: readonly ToldView[], revokeS
       `, ${queueLength === 0 ? "no waiters" : `${number(queueLength)} waiting`}`,
     ),
     "note" in item && item.note !== undefined
-      ? part("p", {}, "Note for the next holder: ", foreign(item.note))
+      ? part("p", {}, "Note for the next holder: ", untrustedText(item.note))
       : undefined,
     waits
       ? part(
@@ -61,7 +67,7 @@ export function namePage(item: NamedView, changes?: readonly ToldView[], revokeS
         queue.map((waiting, at) => ({
           key: waiting.claimId,
           cells: [
-            [`${at + 1}. `, whoOf(waiting), under(ownerOf(waiting))],
+            [`${at + 1}. `, sessionLink(waiting), under(ownerOf(waiting))],
             duration(waiting.waitedMs),
             "mode" in waiting ? waiting.mode : counted(waiting.permits, "permit"),
           ],
@@ -93,7 +99,7 @@ function revokeForm(holder: HolderView, revokeStatus: string): Tree {
   return part(
     "form",
     { id: "revoke", class: "panel", "data-claim": holder.claimId },
-    part("label", { for: "reason" }, "Revoke from ", whoOf(holder), " in five minutes. Reason:"),
+    part("label", { for: "reason" }, "Revoke from ", sessionLink(holder), " in five minutes. Reason:"),
     part(
       "div",
       { class: "line" },
@@ -122,23 +128,27 @@ function advice(text: string, command: string): Tree {
     { class: "panel" },
     part("h2", {}, "If the holder is stuck"),
     part("p", {}, text),
-    part("pre", {}, foreign(command)),
+    part("pre", {}, untrustedText(command)),
   );
 }
 
-function changeRow(change: ToldView): Row {
+function changeRow(change: FeedEventView): PageRow {
   const { claimId, revision, state, at } = change;
   const note = change.state === "revoked" ? change.revoke.reason : change.note;
   return {
     key: `${claimId} ${revision} ${state}`,
     cells: [
-      [whoOf(change), ` ${describeChange(change)}`, note === undefined ? undefined : under(foreign(note))],
+      [
+        sessionLink(change),
+        ` ${describeChange(change)}`,
+        note === undefined ? undefined : under(untrustedText(note)),
+      ],
       `${at.slice(0, 10)} ${at.slice(11, 19)}`,
     ],
   };
 }
 
-function describeChange(change: ToldView): string {
+function describeChange(change: FeedEventView): string {
   if (change.state === "noted") return change.note === "" ? "removed the note" : "wrote the note";
   if (change.state === "revoked") return `must release within ${duration(change.revoke.leftMs)}`;
   return change.state === "held"
@@ -148,15 +158,15 @@ function describeChange(change: ToldView): string {
       : `ended: ${change.reason}`;
 }
 
-function holderRow(holder: HolderView): Row {
+function holderRow(holder: HolderView): PageRow {
   const { claimId, heldMs, fence, metadata, metadataOmitted = false, revoke } = holder;
   const notes = metadataOmitted ? "metadata too long to show" : metadataOf(metadata);
   return {
     key: claimId,
     cells: [
       [
-        whoOf(holder),
-        revoke && under(`will be revoked in ${duration(revoke.leftMs)}: `, foreign(revoke.reason)),
+        sessionLink(holder),
+        revoke && under(`will be revoked in ${duration(revoke.leftMs)}: `, untrustedText(revoke.reason)),
         under(ownerOf(holder)),
         under(notes),
         under(`fencing token ${fence}`),
@@ -177,14 +187,14 @@ function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "heldMs" | "
     return part(
       "li",
       {},
-      whoOf(one),
+      sessionLink(one),
       heldMs === undefined ? " is ahead in the queue" : " is not blocked: check this holder",
     );
   const { lock, semaphore = "", waitedMs, blockedBy, availableInMs } = waitsFor;
   return part(
     "li",
     {},
-    whoOf(one),
+    sessionLink(one),
     ` has waited ${duration(waitedMs)} for `,
     lock === undefined ? nameLink("semaphore", semaphore) : nameLink("lock", lock),
     availableInMs === undefined ? undefined : `, which becomes available in ${duration(availableInMs)}`,

@@ -42,7 +42,7 @@ const invisible = /[\p{Cc}\p{Cs}\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u206
 /**
  * Renders an untrusted string. Isolates its text direction, and shows invisible characters as code points.
  */
-export function foreign(text: string): Child {
+export function untrustedText(text: string): Child {
   const pieces = text
     .split(new RegExp(`(${invisible.source})`, "u"))
     .map((piece) => (invisible.test(piece) ? part("span", { class: "unseen" }, codeOf(piece)) : piece));

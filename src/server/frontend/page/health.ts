@@ -2,14 +2,14 @@
 import type { ClusterView, MemberView } from "../../../api/types.ts";
 import { listed } from "./format.ts";
 
-export interface Health {
+export interface ClusterHealth {
   /** `bad`: no locks can be granted. `weak`: degraded, but locks are being granted or will be shortly. */
   readonly level: "good" | "weak" | "bad";
   readonly title: string;
   readonly advice: readonly string[];
 }
 
-export function healthOf({ node, leader, members, configuration }: ClusterView): Health {
+export function healthOf({ node, leader, members, configuration }: ClusterView): ClusterHealth {
   const { quorum, phase } = configuration;
   const isJoint = phase === "joint";
   const all = members.filter(({ role }) => role !== "learner");
@@ -42,7 +42,8 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
         `If this persists, check /readyz on ${node} and the members' logs.`,
       ],
     };
-  if (unreachable.length === 0) return { level: "good", title: healthyTitle(voters.length, leader), advice: [] };
+  if (unreachable.length === 0)
+    return { level: "good", title: healthyTitle(voters.length, leader), advice: [] };
   const spare = reachable - quorum;
   const areLeaving = unreachable.every(({ leaving }) => leaving === true);
   const remedy = areLeaving
@@ -67,7 +68,7 @@ function lacksQuorum(voters: readonly MemberView[], quorum: number): boolean {
  * Reports health during joint consensus. The view does not list the old configuration's members, so whether
  * they have a quorum is unknown.
  */
-function jointHealth(node: string, leader: string | undefined, names: string): Health {
+function jointHealth(node: string, leader: string | undefined, names: string): ClusterHealth {
   const leaderStatus = leader === undefined ? "No leader is known" : `Last known leader: ${leader}`;
   return {
     level: "weak",

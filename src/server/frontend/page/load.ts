@@ -6,19 +6,26 @@
 import type {
   ChangesView,
   ClusterView,
+  FeedEventView,
   ListView,
   LockView,
   OldestView,
   SemaphoreView,
   SessionView,
-  ToldView,
   WhoamiView,
 } from "../../../api/types.ts";
 import type { PageLocation } from "./location.ts";
-import { type Found, itemName, type NamedView, type PageData, Refused, rowsMax } from "./model.ts";
+import {
+  itemName,
+  type NamedView,
+  type PageContent,
+  type PageData,
+  PageLoadError,
+  rowsMax,
+} from "./model.ts";
 
 /** Sends a GET request for the path. Rejects if there is no response. */
-export type Ask = (path: string) => Promise<{ readonly status: number; readonly body: unknown }>;
+export type HttpGet = (path: string) => Promise<{ readonly status: number; readonly body: unknown }>;
 
 /** Maximum number of search results, and of sessions in the overview. */
 const itemsMax = 100;
@@ -29,7 +36,7 @@ const changesMax = 10;
  * Loads the data for one page location. Rejects with PageLoadError if the node does not return the cluster
  * status, and propagates errors from `get`.
  */
-export async function loadPageData(get: Ask, location: PageLocation): Promise<PageData> {
+export async function loadPageData(get: HttpGet, location: PageLocation): Promise<PageData> {
   const [identity, cluster] = await Promise.all([
     mustGet<WhoamiView>(get, "v1/whoami"),
     mustGet<ClusterView>(get, "v1/cluster"),
@@ -37,9 +44,8 @@ export async function loadPageData(get: Ask, location: PageLocation): Promise<Pa
   const readable = identity.grants.filter(({ role }) => role !== "none" && role !== "monitor");
   const isReader = readable.length > 0;
   const mayReadAll = readable.some(({ names }) => names === "*");
-  const seen: Omit<PageData, "found"> = { place: location, cluster, isReader };
-  if (!isReader)
-    return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
+  const seen: Omit<PageData, "found"> = { location, cluster, isReader };
+  if (!isReader) return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
   try {
     const found = await find(get, location, mayReadAll);
     if (found.kind !== "name") return { ...seen, found };
@@ -47,7 +53,7 @@ export async function loadPageData(get: Ask, location: PageLocation): Promise<Pa
     const isOperator = identity.grants.some((grant) => isForOperators(grant) && covers(grant.names, name));
     return { ...seen, found: { ...found, isOperator } };
   } catch (error) {
-    if (!(error instanceof Refused)) throw error;
+    if (!(error instanceof PageLoadError)) throw error;
     return { ...seen, found: { kind: "nothing", why: explainError(error, location, cluster) } };
   }
 }
@@ -65,14 +71,15 @@ function covers(names: string, name: string): boolean {
 }
 
 function explainError(
-  { status, message }: Refused,
+  { status, message }: PageLoadError,
   { kind }: PageLocation,
   { leader, members }: ClusterView,
 ): string {
   if (kind === "overview" || kind === "find")
     return leader === undefined && status === 503 ? noLeaderContact : message;
   const url = members.find(({ role }) => role === "leader")?.http;
-  const reason = status === 307 && url !== undefined ? `Only the leader has this information. See ${url}.` : message;
+  const reason =
+    status === 307 && url !== undefined ? `Only the leader has this information. See ${url}.` : message;
   return `Not available on this node. ${reason}`;
 }
 
@@ -81,12 +88,14 @@ const noLeaderContact =
   "This node has had no contact with a leader since it started, so it cannot list locks yet. " +
   "They are stored on disk, and will reappear once a leader is elected.";
 
-async function find(get: Ask, location: PageLocation, mayReadAll: boolean): Promise<Found> {
+async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): Promise<PageContent> {
   switch (location.kind) {
     case "overview": {
       const [oldest, sessions] = await Promise.all([
         mustGet<OldestView>(get, stale("v1/oldest", { limit: rowsMax })),
-        mayReadAll ? mustGet<ListView<SessionView>>(get, stale("v1/sessions", { limit: itemsMax })) : undefined,
+        mayReadAll
+          ? mustGet<ListView<SessionView>>(get, stale("v1/sessions", { limit: itemsMax }))
+          : undefined,
       ]);
       const { held, waited, closed } = oldest;
       return { kind: "overview", held, waited, closed, sessions: sessions?.items };
@@ -105,7 +114,8 @@ async function find(get: Ask, location: PageLocation, mayReadAll: boolean): Prom
     }
     case "session": {
       // The API tells other callers that the session is unknown, whether or not it exists.
-      if (!mayReadAll) return { kind: "nothing", why: "Viewing sessions requires the read role for all names." };
+      if (!mayReadAll)
+        return { kind: "nothing", why: "Viewing sessions requires the read role for all names." };
       const session = await getIfAny<SessionView>(get, stale(`v1/sessions/${location.ref}`, {}));
       if (session !== undefined) return { kind: "session", session };
       return { kind: "nothing", why: "This session has ended." };
@@ -127,7 +137,7 @@ async function find(get: Ask, location: PageLocation, mayReadAll: boolean): Prom
 }
 
 /** Merges all kinds of changes, newest first. Within one revision, later entries count as newer. */
-function mergeChanges({ changes, revoked = [], notes = [] }: ChangesView): readonly ToldView[] {
+function mergeChanges({ changes, revoked = [], notes = [] }: ChangesView): readonly FeedEventView[] {
   return [...changes, ...revoked, ...notes].sort((a, b) => a.revision - b.revision).reverse();
 }
 
@@ -136,9 +146,9 @@ function stale(path: string, query: Readonly<Record<string, string | number>>): 
   return `${path}?${pairs.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`;
 }
 
-type GetResponse = Awaited<ReturnType<Ask>>;
+type GetResponse = Awaited<ReturnType<HttpGet>>;
 
-async function mustGet<T>(get: Ask, path: string): Promise<T> {
+async function mustGet<T>(get: HttpGet, path: string): Promise<T> {
   return bodyOf<T>(await get(path));
 }
 
@@ -146,7 +156,7 @@ async function mustGet<T>(get: Ask, path: string): Promise<T> {
  * Returns undefined if the API reports that the object does not exist, which it does only after a
  * quorum-confirmed read.
  */
-async function getIfAny<T>(get: Ask, path: string): Promise<T | undefined> {
+async function getIfAny<T>(get: HttpGet, path: string): Promise<T | undefined> {
   const response = await get(path);
   const { code } = (response.body ?? {}) as { readonly code?: unknown };
   return response.status !== 200 && notFoundCodes.has(code) ? undefined : bodyOf<T>(response);
@@ -156,7 +166,11 @@ const notFoundCodes: ReadonlySet<unknown> = new Set(["not-found", "kind-mismatch
 
 function bodyOf<T>({ status, body }: GetResponse): T {
   if (status === 200) return body as T;
-  if (status === 307) throw new Refused(status, "Only the leader has this information. Open the leader's status page.");
+  if (status === 307)
+    throw new PageLoadError(status, "Only the leader has this information. Open the leader's status page.");
   const { detail } = (body ?? {}) as { readonly detail?: unknown };
-  throw new Refused(status, typeof detail === "string" ? detail : `The node responded with status ${status}.`);
+  throw new PageLoadError(
+    status,
+    typeof detail === "string" ? detail : `The node responded with status ${status}.`,
+  );
 }

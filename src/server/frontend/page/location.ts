@@ -10,7 +10,7 @@ export type PageLocation =
 export const overview: PageLocation = { kind: "overview" };
 
 /** Parses a URL fragment. `hash` may be any string, because users edit URLs. */
-export function placeOf(hash: string): PageLocation {
+export function parseLocation(hash: string): PageLocation {
   const [, kind, written = ""] = /^#(find|lock|semaphore|session)=(.*)$/s.exec(hash) ?? [];
   const text = decoded(written);
   if (text === "") return overview;

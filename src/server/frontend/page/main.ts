@@ -4,16 +4,16 @@
  * token is kept only in memory.
  */
 import type { ChangesView } from "../../../api/types.ts";
-import { later } from "./clock.ts";
-import type { Trouble } from "./components.ts";
+import { advanceTimes } from "./clock.ts";
+import type { BannerContent } from "./components.ts";
 import type { DomDocument, DomWindow } from "./dom.ts";
 import { listed } from "./format.ts";
 import { healthOf } from "./health.ts";
-import { type Ask, loadPageData } from "./load.ts";
-import { hashOf, overview, type PageLocation, placeOf } from "./location.ts";
-import { type PageData, Refused } from "./model.ts";
+import { type HttpGet, loadPageData } from "./load.ts";
+import { hashOf, overview, type PageLocation, parseLocation } from "./location.ts";
+import { type PageData, PageLoadError } from "./model.ts";
 import { patch } from "./patch.ts";
-import { pageOf, type Shown, titleOf } from "./view.ts";
+import { type PageState, pageOf, titleOf } from "./view.ts";
 
 declare const window: DomWindow;
 declare const document: DomDocument;
@@ -52,7 +52,7 @@ let seen: PageData | undefined;
 let seenAt = new Date();
 /** When the data was last loaded, on the monotonic clock. */
 let seenAtMs = 0;
-let failure: Trouble | undefined;
+let failure: BannerContent | undefined;
 let silentSince: Date | undefined;
 /** The cluster time in the latest response, and when the page first saw that value. */
 let clusterTime = { ms: -1, sinceMs: 0 };
@@ -69,7 +69,7 @@ let revokeStatus = "";
 /** Aborts the refresh in flight. A newer refresh replaces it. */
 let current: AbortController | undefined;
 
-function createGet(signal: AbortSignal): Ask {
+function createGet(signal: AbortSignal): HttpGet {
   return async (path) => {
     const response = await fetch(path, {
       headers: token === undefined ? {} : { "holdfast-token": token },
@@ -91,7 +91,7 @@ function createGet(signal: AbortSignal): Ask {
 
 /** Handles a non-JSON response. Nodes always respond with JSON, so it came from an intermediary. */
 function rejectNonJson(status: number): never {
-  throw new Refused(
+  throw new PageLoadError(
     notTheNode,
     `A proxy in front of the node responded with status ${status}. Reload the page to log in to it.`,
   );
@@ -106,7 +106,7 @@ async function refresh(): Promise<void> {
   current = controller;
   const limit = setTimeout(() => controller.abort(), timeoutMs);
   const startedMs = performance.now();
-  const location = placeOf(window.location.hash);
+  const location = parseLocation(window.location.hash);
   const result = await loadPageData(createGet(controller.signal), location).catch(toLoadError);
   clearTimeout(limit);
   // A newer refresh has started, or the page is no longer visible.
@@ -136,8 +136,8 @@ async function waitForChange(controller: AbortController): Promise<void> {
 }
 
 /** Converts any error into a PageLoadError. Status 0 means that the node did not respond. */
-function toLoadError(error: unknown): Refused {
-  return error instanceof Refused ? error : new Refused(0, String(error));
+function toLoadError(error: unknown): PageLoadError {
+  return error instanceof PageLoadError ? error : new PageLoadError(0, String(error));
 }
 
 function show(fresh: PageData): void {
@@ -163,14 +163,14 @@ function upToDate(fresh: PageData): PageData {
   const nowMs = performance.now();
   if (clusterTimeMs !== clusterTime.ms) clusterTime = { ms: clusterTimeMs, sinceMs: nowMs };
   const stoodMs = Math.max(nowMs - clusterTime.sinceMs, quietMs);
-  return { ...fresh, found: later(fresh.found, stoodMs, leader === undefined ? "nothing" : "all") };
+  return { ...fresh, found: advanceTimes(fresh.found, stoodMs, leader === undefined ? "nothing" : "all") };
 }
 
 function startRefresh(): void {
   void refresh();
 }
 
-function recordError({ status, message }: Refused): void {
+function recordError({ status, message }: PageLoadError): void {
   isUnauthorized = status === 401;
   if (isUnauthorized && !hadAccess) {
     needsToken = true;
@@ -202,12 +202,12 @@ function recordError({ status, message }: Refused): void {
 
 function draw(): void {
   const cannotRead = seen !== undefined && !seen.isReader;
-  const state: Shown = {
+  const state: PageState = {
     seen: seen && failure === undefined ? asOfNow(seen) : seen,
     at: seen === undefined ? "" : seenAt.toLocaleTimeString(),
-    trouble: failure,
-    said: revokeStatus,
-    asksToken: needsToken || cannotRead || isUnauthorized ? tokenError : undefined,
+    failure,
+    revokeStatus,
+    tokenPrompt: needsToken || cannotRead || isUnauthorized ? tokenError : undefined,
   };
   patch(document, document.body, pageOf(state));
   document.title = titleOf(state);
@@ -216,7 +216,7 @@ function draw(): void {
 /** Returns the last loaded data with its durations advanced to the present. */
 function asOfNow(last: PageData): PageData {
   const runsOut = last.cluster.leader === undefined ? "nothing" : "no leases";
-  return { ...last, found: later(last.found, performance.now() - seenAtMs, runsOut) };
+  return { ...last, found: advanceTimes(last.found, performance.now() - seenAtMs, runsOut) };
 }
 
 async function revoke(claimId: string, reason: string): Promise<void> {
@@ -257,8 +257,9 @@ function search(text: string): void {
 
 function showLocation(): void {
   const find = document.getElementById("find");
-  const location = placeOf(window.location.hash);
-  if (find !== null && find !== document.activeElement) find.value = location.kind === "find" ? location.text : "";
+  const location = parseLocation(window.location.hash);
+  if (find !== null && find !== document.activeElement)
+    find.value = location.kind === "find" ? location.text : "";
   startRefresh();
 }
 

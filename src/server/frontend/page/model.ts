@@ -1,21 +1,21 @@
 /** The cluster data shown at one page location. Pure. */
-import type { ClusterView, LockView, SemaphoreView, SessionView, ToldView } from "../../../api/types.ts";
+import type { ClusterView, FeedEventView, LockView, SemaphoreView, SessionView } from "../../../api/types.ts";
 import type { PageLocation } from "./location.ts";
 
 export type NamedView = LockView | SemaphoreView;
 
 export interface PageData {
-  readonly place: PageLocation;
+  readonly location: PageLocation;
   readonly cluster: ClusterView;
   /** True if the caller may read at least some locks. */
   readonly isReader: boolean;
-  readonly found: Found;
+  readonly found: PageContent;
 }
 
 /** Maximum number of rows in the longest-held and longest-waiting lists. */
 export const rowsMax = 20;
 
-export type Found =
+export type PageContent =
   | {
       readonly kind: "overview";
       readonly held: readonly NamedView[];
@@ -34,7 +34,7 @@ export type Found =
        * Recent changes, newest first. Undefined if the node cannot provide them, for example without a
        * leader.
        */
-      readonly changes?: readonly ToldView[] | undefined;
+      readonly changes?: readonly FeedEventView[] | undefined;
       /** True if the caller may revoke the hold. */
       readonly isOperator?: boolean;
     }
@@ -47,7 +47,7 @@ export function itemName(item: NamedView): string {
 }
 
 /** The node responded with an error instead of the data. */
-export class Refused extends Error {
+export class PageLoadError extends Error {
   override readonly name = "PageLoadError";
   readonly status: number;
 

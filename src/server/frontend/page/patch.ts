@@ -3,7 +3,7 @@
  * selection, typed input and keyboard focus, even if their row moves.
  */
 import type { DomDocument, DomElement, DomNode } from "./dom.ts";
-import type { Part, Tree } from "./vdom.ts";
+import type { Tree, VirtualElement } from "./vdom.ts";
 
 const elementType = 1;
 const textType = 3;
@@ -61,7 +61,11 @@ function createNode(document: DomDocument, tree: Tree): DomNode {
   return typeof tree === "string" ? document.createTextNode(tree) : document.createElement(tree.tag);
 }
 
-function patchElement(document: DomDocument, element: DomElement, { attributes, children }: Part): void {
+function patchElement(
+  document: DomDocument,
+  element: DomElement,
+  { attributes, children }: VirtualElement,
+): void {
   for (const name of element.getAttributeNames())
     if (!Object.hasOwn(attributes, name)) element.removeAttribute(name);
   for (const [name, value] of Object.entries(attributes))

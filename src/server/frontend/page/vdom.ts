@@ -3,13 +3,13 @@
  * Both treat strings as plain text, so a lock name cannot inject markup. Pure.
  */
 
-export interface Part {
+export interface VirtualElement {
   readonly tag: string;
   readonly attributes: Readonly<Record<string, string>>;
   readonly children: readonly Tree[];
 }
 
-export type Tree = Part | string;
+export type Tree = VirtualElement | string;
 
 /** `undefined` children are skipped. */
 export type Child = Tree | undefined | readonly Child[];
@@ -19,7 +19,7 @@ export function part(
   tag: string,
   attributes: Readonly<Record<string, string | undefined>> = {},
   ...children: readonly Child[]
-): Part {
+): VirtualElement {
   const present = Object.entries(attributes).filter(
     (entry): entry is [string, string] => entry[1] !== undefined,
   );

@@ -1,45 +1,45 @@
 /** Renders the page from the latest cluster data. The server and the browser use the same functions. Pure. */
 import type { ClusterView, MemberView, SessionView } from "../../../api/types.ts";
 import {
+  type BannerContent,
   banner,
   heading,
   isAfterLoss,
-  isSilent,
+  isRenewalOverdue,
   kindOf,
   leaseOf,
   manyHolders,
   nameLink,
-  type Row,
+  type PageRow,
+  sessionLink,
   stateOf,
-  type Trouble,
   table,
   under,
-  whoOf,
 } from "./components.ts";
 import { namePage, sessionPage } from "./detail.ts";
-import { counted, duration, foreign, number } from "./format.ts";
+import { counted, duration, number, untrustedText } from "./format.ts";
 import { healthOf } from "./health.ts";
 import type { PageLocation } from "./location.ts";
-import { type Found, itemName, type NamedView, type PageData, rowsMax } from "./model.ts";
+import { itemName, type NamedView, type PageContent, type PageData, rowsMax } from "./model.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
-export interface Shown {
+export interface PageState {
   /** The latest data, if any. */
   readonly seen?: PageData | undefined;
   /** When the data was loaded, formatted for display. */
   readonly at: string;
   /** The error that prevents loading newer data. */
-  readonly trouble?: Trouble | undefined;
+  readonly failure?: BannerContent | undefined;
   /** If defined, the page shows the token form. The string is the error for the previous token, if any. */
-  readonly asksToken?: string | undefined;
+  readonly tokenPrompt?: string | undefined;
   /** Result of the last revoke attempt. */
-  readonly said?: string | undefined;
+  readonly revokeStatus?: string | undefined;
 }
 
 /** Renders the contents of `<body>`. */
-export function pageOf(state: Shown): readonly Tree[] {
-  const { seen, at, trouble: failure, asksToken: tokenPrompt, said: revokeStatus = "" } = state;
-  const location = seen?.place ?? { kind: "overview" };
+export function pageOf(state: PageState): readonly Tree[] {
+  const { seen, at, failure, tokenPrompt, revokeStatus = "" } = state;
+  const location = seen?.location ?? { kind: "overview" };
   return [
     part(
       "header",
@@ -77,23 +77,23 @@ export function pageOf(state: Shown): readonly Tree[] {
   ];
 }
 
-export function titleOf({ seen, trouble: failure }: Shown): string {
+export function titleOf({ seen, failure }: PageState): string {
   const name = seen?.cluster.name ?? "Holdfast";
   const isBad = failure !== undefined || (seen !== undefined && healthOf(seen.cluster).level === "bad");
   return isBad ? `⚠ ${name}` : name;
 }
 
 function named(cluster: ClusterView | undefined): Child {
-  return cluster?.name === undefined ? undefined : [" ", part("span", {}, foreign(cluster.name))];
+  return cluster?.name === undefined ? undefined : [" ", part("span", {}, untrustedText(cluster.name))];
 }
 
-// ---- cluster status ------------------------------------------------------------------------------------
+// ---- cluster status ---------------------------------------------------------------------------------------
 
 function health(seen: PageData | undefined): Child {
   if (seen === undefined) return undefined;
   const found = healthOf(seen.cluster);
   // Outside the overview, show the cluster status only if something is wrong.
-  return found.level === "good" && seen.place.kind !== "overview" ? undefined : banner(found.level, found);
+  return found.level === "good" && seen.location.kind !== "overview" ? undefined : banner(found.level, found);
 }
 
 function tokenForm(error: string): Tree {
@@ -177,9 +177,9 @@ function memberItem({ id, role, state, leaving, lagEntries = 0, http, fetchedByt
   );
 }
 
-// ---- page content --------------------------------------------------------------------------------------
+// ---- page content -----------------------------------------------------------------------------------------
 
-function contentOf({ cluster, place: location }: PageData, found: Found, revokeStatus: string): Child {
+function contentOf({ cluster, location }: PageData, found: PageContent, revokeStatus: string): Child {
   switch (found.kind) {
     case "nothing":
       return [headingOf(location), part("p", { class: "panel" }, found.why)];
@@ -194,13 +194,20 @@ function contentOf({ cluster, place: location }: PageData, found: Found, revokeS
             "div",
             {},
             resourceTable(longest("Longest waits", waited), "waited", waited, "No waiters."),
-            lost.length > 0 ? resourceTable("In lock-delay after a lost holder", "held", lost, "") : undefined,
+            lost.length > 0
+              ? resourceTable("In lock-delay after a lost holder", "held", lost, "")
+              : undefined,
             found.sessions && sessionsOf(found.sessions, cluster),
           ),
           held.length > 0
             ? resourceTable(longest("Longest holds", held), "held", held, "")
             : [
-                resourceTable("Longest holds", "held", [], "No locks are held. To hold one for a minute, run:"),
+                resourceTable(
+                  "Longest holds",
+                  "held",
+                  [],
+                  "No locks are held. To hold one for a minute, run:",
+                ),
                 demoCommand,
               ],
         ),
@@ -233,7 +240,12 @@ function headingOf(location: PageLocation): Child {
 }
 
 /** Renders a table of resources. The duration that they are sorted by is the first column after the name. */
-function resourceTable(title: string, by: "held" | "waited", items: readonly NamedView[], none: string): Tree {
+function resourceTable(
+  title: string,
+  by: "held" | "waited",
+  items: readonly NamedView[],
+  none: string,
+): Tree {
   const columns = by === "held" ? ["Name", "Held for", "Waiting"] : ["Name", "Waited", "Waiting"];
   return table(
     title,
@@ -243,7 +255,7 @@ function resourceTable(title: string, by: "held" | "waited", items: readonly Nam
   );
 }
 
-function nameRow(item: NamedView, by: "held" | "waited"): Row {
+function nameRow(item: NamedView, by: "held" | "waited"): PageRow {
   const { holders, queueLength, waitedMs } = item;
   const [first] = holders;
   const heldMs = first && duration(holders.reduce((ms, holder) => Math.max(ms, holder.heldMs), 0));
@@ -255,7 +267,7 @@ function nameRow(item: NamedView, by: "held" | "waited"): Row {
         nameLink(kindOf(item), itemName(item)),
         under(
           stateOf(item),
-          first && [" by ", whoOf(first)],
+          first && [" by ", sessionLink(first)],
           andMore(item),
           isHeld || heldMs === undefined ? undefined : ` for ${heldMs}`,
         ),
@@ -276,14 +288,13 @@ function andMore(item: NamedView): string {
 function sessionsOf(sessions: readonly SessionView[], { counts, leader }: ClusterView): Tree {
   const count = counts.sessions;
   const title =
-    sessions.length < count
-      ? `Sessions (first ${sessions.length} of ${number(count)}, by ref)`
-      : "Sessions";
+    sessions.length < count ? `Sessions (first ${sessions.length} of ${number(count)}, by ref)` : "Sessions";
   // Overdue sessions come first. Otherwise sort by values that are stable across refreshes, so that rows do
   // not jump.
   const order = sessions.toSorted(
     (a, b) =>
-      Number(isSilent(b)) - Number(isSilent(a)) || (a.label < b.label ? -1 : a.label > b.label ? 1 : 0),
+      Number(isRenewalOverdue(b)) - Number(isRenewalOverdue(a)) ||
+      (a.label < b.label ? -1 : a.label > b.label ? 1 : 0),
   );
   return table(
     title,
@@ -293,11 +304,11 @@ function sessionsOf(sessions: readonly SessionView[], { counts, leader }: Cluste
   );
 }
 
-function sessionRow(session: SessionView, hasLeader: boolean): Row {
+function sessionRow(session: SessionView, hasLeader: boolean): PageRow {
   const [left, of] = leaseOf(session, hasLeader);
   return {
     key: session.sessionRef,
-    isBad: isSilent(session),
-    cells: [whoOf(session), [left, under(of)]],
+    isBad: isRenewalOverdue(session),
+    cells: [sessionLink(session), [left, under(of)]],
   };
 }

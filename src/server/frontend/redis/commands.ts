@@ -2,20 +2,20 @@
  * The Redis commands that lock libraries need. A key's value is a string, a number or a sorted set, and the
  * key may have a lease (TTL). Commands read and write keys through `KeySpace`. Pure.
  */
-import { ErrorReply, ok, Ranking, type Reply, replyOf, Score, Status } from "./reply.ts";
+import { ErrorReply, ok, Ranking, type RedisReply, replyOf, Score, Status } from "./reply.ts";
 
-export type Value = string | ReadonlyMap<string, number>;
+export type RedisValue = string | ReadonlyMap<string, number>;
 
 /**
  * The state of a key. `locked` means that its lock is held through the HTTP API, or is otherwise unavailable.
  */
-export interface Entry {
+export interface KeyEntry {
   readonly kind: "free" | "key" | "locked" | "semaphore";
   /**
    * A sorted set is a map from members to scores. For `locked`, the value is the holding claim's ID, or an
    * empty string.
    */
-  readonly value?: Value;
+  readonly value?: RedisValue;
   /** Remaining lease time. Undefined if the key has no lease. */
   readonly leftMs?: number | undefined;
   /** The fencing token. Undefined until the key has been committed. */
@@ -30,15 +30,15 @@ export interface KeySpace {
    * Returns the key's state. Throws an ErrorReply if the client may not read the key, or may not write it and
    * `isToChange` is set.
    */
-  look(key: string, isToChange?: boolean): Entry;
-  put(key: string, value: Value, lease: Lease): void;
+  get(key: string, isToChange?: boolean): KeyEntry;
+  put(key: string, value: RedisValue, lease: Lease): void;
   free(key: string): void;
   /** The leader's wall clock, used for TIME and for absolute expiry times. */
   wallMs(): number;
 }
 
 /** Executes one command. `request[0]` is the command name. */
-export function execute(space: KeySpace, request: readonly string[]): Reply {
+export function execute(space: KeySpace, request: readonly string[]): RedisReply {
   const command = commandOf(request);
   return command instanceof ErrorReply ? command : command(space);
 }
@@ -46,7 +46,7 @@ export function execute(space: KeySpace, request: readonly string[]): Reply {
 /**
  * Binds a command to its arguments. Returns an error if the request is invalid regardless of the keys' state.
  */
-export function commandOf(request: readonly string[]): ((space: KeySpace) => Reply) | ErrorReply {
+export function commandOf(request: readonly string[]): ((space: KeySpace) => RedisReply) | ErrorReply {
   const [name = ""] = request;
   const [least = 0, most = 0, command] = commands.get(name.toUpperCase()) ?? [];
   if (command === undefined)
@@ -59,34 +59,33 @@ export function commandOf(request: readonly string[]): ((space: KeySpace) => Rep
 
 /** The arguments after the command name. The command table guarantees their minimum number. */
 type Args = readonly [key: string, second: string, third: string, ...more: string[]];
-type Command = (space: KeySpace, words: Args) => Reply;
+type Command = (space: KeySpace, words: Args) => RedisReply;
 
 const wrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";
 const syntax = "ERR syntax error";
 
-// ---- keys
-// -------------------------------------------------------------------------------------------------------------
+// ---- keys -------------------------------------------------------------------------------------------------
 
 /** Reads a key. A lock held through the HTTP API looks like a key, but is read-only. */
-function readKey(space: KeySpace, key: string, isToChange = false): Entry {
-  const entry = space.look(key, isToChange);
+function readKey(space: KeySpace, key: string, isToChange = false): KeyEntry {
+  const entry = space.get(key, isToChange);
   if (entry.kind === "semaphore") throw new ErrorReply(wrongType);
   if (entry.kind !== "locked" || !isToChange) return entry;
   throw new ErrorReply(`LOCKED '${key}' is held or awaited by an HTTP client`);
 }
 
-function stringValueOf({ value }: Entry): string | undefined {
+function stringValueOf({ value }: KeyEntry): string | undefined {
   if (typeof value === "object") throw new ErrorReply(wrongType);
   return value;
 }
 
-function membersIn({ value = new Map() }: Entry): ReadonlyMap<string, number> {
+function membersIn({ value = new Map() }: KeyEntry): ReadonlyMap<string, number> {
   if (typeof value === "string") throw new ErrorReply(wrongType);
   return value;
 }
 
 /** Writes a key, or deletes it if its lease has expired or its sorted set is empty. */
-function write(space: KeySpace, key: string, value: Value, lease: Lease): void {
+function write(space: KeySpace, key: string, value: RedisValue, lease: Lease): void {
   if ((typeof lease === "number" && lease <= 0) || (typeof value === "object" && value.size === 0))
     space.free(key);
   else space.put(key, value, lease === "kept" && readKey(space, key).kind === "free" ? "none" : lease);
@@ -193,8 +192,7 @@ function left(unitMs: number): Command {
 const time: Command = (space) =>
   [Math.floor(space.wallMs() / 1_000), (space.wallMs() % 1_000) * 1_000].map(String);
 
-// ---- sorted sets
-// ------------------------------------------------------------------------------------------------------
+// ---- sorted sets ------------------------------------------------------------------------------------------
 
 function score(text: string): number {
   const value = Number(text.replace(/inf(inity)?$/i, "Infinity"));
@@ -263,7 +261,10 @@ const commands: ReadonlyMap<string, readonly [least: number, most: number, Comma
   ["TTL", [1, 1, left(1_000)]],
   ["PTTL", [1, 1, left(1)]],
   ["TIME", [0, 0, time]],
-  ["EXISTS", [1, Infinity, (space, keys) => keys.filter((key) => readKey(space, key).kind !== "free").length]],
+  [
+    "EXISTS",
+    [1, Infinity, (space, keys) => keys.filter((key) => readKey(space, key).kind !== "free").length],
+  ],
   ["TYPE", [1, 1, type]],
   ["DEL", [1, Infinity, del]],
   ["UNLINK", [1, Infinity, del]],

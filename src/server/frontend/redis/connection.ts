@@ -6,16 +6,16 @@ import { type Caller, hasRole } from "../../../api/access.ts";
 import type { Identified } from "../listener/authenticate.ts";
 import { ownerOf } from "../listener/fair-share.ts";
 import { commandOf, execute } from "./commands.ts";
-import { type Keys, NotYet } from "./keys.ts";
+import { type Keys, NeedsCommit } from "./keys.ts";
 import type { Script } from "./lua.ts";
-import { bytesIn, Channels, ErrorReply, ok, type Reply, Status } from "./reply.ts";
-import { encodeReply, ProtocolFault, type RequestLimits, RequestReader, requestLimits } from "./resp.ts";
+import { bytesIn, Channels, ErrorReply, ok, type RedisReply, Status } from "./reply.ts";
+import { encodeReply, type RequestLimits, RequestReader, RespProtocolError, requestLimits } from "./resp.ts";
 import { runScript } from "./script.ts";
 import type { Scripts } from "./scripts.ts";
 import { bytesOf, type Step, Transaction, valuesIn, Watched } from "./transaction.ts";
 
 /** The node and cluster services that a connection uses. */
-export interface Surroundings {
+export interface RedisConnectionHost {
   readonly keys: Keys;
   readonly scripts: Scripts;
   /** Authenticates the client. `token` is undefined if the client has not sent one. */
@@ -33,9 +33,9 @@ export interface Surroundings {
   unread(): number;
   readonly unreadMax: number;
   /** Called for an unknown command. */
-  refused(name: string): void;
+  onUnsupported(name: string): void;
   /** Called when a request is denied for lack of permissions. */
-  denied(why: string, token: string | undefined): void;
+  onDenied(why: string, token: string | undefined): void;
 }
 
 /** Per-connection state set by earlier commands. */
@@ -78,21 +78,23 @@ interface PendingReply {
   bytes: number;
 }
 
-const tooMuchUnread = new ErrorReply("TRYAGAIN command not executed: read the replies to earlier commands first");
+const tooMuchUnread = new ErrorReply(
+  "TRYAGAIN command not executed: read the replies to earlier commands first",
+);
 
 /** The reply to a client that connects without TLS when TLS is required. */
 export const secureOnly = new ErrorReply("ERR this port requires TLS: use rediss:// instead of redis://");
 const product = { server: "redis", version: "7.2.0", mode: "standalone", role: "master" };
 
-export class Connection {
-  readonly #around: Surroundings;
+export class RedisConnection {
+  readonly #host: RedisConnectionHost;
   readonly #write: (text: string) => void;
   readonly #close: () => void;
   readonly #reader = new RequestReader(() => (this.hasAnyRight ? requestLimits : handshakeLimits));
   /** Pending replies, in request order. */
-  readonly #owed: PendingReply[] = [];
+  readonly #pending: PendingReply[] = [];
   /** Size of the replies that have been computed but not written. */
-  #owedBytes = 0;
+  #pendingBytes = 0;
   /** Bytes received since the last time that no reply was pending. */
   #bytes = 0;
   #session = new RedisSession();
@@ -108,25 +110,25 @@ export class Connection {
   requests = 0;
 
   /** `write` receives a Latin-1 string, with one character per byte. */
-  constructor(host: Surroundings, write: (text: string) => void, close: () => void) {
-    this.#around = host;
+  constructor(host: RedisConnectionHost, write: (text: string) => void, close: () => void) {
+    this.#host = host;
     this.#write = write;
     this.#close = close;
   }
 
   /** True if reading should pause until pending replies have been sent. */
   get isFull(): boolean {
-    return this.#owed.length >= pendingRepliesMax || this.#bytes >= pendingBytesMax;
+    return this.#pending.length >= pendingRepliesMax || this.#bytes >= pendingBytesMax;
   }
 
   /** True if a request has been partially received. */
-  get isAsking(): boolean {
+  get hasPartialRequest(): boolean {
     return this.#reader.isWithin;
   }
 
   /** True if the client may read at least one name. */
   get hasAnyRight(): boolean {
-    const identified = this.#identified ?? this.#around.identify(this.#session.token);
+    const identified = this.#identified ?? this.#host.identify(this.#session.token);
     return "caller" in identified && hasRole(identified.caller, "read");
   }
 
@@ -136,28 +138,28 @@ export class Connection {
    */
   get keptBytes(): number {
     const { transaction, watched } = this.#session;
-    const pending = this.#owed.length * pendingReplyBytes + this.#owedBytes;
+    const pending = this.#pending.length * pendingReplyBytes + this.#pendingBytes;
     return this.#reader.keptBytes + this.#bytes + pending + (transaction?.bytes ?? 0) + watched.bytes;
   }
 
   take(bytes: Buffer): void {
     if (this.#isClosing) return;
     this.#bytes += bytes.length;
-    this.#identified = this.#around.identify(this.#session.token);
+    this.#identified = this.#host.identify(this.#session.token);
     try {
       for (const request of this.#reader.take(bytes)) {
         this.requests++;
-        if (!this.hasAnyRight && this.#owed.length >= handshakePendingMax)
-          throw new ProtocolFault("too many pipelined requests");
-        this.#answer(this.#admit(request), request);
+        if (!this.hasAnyRight && this.#pending.length >= handshakePendingMax)
+          throw new RespProtocolError("too many pipelined requests");
+        this.#enqueueReply(this.#admit(request), request);
         this.#isClosing ||= /^quit$/i.test(request[0] ?? "");
         if (this.#isClosing) break;
       }
     } catch (error) {
-      if (!(error instanceof ProtocolFault)) throw error;
+      if (!(error instanceof RespProtocolError)) throw error;
       this.#isClosing = true;
       const why = this.hasAnyRight ? "ERR Protocol error" : `${needsToken.text} Protocol error`;
-      this.#answer(new ErrorReply(`${why}: ${error.message}`));
+      this.#enqueueReply(new ErrorReply(`${why}: ${error.message}`));
     } finally {
       this.#identified = undefined;
     }
@@ -168,50 +170,50 @@ export class Connection {
    * Queues a reply, or a step that computes one. Captures the session state now, because later requests may
    * change it before the step runs.
    */
-  #answer(result: Step | Reply, request: readonly string[] = []): void {
+  #enqueueReply(result: Step | RedisReply, request: readonly string[] = []): void {
     const { version, database, token } = this.#session;
     const pending: PendingReply = { text: undefined, bytes: 0 };
-    const setReply = (reply: Reply): void => {
+    const setReply = (reply: RedisReply): void => {
       if (reply instanceof ErrorReply && /^(NOAUTH|NOPERM|WRONGPASS) /.test(reply.text))
-        this.#around.denied(reply.text, token);
+        this.#host.onDenied(reply.text, token);
       pending.text = encodeReply(reply, version);
     };
     const caller =
       this.#identified !== undefined && "caller" in this.#identified ? this.#identified.caller : {};
-    if (this.#owed.length === 0) this.#owner = ownerOf(caller);
-    this.#owed.push(pending);
+    if (this.#pending.length === 0) this.#owner = ownerOf(caller);
+    this.#pending.push(pending);
     if (typeof result !== "function") return setReply(result);
     const values = valuesIn(request);
-    this.#around.keys.ask({
+    this.#host.keys.submit({
       caller: this.#owner,
       bytes: bytesOf(request),
       decide: (space) => {
-        this.#owedBytes -= pending.bytes;
+        this.#pendingBytes -= pending.bytes;
         pending.bytes = 0;
-        if (this.#around.unread() + this.#owedBytes >= this.#around.unreadMax) return tooMuchUnread;
+        if (this.#host.unread() + this.#pendingBytes >= this.#host.unreadMax) return tooMuchUnread;
         space.begin({ database, caller: this.#callerWith(token), values });
         const reply = result(space);
         pending.bytes = bytesIn(reply);
-        this.#owedBytes += pending.bytes;
+        this.#pendingBytes += pending.bytes;
         return reply;
       },
-      answer: (reply) => (reply === undefined ? this.#close() : setReply(reply)),
+      onReply: (reply) => (reply === undefined ? this.#close() : setReply(reply)),
       flush: () => this.#flush(),
       drop: () => this.#close(),
     });
   }
 
   #flush(): void {
-    const open = this.#owed.findIndex(({ text }) => text === undefined);
-    const ready = this.#owed.splice(0, open < 0 ? Infinity : open);
-    for (const { bytes } of ready) this.#owedBytes -= bytes;
-    if (this.#owed.length === 0) this.#bytes = 0;
+    const open = this.#pending.findIndex(({ text }) => text === undefined);
+    const ready = this.#pending.splice(0, open < 0 ? Infinity : open);
+    for (const { bytes } of ready) this.#pendingBytes -= bytes;
+    if (this.#pending.length === 0) this.#bytes = 0;
     if (ready.length > 0) this.#write(ready.map(({ text }) => text).join(""));
-    if (this.#isClosing && this.#owed.length === 0) this.#close();
+    if (this.#isClosing && this.#pending.length === 0) this.#close();
   }
 
   /** Authorizes a request. A client without any permission may run only `handshakeCommands`. */
-  #admit(request: readonly string[]): Step | Reply {
+  #admit(request: readonly string[]): Step | RedisReply {
     const name = (request[0] ?? "").toUpperCase();
     const { token } = this.#session;
     const identified = this.#identified;
@@ -224,11 +226,13 @@ export class Connection {
     // A deposed leader may not know a new token, so reply only after a quorum has confirmed that this node is
     // the leader.
     return () =>
-      this.hasAnyRight ? new ErrorReply("TRYAGAIN this node has only just caught up on the token") : needsToken;
+      this.hasAnyRight
+        ? new ErrorReply("TRYAGAIN this node has only just caught up on the token")
+        : needsToken;
   }
 
   #callerWith(token: string | undefined): Caller {
-    const identified = this.#around.identify(token);
+    const identified = this.#host.identify(token);
     return "caller" in identified ? identified.caller : { grants: [] };
   }
 
@@ -236,10 +240,10 @@ export class Connection {
    * Executes a command. Inside a transaction, commands are queued until EXEC, except those that end it. FENCE
    * is rejected there, as are commands that change connection state, such as AUTH and SELECT.
    */
-  #handle(name: string, request: readonly string[]): Step | Reply {
+  #handle(name: string, request: readonly string[]): Step | RedisReply {
     const words = request.slice(1);
     const { transaction } = this.#session;
-    const command = Connection.#commands.get(name) ?? (() => this.#keyCommand(request));
+    const command = RedisConnection.#commands.get(name) ?? (() => this.#keyCommand(request));
     if (transaction === undefined || /^(EXEC|DISCARD|RESET|QUIT)$/.test(name)) return command(this, words);
     const canWait = !/^(AUTH|FENCE|HELLO|MULTI|SELECT|UNWATCH|WATCH)$/.test(name);
     const rejection = transaction.add(request, () =>
@@ -251,13 +255,13 @@ export class Connection {
   #keyCommand(request: readonly string[]): Step | ErrorReply {
     const command = commandOf(request);
     if (command instanceof ErrorReply && command.text.startsWith("ERR unknown"))
-      this.#around.refused((request[0] ?? "").toUpperCase());
+      this.#host.onUnsupported((request[0] ?? "").toUpperCase());
     return command;
   }
 
   /** Commands other than the key commands in `commands.ts`. */
   static readonly #commands = new Map(
-    Object.entries<(me: Connection, words: readonly string[]) => Step | Reply>({
+    Object.entries<(me: RedisConnection, words: readonly string[]) => Step | RedisReply>({
       PING: (me, [text]) => {
         const { isListening, version } = me.#session;
         return isListening && version === 2 ? ["pong", text ?? ""] : (text ?? new Status("PONG"));
@@ -269,7 +273,7 @@ export class Connection {
       COMMAND: () => [],
       CONFIG: () => [],
       CLIENT: (me, words) => me.#client(words),
-      WAIT: (me) => me.#around.followers(),
+      WAIT: (me) => me.#host.followers(),
       SENTINEL: (me, [what = "", name]) => me.#sentinel(what.toLowerCase(), name),
       SUBSCRIBE: (me, channels) => me.#listen("subscribe", channels),
       PSUBSCRIBE: (me, channels) => me.#listen("psubscribe", channels),
@@ -282,8 +286,8 @@ export class Connection {
       RESET: (me) => me.#become(new RedisSession(), new Status("RESET")),
       QUIT: () => ok,
       SCRIPT: (me, [what = "", ...words]) => me.#script(what.toUpperCase(), words),
-      EVAL: (me, [text = "", ...words]) => evaluation(me.#around.scripts.load(text).script, words),
-      EVALSHA: (me, [sha = "", ...words]) => evaluation(me.#around.scripts.find(sha), words),
+      EVAL: (me, [text = "", ...words]) => evaluation(me.#host.scripts.load(text).script, words),
+      EVALSHA: (me, [sha = "", ...words]) => evaluation(me.#host.scripts.find(sha), words),
       FENCE: (_, [key = "", value]) => fence(key, value),
       WATCH: (me, keys) => {
         // Capture the current watch set, because a later EXEC may replace it before this step runs.
@@ -297,29 +301,29 @@ export class Connection {
     }),
   );
 
-  #become(change: Partial<RedisSession>, reply: Reply = ok): Reply {
+  #become(change: Partial<RedisSession>, reply: RedisReply = ok): RedisReply {
     this.#session = { ...this.#session, ...change };
-    if ("token" in change) this.#identified = this.#around.identify(this.#session.token);
+    if ("token" in change) this.#identified = this.#host.identify(this.#session.token);
     return reply;
   }
 
-  #hello([version = String(this.#session.version), ...options]: readonly string[]): Step | Reply {
+  #hello([version = String(this.#session.version), ...options]: readonly string[]): Step | RedisReply {
     if (!/^[23]$/.test(version)) return new ErrorReply("NOPROTO unsupported protocol version");
     this.#become({ version: version === "2" ? 2 : 3 });
     const about = { ...product, proto: Number(version), id: 1, modules: [] };
-    const greeting = new Map<string, Reply>(Object.entries(about));
+    const greeting = new Map<string, RedisReply>(Object.entries(about));
     const at = options.findIndex((option) => option.toUpperCase() === "AUTH");
     const nameAt = options.findIndex((option) => option.toUpperCase() === "SETNAME");
     if (nameAt >= 0) this.#become({ clientName: options[nameAt + 1] ?? null });
-    return at < 0 || !this.#around.hasTokens() ? greeting : this.#auth(greeting, options[at + 2]);
+    return at < 0 || !this.#host.hasTokens() ? greeting : this.#auth(greeting, options[at + 2]);
   }
 
   /**
    * Checks the token in a step, so that the reply waits until a quorum has confirmed that this node is the
    * leader. A deposed leader may not know a new token.
    */
-  #auth(welcome: Reply, token = ""): Step | ErrorReply {
-    if (!this.#around.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
+  #auth(welcome: RedisReply, token = ""): Step | ErrorReply {
+    if (!this.#host.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
     this.#become({ token });
     const rejection = new ErrorReply("WRONGPASS the password is not a valid token");
     // The password is not a well-formed token, so no node can know it.
@@ -331,7 +335,7 @@ export class Connection {
    * Accepts the CLIENT subcommands that are safe to ignore. Rejects the others, because clients would rely on
    * their effect.
    */
-  #client([what = "", value]: readonly string[]): Reply {
+  #client([what = "", value]: readonly string[]): RedisReply {
     const name = what.toUpperCase();
     if (name === "ID") return 1;
     if (name === "GETNAME") return this.#session.clientName;
@@ -340,15 +344,15 @@ export class Connection {
       return ok;
     // Recent clients request these notifications on connect and work without them, so do not log the
     // rejection.
-    if (name !== "MAINT_NOTIFICATIONS") this.#around.refused(`CLIENT ${name}`);
+    if (name !== "MAINT_NOTIFICATIONS") this.#host.onUnsupported(`CLIENT ${name}`);
     return new ErrorReply(`ERR unknown subcommand '${what.slice(0, 64)}': Holdfast keeps locks, not data`);
   }
 
   /** Emulates Sentinel: every node is a sentinel, and the leader is the master for every name. */
-  #sentinel(what: string, name = "holdfast"): Reply {
-    const { host, port } = this.#around;
+  #sentinel(what: string, name = "holdfast"): RedisReply {
+    const { host, port } = this.#host;
     if (what === "get-master-addr-by-name") return [host, String(port)];
-    const others = this.#around.others();
+    const others = this.#host.others();
     if (what === "sentinels")
       return others.map((other) =>
         mapOf({ name: other.name, ip: other.host, port: `${other.port}`, flags: "sentinel" }),
@@ -362,7 +366,7 @@ export class Connection {
    * Accepts only subscriptions to Sentinel events. None are ever published, because a leader change closes
    * all connections.
    */
-  #listen(what: string, channels: readonly string[]): Reply {
+  #listen(what: string, channels: readonly string[]): RedisReply {
     const isListening = !what.endsWith("unsubscribe");
     const isOfSentinel = channels.every((channel) => /^[-+*[]|^switch-master$/.test(channel));
     if (isListening && !(isOfSentinel && channels.length > 0))
@@ -370,19 +374,20 @@ export class Connection {
     return this.#become({ isListening }, new Channels(what, channels.length === 0 ? [""] : channels));
   }
 
-  #script(what: string, words: readonly string[]): Reply {
-    const { scripts } = this.#around;
+  #script(what: string, words: readonly string[]): RedisReply {
+    const { scripts } = this.#host;
     if (what === "EXISTS") return words.map((sha) => (scripts.find(sha) instanceof ErrorReply ? 0 : 1));
     if (what === "FLUSH") {
       scripts.clear();
       return ok;
     }
-    if (what !== "LOAD") return new ErrorReply("ERR unknown subcommand: only LOAD, EXISTS and FLUSH are supported");
+    if (what !== "LOAD")
+      return new ErrorReply("ERR unknown subcommand: only LOAD, EXISTS and FLUSH are supported");
     const { sha, script } = scripts.load(words[0] ?? "");
     return script instanceof ErrorReply ? script : sha;
   }
 
-  #endTransaction(name: "EXEC" | "DISCARD"): Step | Reply {
+  #endTransaction(name: "EXEC" | "DISCARD"): Step | RedisReply {
     const { transaction, watched } = this.#session;
     if (transaction === undefined) return new ErrorReply(`ERR ${name} without MULTI`);
     this.#become({ transaction: undefined, watched: new Watched() });
@@ -392,7 +397,7 @@ export class Connection {
 
 const needsToken = new ErrorReply("NOAUTH Authentication required: send AUTH with a token first.");
 
-function mapOf(fields: Readonly<Record<string, string>>): ReadonlyMap<string, Reply> {
+function mapOf(fields: Readonly<Record<string, string>>): ReadonlyMap<string, RedisReply> {
   return new Map(Object.entries(fields));
 }
 
@@ -420,9 +425,9 @@ function fence(key: string, value: string | undefined): Step {
   return (space) => {
     const found = execute(space, ["GET", key]);
     if (found !== value) return found instanceof ErrorReply ? found : null;
-    const entry = space.look(key);
+    const entry = space.get(key);
     if (entry.kind !== "key") return null;
-    if (entry.fence === undefined) throw new NotYet();
+    if (entry.fence === undefined) throw new NeedsCommit();
     return entry.fence;
   };
 }

@@ -5,11 +5,11 @@
  * the state is current. Meanwhile, requests accumulate for the next batch.
  */
 import { InvariantError } from "../../../base/assert.ts";
-import type { KeyFate } from "../../../core/locks/commands.ts";
+import type { KeyChange } from "../../../core/locks/commands.ts";
 import type { HoldfastNode, View } from "../../node/contract.ts";
 import { FairShare, RoundRobinQueue } from "../listener/fair-share.ts";
-import { ErrorReply, type Reply } from "./reply.ts";
-import { Space } from "./space.ts";
+import { ErrorReply, type RedisReply } from "./reply.ts";
+import { BatchKeySpace } from "./space.ts";
 
 export interface KeysRequest {
   /** The fairness key for scheduling and memory accounting. */
@@ -18,11 +18,11 @@ export interface KeysRequest {
    * Computes the reply. May be called again on newer state, in which case only the last call counts. May
    * throw NeedsCommit.
    */
-  readonly decide: (space: Space) => Reply;
+  readonly decide: (space: BatchKeySpace) => RedisReply;
   /** Memory that the request uses until it is replied to. */
   readonly bytes: number;
   /** Delivers the reply, which is undefined if the outcome is unknown or this node is not the leader. */
-  readonly answer: (reply: Reply | undefined) => void;
+  readonly onReply: (reply: RedisReply | undefined) => void;
   /** Called after all replies of the batch have been delivered. */
   readonly flush: () => void;
   /** Closes the connection immediately. Called if `onReply` or `flush` throws. */
@@ -30,7 +30,7 @@ export interface KeysRequest {
 }
 
 /** Thrown if a request needs a result that exists only after the preceding requests have been committed. */
-export class NotYet extends Error {}
+export class NeedsCommit extends Error {}
 
 export interface KeysHost {
   node(): HoldfastNode | undefined;
@@ -59,21 +59,21 @@ const tooMany = new ErrorReply("TRYAGAIN overloaded (queue)");
 
 interface Decided {
   readonly requests: readonly KeysRequest[];
-  readonly replies: readonly Reply[];
-  readonly changes: readonly KeyFate[] | undefined;
+  readonly replies: readonly RedisReply[];
+  readonly changes: readonly KeyChange[] | undefined;
 }
 
 export class Keys {
   readonly #host: KeysHost;
   readonly #waiting = new RoundRobinQueue<KeysRequest>();
   /** Requests that must be evaluated again. They take priority over queued requests. */
-  #again: KeysRequest[] = [];
+  #retries: KeysRequest[] = [];
   /** Memory used by all pending requests. */
   readonly #bytes: FairShare;
   /** The next batch starts when this many requests are queued. Infinity while a batch is in flight. */
-  #wanted = 1;
+  #startThreshold = 1;
   /** Maximum size of the next batch. Reduced after an entry is rejected. */
-  #most = requestsMax;
+  #batchMax = requestsMax;
 
   constructor(host: KeysHost) {
     this.#host = host;
@@ -81,25 +81,25 @@ export class Keys {
   }
 
   get #size(): number {
-    return this.#again.length + this.#waiting.size;
+    return this.#retries.length + this.#waiting.size;
   }
 
-  ask(request: KeysRequest): void {
+  submit(request: KeysRequest): void {
     const { caller, bytes } = request;
-    if (!this.#bytes.take(caller, bytes)) return request.answer(tooMany);
+    if (!this.#bytes.take(caller, bytes)) return request.onReply(tooMany);
     this.#waiting.add(caller, request);
-    if (this.#size >= this.#wanted) this.#begin();
+    if (this.#size >= this.#startThreshold) this.#begin();
   }
 
   #begin(): void {
-    if (this.#wanted === Infinity) return;
-    this.#wanted = Infinity;
+    if (this.#startThreshold === Infinity) return;
+    this.#startThreshold = Infinity;
     this.#host.after(0, () => this.#next());
   }
 
   #next(): void {
-    if (this.#size > 0) this.#decide(this.#most, 1);
-    else this.#wanted = 1;
+    if (this.#size > 0) this.#decide(this.#batchMax, 1);
+    else this.#startThreshold = 1;
   }
 
   /**
@@ -107,7 +107,7 @@ export class Keys {
    * were dequeued in advance.
    */
   #take(): KeysRequest | undefined {
-    return this.#again.shift() ?? this.#waiting.next();
+    return this.#retries.shift() ?? this.#waiting.next();
   }
 
   /** Evaluates and commits a batch of up to `count` requests. */
@@ -123,7 +123,7 @@ export class Keys {
     if (decided.changes !== undefined) return this.#write(node, decided, tries);
     node.read((reply) => {
       if (reply.kind !== "confirmed") return this.#finish(requests);
-      this.#again.unshift(...requests);
+      this.#retries.unshift(...requests);
       const confirmed = this.#decideOn(reply.view, requests.length);
       if (confirmed.changes === undefined) this.#finish(confirmed.requests, confirmed.replies);
       else this.#write(node, confirmed, tries);
@@ -132,9 +132,9 @@ export class Keys {
 
   #decideOn(view: View, count: number): Decided {
     const startMs = this.#host.wallMs();
-    const space = new Space(view, startMs);
+    const space = new BatchKeySpace(view, startMs);
     const requests: KeysRequest[] = [];
-    const replies: Reply[] = [];
+    const replies: RedisReply[] = [];
     while (requests.length < count) {
       if (requests.length > 0 && (space.isFull || this.#host.wallMs() - startMs > turnMs)) break;
       const request = this.#take();
@@ -142,8 +142,8 @@ export class Keys {
       try {
         replies.push(request.decide(space));
       } catch (error) {
-        if (error instanceof NotYet) {
-          this.#again.unshift(request);
+        if (error instanceof NeedsCommit) {
+          this.#retries.unshift(request);
           break;
         }
         if (error instanceof InvariantError) throw error;
@@ -170,10 +170,10 @@ export class Keys {
           requests,
           new ErrorReply("TRYAGAIN contention, too many claims, or the change is too large"),
         );
-      this.#again.unshift(...requests);
+      this.#retries.unshift(...requests);
       if (isMoved) return this.#decide(requests.length, tries + 1);
       // A single request may be the cause, so halve the batch size to isolate it.
-      this.#most = Math.ceil(requests.length / 2);
+      this.#batchMax = Math.ceil(requests.length / 2);
       this.#next();
     });
   }
@@ -182,15 +182,15 @@ export class Keys {
    * Completes a batch. `replies` is one error for all requests, or one reply per request. It is undefined if
    * the outcome is unknown or this node is not the leader.
    */
-  #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly Reply[]): void {
-    for (const { caller, bytes } of requests) this.#bytes.giveBack(caller, bytes);
-    this.#most = Math.min(requestsMax, 2 * this.#most);
-    this.#wanted = Math.min(this.#most, this.#size + requests.length);
-    if (this.#wanted > 1) this.#host.after(gatherMs, () => this.#begin());
+  #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly RedisReply[]): void {
+    for (const { caller, bytes } of requests) this.#bytes.release(caller, bytes);
+    this.#batchMax = Math.min(requestsMax, 2 * this.#batchMax);
+    this.#startThreshold = Math.min(this.#batchMax, this.#size + requests.length);
+    if (this.#startThreshold > 1) this.#host.after(gatherMs, () => this.#begin());
     for (const [i, request] of requests.entries())
-      this.#guard(request, () => request.answer(replies instanceof ErrorReply ? replies : replies?.[i]));
+      this.#guard(request, () => request.onReply(replies instanceof ErrorReply ? replies : replies?.[i]));
     for (const request of requests) this.#guard(request, request.flush);
-    if (this.#size >= this.#wanted) this.#begin();
+    if (this.#size >= this.#startThreshold) this.#begin();
   }
 
   /**

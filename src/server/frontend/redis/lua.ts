@@ -13,10 +13,10 @@ import {
   itemsOf,
   type LuaValue,
   listIn,
-  meaningless,
   type ScriptCall,
   setItem,
-  textIn,
+  throwTypeError,
+  toLuaString,
   toNumber,
   unaryOperators,
 } from "./script.ts";
@@ -24,7 +24,7 @@ import {
 export type Script = (call: ScriptCall) => LuaValue;
 
 /** The script is invalid or uses unsupported syntax. */
-export class CompileFault extends Error {
+export class LuaCompileError extends Error {
   override readonly name = "LuaCompileError";
 }
 
@@ -59,8 +59,7 @@ type Step = (value: LuaValue, frame: Frame) => LuaValue;
 /** Evaluates to the script's return values, or to undefined if execution continues. */
 type Statement = Expression<readonly LuaValue[] | undefined>;
 
-// ---- tokens
-// -----------------------------------------------------------------------------------------------------------
+// ---- tokens -----------------------------------------------------------------------------------------------
 
 /**
  * Matches whitespace or a comment; a name, number, string or symbol (group 1); or anything unsupported, such
@@ -74,8 +73,8 @@ const scriptEnd = "the end of the script";
 /** The tokens that end a block or a list of values. */
 const ends: ReadonlySet<string> = new Set(["end", "else", "elseif", "return", ")", "}", scriptEnd]);
 
-function unsupported(text: string): CompileFault {
-  return new CompileFault(`'${text}' is not supported here`);
+function unsupported(text: string): LuaCompileError {
+  return new LuaCompileError(`'${text}' is not supported here`);
 }
 
 class Compiler {
@@ -98,14 +97,14 @@ class Compiler {
     return this.#tokens[this.#at] as string;
   }
 
-  #takes(token: string): boolean {
+  #accept(token: string): boolean {
     const isNext = this.#next === token;
     if (isNext) this.#at++;
     return isNext;
   }
 
   #expect(token: string): void {
-    if (!this.#takes(token)) throw new CompileFault(`'${token}' expected near '${this.#next}'`);
+    if (!this.#accept(token)) throw new LuaCompileError(`'${token}' expected near '${this.#next}'`);
   }
 
   /** Consumes the closing token `end`, and returns the already parsed `part`. */
@@ -115,20 +114,19 @@ class Compiler {
   }
 
   #name(): string {
-    if (!namePattern.test(this.#next)) throw new CompileFault(`name expected near '${this.#next}'`);
+    if (!namePattern.test(this.#next)) throw new LuaCompileError(`name expected near '${this.#next}'`);
     return this.#tokens[this.#at++] as string;
   }
 
   /** Limits the nesting depth, to prevent a stack overflow. */
   #deeper<T>(read: () => T): T {
-    if (++this.#depth > depthMax) throw new CompileFault("the script is nested too deeply");
+    if (++this.#depth > depthMax) throw new LuaCompileError("the script is nested too deeply");
     const result = read();
     this.#depth--;
     return result;
   }
 
-  // ---- statements
-  // -----------------------------------------------------------------------------------------------------
+  // ---- statements -----------------------------------------------------------------------------------------
 
   script(): Statement {
     const body = this.#block();
@@ -142,7 +140,7 @@ class Compiler {
     this.#variables.push(...names);
     const statements: Statement[] = [];
     while (!ends.has(this.#next)) statements.push(this.#deeper(() => this.#statement()));
-    if (this.#takes("return")) statements.push(this.#values());
+    if (this.#accept("return")) statements.push(this.#values());
     this.#variables.length = outer;
     return (frame) => {
       for (const statement of statements) {
@@ -154,10 +152,10 @@ class Compiler {
   }
 
   #statement(): Statement {
-    if (this.#takes("if")) return this.#if();
-    if (this.#takes("for")) return this.#for();
-    if (this.#takes("do")) return this.#closed(this.#block(), "end");
-    if (this.#takes("local")) return this.#local();
+    if (this.#accept("if")) return this.#if();
+    if (this.#accept("for")) return this.#for();
+    if (this.#accept("do")) return this.#closed(this.#block(), "end");
+    if (this.#accept("local")) return this.#local();
     if (!namePattern.test(this.#next)) throw unsupported(this.#next);
     return this.#callOrAssignment();
   }
@@ -165,18 +163,18 @@ class Compiler {
   #if(): Statement {
     const branches: (readonly [Expression, Statement])[] = [];
     do branches.push([this.#closed(this.#expression(), "then"), this.#block()]);
-    while (this.#takes("elseif"));
-    if (this.#takes("else")) branches.push([() => true, this.#block()]);
+    while (this.#accept("elseif"));
+    if (this.#accept("else")) branches.push([() => true, this.#block()]);
     this.#expect("end");
     return (frame) => branches.find(([condition]) => isTrue(condition(frame)))?.[1](frame);
   }
 
   #for(): Statement {
     const names = this.#names();
-    const rounds = this.#takes("=") ? countOf : itemsOf;
+    const rounds = this.#accept("=") ? countOf : itemsOf;
     if (rounds === itemsOf) this.#expect("in");
-    if (rounds === itemsOf && !this.#takes("ipairs"))
-      throw new CompileFault(`'${this.#next}' is not supported after 'in'; use ipairs`);
+    if (rounds === itemsOf && !this.#accept("ipairs"))
+      throw new LuaCompileError(`'${this.#next}' is not supported after 'in'; use ipairs`);
     const given = this.#closed(this.#values(), "do");
     const slot = this.#variables.length;
     const start = this.#at;
@@ -197,7 +195,7 @@ class Compiler {
     if (this.#next === "function") throw unsupported("function");
     const names = this.#names();
     // Parse the initializers first, because a variable is not in scope in its own initializer.
-    const values = this.#takes("=") ? this.#values() : () => [];
+    const values = this.#accept("=") ? this.#values() : () => [];
     const slot = this.#variables.push(...names) - names.length;
     return (frame) => {
       const given = values(frame);
@@ -208,7 +206,7 @@ class Compiler {
 
   #names(): readonly string[] {
     const names = [this.#name()];
-    while (this.#takes(",")) names.push(this.#name());
+    while (this.#accept(",")) names.push(this.#name());
     return names;
   }
 
@@ -223,16 +221,15 @@ class Compiler {
       return (frame) => void call(frame);
     }
     this.#at++;
-    const key = this.#takes("[") ? this.#closed(this.#expression(), "]") : undefined;
+    const key = this.#accept("[") ? this.#closed(this.#expression(), "]") : undefined;
     this.#expect("=");
     const value = this.#expression();
     if (key !== undefined) return (frame) => setItem(frame.variables[slot], key(frame), value(frame));
-    if (slot < 2) throw new CompileFault(`cannot assign to '${name}': declare it with 'local'`);
+    if (slot < 2) throw new LuaCompileError(`cannot assign to '${name}': declare it with 'local'`);
     return (frame) => void (frame.variables[slot] = value(frame));
   }
 
-  // ---- expressions
-  // ----------------------------------------------------------------------------------------------------
+  // ---- expressions ----------------------------------------------------------------------------------------
 
   /**
    * Parses a comma-separated list of values. `unpack(list)` yields all items in the last position, and only
@@ -243,9 +240,9 @@ class Compiler {
     let rest: Expression | undefined;
     let isLast = ends.has(this.#next);
     while (!isLast) {
-      const isUnpacked = this.#takes("unpack");
+      const isUnpacked = this.#accept("unpack");
       const value = isUnpacked ? this.#operand() : this.#expression();
-      isLast = !this.#takes(",") || ends.has(this.#next);
+      isLast = !this.#accept(",") || ends.has(this.#next);
       if (isUnpacked && isLast) rest = value;
       else parts.push(isUnpacked ? (frame) => listIn(value(frame))[0] : value);
     }
@@ -274,19 +271,19 @@ class Compiler {
 
   /** Parses an expression suffix: an index, a call, or a binary operator with its right operand. */
   #step(least: number): Step | undefined {
-    if (this.#takes(".")) {
+    if (this.#accept(".")) {
       const name = this.#name();
       return (value) => itemAt(value, name);
     }
-    if (this.#takes("[")) {
+    if (this.#accept("[")) {
       const key = this.#closed(this.#expression(), "]");
       return (value, frame) => itemAt(value, key(frame));
     }
-    if (this.#takes("(")) {
+    if (this.#accept("(")) {
       const given = this.#closed(this.#values(), ")");
       return (value, frame) => {
         frame.call.work(1);
-        return typeof value === "function" ? value(given(frame), frame.call) : meaningless("call", value);
+        return typeof value === "function" ? value(given(frame), frame.call) : throwTypeError("call", value);
       };
     }
     const [binds, operator] = binaryOperators.get(this.#next) ?? [0, undefined];
@@ -302,8 +299,8 @@ class Compiler {
   }
 
   #operand(): Expression {
-    if (this.#takes("(")) return this.#closed(this.#expression(), ")");
-    if (this.#takes("{")) return this.#closed(this.#table(), "}");
+    if (this.#accept("(")) return this.#closed(this.#expression(), ")");
+    if (this.#accept("{")) return this.#closed(this.#table(), "}");
     const token = this.#next;
     const operator = unaryOperators.get(token);
     const literal = /^["']/.test(token) ? token.slice(1, -1).replace(/\\(\W)/g, "$1") : toNumber(token);
@@ -325,14 +322,14 @@ class Compiler {
     this.#expect("=");
     const text = this.#expression();
     const Table = name === "ok" ? Status : ErrorReply;
-    return (frame) => new Table(textIn(text(frame)));
+    return (frame) => new Table(toLuaString(text(frame)));
   }
 
   #variable(): Expression {
     let name = this.#name();
     const slot = this.#variables.lastIndexOf(name);
     if (slot >= 0) return ({ variables }) => variables[slot];
-    if (/^(redis|table|math)$/.test(name) && this.#takes(".")) name += `.${this.#name()}`;
+    if (/^(redis|table|math)$/.test(name) && this.#accept(".")) name += `.${this.#name()}`;
     if (!globals.has(name)) throw unsupported(name);
     return () => globals.get(name);
   }

@@ -5,7 +5,7 @@
  *
  *    jobs/42 ─▶ jobs/42     App\Jobs ─▶ App%5CJobs     k in database 3 ─▶ db3/k
  */
-import { lockNameBytesMax, lockNameFault } from "../../../api/names.ts";
+import { lockNameBytesMax, lockNameErrorOf } from "../../../api/names.ts";
 import { trimName } from "../../../base/trim-name.ts";
 import type { ReadableState } from "../../../core/locks/records.ts";
 import { trimmedNamesVersion } from "../../../core/locks/versions.ts";
@@ -44,7 +44,7 @@ export function storedNameOf(name: string, { version, resources }: ReadableState
 }
 
 function checked(name: string): string {
-  const error = lockNameFault(name);
+  const error = lockNameErrorOf(name);
   if (error !== undefined) throw new ErrorReply(`ERR key name ${error}`);
   return name;
 }

@@ -47,7 +47,7 @@ export class Channels {
 }
 
 /** `null` is the nil reply. */
-export type Reply =
+export type RedisReply =
   | string
   | number
   | null
@@ -56,23 +56,23 @@ export type Reply =
   | Score
   | Ranking
   | Channels
-  | readonly Reply[]
-  | ReadonlyMap<string, Reply>;
+  | readonly RedisReply[]
+  | ReadonlyMap<string, RedisReply>;
 
 /** Maximum size of one reply. */
-export const answerBytesMax = 1_048_576;
+export const replyBytesMax = 1_048_576;
 
 /** Estimates a reply's size: the length of its strings, plus a small amount for each other value. */
-export function bytesIn(reply: Reply): number {
+export function bytesIn(reply: RedisReply): number {
   if (typeof reply === "string") return reply.length;
-  if (Array.isArray(reply)) return reply.reduce((sum: number, each: Reply) => sum + bytesIn(each), 0);
+  if (Array.isArray(reply)) return reply.reduce((sum: number, each: RedisReply) => sum + bytesIn(each), 0);
   return reply instanceof Ranking ? bytesIn(reply.items.map(([name]) => name)) : 16;
 }
 
 export const ok = new Status("OK");
 
 /** Returns the result of `compute`, or the ErrorReply that it throws. */
-export function replyOf(compute: () => Reply): Reply {
+export function replyOf(compute: () => RedisReply): RedisReply {
   try {
     return compute();
   } catch (error) {

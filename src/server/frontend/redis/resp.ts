@@ -4,7 +4,7 @@
  *
  *    *3\r\n $3\r\nSET\r\n $1\r\nk\r\n $1\r\nv\r\n   ◀─▶   ["SET", "k", "v"]
  */
-import { Channels, ErrorReply, Ranking, type Reply, Score, Status } from "./reply.ts";
+import { Channels, ErrorReply, Ranking, type RedisReply, Score, Status } from "./reply.ts";
 
 export interface RequestLimits {
   readonly words: number;
@@ -23,7 +23,7 @@ export function isHealthCheck(firstBytes: Buffer): boolean {
 }
 
 /** The input is not a valid request. The stream cannot be resynchronized after this error. */
-export class ProtocolFault extends Error {
+export class RespProtocolError extends Error {
   override readonly name = "RespProtocolError";
 }
 
@@ -87,7 +87,7 @@ export class RequestReader {
         let length = this.#number("$", wordBytesMax);
         for (; length === undefined; length = this.#number("$", wordBytesMax)) yield undefined;
         this.#wordBytes += length;
-        if (this.#wordBytes > requestBytesMax) throw new ProtocolFault("request too large");
+        if (this.#wordBytes > requestBytesMax) throw new RespProtocolError("request too large");
         while (this.#bytes.length < this.#at + length + 2) yield undefined;
         words.push(this.#bytes.toString("latin1", this.#at, this.#at + length));
         this.#at += length + 2;
@@ -104,7 +104,7 @@ export class RequestReader {
     const end = this.#bytes.indexOf(0x0a, this.#at);
     if (end < 0 && this.#bytes.length - this.#at < checkBytesMax) return undefined;
     const [, line] = healthCheck.exec(this.#bytes.toString("latin1", this.#at, end + 1)) ?? [];
-    if (line === undefined) throw new ProtocolFault("expected '*'");
+    if (line === undefined) throw new RespProtocolError("expected '*'");
     this.#at = end + 1;
     return line.split(" ");
   }
@@ -125,7 +125,7 @@ export class RequestReader {
     // Limit the number of digits, or a client could send leading zeros indefinitely.
     const isNumber = at > first ? number <= max && at < first + 8 : at >= bytes.length;
     if (!(isBegun && isNumber && isNext(0x0d) && isNext(0x0a)))
-      throw new ProtocolFault(`expected '${sign}' and a number up to ${max}`);
+      throw new RespProtocolError(`expected '${sign}' and a number up to ${max}`);
     if (at > bytes.length) return undefined;
     this.#at = at;
     return number;
@@ -133,7 +133,7 @@ export class RequestReader {
 }
 
 /** Encodes a reply as a string with one character per byte. */
-export function encodeReply(reply: Reply, version: 2 | 3): string {
+export function encodeReply(reply: RedisReply, version: 2 | 3): string {
   if (typeof reply === "string") return `$${reply.length}\r\n${reply}\r\n`;
   if (typeof reply === "number") return `:${reply}\r\n`;
   if (reply === null) return version === 3 ? "_\r\n" : "$-1\r\n";
@@ -150,7 +150,7 @@ export function encodeReply(reply: Reply, version: 2 | 3): string {
     // In RESP3, push messages start with `>`.
     return messages.map((message) => (version === 3 ? `>${message.slice(1)}` : message)).join("");
   }
-  const items = reply instanceof Map ? [...reply].flat() : (reply as readonly Reply[]);
+  const items = reply instanceof Map ? [...reply].flat() : (reply as readonly RedisReply[]);
   const head = reply instanceof Map && version === 3 ? `%${reply.size}` : `*${items.length}`;
   return `${head}\r\n${items.map((each) => encodeReply(each, version)).join("")}`;
 }

@@ -4,11 +4,11 @@
  * the changes. Pure.
  */
 import {
-  answerBytesMax,
   Channels,
   ErrorReply,
   Ranking,
-  type Reply,
+  type RedisReply,
+  replyBytesMax,
   replyOf,
   Score,
   Status,
@@ -21,7 +21,7 @@ type LuaFunction = (args: readonly LuaValue[], call: ScriptCall) => LuaValue;
 export interface ScriptCall {
   readonly keys: readonly string[];
   readonly args: readonly string[];
-  readonly execute: (words: readonly string[]) => Reply;
+  readonly execute: (words: readonly string[]) => RedisReply;
   /**
    * Charges work to the request: 1 per call or loop iteration. Throws an ErrorReply if the request exceeds
    * its limit.
@@ -40,7 +40,7 @@ const valuesMax = 2_000;
 const stringLengthMax = 65_536;
 const numberLengthMax = 400;
 
-export function runScript(script: (call: ScriptCall) => LuaValue, call: ScriptCall): Reply {
+export function runScript(script: (call: ScriptCall) => LuaValue, call: ScriptCall): RedisReply {
   return replyOf(() => toReply(script(call), { values: 0, bytes: 0 }));
 }
 
@@ -48,11 +48,10 @@ export function runScript(script: (call: ScriptCall) => LuaValue, call: ScriptCa
  * Converts a Lua value as Redis does: a list ends at its first nil, true becomes 1, numbers are truncated,
  * and 1/0 becomes the smallest integer.
  */
-function toReply(value: LuaValue, count: { values: number; bytes: number }): Reply {
+function toReply(value: LuaValue, count: { values: number; bytes: number }): RedisReply {
   if (++count.values > valuesMax) throw new ErrorReply(`ERR reply exceeds ${valuesMax} values`);
   if (typeof value === "string") count.bytes += value.length;
-  if (count.bytes > answerBytesMax)
-    throw new ErrorReply(`ERR reply exceeds ${answerBytesMax} bytes`);
+  if (count.bytes > replyBytesMax) throw new ErrorReply(`ERR reply exceeds ${replyBytesMax} bytes`);
   if (value === undefined || value === false || typeof value === "function") return null;
   if (value === true) return 1;
   if (typeof value === "number") return Number.isFinite(value) ? Math.trunc(value) : Number.MIN_SAFE_INTEGER;
@@ -60,7 +59,7 @@ function toReply(value: LuaValue, count: { values: number; bytes: number }): Rep
 }
 
 /** Converts a reply to a Lua value. As in Redis, a nil reply becomes false. */
-function fromReply(reply: Reply): LuaValue {
+function fromReply(reply: RedisReply): LuaValue {
   if (reply === null) return false;
   if (typeof reply !== "object" || reply instanceof Status || reply instanceof ErrorReply) return reply;
   if (reply instanceof Score) return reply.text;
@@ -70,7 +69,7 @@ function fromReply(reply: Reply): LuaValue {
 
 function command(words: readonly LuaValue[], { execute }: ScriptCall): LuaValue {
   if (words.every((word) => typeof word === "string" || typeof word === "number"))
-    return fromReply(execute(words.map((word) => textIn(word, 17))));
+    return fromReply(execute(words.map((word) => toLuaString(word, 17))));
   return new ErrorReply("ERR Lua redis() command arguments must be strings or integers");
 }
 
@@ -86,8 +85,8 @@ export const globals: ReadonlyMap<string, LuaValue> = new Map(
       return value;
     },
     "redis.pcall": command,
-    "redis.status_reply": ([text]) => new Status(textIn(text)),
-    "redis.error_reply": ([text]) => new ErrorReply(textIn(text)),
+    "redis.status_reply": ([text]) => new Status(toLuaString(text)),
+    "redis.error_reply": ([text]) => new ErrorReply(toLuaString(text)),
     "redis.replicate_commands": () => true,
     "table.insert": ([list, ...given]) =>
       void listIn(list).splice(given.length > 1 ? numberIn(given[0]) - 1 : Infinity, 0, given.at(-1)),
@@ -101,7 +100,7 @@ export function isTrue(value: LuaValue): boolean {
 }
 
 export function listIn(value: LuaValue): LuaValue[] {
-  return Array.isArray(value) ? value : meaningless("index", value);
+  return Array.isArray(value) ? value : throwTypeError("index", value);
 }
 
 /** Iterates over a list's indexes and items up to the first nil, like `ipairs`. */
@@ -139,14 +138,15 @@ export function toNumber(value: LuaValue): number | undefined {
 }
 
 function numberIn(value: LuaValue): number {
-  return toNumber(value) ?? meaningless("perform arithmetic on", value);
+  return toNumber(value) ?? throwTypeError("perform arithmetic on", value);
 }
 
 /** Converts a value to a string. Numbers get 14 significant digits as in Lua, or 17 as command arguments. */
-export function textIn(value: LuaValue, digits: 14 | 17 = 14): string {
-  if (typeof value === "string" && value.length > stringLengthMax) throw new ErrorReply("ERR string is too long");
+export function toLuaString(value: LuaValue, digits: 14 | 17 = 14): string {
+  if (typeof value === "string" && value.length > stringLengthMax)
+    throw new ErrorReply("ERR string is too long");
   if (typeof value === "string") return value;
-  if (typeof value !== "number") return meaningless("concatenate", value);
+  if (typeof value !== "number") return throwTypeError("concatenate", value);
   const text = value.toPrecision(digits).replace(/\.0*(?=e|$)|(?<=\.\d*)0+(?=e|$)/, "");
   return text.replace(/e(.)(\d)$/, "e$10$2");
 }
@@ -156,7 +156,7 @@ function typeName(value: LuaValue): string {
   return typeof value === "object" ? "table" : typeof value;
 }
 
-export function meaningless(attempt: string, value: LuaValue): never {
+export function throwTypeError(attempt: string, value: LuaValue): never {
   throw new ErrorReply(`ERR attempt to ${attempt} a ${typeName(value)} value`);
 }
 
@@ -179,7 +179,7 @@ export const binaryOperators: ReadonlyMap<string, readonly [number, Operator]> =
   ["<=", [3, (left, right) => order(left, right()) <= 0]],
   [">", [3, (left, right) => order(left, right()) > 0]],
   [">=", [3, (left, right) => order(left, right()) >= 0]],
-  ["..", [4, (left, right) => textIn(left) + textIn(right())]],
+  ["..", [4, (left, right) => toLuaString(left) + toLuaString(right())]],
   ["+", [5, (left, right) => numberIn(left) + numberIn(right())]],
   ["-", [5, (left, right) => numberIn(left) - numberIn(right())]],
   ["*", [6, (left, right) => numberIn(left) * numberIn(right())]],

@@ -10,11 +10,16 @@ import { connect as connectSecurely } from "node:tls";
 import { InvariantError } from "../../../base/assert.ts";
 import { keysVersion } from "../../../core/locks/versions.ts";
 import { clientContext } from "../../certs/client-context.ts";
-import { type GateOptions, identifyCaller, isBarred, type Sender } from "../listener/authenticate.ts";
+import {
+  type GateOptions,
+  identifyCaller,
+  type Sender,
+  violatesTlsPolicy,
+} from "../listener/authenticate.ts";
 import { limitsFor } from "../listener/limits.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
 import type { Activity } from "../listener/timeouts.ts";
-import { Connection, type Surroundings, secureOnly } from "./connection.ts";
+import { RedisConnection, type RedisConnectionHost, secureOnly } from "./connection.ts";
 import { Keys } from "./keys.ts";
 import { isHealthCheck } from "./resp.ts";
 import { Scripts } from "./scripts.ts";
@@ -24,11 +29,11 @@ export interface RedisOptions extends GateOptions {
   /** Returns a member's client URL, given its name. */
   urlOf(name: string): string | undefined;
   /** Called when a command or script is not supported. */
-  refused(what: string, why: string): void;
+  onUnsupported(what: string, why: string): void;
   /** Called when a request is denied for lack of permissions. */
-  denied(why: string, from: Sender): void;
+  onDenied(why: string, from: Sender): void;
   /** Called when a proxied connection to the leader fails or breaks. */
-  cut(leader: string, why: string): void;
+  onProxyError(leader: string, why: string): void;
   /** Called when a request hits a bug. */
   failed(error: unknown): void;
 }
@@ -44,22 +49,22 @@ const leaderWaitMs = 5_000;
 
 interface OpenConnection {
   readonly socket: Socket;
-  readonly isPassedOn: boolean;
+  readonly isProxied: boolean;
   /** Undefined while there is no leader. */
   leader: string | undefined;
   /** Set if this node serves the client itself. */
-  connection?: Connection;
+  connection?: RedisConnection;
   isLeaving: boolean;
 }
 
 export class RedisServer implements OtherProtocol {
-  readonly noRoom = "-ERR max number of clients reached\r\n";
+  readonly connectionLimitReply = "-ERR max number of clients reached\r\n";
   readonly #options: RedisOptions;
   readonly #limits = limitsFor();
   readonly #keys: Keys;
   readonly #scripts: Scripts;
   readonly #open = new Set<OpenConnection>();
-  #looking: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(options: RedisOptions) {
     this.#options = options;
@@ -70,7 +75,7 @@ export class RedisServer implements OtherProtocol {
       after: (ms, run) => void (ms === 0 ? setImmediate(run) : setTimeout(run, ms)),
       failed: options.failed,
     });
-    this.#scripts = new Scripts((sha, why) => options.refused(`script ${sha}`, why));
+    this.#scripts = new Scripts((sha, why) => options.onUnsupported(`script ${sha}`, why));
   }
 
   /** Redis requests start with `*`, except for the inline health checks of proxies. */
@@ -81,9 +86,9 @@ export class RedisServer implements OtherProtocol {
   /** Serves a connection. Its first bytes must already have arrived. */
   serve(socket: Socket): () => Activity {
     socket.on("error", () => socket.destroy());
-    const first = isBarred(this.#options, socket) ? undefined : (socket.read(1) as Buffer);
+    const first = violatesTlsPolicy(this.#options, socket) ? undefined : (socket.read(1) as Buffer);
     const isProxied = first?.[0] === plus;
-    const open: OpenConnection = { socket, isPassedOn: isProxied, leader: undefined, isLeaving: false };
+    const open: OpenConnection = { socket, isProxied, leader: undefined, isLeaving: false };
     if (first === undefined) this.#end(open, `-${secureOnly.text}\r\n`);
     else {
       if (!isProxied) socket.unshift(first);
@@ -93,14 +98,14 @@ export class RedisServer implements OtherProtocol {
       socket.setTimeout(leaderWaitMs, () =>
         this.#end(open, "-TRYAGAIN no leader, or a node is running an older release\r\n"),
       );
-      this.#looking ??= setInterval(() => this.#look(), checkEveryMs).unref();
-      this.#lead(open);
+      this.#timer ??= setInterval(() => this.#checkLeader(), checkEveryMs).unref();
+      this.#route(open);
     }
     return () => activityOf(open);
   }
 
   close(): void {
-    clearInterval(this.#looking);
+    clearInterval(this.#timer);
     for (const open of this.#open) this.#end(open);
   }
 
@@ -119,16 +124,16 @@ export class RedisServer implements OtherProtocol {
     return notLeading === undefined ? (node?.isServing ? this.#options.name : undefined) : notLeading.leader;
   }
 
-  #look(): void {
+  #checkLeader(): void {
     const leader = this.#leader;
     for (const open of this.#open) {
-      if (open.leader === undefined) this.#lead(open);
+      if (open.leader === undefined) this.#route(open);
       else if (open.leader !== leader) this.#end(open);
     }
   }
 
-  #lead(open: OpenConnection): void {
-    const { socket, isPassedOn: isProxied } = open;
+  #route(open: OpenConnection): void {
+    const { socket, isProxied } = open;
     const { name, urlOf } = this.#options;
     const leader = this.#leader;
     const url = leader === undefined ? undefined : urlOf(leader);
@@ -138,14 +143,14 @@ export class RedisServer implements OtherProtocol {
     open.leader = leader;
     socket.setTimeout(0);
     const address = addressIn(url);
-    if (leader === name) this.#answer(open, address);
+    if (leader === name) this.#serveLocally(open, address);
     else if (isProxied) socket.destroy();
-    else this.#passOn(open, address);
+    else this.#proxy(open, address);
   }
 
-  #passOn(open: OpenConnection, address: Pick<Surroundings, "host" | "port">): void {
+  #proxy(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { tls, cut } = this.#options;
+    const { tls, onProxyError: cut } = this.#options;
     const upstream =
       tls === undefined
         ? connect(address)
@@ -157,14 +162,14 @@ export class RedisServer implements OtherProtocol {
     socket.pipe(upstream).pipe(socket);
   }
 
-  #answer(open: OpenConnection, address: Pick<Surroundings, "host" | "port">): void {
+  #serveLocally(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { access, node, denied, refused } = this.#options;
+    const { access, node, onDenied: denied, onUnsupported: refused } = this.#options;
     const senderOf = (token: string | undefined): Sender => ({
       headers: token === undefined ? {} : { "holdfast-token": token },
       socket,
     });
-    const host: Surroundings = {
+    const host: RedisConnectionHost = {
       keys: this.#keys,
       scripts: this.#scripts,
       identify: (token) => identifyCaller(this.#options, senderOf(token)),
@@ -177,9 +182,9 @@ export class RedisServer implements OtherProtocol {
         }),
       followers: () => (node()?.status().configuration.quorum ?? 1) - 1,
       unread: () => socket.writableLength,
-      unreadMax: this.#limits.answersBytes,
-      denied: (why, token) => denied(why, senderOf(token)),
-      refused: (command) => refused(`command ${command.slice(0, 64)}`, "unknown"),
+      unreadMax: this.#limits.responseBytes,
+      onDenied: (why, token) => denied(why, senderOf(token)),
+      onUnsupported: (command) => refused(`command ${command.slice(0, 64)}`, "unknown"),
     };
     const flow = (): void =>
       void (connection.isFull || socket.writableNeedDrain ? socket.pause() : socket.resume());
@@ -187,7 +192,7 @@ export class RedisServer implements OtherProtocol {
       socket.write(text, "latin1");
       flow();
     };
-    const connection = new Connection(host, write, () => this.#end(open));
+    const connection = new RedisConnection(host, write, () => this.#end(open));
     open.connection = connection;
     socket.on("drain", flow);
     socket.on("data", (bytes) => {
@@ -215,6 +220,6 @@ function activityOf({ socket, connection, isLeaving }: OpenConnection): Activity
   // No timeout here: the leader supervises proxied connections, and a client waiting for a leader has its own
   // timeout.
   if (connection === undefined) return { kind: "at-ease", progress: 0, keptBytes };
-  const kind = connection.isAsking ? "asking" : connection.hasAnyRight ? "at-ease" : "idle";
+  const kind = connection.hasPartialRequest ? "asking" : connection.hasAnyRight ? "at-ease" : "idle";
   return { kind, progress: connection.requests, keptBytes };
 }

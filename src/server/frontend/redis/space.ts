@@ -2,25 +2,25 @@
  * The key space as seen by one batch of requests: the applied state, overlaid with the changes made by
  * earlier requests in the batch. At the end, `changes` returns the contents of the `change-keys` log entry.
  */
-import type { Caller, Role } from "../../../api/access.ts";
+import type { AccessRole, Caller } from "../../../api/access.ts";
 import { utf8Length } from "../../../api/names.ts";
 import { barrierEnd } from "../../../core/locks/barriers.ts";
-import type { KeyFate, Metadata } from "../../../core/locks/commands.ts";
+import type { KeyChange, Metadata } from "../../../core/locks/commands.ts";
 import { isKey, type Resource } from "../../../core/locks/records.ts";
 import type { View } from "../../node/contract.ts";
-import { hasExpired, lackOf } from "../listener/authenticate.ts";
-import type { Entry, KeySpace, Value } from "./commands.ts";
+import { accessDenialOf, hasExpired } from "../listener/authenticate.ts";
+import type { KeyEntry, KeySpace, RedisValue } from "./commands.ts";
 import { lockNameOf, storedNameOf } from "./names.ts";
 import { ErrorReply } from "./reply.ts";
 
 interface AccessedKey {
   readonly resource: Resource | undefined;
-  entry: Entry;
-  change: KeyFate;
+  entry: KeyEntry;
+  change: KeyChange;
 }
 
 /** The client whose request is being evaluated. */
-export interface Asker {
+export interface RedisRequester {
   readonly database: number;
   readonly caller: Caller;
   /**
@@ -36,12 +36,12 @@ const batchLimits = { keys: 1_000, readBytes: 4 * 1_048_576, writtenBytes: 262_1
 /** Per-key overhead in a log entry, in addition to the name and value. */
 const keyBytes = 32;
 
-export class Space implements KeySpace {
-  asker: Asker = { database: 0, caller: { grants: [] }, values: [] };
+export class BatchKeySpace implements KeySpace {
+  requester: RedisRequester = { database: 0, caller: { grants: [] }, values: [] };
   readonly #view: View;
   readonly #wallMs: number;
   /** Keys accessed so far, by lock name. */
-  readonly #looked = new Map<string, AccessedKey>();
+  readonly #accessed = new Map<string, AccessedKey>();
   /** Usage of the whole batch, now and before the current request. */
   #used = { keys: 0, readBytes: 0, writtenBytes: 0, steps: 0 };
   #usedBefore = { ...this.#used };
@@ -52,8 +52,8 @@ export class Space implements KeySpace {
   }
 
   /** Must be called before each request. */
-  begin(requester: Asker): void {
-    this.asker = requester;
+  begin(requester: RedisRequester): void {
+    this.requester = requester;
     this.#usedBefore = { ...this.#used };
   }
 
@@ -69,7 +69,7 @@ export class Space implements KeySpace {
     return this.#wallMs;
   }
 
-  look(key: string, isToChange = false): Entry {
+  get(key: string, isToChange = false): KeyEntry {
     const { entry } = this.#find(key, isToChange ? "acquire" : "read");
     this.#use("readBytes", lengthOf(entry.value), "bytes read");
     this.work(1);
@@ -84,11 +84,11 @@ export class Space implements KeySpace {
     this.#use("steps", steps, "steps (calls and loop iterations; long ones count more)");
   }
 
-  put(key: string, value: Value, lease: number | "none" | "kept"): void {
+  put(key: string, value: RedisValue, lease: number | "none" | "kept"): void {
     const accessed = this.#find(key, "acquire");
     const { entry, change } = accessed;
     const before = entry.kind === "key" ? entry : undefined;
-    if (hasExpired(this.asker.caller) && !isPartOf(value, before?.value)) throw new ErrorReply(expired);
+    if (hasExpired(this.requester.caller) && !isPartOf(value, before?.value)) throw new ErrorReply(expired);
     const metadata = encodeValue(value);
     const bytes = utf8Length(metadata.flat().join(""));
     const { metadataBytes = 0 } = this.#view.state.settings ?? {};
@@ -113,29 +113,29 @@ export class Space implements KeySpace {
   }
 
   /** Returns the batch's changes, or undefined if there are none. */
-  changes(): readonly KeyFate[] | undefined {
-    const keys = Array.from(this.#looked.values(), ({ change }) => change);
+  changes(): readonly KeyChange[] | undefined {
+    const keys = Array.from(this.#accessed.values(), ({ change }) => change);
     return keys.every(({ fate: effect }) => effect === "same") ? undefined : keys;
   }
 
   /** All key accesses go through this method, so it also checks the client's permissions. */
-  #find(key: string, needed: Role): AccessedKey {
-    const { database, caller, values } = this.asker;
+  #find(key: string, needed: AccessRole): AccessedKey {
+    const { database, caller, values } = this.requester;
     const name = lockNameOf(key, database);
-    const denial = lackOf(caller, needed, name);
+    const denial = accessDenialOf(caller, needed, name);
     if (denial?.code === "forbidden")
       throw new ErrorReply(`NOPERM token "${caller.name}" lacks the ${needed} role for '${key}'`);
     if (denial !== undefined)
       throw new ErrorReply(`NOAUTH Authentication required: '${key}' needs the ${needed} role`);
     const stored = storedNameOf(name, this.#view.state);
-    const accessed = this.#looked.get(stored) ?? this.#lookAt(stored);
+    const accessed = this.#accessed.get(stored) ?? this.#load(stored);
     const { value } = accessed.entry;
     if (value !== undefined && hasExpired(caller) && !stringsIn(value).some((text) => values.includes(text)))
       throw new ErrorReply(expired);
     return accessed;
   }
 
-  #lookAt(name: string): AccessedKey {
+  #load(name: string): AccessedKey {
     this.#use("keys", 1, "keys");
     // The log entry also lists keys that were only read.
     this.#write(name.length);
@@ -143,7 +143,7 @@ export class Space implements KeySpace {
     const seen = resource?.revision ?? 0;
     const change = { name, seen, fate: "same", value: [], leaseMs: undefined } as const;
     const accessed = { resource, entry: entryOf(resource, this.#view.clusterTimeMs), change };
-    this.#looked.set(name, accessed);
+    this.#accessed.set(name, accessed);
     return accessed;
   }
 
@@ -163,24 +163,24 @@ const expired =
   "NOPERM the token has expired: it can only renew or release keys whose value is given in the request";
 
 /** Returns the strings that prove ownership of a key: its value, or the members of its sorted set. */
-function stringsIn(value: Value): readonly string[] {
+function stringsIn(value: RedisValue): readonly string[] {
   return typeof value === "string" ? [value] : [...value.keys()];
 }
 
 /** Returns true if `value` contains nothing that `before` did not. */
-function isPartOf(value: Value, before: Value | undefined): boolean {
+function isPartOf(value: RedisValue, before: RedisValue | undefined): boolean {
   const known = before === undefined ? [] : stringsIn(before);
   return stringsIn(value).every((text) => known.includes(text));
 }
 
-function lengthOf(value: Value | undefined): number {
+function lengthOf(value: RedisValue | undefined): number {
   if (typeof value !== "object") return value?.length ?? 0;
   let bytes = 0;
   for (const member of value.keys()) bytes += member.length + 16;
   return bytes;
 }
 
-function entryOf(resource: Resource | undefined, nowMs: number): Entry {
+function entryOf(resource: Resource | undefined, nowMs: number): KeyEntry {
   if (resource === undefined) return { kind: "free" };
   if (resource.kind === "semaphore") return { kind: "semaphore" };
   const holder = resource.holders.first();
@@ -200,13 +200,13 @@ function entryOf(resource: Resource | undefined, nowMs: number): Entry {
  * Encodes a value as metadata. A sorted set is also stored as a single string, because the metadata limit
  * counts bytes.
  */
-function encodeValue(value: Value): Metadata {
+function encodeValue(value: RedisValue): Metadata {
   return [
     typeof value === "string" ? ["value", value] : ["members", JSON.stringify([...value].flat().map(String))],
   ];
 }
 
-function decodeValue([[kind, text] = ["value", ""]]: Metadata): Value {
+function decodeValue([[kind, text] = ["value", ""]]: Metadata): RedisValue {
   if (kind === "value") return text;
   const words = JSON.parse(text) as readonly string[];
   return new Map(words.flatMap((word, i) => (i % 2 === 0 ? [[word, Number(words[i + 1])] as const] : [])));

@@ -3,11 +3,11 @@
  * indefinitely.
  */
 import type { KeySpace } from "./commands.ts";
-import { answerBytesMax, bytesIn, ErrorReply, ok, type Reply, replyOf } from "./reply.ts";
-import type { Space } from "./space.ts";
+import { bytesIn, ErrorReply, ok, type RedisReply, replyBytesMax, replyOf } from "./reply.ts";
+import type { BatchKeySpace } from "./space.ts";
 
 /** Computes a reply when the request's batch is evaluated (`keys.ts`). */
-export type Step = (space: Space) => Reply;
+export type Step = (space: BatchKeySpace) => RedisReply;
 
 const transactionBytesMax = 1_048_576;
 const watchedMax = 1_024;
@@ -26,14 +26,14 @@ export function valuesIn(request: readonly string[]): readonly string[] {
 }
 
 const tooLong = new ErrorReply(
-  `ERR command executed, but the transaction's replies exceed ${answerBytesMax} bytes`,
+  `ERR command executed, but the transaction's replies exceed ${replyBytesMax} bytes`,
 );
 
 export class Transaction {
   #bytes = 0;
-  #parts: (Step | Reply)[] = [];
+  #parts: (Step | RedisReply)[] = [];
   #values: string[] = [];
-  #isRefused = false;
+  #isAborted = false;
 
   get bytes(): number {
     return this.#bytes;
@@ -43,14 +43,12 @@ export class Transaction {
    * Queues a request, which `read` converts into a step or reply. After an error EXEC aborts, so all queued
    * steps are dropped.
    */
-  add(request: readonly string[], read: () => Step | Reply): ErrorReply | undefined {
+  add(request: readonly string[], read: () => Step | RedisReply): ErrorReply | undefined {
     this.#bytes += bytesOf(request);
     const fits = this.#bytes <= transactionBytesMax;
-    const part = fits
-      ? read()
-      : new ErrorReply(`ERR transaction exceeds ${transactionBytesMax} bytes`);
+    const part = fits ? read() : new ErrorReply(`ERR transaction exceeds ${transactionBytesMax} bytes`);
     if (part instanceof ErrorReply) {
-      this.#isRefused = true;
+      this.#isAborted = true;
       this.#parts = [];
       this.#values = [];
       this.#bytes = 0;
@@ -63,15 +61,15 @@ export class Transaction {
 
   /** Returns the step that runs the transaction for EXEC, or an error if it was aborted. */
   execute(watched: Watched): Step | ErrorReply {
-    if (this.#isRefused) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
+    if (this.#isAborted) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
     return (space) => {
-      space.asker = { ...space.asker, values: this.#values };
+      space.requester = { ...space.requester, values: this.#values };
       if (watched.hasChanged(space)) return null;
       let bytes = 0;
       return this.#parts.map((part) => {
         const reply = typeof part === "function" ? part(space) : part;
         bytes += bytesIn(reply);
-        return bytes > answerBytesMax ? tooLong : reply;
+        return bytes > replyBytesMax ? tooLong : reply;
       });
     };
   }
@@ -90,7 +88,7 @@ export class Watched {
    * Watches keys. Returns an error for unreadable keys or too many keys, in which case EXEC aborts even if
    * the client ignores the error.
    */
-  add(space: KeySpace, keys: readonly string[]): Reply {
+  add(space: KeySpace, keys: readonly string[]): RedisReply {
     for (const key of keys) {
       const fits = this.#keys.size < watchedMax || this.#keys.has(key);
       const value = fits
@@ -114,7 +112,7 @@ export class Watched {
 /** Returns a fingerprint that changes whenever the key's value changes, for any value type. */
 function fingerprintOf(space: KeySpace, key: string): string | ErrorReply {
   const reply = replyOf(() => {
-    const { kind, value } = space.look(key);
+    const { kind, value } = space.get(key);
     return JSON.stringify([kind, typeof value === "object" ? [...value] : value]);
   });
   return reply instanceof ErrorReply ? reply : String(reply);

@@ -11,10 +11,10 @@ const turnMs = 10;
 const waitMsMax = 1_000;
 
 /** Exactly one of the two methods is called, immediately or later. Neither may throw. */
-export interface Arrival {
+export interface IncomingRequest {
   handle(): void;
   /** Called if the node is overloaded. */
-  refuse(): void;
+  reject(): void;
 }
 
 interface QueuedRequest {
@@ -32,12 +32,12 @@ export class Inbox {
    */
   #isTurnWatched = false;
 
-  take(isRenewal: boolean, request: Arrival): void {
+  take(isRenewal: boolean, request: IncomingRequest): void {
     const isFirst = this.#renewals.size === 0 && (isRenewal || this.#others.size === 0);
     const nowMs = performance.now();
     if (isFirst && this.#hasTime(nowMs)) return request.handle();
     const { oldest } = this.#others;
-    if (!isRenewal && oldest !== undefined && nowMs - oldest.sinceMs > waitMsMax) return request.refuse();
+    if (!isRenewal && oldest !== undefined && nowMs - oldest.sinceMs > waitMsMax) return request.reject();
     (isRenewal ? this.#renewals : this.#others).add({ handle: () => request.handle(), sinceMs: nowMs });
   }
 
@@ -74,7 +74,7 @@ export class Inbox {
  * A queue that runs every request immediately. Used with virtual time, where an iteration never runs too
  * long.
  */
-export const atOnce: Pick<Inbox, "take"> = { take: (_isRenewal, { handle }) => handle() };
+export const immediateInbox: Pick<Inbox, "take"> = { take: (_isRenewal, { handle }) => handle() };
 
 function handleOldest(waiting: LinkedList<QueuedRequest>): void {
   const { oldest } = waiting;

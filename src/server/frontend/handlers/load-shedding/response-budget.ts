@@ -17,7 +17,7 @@ const shortCharacters = 100;
 /** Maximum number of `waitsFor` entries in one response. */
 const waitsMax = 24;
 
-export class AnswerBudget {
+export class ResponseBudget {
   /** Returns true if the caller may read this resource name. By default no name is readable. */
   readonly mayRead: (name: string) => boolean;
   #left = budgetCharacters;
@@ -57,10 +57,10 @@ export class AnswerBudget {
 }
 
 /** Renders the leading items that fit in the budget. The first item is always included. */
-export function showWithinRoom<T, V>(
+export function renderWithinBudget<T, V>(
   items: readonly T[],
-  render: (item: T, budget: AnswerBudget) => V,
-  budget = new AnswerBudget(),
+  render: (item: T, budget: ResponseBudget) => V,
+  budget = new ResponseBudget(),
 ): readonly V[] {
   const rendered: V[] = [];
   for (const item of items) {

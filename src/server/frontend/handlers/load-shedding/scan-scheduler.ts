@@ -7,7 +7,7 @@
 import type { View } from "../../../node/contract.ts";
 import { ownerOf, RoundRobinQueue } from "../../listener/fair-share.ts";
 import type { Exchange, HttpContext, HttpHost, ReadQuery } from "../exchange.ts";
-import { tooManyUnanswered } from "../render/problems.ts";
+import { tooManyPending } from "../render/problems.ts";
 
 /** Scans shorter than this need no pause, so listing a small number of locks is never delayed. */
 const shortMs = 0.5;
@@ -28,17 +28,17 @@ export class ScanScheduler {
   /** Runs the scan immediately, or queues it until the caller's turn. `scan` must not throw. */
   take(caller: string, scan: () => void): void {
     this.#waiting.add(caller, scan);
-    if (!this.#isBusy) this.#goOn();
+    if (!this.#isBusy) this.#runQueued();
   }
 
-  #goOn(): void {
+  #runQueued(): void {
     this.#isBusy = true;
     const beganMs = this.#nowMs();
     while (this.#waiting.size > 0) {
       this.#waiting.next()?.();
       const tookMs = this.#nowMs() - beganMs;
       if (tookMs > shortMs) {
-        this.#after(tookMs, () => this.#goOn());
+        this.#after(tookMs, () => this.#runQueued());
         return;
       }
     }
@@ -53,11 +53,11 @@ const schedulers = new WeakMap<HttpContext["connections"], ScanScheduler>();
  * Calls `scan` immediately with `view`, the result of a read. If the scan is queued behind others, it gets
  * the node's state at the time it runs, which includes everything that the read confirmed.
  */
-export function searchInTurn(exchange: Exchange, view: View, scan: (view: View) => void): void {
+export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) => void): void {
   const { connection, context, node, request } = exchange;
   const { connections, host, limits } = context;
   // Limit the queued scans per connection, because they delay other callers.
-  if (connection.searches >= limits.requestsPerConnection) return exchange.problem(tooManyUnanswered);
+  if (connection.searches >= limits.requestsPerConnection) return exchange.problem(tooManyPending);
   connection.searches++;
   const scheduler = schedulers.get(connections) ?? new ScanScheduler(() => performance.now(), host.after);
   schedulers.set(connections, scheduler);

@@ -4,12 +4,12 @@
  */
 import { unreachable } from "../../../../base/assert.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
-import type { Claim, Refusal, Session } from "../../../../core/locks/records.ts";
+import type { Claim, ClaimRejection, Session } from "../../../../core/locks/records.ts";
 import type { NotLeading, Reply, View } from "../../../node/contract.ts";
 import type { HttpServerOptions } from "../contract.ts";
-import type { AnswerBudget } from "../load-shedding/response-budget.ts";
+import type { ResponseBudget } from "../load-shedding/response-budget.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
-import { bugFound, type Facts, type Problem } from "./problems.ts";
+import { type Problem, type ProblemFields, reportBug } from "./problems.ts";
 import { claimView, endedSessionView, obstacleView } from "./views.ts";
 
 export const sessionUnknown: Problem = {
@@ -33,7 +33,7 @@ export function kindMismatch(name: string, is: string): Problem {
   return {
     code: "kind-mismatch",
     detail: `"${name}" is in use as a ${is}. Use a different name.`,
-    facts: { name, is },
+    fields: { name, is },
   };
 }
 
@@ -44,7 +44,7 @@ export function sessionEnded(session: Session, advice = "Open a new session."): 
   return {
     code: "session-expired",
     detail: `Session ${session.ref} has ended (${how}) and no longer holds anything. ${advice}`,
-    facts: { ended },
+    fields: { ended },
   };
 }
 
@@ -52,7 +52,7 @@ export function sessionEnded(session: Session, advice = "Open a new session."): 
  * Converts a rejection into a problem. Throws for a successful outcome, which the handler should have
  * rendered. For `budget`, see `claimView`.
  */
-export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudget): Problem {
+export function problemForOutcome(outcome: Outcome, view: View, budget?: ResponseBudget): Problem {
   switch (outcome.kind) {
     case "session-conflict":
       return {
@@ -70,12 +70,13 @@ export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudg
             code: "claim-conflict",
             detail:
               "This claim ID was used before and is too old to check, so the request had no effect. Use a new ID.",
-            facts: { forgotten: true },
+            fields: { forgotten: true },
           }
         : {
             code: "claim-conflict",
-            detail: "This claim ID is already used by another session or for a different request. Use a new ID.",
-            facts: { forgotten: false },
+            detail:
+              "This claim ID is already used by another session or for a different request. Use a new ID.",
+            fields: { forgotten: false },
           };
     case "claim-ended":
       return claimEnded(outcome.claim, view);
@@ -89,7 +90,8 @@ export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudg
     case "quota": {
       const { limit, max, token } = outcome;
       const tokenSuffix = token === undefined ? "" : ` for token "${token}"`;
-      const more = token === undefined ? "" : ", or ask an operator to raise the limit with `holdfast token set`";
+      const more =
+        token === undefined ? "" : ", or ask an operator to raise the limit with `holdfast token set`";
       const remedy =
         limit === "noteBytes"
           ? "Remove unneeded notes with `holdfast notes remove`"
@@ -97,7 +99,7 @@ export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudg
       return {
         code: "quota",
         detail: `Quota exceeded: ${limit} is limited to ${max}${tokenSuffix}. ${remedy}.`,
-        facts: { limit, max },
+        fields: { limit, max },
       };
     }
     case "claim-unknown":
@@ -106,19 +108,19 @@ export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudg
       return {
         code: "already-held",
         detail: `${describeHolder(outcome.claim)} already holds this lock. Use the existing claim.`,
-        facts: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view) },
+        fields: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view) },
       };
     case "already-waiting":
       return {
         code: "already-waiting",
         detail: `${describeHolder(outcome.claim)} is already waiting, and can have only one waiting claim.`,
-        facts: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view, budget) },
+        fields: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view, budget) },
       };
     case "not-shrinkable":
       return {
         code: "invalid",
         detail: "Only a held semaphore claim can be shrunk, and only to fewer permits than it holds.",
-        facts: {
+        fields: {
           claim: claimView(outcome.claim, view),
           errors: [{ path: "/permits", message: "must not exceed the permits that the claim holds" }],
         },
@@ -127,20 +129,20 @@ export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudg
       return {
         code: "note-conflict",
         detail: "The note was not written, because the claim changed after the revision in `seen`.",
-        facts: { claim: claimView(outcome.claim, view) },
+        fields: { claim: claimView(outcome.claim, view) },
       };
     case "note-changed":
       return {
         code: "note-changed",
         detail: "The note was not written, because the current note does not match `replaces`.",
-        facts: { claim: claimView(outcome.claim, view) },
+        fields: { claim: claimView(outcome.claim, view) },
       };
     case "not-writable":
       return {
         code: "invalid",
         detail:
           "Writing a note requires an exclusive hold on the lock. If the claim has multiple resources, specify the lock.",
-        facts: {
+        fields: {
           claim: claimView(outcome.claim, view),
           errors: [{ path: "/lock", message: "must be a lock that the claim holds exclusively" }],
         },
@@ -160,27 +162,27 @@ export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudg
       return {
         code: "exceeds-capacity",
         detail: `Cannot grant ${outcome.permits} permits: the semaphore's capacity is ${outcome.capacity}.`,
-        facts: { permits: outcome.permits, capacity: outcome.capacity },
+        fields: { permits: outcome.permits, capacity: outcome.capacity },
       };
     case "capacity-conflict":
       return {
         code: "capacity-conflict",
         detail: `Semaphore "${outcome.name}" has capacity ${outcome.capacity}. Pass the same capacity, or omit it.`,
-        facts: { capacity: outcome.capacity },
+        fields: { capacity: outcome.capacity },
       };
     case "in-use": {
       const { name, holders, queue } = outcome.semaphore;
       return {
         code: "in-use",
         detail: `Semaphore "${name}" is in use (holders: ${holders.size}, waiters: ${queue.size}).`,
-        facts: { holders: holders.size, queueLength: queue.size },
+        fields: { holders: holders.size, queueLength: queue.size },
       };
     }
     case "settings-refused":
       return {
         code: "invalid",
         detail: outcome.faults.map(({ name, what }) => `${name} ${what}`).join("; "),
-        facts: { errors: outcome.faults.map(({ name, what }) => ({ path: `/${name}`, message: what })) },
+        fields: { errors: outcome.faults.map(({ name, what }) => ({ path: `/${name}`, message: what })) },
       };
     case "not-founded":
       return { code: "no-leader", detail: "The cluster is still bootstrapping. Retry shortly." };
@@ -213,10 +215,10 @@ export function refusedOutcome(outcome: Outcome, view: View, budget?: AnswerBudg
  * Returns the error for an acquire whose claim ended without the client learning of a grant. For `budget`,
  * see `claimView`.
  */
-export function endedClaim(claim: Claim, view: View, budget?: AnswerBudget): Problem {
+export function endedClaim(claim: Claim, view: View, budget?: ResponseBudget): Problem {
   const { denial } = claim.end ?? {};
   const hold = denial?.kind === "already-held" ? view.state.claims.get(denial.claimId) : undefined;
-  if (hold?.state === "held") return refusedOutcome({ kind: "already-held", claim: hold }, view, budget);
+  if (hold?.state === "held") return problemForOutcome({ kind: "already-held", claim: hold }, view, budget);
   if (claim.end?.reason === "refused" || claim.end?.reason === "wait-timeout")
     return rejectedClaim(claim, view, budget);
   if (claim.end?.reason === "exceeds-capacity") return shrunkBelow(claim);
@@ -224,7 +226,7 @@ export function endedClaim(claim: Claim, view: View, budget?: AnswerBudget): Pro
   return claim.session.end === undefined ? claimEnded(claim, view) : sessionEnded(claim.session);
 }
 
-function rejectedClaim(claim: Claim, view: View, budget?: AnswerBudget): Problem {
+function rejectedClaim(claim: Claim, view: View, budget?: ResponseBudget): Problem {
   const isTimeout = claim.end?.reason === "wait-timeout";
   const rejection = claim.end?.refusal;
   if (rejection?.reason === "deadlock") return deadlock(claim, rejection, view, budget);
@@ -245,11 +247,11 @@ function rejectedClaim(claim: Claim, view: View, budget?: AnswerBudget): Problem
     detail: isTimeout
       ? `The resource did not become available within waitMs (${obstacle.reason}${blockerSuffix}).`
       : `The resource is not available (${obstacle.reason}${blockerSuffix}). Set waitMs to wait for it.`,
-    facts: { claimId: chosenClaimId(claim), ...obstacle },
+    fields: { claimId: chosenClaimId(claim), ...obstacle },
   };
 }
 
-function deadlock(claim: Claim, rejection: Refusal, view: View, budget?: AnswerBudget): Problem {
+function deadlock(claim: Claim, rejection: ClaimRejection, view: View, budget?: ResponseBudget): Problem {
   const blockedBy = obstacleView(claim, rejection, view, budget).blockedBy.map((shown, i) => {
     const heldAt = rejection.blockedBy[i]?.heldAt;
     if (shown.name !== undefined) return shown;
@@ -270,7 +272,7 @@ function deadlock(claim: Claim, rejection: Refusal, view: View, budget?: AnswerB
     detail: isSelfDeadlock
       ? `Deadlock: ${label} already holds ${own}, and keeps it until its session ends.`
       : `Deadlock: ${cycle}. Acquire locks in the same order everywhere, or together in one claim.`,
-    facts: { claimId: chosenClaimId(claim), reason: "deadlock", blockedBy },
+    fields: { claimId: chosenClaimId(claim), reason: "deadlock", blockedBy },
   };
 }
 
@@ -281,13 +283,19 @@ function describeHolder({ session, terms }: Claim): string {
 /** Placeholder for a name that the caller may not read. */
 const unreadable = "another resource";
 
-function superseded(claim: Claim, rejection: Refusal | undefined, view: View, budget?: AnswerBudget): Problem {
-  const { blockedBy } = rejection === undefined ? { blockedBy: [] } : obstacleView(claim, rejection, view, budget);
+function superseded(
+  claim: Claim,
+  rejection: ClaimRejection | undefined,
+  view: View,
+  budget?: ResponseBudget,
+): Problem {
+  const { blockedBy } =
+    rejection === undefined ? { blockedBy: [] } : obstacleView(claim, rejection, view, budget);
   const [newer] = blockedBy;
   return {
     code: "superseded",
     detail: `A newer claim${newer && ` from ${newer.label || newer.sessionRef}`} with the same \`latest\` key replaced this one in the queue.`,
-    facts: { claimId: chosenClaimId(claim), reason: "superseded", blockedBy },
+    fields: { claimId: chosenClaimId(claim), reason: "superseded", blockedBy },
   };
 }
 
@@ -297,7 +305,7 @@ function shrunkBelow(claim: Claim): Problem {
   return {
     code: "exceeds-capacity",
     detail: "While the claim was waiting, the semaphore's capacity was reduced below the requested permits.",
-    facts: {
+    fields: {
       claimId: chosenClaimId(claim),
       ...(requested?.kind === "semaphore" ? { permits: requested.permits } : undefined),
     },
@@ -308,7 +316,7 @@ function claimEnded(claim: Claim, view: View): Problem {
   return {
     code: "claim-ended",
     detail: `This claim has already ended (${claim.end?.reason ?? "ended"}) and cannot be granted again. Use a new ID.`,
-    facts: { claimId: chosenClaimId(claim), reason: claim.end?.reason, claim: claimView(claim, view) },
+    fields: { claimId: chosenClaimId(claim), reason: claim.end?.reason, claim: claimView(claim, view) },
   };
 }
 
@@ -316,12 +324,11 @@ function claimLost(claim: Claim, view: View): Problem {
   return {
     code: "claim-lost",
     detail: `The hold was lost (${claim.end?.reason}). Work done under this claim may have run unprotected.`,
-    facts: { claimId: chosenClaimId(claim), reason: claim.end?.reason, claim: claimView(claim, view) },
+    fields: { claimId: chosenClaimId(claim), reason: claim.end?.reason, claim: claimView(claim, view) },
   };
 }
 
-// ---- proposals that were not applied
-// -----------------------------------------------------------------------------------
+// ---- proposals that were not applied ----------------------------------------------------------------------
 
 export type Unapplied = Exclude<Reply<unknown>, { kind: "applied" }>;
 
@@ -334,7 +341,11 @@ export function leaderUrl(options: HttpServerOptions, { leader }: NotLeading): s
  * Returns the error for a proposal that was not applied. `generatedIds` are server-generated IDs that the
  * client needs in order to retry.
  */
-export function unappliedProblem(options: HttpServerOptions, reply: Unapplied, generatedIds?: Facts): Problem {
+export function unappliedProblem(
+  options: HttpServerOptions,
+  reply: Unapplied,
+  generatedIds?: ProblemFields,
+): Problem {
   switch (reply.kind) {
     case "not-leader": {
       const url = leaderUrl(options, reply);
@@ -347,20 +358,19 @@ export function unappliedProblem(options: HttpServerOptions, reply: Unapplied, g
         : {
             code: "not-leader",
             detail: `The leader is ${leader}. Resend the request to ${url}.`,
-            facts: { leader, leaderUrl: url },
+            fields: { leader, leaderUrl: url },
           };
     }
     case "indeterminate":
       return {
         code: "indeterminate",
-        detail:
-          "Leadership was lost mid-request, so the outcome is unknown. Retry with the same IDs.",
-        ...(generatedIds === undefined ? undefined : { facts: generatedIds }),
+        detail: "Leadership was lost mid-request, so the outcome is unknown. Retry with the same IDs.",
+        ...(generatedIds === undefined ? undefined : { fields: generatedIds }),
       };
     case "unwritable":
-      return bugFound(options, new Error("accepted a request that cannot be encoded as a log entry"), "");
+      return reportBug(options, new Error("accepted a request that cannot be encoded as a log entry"), "");
     default:
-      return { code: "overloaded", detail: overloadMessages[reply.reason], facts: { reason: reply.reason } };
+      return { code: "overloaded", detail: overloadMessages[reply.reason], fields: { reason: reply.reason } };
   }
 }
 
@@ -369,5 +379,6 @@ const overloadMessages = {
   notes:
     "Labels and metadata of sessions and claims have reached their memory limit. Use shorter ones, or release claims.",
   claims: "Live claims have reached their memory limit. Release some, or give the nodes more memory.",
-  "log-full": "This node's log has reached its size limit; releases still work. An operator must free up space.",
+  "log-full":
+    "This node's log has reached its size limit; releases still work. An operator must free up space.",
 } as const;

@@ -2,11 +2,11 @@
  * Paginates a collection in key order. The cursor is the last key of the previous page, so concurrent inserts
  * and deletes never cause other items to be skipped or repeated.
  */
-import { compareText } from "../../../../base/order.ts";
+import { compareStrings } from "../../../../base/order.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { type AnswerBudget, showWithinRoom } from "../load-shedding/response-budget.ts";
-import { searchInTurn } from "../load-shedding/scan-scheduler.ts";
+import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
+import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
 import { invalid } from "./problems.ts";
 
 export interface Page {
@@ -29,24 +29,28 @@ function parsePage(exchange: Exchange): Page {
 type Walk<T> = (visit: (item: T) => void, mayShow: (key: string) => boolean) => void;
 
 /** Responds with the requested page of the items that `walk` finds in a view. */
-export function answerPage<T>(
+export function respondWithPage<T>(
   exchange: Exchange,
   list: {
     readonly walk: (view: View) => Walk<T>;
     readonly keyOf: (item: T) => string;
-    readonly show: (item: T, view: View, budget: AnswerBudget) => object;
+    readonly show: (item: T, view: View, budget: ResponseBudget) => object;
   },
 ): void {
   const page = parsePage(exchange);
   exchange.read(
     (found) =>
-      searchInTurn(exchange, found, (view) => {
+      scheduleScan(exchange, found, (view) => {
         const { items, cursor } = pageOf(list.walk(view), list.keyOf, page);
-        const shown = showWithinRoom(items, (item, budget) => list.show(item, view, budget), exchange.room());
+        const shown = renderWithinBudget(
+          items,
+          (item, budget) => list.show(item, view, budget),
+          exchange.budget(),
+        );
         const last = items[shown.length - 1];
         const isTruncated = shown.length < items.length && last !== undefined;
         const next = isTruncated ? cursorOf(list.keyOf(last)) : cursor;
-        exchange.answer(200, { items: shown, ...(next === undefined ? undefined : { cursor: next }) });
+        exchange.respond(200, { items: shown, ...(next === undefined ? undefined : { cursor: next }) });
       }),
     () => true,
   );
@@ -61,14 +65,14 @@ export function pageOf<T>(
   keyOf: (item: T) => string,
   { after, limit }: Page,
 ): { readonly items: readonly T[]; readonly cursor: string | undefined } {
-  const order = (a: T, b: T): number => compareText(keyOf(a), keyOf(b));
+  const order = (a: T, b: T): number => compareStrings(keyOf(a), keyOf(b));
   let first: T[] = [];
   // One extra item shows whether a next page exists. Periodic sorting keeps the candidate list small.
   const keep = limit + 1;
   let bound: string | undefined;
   const mayShow = (key: string): boolean =>
-    (after === undefined || compareText(key, after) > 0) &&
-    (bound === undefined || compareText(key, bound) <= 0);
+    (after === undefined || compareStrings(key, after) > 0) &&
+    (bound === undefined || compareStrings(key, bound) <= 0);
   walk((item) => {
     if (!mayShow(keyOf(item))) return;
     first.push(item);

@@ -12,14 +12,14 @@ import type { HttpServerOptions } from "../contract.ts";
 export const problemType = "application/problem+json; charset=utf-8";
 export const jsonType = "application/json; charset=utf-8";
 
-export type Facts = Readonly<Record<string, unknown>>;
+export type ProblemFields = Readonly<Record<string, unknown>>;
 
 /** An error that is not yet tied to a request. `problemBody` and the exchange turn it into a response. */
 export interface Problem {
   readonly code: ErrorCode;
   /** A human-readable message that says what happened and what to do. */
   readonly detail: string;
-  readonly facts?: Facts;
+  readonly fields?: ProblemFields;
 }
 
 /**
@@ -39,7 +39,7 @@ export class ProblemError extends Error {
 /** Creates a validation error for a field of the body, query or path. */
 export function invalid(path: string, message: string): ProblemError {
   const errors: readonly FieldError[] = [{ path, message }];
-  return new ProblemError({ code: "invalid", detail: `${path} ${message}`, facts: { errors } });
+  return new ProblemError({ code: "invalid", detail: `${path} ${message}`, fields: { errors } });
 }
 
 export function badRequest(detail: string): ProblemError {
@@ -61,34 +61,38 @@ export function notStarted(options: HttpServerOptions, caller: Caller): string {
  */
 export function olderMembers(what: string): Problem {
   const detail = `Nothing was changed: ${what} this release of Holdfast on every member, but a member runs an older release or has not reported its version yet.`;
-  return { code: "config-conflict", detail, facts: { reason: "version" } };
+  return { code: "config-conflict", detail, fields: { reason: "version" } };
 }
 
 export const tooManyRequests: Problem = {
   code: "overloaded",
   detail: "This node has too many pending requests. Back off and retry.",
-  facts: { reason: "requests" },
+  fields: { reason: "requests" },
 };
 
-export const tooManyUnanswered: Problem = {
+export const tooManyPending: Problem = {
   code: "overloaded",
   detail: "This connection has too many pending requests. Wait for responses before sending more.",
-  facts: { reason: "connection" },
+  fields: { reason: "connection" },
 };
 
 /**
  * Returns the error for a client that is not reading its responses. `generatedIds` is present if a proposal
  * was submitted for the request. The outcome is withheld, because the response that reports it may be large.
  */
-export function unreadProblem(generatedIds: Facts | undefined): Problem {
+export function unreadProblem(generatedIds: ProblemFields | undefined): Problem {
   const why = "Unread responses on this connection have reached their memory limit.";
   return generatedIds === undefined
-    ? { code: "overloaded", detail: `${why} Read them, then retry.`, facts: { reason: "connection" } }
-    : { code: "indeterminate", detail: `${why} Retry the request to learn its outcome.`, facts: generatedIds };
+    ? { code: "overloaded", detail: `${why} Read them, then retry.`, fields: { reason: "connection" } }
+    : {
+        code: "indeterminate",
+        detail: `${why} Retry the request to learn its outcome.`,
+        fields: generatedIds,
+      };
 }
 
 /** Reports a bug to the node's operator, and returns the error for the client. */
-export function bugFound(options: HttpServerOptions, error: unknown, requestId: string): Problem {
+export function reportBug(options: HttpServerOptions, error: unknown, requestId: string): Problem {
   if (options.internalError !== undefined) options.internalError(error, requestId);
   else if (error instanceof InvariantError) {
     setImmediate(() => {
@@ -102,24 +106,24 @@ export function bugFound(options: HttpServerOptions, error: unknown, requestId: 
  * Runs work that is not tied to a single request. If it throws, reports the bug and returns false. An
  * invariant violation is rethrown, because it must crash the process.
  */
-export function runsWithoutBug(options: HttpServerOptions, requestId: string, work: () => void): boolean {
+export function runGuarded(options: HttpServerOptions, requestId: string, work: () => void): boolean {
   try {
     work();
     return true;
   } catch (error) {
     if (error instanceof InvariantError) throw error;
-    bugFound(options, error, requestId);
+    reportBug(options, error, requestId);
     return false;
   }
 }
 
 /** Builds the body of an error response, and counts the error in the metrics. */
 export function problemBody(
-  { code, detail, facts: fields }: Problem,
+  { code, detail, fields }: Problem,
   requestId: string,
   options: HttpServerOptions,
 ): ProblemBody {
-  options.refused?.(code);
+  options.onRejection?.(code);
   const { title, status, retryable, retryAfterMs } = errorEntry(code);
   return {
     type: errorType(code),

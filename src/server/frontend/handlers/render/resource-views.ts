@@ -3,9 +3,9 @@ import type { HolderView, LockView, PermitHolderView, SemaphoreView } from "../.
 import { barrierBlock, freePermits } from "../../../../core/locks/barriers.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
 import type { Claim, Lock, Resource, Semaphore } from "../../../../core/locks/records.ts";
-import { standingOf } from "../../../../core/locks/resources.ts";
+import { claimedPartOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
-import { AnswerBudget } from "../load-shedding/response-budget.ts";
+import { ResponseBudget } from "../load-shedding/response-budget.ts";
 import {
   delayedBy,
   holdMetadataView,
@@ -45,14 +45,14 @@ function availableInMs(resource: Resource, clusterTimeMs: number): number {
 }
 
 /** Renders a lock or semaphore as a list item. */
-export function summaryOf(resource: Resource, view: View, budget: AnswerBudget): LockView | SemaphoreView {
+export function summaryOf(resource: Resource, view: View, budget: ResponseBudget): LockView | SemaphoreView {
   return resource.kind === "lock"
     ? lockSummary(resource, view, budget)
     : semaphoreSummary(resource, view, budget);
 }
 
 /** Renders a lock as a list item, without its queue. */
-export function lockSummary(lock: Lock, view: View, budget: AnswerBudget): LockView {
+export function lockSummary(lock: Lock, view: View, budget: ResponseBudget): LockView {
   const { clusterTimeMs } = view;
   const leftMs = availableInMs(lock, clusterTimeMs);
   return {
@@ -67,10 +67,10 @@ export function lockSummary(lock: Lock, view: View, budget: AnswerBudget): LockV
   };
 }
 
-export function lockView(lock: Lock, view: View, budget: AnswerBudget): LockView {
+export function lockView(lock: Lock, view: View, budget: ResponseBudget): LockView {
   const queue = first(lock.queue, queueShown, (claim) => ({
     ...queuedView(claim, view.clusterTimeMs),
-    mode: standingOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
+    mode: claimedPartOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
   }));
   const isDelayed = lockStateOf(lock, view.clusterTimeMs) === "delayed";
   return {
@@ -82,7 +82,7 @@ export function lockView(lock: Lock, view: View, budget: AnswerBudget): LockView
 }
 
 /** Renders a semaphore as a list item, without its queue. */
-export function semaphoreSummary(semaphore: Semaphore, view: View, budget: AnswerBudget): SemaphoreView {
+export function semaphoreSummary(semaphore: Semaphore, view: View, budget: ResponseBudget): SemaphoreView {
   return {
     semaphore: semaphore.name,
     capacity: semaphore.capacity,
@@ -90,7 +90,7 @@ export function semaphoreSummary(semaphore: Semaphore, view: View, budget: Answe
     cooling: semaphore.cooling,
     isSet: semaphore.isSet,
     holders: first(semaphore.holders, holdersShown, (claim): PermitHolderView => {
-      const claimed = standingOf(claim, semaphore);
+      const claimed = claimedPartOf(claim, semaphore);
       const part =
         claimed?.mode === "permits" ? { permits: claimed.kept, ...slotsView(claimed) } : { permits: 0 };
       return { ...holderView(claim, view, budget), ...part };
@@ -101,9 +101,9 @@ export function semaphoreSummary(semaphore: Semaphore, view: View, budget: Answe
   };
 }
 
-export function semaphoreView(semaphore: Semaphore, view: View, budget: AnswerBudget): SemaphoreView {
+export function semaphoreView(semaphore: Semaphore, view: View, budget: ResponseBudget): SemaphoreView {
   const queue = first(semaphore.queue, queueShown, (claim) => {
-    const claimed = standingOf(claim, semaphore);
+    const claimed = claimedPartOf(claim, semaphore);
     return {
       ...queuedView(claim, view.clusterTimeMs),
       permits: claimed?.mode === "permits" ? claimed.permits : 0,
@@ -112,7 +112,7 @@ export function semaphoreView(semaphore: Semaphore, view: View, budget: AnswerBu
   return { ...semaphoreSummary(semaphore, view, budget), queue };
 }
 
-function holderView(claim: Claim, view: View, budget: AnswerBudget): HolderView {
+function holderView(claim: Claim, view: View, budget: ResponseBudget): HolderView {
   const { clusterTimeMs } = view;
   const { ref: sessionRef, label } = claim.session;
   const { owner, metadata } = claim.terms;

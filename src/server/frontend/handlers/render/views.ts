@@ -28,16 +28,16 @@ import {
   type Claim,
   type ClaimedPermits,
   type ClaimedResource,
+  type ClaimRejection,
   keysSessionId,
   type Lock,
   ownDeadline,
-  type Refusal,
   type Session,
 } from "../../../../core/locks/records.ts";
-import { refusalFor } from "../../../../core/locks/resources.ts";
+import { claimRejectionOf } from "../../../../core/locks/resources.ts";
 import { marginMs } from "../../../../core/locks/settings.ts";
 import type { View } from "../../../node/contract.ts";
-import { AnswerBudget } from "../load-shedding/response-budget.ts";
+import { ResponseBudget } from "../load-shedding/response-budget.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
 
 /** Maximum number of claims listed for a session. A multi-resource claim counts once per resource. */
@@ -65,8 +65,7 @@ export function wallTime(wallMs: number): string {
   return new Date(wallMs).toISOString();
 }
 
-// ---- sessions
-// ------------------------------------------------------------------------------------------------------
+// ---- sessions ---------------------------------------------------------------------------------------------
 
 /**
  * Upper bound on the renewal interval. Another client may close and reopen a named holder's session. Its
@@ -119,7 +118,7 @@ export function sessionView(session: Session, view: View, revision: number): Ses
 export function sessionClaims(
   session: Session,
   view: View,
-  budget: AnswerBudget,
+  budget: ResponseBudget,
 ): { readonly claims: readonly ClaimView[]; readonly claimCount: number } {
   const claims: ClaimView[] = [];
   let shown = 0;
@@ -156,7 +155,7 @@ export function endedHolds(ends: readonly Claim[]): readonly EndedHold[] {
  * once they exceed the budget.
  */
 export function revokesOf(session: Session, view: View): KeepAliveView["revokes"] {
-  const budget = new AnswerBudget();
+  const budget = new ResponseBudget();
   const pending = Array.from(view.state.revoked.get(session) ?? [], (claim) => {
     return { claimId: chosenClaimId(claim), ...revokeView(claim, view.clusterTimeMs, budget) };
   });
@@ -193,7 +192,7 @@ function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View
 export function revokeView(
   { revocation }: Claim,
   clusterTimeMs: number,
-  budget = new AnswerBudget(),
+  budget = new ResponseBudget(),
 ): { readonly leftMs: number; readonly reason: string } {
   const { until, note } = present(revocation, "a revocation");
   return { leftMs: Math.max(0, until - clusterTimeMs), reason: budget.take(note, []) ? note : "" };
@@ -215,13 +214,12 @@ export function keepAliveView(
   };
 }
 
-// ---- claims
-// --------------------------------------------------------------------------------------------------------
+// ---- claims -----------------------------------------------------------------------------------------------
 
 /**
  * Renders a claim. `budget` applies to the claims that block it, and is shared by all claims in a response.
  */
-export function claimView(claim: Claim, view: View, budget?: AnswerBudget): ClaimView {
+export function claimView(claim: Claim, view: View, budget?: ResponseBudget): ClaimView {
   const { grant, end, session } = claim;
   const { clusterTimeMs } = view;
   if (end !== undefined) {
@@ -255,7 +253,7 @@ export function claimView(claim: Claim, view: View, budget?: AnswerBudget): Clai
   };
 }
 
-function waitingView(claim: Claim, view: View, budget?: AnswerBudget): WaitingClaimView {
+function waitingView(claim: Claim, view: View, budget?: ResponseBudget): WaitingClaimView {
   const { clusterTimeMs } = view;
   return {
     claimId: chosenClaimId(claim),
@@ -266,7 +264,7 @@ function waitingView(claim: Claim, view: View, budget?: AnswerBudget): WaitingCl
     position: positionOf(claim),
     waitedMs: Math.max(0, clusterTimeMs - claim.enqueuedAt),
     waitLeftMs: Math.max(0, (claim.waitDeadline ?? clusterTimeMs) - clusterTimeMs),
-    ...obstacleView(claim, refusalFor(claim) ?? overdueReason(claim), view, budget),
+    ...obstacleView(claim, claimRejectionOf(claim) ?? overdueReason(claim), view, budget),
     revision: claim.revision,
   };
 }
@@ -283,7 +281,7 @@ function heldView(
   { id, grant }: Claim,
   claimed: ClaimedResource,
   { state }: View,
-  budget = new AnswerBudget(),
+  budget = new ResponseBudget(),
 ): ResourceView {
   const { mode } = claimed;
   const { name } = claimed.resource;
@@ -303,7 +301,7 @@ function heldView(
 function noteIn(
   state: View["state"],
   name: string,
-  budget: AnswerBudget,
+  budget: ResponseBudget,
 ): { readonly note?: string; readonly noteOmitted?: true } | undefined {
   const note = visibleNote(state, name);
   if (note === undefined) return undefined;
@@ -330,7 +328,7 @@ function positionOf(claim: Claim): number {
  * Returns a fallback wait reason for a waiting claim that nothing blocks: its deadline has passed but has not
  * been processed yet.
  */
-function overdueReason({ resources }: Claim): Refusal {
+function overdueReason({ resources }: Claim): ClaimRejection {
   const queueLength = resources[0]?.resource.queue.size ?? 0;
   return { reason: "queue-ahead", blockedBy: [], queueLength, availableAt: undefined };
 }
@@ -338,9 +336,9 @@ function overdueReason({ resources }: Claim): Refusal {
 /** Explains why a waiting or rejected claim cannot be granted now. */
 export function obstacleView(
   { asked: [requested] }: Claim,
-  { reason, blockedBy, queueLength, availableAt, name }: Refusal,
+  { reason, blockedBy, queueLength, availableAt, name }: ClaimRejection,
   view: View,
-  budget = new AnswerBudget(),
+  budget = new ResponseBudget(),
 ): {
   readonly reason: string;
   readonly blockedBy: readonly BlockerView[];
@@ -394,7 +392,7 @@ function endedHolderView({ id, session, terms }: Claim, reason: string): EndedHo
 }
 
 /** `wanted` is the resource on which the blocker conflicts, if the waiting claim requests several. */
-function blockerView(blocker: Blocker, view: View, budget: AnswerBudget, wanted?: string): BlockerView {
+function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wanted?: string): BlockerView {
   const { state, clusterTimeMs } = view;
   const { name = wanted } = blocker;
   const { claimId, sessionRef, label, owner, heldAt } = blocker;
@@ -427,10 +425,10 @@ export function waitsForView(
   session: Session | undefined,
   owner: string | undefined,
   view: View,
-  budget: AnswerBudget,
+  budget: ResponseBudget,
 ): { readonly waitsFor?: WaitsForView } | undefined {
   const claim = session && waitOf(session, owner);
-  const rejection = claim && refusalFor(claim);
+  const rejection = claim && claimRejectionOf(claim);
   const resource = claim?.resources.find(
     ({ resource: { name } }) => name === (rejection?.name ?? name),
   )?.resource;

@@ -2,15 +2,15 @@
  * Decides whether a caller may access a route and a resource name. `listener/authenticate.ts` determines the
  * caller's identity and permissions.
  */
-import { allNames, type Caller, hasRole, type Role } from "../../../../api/access.ts";
+import { type AccessRole, allNames, type Caller, hasRole } from "../../../../api/access.ts";
 import { decodePathPart } from "../../../../api/names.ts";
-import { routeAnswers } from "../../../../api/route-responses.ts";
+import { routeResponses } from "../../../../api/route-responses.ts";
 import { type RouteId, type RouteMatch, routeOf } from "../../../../api/routes.ts";
 import {
+  accessDenialOf,
   expiredToken,
   hasExpired,
   type Identified,
-  lackOf,
   unknownToken,
 } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
@@ -41,22 +41,22 @@ export function authorize(
   if ("problem" in identified)
     return { caller: { grants: [] }, problem: identified.problem, isDoubtful: false };
   const { caller } = identified;
-  const { problem, isDoubtful = false } = refusalOf(caller, match) ?? {};
+  const { problem, isDoubtful = false } = routeRejectionOf(caller, match) ?? {};
   return { caller, problem: isDoubtful ? undefined : problem, isDoubtful };
 }
 
 /** The reason why a caller may not access a route. */
-export interface Refusal {
+export interface RouteRejection {
   readonly problem: Problem;
   /** True if the rejection depends on this node's copy of the token, which may be stale. */
   readonly isDoubtful: boolean;
 }
 
-export function refusalOf(
+export function routeRejectionOf(
   caller: Caller,
   match: Extract<RouteMatch, { kind: "route" }>,
-): Refusal | undefined {
-  const { by } = routeAnswers[match.id];
+): RouteRejection | undefined {
+  const { by } = routeResponses[match.id];
   const needsCluster = by === "read" || by === "write";
   const { isUnsure = false, realm } = caller;
   const lacking = missingPermission(caller, match);
@@ -69,14 +69,14 @@ export function refusalOf(
  * Resolves a rejection that may be based on stale tokens. It becomes final once a quorum confirms that this
  * node is the leader and so knows all tokens. Otherwise the request is redirected to the leader.
  */
-export function refuseConfirmed(
+export function rejectAfterConfirmedRead(
   exchange: Exchange,
   identify: () => Identified,
   match: Extract<RouteMatch, { kind: "route" }>,
 ): void {
   exchange.readConfirmed(() => {
     const identified = identify();
-    const rejection = "problem" in identified ? identified : refusalOf(identified.caller, match);
+    const rejection = "problem" in identified ? identified : routeRejectionOf(identified.caller, match);
     exchange.problem(rejection?.problem ?? tokensJustSynced);
   });
 }
@@ -85,7 +85,7 @@ export function refuseConfirmed(
  * Re-identifies the caller of a long-running request. If the caller is no longer authorized, for example
  * because its token was deleted, rejects the request and returns undefined.
  */
-export function callerNow(
+export function reauthorize(
   exchange: Exchange,
   {
     identify,
@@ -101,7 +101,7 @@ export function callerNow(
     const isExpired = hasExpired(caller) && !holderRoutes.has(match.id);
     if (!isExpired && hasRole(caller, routeOf(match.id).needs)) return caller;
   }
-  refuseConfirmed(exchange, identify, match);
+  rejectAfterConfirmedRead(exchange, identify, match);
   return undefined;
 }
 
@@ -120,8 +120,8 @@ function missingPermission(
   // For claim routes, the handler checks the claim's resource names.
   const isOfClaim = path.startsWith("/v1/claims/");
   if (isOfAll || needs === "admin" || (needs === "operate" && !isNamed && !isOfClaim))
-    return lackOf(caller, needs, allNames);
-  return lackOf(caller, needs, isNamed ? (decodePathPart(param) ?? "") : undefined);
+    return accessDenialOf(caller, needs, allNames);
+  return accessDenialOf(caller, needs, isNamed ? (decodePathPart(param) ?? "") : undefined);
 }
 
 /** Routes that accept an expired token, so that token expiry never costs a holder its lock. */
@@ -145,7 +145,7 @@ const holderRoutes: ReadonlySet<RouteId> = new Set([
  * expired token.
  */
 export function demandOfHolder(caller: Caller, name: string): void {
-  const lacking = lackOf(caller, "acquire", name);
+  const lacking = accessDenialOf(caller, "acquire", name);
   if (lacking !== undefined) throw new ProblemError(lacking);
 }
 
@@ -153,7 +153,8 @@ export function demandOfHolder(caller: Caller, name: string): void {
  * Throws a ProblemError unless the caller has the role, for `name` if given. An expired token is rejected if
  * `name` is given, because such a request starts something new.
  */
-export function demandRole(caller: Caller, needed: Role, name?: string): void {
-  const lacking = name !== undefined && hasExpired(caller) ? expiredToken : lackOf(caller, needed, name);
+export function demandRole(caller: Caller, needed: AccessRole, name?: string): void {
+  const lacking =
+    name !== undefined && hasExpired(caller) ? expiredToken : accessDenialOf(caller, needed, name);
   if (lacking !== undefined) throw new ProblemError(lacking);
 }

@@ -3,20 +3,20 @@
  * session, durations bounded by settings, and Unicode. Throws a ProblemError on invalid input. Checks that
  * depend on cluster state are left to the state machine.
  */
-import { type Caller, rightTo } from "../../../../api/access.ts";
+import { type Caller, createRoleFilter } from "../../../../api/access.ts";
 import {
   claimIdRule,
   decodePathPart,
   isClaimId,
   isSessionId,
   isWellFormed,
-  lockNameFault,
+  lockNameErrorOf,
   pollMsMax,
   sessionIdRule,
   utf8Length,
 } from "../../../../api/names.ts";
-import type { AcquireBody, ClaimBody, ResourceAsked } from "../../../../api/schemas.ts";
-import { compareText } from "../../../../base/order.ts";
+import type { AcquireBody, ClaimBody, ResourceBody } from "../../../../api/schemas.ts";
+import { compareStrings } from "../../../../base/order.ts";
 import { trimName } from "../../../../base/trim-name.ts";
 import type { Metadata, ResourceRequest, SemaphoreRequest } from "../../../../core/locks/commands.ts";
 import type { Claim } from "../../../../core/locks/records.ts";
@@ -35,11 +35,10 @@ import { badRequest, invalid, olderMembers, ProblemError } from "../render/probl
 import { demandRole } from "./authorize.ts";
 import { keptClaimId, keptSessionId } from "./session-ref.ts";
 
-// ---- path, query and headers
-// -----------------------------------------------------------------------------------------
+// ---- path, query and headers ------------------------------------------------------------------------------
 
 /** Returns the `pollMs` query parameter: how long the request may be held open. */
-export function pollMsAsked(exchange: Exchange): number {
+export function parsePollMs(exchange: Exchange): number {
   const { pollMs: requested } = exchange.request.query as { readonly pollMs?: string };
   const pollMs = requested === undefined ? pollMsMax : Number(requested);
   if (pollMs > pollMsMax) throw invalid("pollMs", `must be at most ${pollMsMax}`);
@@ -49,7 +48,7 @@ export function pollMsAsked(exchange: Exchange): number {
 /** Returns the decoded and validated `{name}` path parameter. */
 export function nameParam(exchange: Exchange): string {
   const name = decodedParam(exchange);
-  const error = lockNameFault(name);
+  const error = lockNameErrorOf(name);
   if (error !== undefined) throw invalid("name", error);
   return name;
 }
@@ -81,9 +80,9 @@ export function ownClaimId(
  * Finds the caller's own claim with this ID, or else any claim with it. Returns undefined if the caller may
  * not read all of the claim's resources.
  */
-export function claimAsked(exchange: Exchange, claimId: string, { state }: View): Claim | undefined {
+export function findReadableClaim(exchange: Exchange, claimId: string, { state }: View): Claim | undefined {
   const claim = state.claims.get(ownClaimId(exchange, claimId, state)) ?? state.claims.get(claimId);
-  const mayRead = rightTo(exchange.request.caller, "read");
+  const mayRead = createRoleFilter(exchange.request.caller, "read");
   return claim?.asked.every(({ name }) => mayRead(name)) === true ? claim : undefined;
 }
 
@@ -108,7 +107,9 @@ export function presentedSession(exchange: Exchange, inBody: string | undefined)
   const inHeader = exchange.request.headers["holdfast-session"];
   const sessionId = inBody ?? inHeader;
   if (sessionId === undefined)
-    throw badRequest("A session ID is required. Send it in the Holdfast-Session header or as sessionId in the body.");
+    throw badRequest(
+      "A session ID is required. Send it in the Holdfast-Session header or as sessionId in the body.",
+    );
   if (typeof sessionId !== "string" || !isSessionId(sessionId))
     throw badRequest(`Holdfast-Session is not a valid session ID: it ${sessionIdRule}.`);
   if (inBody !== undefined && inHeader !== undefined && inBody !== inHeader)
@@ -116,8 +117,7 @@ export function presentedSession(exchange: Exchange, inBody: string | undefined)
   return ownSessionId(exchange, sessionId);
 }
 
-// ---- values in a body
-// ------------------------------------------------------------------------------------------------
+// ---- values in a body -------------------------------------------------------------------------------------
 
 /**
  * Checks a duration against the limit from a setting. Normalizes −0 to 0, so that equal requests encode to
@@ -134,7 +134,7 @@ export function metadataOf(
   settings: Settings,
 ): Metadata {
   if (value === undefined) return [];
-  const pairs = Object.entries(value).sort(([a], [b]) => compareText(a, b));
+  const pairs = Object.entries(value).sort(([a], [b]) => compareStrings(a, b));
   let bytes = 0;
   for (const pair of pairs) {
     for (const text of pair) {
@@ -142,8 +142,7 @@ export function metadataOf(
       bytes += utf8Length(text);
     }
   }
-  if (bytes > settings.metadataBytes)
-    throw invalid(path, `must be at most ${settings.metadataBytes} bytes`);
+  if (bytes > settings.metadataBytes) throw invalid(path, `must be at most ${settings.metadataBytes} bytes`);
   return pairs;
 }
 
@@ -151,12 +150,12 @@ export function metadataOf(
  * Validates a string that will appear in logs and terminals. Returns the error as a sentence fragment ("must
  * be …"), or undefined if the string is valid.
  */
-export function plainTextFault(text: string): string | undefined {
+export function validatePlainText(text: string): string | undefined {
   const isPlain = isWellFormed(text) && !/\p{Cc}/u.test(text);
   return isPlain ? undefined : "must be well-formed Unicode without control characters";
 }
 
-// ---- acquire requests ----------------------------------------------------------------------------------
+// ---- acquire requests -------------------------------------------------------------------------------------
 
 /**
  * Returns the resources requested in the body: a single `lock` or `semaphore`, or the entries of `resources`.
@@ -166,7 +165,8 @@ export function resourcesOf(body: ClaimBody): readonly ResourceRequest[] {
   if (resources === undefined) return [requestOf(body, "")];
   const fields = ["lock", "mode", "semaphore", "permits", "capacity", "slots"] as const;
   const misplaced = fields.find((field) => body[field] !== undefined);
-  if (misplaced !== undefined) throw invalid(`/${misplaced}`, "must be set per entry when resources is given");
+  if (misplaced !== undefined)
+    throw invalid(`/${misplaced}`, "must be set per entry when resources is given");
   const names = new Set<string>();
   return resources.map((requested, i) => {
     const request = requestOf(requested, `/resources/${i}`);
@@ -176,7 +176,7 @@ export function resourcesOf(body: ClaimBody): readonly ResourceRequest[] {
   });
 }
 
-function requestOf(requested: ResourceAsked, at: string): ResourceRequest {
+function requestOf(requested: ResourceBody, at: string): ResourceRequest {
   const { lock, mode, semaphore } = requested;
   if ((lock === undefined) === (semaphore === undefined)) {
     throw invalid(`${at}/lock`, "or semaphore is required, but not both");
@@ -197,7 +197,7 @@ const numberedMax = 64;
 /** Parses a semaphore request. `at` is the JSON pointer to its fields in the body. */
 export function permitsOf(
   name: string,
-  { permits = 1, capacity, slots }: Pick<ResourceAsked, "permits" | "capacity" | "slots">,
+  { permits = 1, capacity, slots }: Pick<ResourceBody, "permits" | "capacity" | "slots">,
   at = "",
 ): SemaphoreRequest {
   const request = { kind: "semaphore", name, permits, capacity } as const;
@@ -207,7 +207,7 @@ export function permitsOf(
 }
 
 export function checkedName(name: string, path: string): string {
-  const error = lockNameFault(name);
+  const error = lockNameErrorOf(name);
   if (error !== undefined) throw invalid(path, error);
   return name;
 }
@@ -272,7 +272,7 @@ function checkWord(path: string, word: string | undefined): void {
   if (word === undefined) return;
   // The schema counts code points, but the log format counts UTF-16 code units.
   const isLong = word.length > wordUnitsMax;
-  const error = isLong ? `must be at most ${wordUnitsMax} UTF-16 code units` : plainTextFault(word);
+  const error = isLong ? `must be at most ${wordUnitsMax} UTF-16 code units` : validatePlainText(word);
   if (error !== undefined) throw invalid(path, error);
 }
 

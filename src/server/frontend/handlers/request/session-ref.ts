@@ -24,8 +24,7 @@ export function keptSessionId({ realm }: Caller, sessionId: string): string {
   return isNamedSessionId(sessionId) ? `as.${kept}` : kept;
 }
 
-// ---- claims
-// --------------------------------------------------------------------------------------------------------
+// ---- claims -----------------------------------------------------------------------------------------------
 
 const claimIdLength = 64;
 /** `~` and 12 hexadecimal digits. */

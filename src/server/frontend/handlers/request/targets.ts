@@ -12,7 +12,7 @@ export function routeOfTarget(
   target: string,
   charactersMax: number,
 ): { readonly match: HandlerRequest["match"]; readonly query: object } | { readonly problem: Problem } {
-  const problem = targetFault(target, charactersMax);
+  const problem = validateTarget(target, charactersMax);
   if (problem !== undefined) return { problem };
   const question = target.indexOf("?");
   const match = matchRoute(method, question < 0 ? target : target.slice(0, question));
@@ -29,14 +29,17 @@ export function routeOfTarget(
 const httpOnly: ReadonlySet<string> = new Set(["connect", "get-backup"]);
 
 /** Validates a request target (the raw path and query). */
-export function targetFault(target: string, charactersMax: number): Problem | undefined {
+export function validateTarget(target: string, charactersMax: number): Problem | undefined {
   if (target.length > charactersMax)
     return { code: "uri-too-long", detail: `The URL exceeds ${charactersMax} characters.` };
   // Clients drop everything after "#" when following a redirect, so one URL could refer to two names.
   if (target.includes("#"))
-    return { code: "bad-request", detail: "A \"#\" in a URL must be encoded as %23. Use encodeURIComponent." };
+    return { code: "bad-request", detail: 'A "#" in a URL must be encoded as %23. Use encodeURIComponent.' };
   if (decodePathPart(target) === undefined)
-    return { code: "bad-request", detail: "The URL is not valid percent-encoded UTF-8. Use encodeURIComponent." };
+    return {
+      code: "bad-request",
+      detail: "The URL is not valid percent-encoded UTF-8. Use encodeURIComponent.",
+    };
   return undefined;
 }
 
@@ -49,13 +52,13 @@ export function unmatched(match: Exclude<RouteMatch, { kind: "route" }>, method:
       return {
         code: "not-found",
         detail: `A POST to this path must end in one of ${match.verbs.map((verb) => `:${verb}`).join(" ")}.`,
-        facts: { verbs: match.verbs },
+        fields: { verbs: match.verbs },
       };
     default:
       return {
         code: "method-not-allowed",
         detail: `This path does not support ${method}. Allowed: ${match.allow.join(", ")}.`,
-        facts: { allow: match.allow },
+        fields: { allow: match.allow },
       };
   }
 }

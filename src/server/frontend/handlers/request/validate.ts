@@ -62,7 +62,7 @@ export function compileAhead(after: (ms: number, run: () => void) => void): void
 function invalidFields(schemaErrors: readonly ErrorObject[], where: string): Problem {
   const errors = schemaErrors.map((error) => fieldError(error, where));
   const detail = errors.map(({ path, message }) => `${path} ${message}`).join("; ");
-  return { code: "invalid", detail, facts: { errors } };
+  return { code: "invalid", detail, fields: { errors } };
 }
 
 /** Human-readable rules that replace regular expressions in error messages. */

@@ -12,7 +12,7 @@ const chunkBytes = 256 * 1024;
 
 export function makeSnapshot(exchange: Exchange): void {
   withSnapshot(exchange, ({ index, bytes }) =>
-    exchange.answer(200, { node: exchange.node.status().name, index, bytes }),
+    exchange.respond(200, { node: exchange.node.status().name, index, bytes }),
   );
 }
 
@@ -34,12 +34,18 @@ function withSnapshot(exchange: Exchange, onCreated: (snapshot: CreatedSnapshot)
     exchange.guard(() => {
       if (exchange.isOver) return;
       if (reply.kind === "made") return onCreated(reply);
-      exchange.refuse("overloaded", `Could not take a snapshot: ${reply.why}. Retry the request.`, { reason: "snapshot" });
+      exchange.reject("overloaded", `Could not take a snapshot: ${reply.why}. Retry the request.`, {
+        reason: "snapshot",
+      });
     }),
   );
 }
 
-async function* readChunks(node: HoldfastNode, index: number, total: number): AsyncGenerator<Uint8Array, void> {
+async function* readChunks(
+  node: HoldfastNode,
+  index: number,
+  total: number,
+): AsyncGenerator<Uint8Array, void> {
   for (let offset = 0; offset < total; ) {
     const piece = await new Promise<Uint8Array | undefined>((resolve) =>
       node.snapshotPart(index, offset, chunkBytes, (part) => resolve(part?.bytes)),

@@ -5,8 +5,8 @@
  */
 import { type BatchBody, batchMax, batchOperations } from "../../../../api/schemas.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
-import type { Answer, HandlerRequest } from "../handler-request.ts";
-import { AnswerBudget } from "../load-shedding/response-budget.ts";
+import type { Dispatch, HandlerRequest } from "../handler-request.ts";
+import { ResponseBudget } from "../load-shedding/response-budget.ts";
 import { badRequest, invalid, type Problem, ProblemError, problemBody } from "../render/problems.ts";
 import { authorize } from "../request/authorize.ts";
 
@@ -37,13 +37,14 @@ const translators: Readonly<Record<Operation["op"], (operation: Operation) => Op
   get: ({ claimId }) => ({ id: "get-claim", param: String(claimId), query: { pollMs: "0" } }),
 };
 
-export function batch(exchange: Exchange, dispatch: Answer): void {
+export function batch(exchange: Exchange, dispatch: Dispatch): void {
   const { operations } = exchange.request.body as BatchBody;
   if (operations.length > batchMax) {
     const detail = `A batch may contain at most ${batchMax} operations, but this one has ${operations.length}.`;
     throw new ProblemError({ code: "too-large", detail });
   }
-  if (exchange.settings() !== undefined) new RunningBatch(exchange, dispatch).start(operations as Operation[]);
+  if (exchange.settings() !== undefined)
+    new RunningBatch(exchange, dispatch).start(operations as Operation[]);
 }
 
 /**
@@ -59,12 +60,12 @@ const tooLong: Problem = {
 
 class RunningBatch {
   readonly #exchange: Exchange;
-  readonly #answer: Answer;
+  readonly #dispatch: Dispatch;
   /** Operations that are still pending. */
-  readonly #underWay = new ClientConnection(() => this.#exchange.connection.unread);
+  readonly #inFlight = new ClientConnection(() => this.#exchange.connection.unread);
   /** Each operation's result as JSON, in request order. */
   readonly #results: string[] = [];
-  #missing = 0;
+  #pendingCount = 0;
   /**
    * Live claims that the response mentions (`#named`), and the subset that this batch requested
    * (`#acquired`).
@@ -74,35 +75,35 @@ class RunningBatch {
   readonly #renewed = new Set<unknown>();
   /** Total length of the results. */
   #characters = 0;
-  readonly #room: AnswerBudget;
+  readonly #budget: ResponseBudget;
   /** True while every completed operation was a redirect, in which case the whole batch may be redirected. */
-  #isSentOn = true;
+  #isRedirected = true;
 
-  constructor(exchange: Exchange, dispatch: Answer) {
+  constructor(exchange: Exchange, dispatch: Dispatch) {
     this.#exchange = exchange;
-    this.#room = exchange.room();
-    this.#answer = dispatch;
+    this.#budget = exchange.budget();
+    this.#dispatch = dispatch;
   }
 
   start(operations: readonly Operation[]): void {
     const exchange = this.#exchange;
-    this.#missing = operations.length;
+    this.#pendingCount = operations.length;
     exchange.beginWrite();
-    exchange.onEnd(() => this.#letGo());
+    exchange.onEnd(() => this.#releaseBuffered());
     exchange.onHangUp(() => {
-      for (const pending of this.#underWay) pending.handleHangUp();
+      for (const pending of this.#inFlight) pending.handleHangUp();
       for (const claimId of this.#acquired) exchange.node.abandon(claimId);
     });
     exchange.onShutDown(() => {
-      for (const pending of this.#underWay) pending.sendShuttingDown();
+      for (const pending of this.#inFlight) pending.sendShuttingDown();
     });
     for (const [i, operation] of operations.entries()) {
       try {
         const problem = this.#begin(operation, i);
-        if (problem !== undefined) this.#refuse(i, problem);
+        if (problem !== undefined) this.#reject(i, problem);
       } catch (error) {
         if (!(error instanceof ProblemError)) throw error;
-        this.#refuse(i, error.problem);
+        this.#reject(i, error.problem);
       }
     }
   }
@@ -124,7 +125,7 @@ class RunningBatch {
     const { id, param, body = {}, query = {} } = translators[op](operation);
     const match: HandlerRequest["match"] = { kind: "route", id, param };
     const identified = { caller: request.caller };
-    return this.#answer(this.#exchange.context, {
+    return this.#dispatch(this.#exchange.context, {
       request: {
         ...request,
         query,
@@ -132,9 +133,9 @@ class RunningBatch {
         validateRequest: () => undefined,
         part: {
           whole: this.#exchange,
-          room: this.#room,
-          noRoom: () => (this.#characters > resultsCharacters ? tooLong : undefined),
-          names: (claimId) => {
+          budget: this.#budget,
+          checkBudget: () => (this.#characters > resultsCharacters ? tooLong : undefined),
+          addNamedClaim: (claimId) => {
             this.#named.push(claimId);
             if (op === "acquire") this.#acquired.push(claimId);
           },
@@ -142,28 +143,28 @@ class RunningBatch {
       },
       match,
       target,
-      admitted: authorize(identified, match),
+      authorization: authorize(identified, match),
       identify: () => identified,
-      connection: this.#underWay,
+      connection: this.#inFlight,
       respond: (status, _headers, text) => {
         const body = String(text);
         // Dropping a renewal's result is safe: its notifications are resent until the client acknowledges
         // them.
         const isRepeatable = op === "get" || op === "keepalive";
         const isLong = this.#characters > 0 && this.#characters + body.length > resultsCharacters;
-        if (isRepeatable && isLong && status === 200) this.#refuse(i, tooLong);
+        if (isRepeatable && isLong && status === 200) this.#reject(i, tooLong);
         else this.#finish(i, status, body);
       },
     });
   }
 
   /** Stops counting the results as buffered, because they now count as an unsent response. */
-  #letGo(): void {
+  #releaseBuffered(): void {
     this.#exchange.connection.heldBytes -= this.#characters;
     this.#characters = 0;
   }
 
-  #refuse(i: number, problem: Problem): void {
+  #reject(i: number, problem: Problem): void {
     const { requestId, context } = this.#exchange;
     const body = problemBody(problem, requestId, context.options);
     this.#finish(i, body.status, JSON.stringify(body));
@@ -173,14 +174,14 @@ class RunningBatch {
     this.#results[i] = `{"status":${status},"body":${body}}`;
     this.#characters += body.length;
     if (!this.#exchange.isOver) this.#exchange.connection.heldBytes += body.length;
-    this.#isSentOn &&= status === 307;
-    if (--this.#missing > 0 || !this.#exchange.endWrite()) return;
+    this.#isRedirected &&= status === 307;
+    if (--this.#pendingCount > 0 || !this.#exchange.endWrite()) return;
     const { node } = this.#exchange;
-    if (this.#isSentOn)
+    if (this.#isRedirected)
       return this.#exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
-    this.#letGo();
+    this.#releaseBuffered();
     this.#exchange.guard(() =>
-      this.#exchange.answerText(200, `{"results":[${this.#results.join(",")}]}`, this.#named),
+      this.#exchange.respondJson(200, `{"results":[${this.#results.join(",")}]}`, this.#named),
     );
   }
 }

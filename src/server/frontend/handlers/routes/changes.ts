@@ -7,12 +7,17 @@ import type { ChangesQuery } from "../../../../api/schemas.ts";
 import type { HoldfastNode, NotLeading } from "../../../node/contract.ts";
 import { ownerOf } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
-import type { Answer, HandlerRequest } from "../handler-request.ts";
+import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { invalid } from "../render/problems.ts";
-import { callerNow, demandRole } from "../request/authorize.ts";
-import { pollMsAsked } from "../request/fields.ts";
-import { ChangeFilter, changesAfter, type Found, Newest } from "../watch/change-search.ts";
-import { type Looked, type Watcher, watchersMax, watchersOf } from "../watch/watchers.ts";
+import { demandRole, reauthorize } from "../request/authorize.ts";
+import { parsePollMs } from "../request/fields.ts";
+import {
+  ChangeFilter,
+  type ChangeScanResult,
+  changesAfter,
+  LatestChangesScan,
+} from "../watch/change-search.ts";
+import { type Watcher, type WatcherProgress, watchersMax, watchersOf } from "../watch/watchers.ts";
 
 const lastMax = 1_000;
 /**
@@ -22,7 +27,7 @@ const lastMax = 1_000;
 const responseWork = 16_000;
 const nameWork = 8;
 
-export function getChanges(exchange: Exchange, _: Answer, incoming: HandlerRequest): void {
+export function getChanges(exchange: Exchange, _: Dispatch, incoming: HandlerRequest): void {
   const query = exchange.request.query as ChangesQuery;
   if (!isAhead(exchange.node, query.since) || exchange.node.notLeading() !== undefined)
     return follow(exchange, incoming, query);
@@ -42,7 +47,7 @@ function isAhead(node: HoldfastNode, since: string | undefined): boolean {
 function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuery): void {
   const { context, node, request } = exchange;
   const { name, since, last } = query;
-  const pollMs = query.pollMs === undefined ? 0 : pollMsAsked(exchange);
+  const pollMs = query.pollMs === undefined ? 0 : parsePollMs(exchange);
   let { caller } = request;
   if (name !== undefined) demandRole(caller, "read", name);
   const count = last === undefined ? undefined : parseLast(last, since !== undefined || pollMs > 0);
@@ -51,20 +56,20 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
   if (since === undefined && leaderless !== undefined) return exchange.sendToLeader(leaderless);
   // This request only fetches the starting revision, so it need not queue behind other watchers.
   if (since === undefined && last === undefined && pollMs === 0)
-    return exchange.answer(200, { revision: latestRevision(node), changes: [] });
+    return exchange.respond(200, { revision: latestRevision(node), changes: [] });
   const watchers = watchersOf(context, node);
   const owner = ownerOf(caller);
-  const slots = pollMs > 0 ? watchers.waiting : watchers.atOnce;
+  const slots = pollMs > 0 ? watchers.waiting : watchers.immediate;
   if (!slots.take(owner)) {
     const detail = `Your watch requests have used up their share of this node's ${watchersMax} slots. Try another node.`;
-    return exchange.refuse("overloaded", detail, { reason: "watchers", max: watchersMax });
+    return exchange.reject("overloaded", detail, { reason: "watchers", max: watchersMax });
   }
-  exchange.onEnd(() => slots.giveBack(owner));
+  exchange.onEnd(() => slots.release(owner));
   let filter = new ChangeFilter(caller, query);
-  const newest = count === undefined ? undefined : new Newest(count, node.staleView().revision);
+  const newest = count === undefined ? undefined : new LatestChangesScan(count, node.staleView().revision);
   let isLast = pollMs === 0;
-  const scan = (): Looked => {
-    const present = callerNow(exchange, incoming);
+  const scan = (): WatcherProgress => {
+    const present = reauthorize(exchange, incoming);
     if (present === undefined) return { work: responseWork, next: "over" };
     // The token's permissions may have changed.
     if (present !== caller) filter = new ChangeFilter(present, query);
@@ -72,10 +77,10 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
     const now = node.staleView().revision;
     const found =
       newest === undefined
-        ? changesAfter(node.changes, { since: watcher.since, now }, filter, watchers.texts)
-        : newest.goOn(node.changes, filter, watchers.texts);
+        ? changesAfter(node.changes, { since: watcher.since, now }, filter, watchers.jsonCache)
+        : newest.resume(node.changes, filter, watchers.jsonCache);
     watcher.since = found.revision;
-    if (found.texts.count > 0 || found.isForgotten || (isLast && !found.hasMore))
+    if (found.serialized.count > 0 || found.isForgotten || (isLast && !found.hasMore))
       respondWithChanges(exchange, found, since);
     const work = found.names * nameWork;
     if (exchange.isOver) return { work: work + responseWork + found.characters, next: "over" };
@@ -83,10 +88,10 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
   };
   const watcher: Watcher = {
     caller: owner,
-    about: name ?? query.prefix ?? "",
+    prefix: name ?? query.prefix ?? "",
     since: since === undefined ? latestRevision(node) : Number(since),
-    look: () => {
-      let result: Looked = { work: 0, next: "over" };
+    scan: () => {
+      let result: WatcherProgress = { work: 0, next: "over" };
       exchange.guard(() => {
         result = scan();
       });
@@ -121,8 +126,8 @@ function latestRevision(node: HoldfastNode): number {
   return appliedIndex + missing;
 }
 
-function respondWithChanges(exchange: Exchange, found: Found, since: string | undefined): void {
-  const { texts: serialized, revision, hasMore, isForgotten } = found;
+function respondWithChanges(exchange: Exchange, found: ChangeScanResult, since: string | undefined): void {
+  const { serialized, revision, hasMore, isForgotten } = found;
   const { node } = exchange;
   const hasChanges = serialized.count > 0 || isForgotten;
   const leaderless = hasChanges ? undefined : withoutLeader(node);
@@ -137,7 +142,7 @@ function respondWithChanges(exchange: Exchange, found: Found, since: string | un
   const listOf = (key: string, all: readonly string[]): string =>
     all.length === 0 ? "" : `,"${key}":[${all.join(",")}]`;
   const others = listOf("revoked", serialized.revoked) + listOf("notes", serialized.notes);
-  exchange.answerText(
+  exchange.respondJson(
     200,
     `{"revision":${revision}${flags},"changes":[${serialized.changes.join(",")}]${others}}`,
   );

@@ -20,18 +20,18 @@ import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim } from "../../../../core/locks/records.ts";
 import type { View } from "../../../node/contract.ts";
-import type { Applied, Exchange, ReadQuery } from "../exchange.ts";
-import { claimUnknown, endedClaim, refusedOutcome } from "../render/outcomes.ts";
+import type { AppliedProposal, Exchange, ReadQuery } from "../exchange.ts";
+import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
 import { claimView } from "../render/views.ts";
 import {
   acquireProposal,
-  claimAsked,
   claimIdParam,
+  findReadableClaim,
   nameParam,
   ownClaimId,
   ownSessionId,
+  parsePollMs,
   permitsOf,
-  pollMsAsked,
   presentedSession,
   resourcesOf,
 } from "../request/fields.ts";
@@ -69,17 +69,18 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
   const { node } = exchange;
   const generatedIds = body.claimId === undefined ? { claimId } : undefined;
   attach(exchange, sessionId, claimId);
-  const onApplied = ({ outcome, view }: Applied): void => {
+  const onApplied = ({ outcome, view }: AppliedProposal): void => {
     // This client now relies on the existing hold, regardless of which client acquired it.
-    if (outcome.kind === "already-held") node.noteAnswered(outcome.claim.id);
-    if (outcome.kind !== "claim") return exchange.problem(refusedOutcome(outcome, view, exchange.room()));
+    if (outcome.kind === "already-held") node.noteResponded(outcome.claim.id);
+    if (outcome.kind !== "claim")
+      return exchange.problem(problemForOutcome(outcome, view, exchange.budget()));
     if (outcome.claim.state !== "waiting" || body.pollMs === 0)
       return respondToAcquire(exchange, outcome.claim, view);
     exchange.onHangUp(() => node.abandon(claimId));
     exchange.request.queued?.();
     longPoll(exchange, outcome.claim, {
       pollMs: body.pollMs ?? (exchange.request.queued === undefined ? pollMsMax : undefined),
-      show: (changed, then) => respondToAcquire(exchange, changed, then),
+      respond: (changed, then) => respondToAcquire(exchange, changed, then),
       // The client does not know a server-generated ID, so following a redirect would create a second claim.
       movedKeepsId: generatedIds !== undefined,
     });
@@ -90,7 +91,7 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
   const onDisconnected = (outcome: Outcome): void => {
     if (outcome.kind === "claim") node.abandon(claimId);
   };
-  exchange.write(proposal, onApplied, { generatedIds, unheard: onDisconnected });
+  exchange.write(proposal, onApplied, { generatedIds, onDisconnected });
 }
 
 /** Generates a claim ID with 96 random bits, so it is unguessable and unique across nodes. */
@@ -99,42 +100,42 @@ function generateClaimId({ context }: Exchange): string {
 }
 
 function respondToAcquire(exchange: Exchange, claim: Claim, view: View): void {
-  if (claim.state === "ended") exchange.problem(endedClaim(claim, view, exchange.room()));
-  else answerClaim(exchange, claim, view);
+  if (claim.state === "ended") exchange.problem(endedClaim(claim, view, exchange.budget()));
+  else respondWithClaim(exchange, claim, view);
 }
 
 /**
  * Responds with the claim. A waiting claim gets 202 and a `Location` at which the client can keep polling.
  */
-export function answerClaim(exchange: Exchange, claim: Claim, view: View): void {
+export function respondWithClaim(exchange: Exchange, claim: Claim, view: View): void {
   const isWaiting = claim.state === "waiting";
   if (isWaiting) exchange.setHeader("location", `/v1/claims/${claim.id}`);
-  exchange.answer(isWaiting ? 202 : 200, claimView(claim, view, exchange.room()), [claim.id]);
+  exchange.respond(isWaiting ? 202 : 200, claimView(claim, view, exchange.budget()), [claim.id]);
 }
 
 export function getClaim(exchange: Exchange): void {
   const requestedId = claimIdParam(exchange);
   const { consistency } = exchange.request.query as ReadQuery;
-  const pollMs = pollMsAsked(exchange);
+  const pollMs = parsePollMs(exchange);
   const presented = pollingSession(exchange);
   if (consistency !== "stale" && presented !== undefined)
     attach(exchange, presented, ownClaimId(exchange, requestedId));
   exchange.read(
     (view) => {
-      const found = claimAsked(exchange, requestedId, view);
+      const found = findReadableClaim(exchange, requestedId, view);
       if (found === undefined) return exchange.problem(claimUnknown);
       // A client must not act on a stale response, so a stale read neither waits nor counts as notifying the
       // client of its claim.
-      if (consistency === "stale") return exchange.answer(200, claimView(found, view, exchange.room()));
+      if (consistency === "stale") return exchange.respond(200, claimView(found, view, exchange.budget()));
       if (found.state !== "waiting" || pollMs === 0) return respondToPoll(exchange, found, view);
       exchange.onHangUp(() => leavePoll(exchange, found));
       longPoll(exchange, found, {
         pollMs,
-        show: (changed, then) => respondToPoll(exchange, changed, then),
+        respond: (changed, then) => respondToPoll(exchange, changed, then),
         movedKeepsId: false,
       });
     },
-    (view) => claimAsked(exchange, requestedId, view) !== undefined,
+    (view) => findReadableClaim(exchange, requestedId, view) !== undefined,
   );
 }
 
@@ -145,16 +146,16 @@ export function getClaim(exchange: Exchange): void {
 function respondToPoll(exchange: Exchange, claim: Claim, view: View): void {
   const isServed = claim.end?.denial !== undefined && claim.end.reason === "cancelled";
   if (isServed && pollingSession(exchange) === claim.session.id)
-    exchange.problem(endedClaim(claim, view, exchange.room()));
-  else answerClaim(exchange, claim, view);
+    exchange.problem(endedClaim(claim, view, exchange.budget()));
+  else respondWithClaim(exchange, claim, view);
 }
 
 export function releaseClaim(exchange: Exchange): void {
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
   const sessionId = presentedSession(exchange, (exchange.request.body as SessionBody).sessionId);
   exchange.write({ kind: "release", sessionId, claimId }, ({ outcome, view }) => {
-    if (outcome.kind === "released") exchange.answer(200, claimView(outcome.claim, view));
-    else exchange.problem(refusedOutcome(outcome, view));
+    if (outcome.kind === "released") exchange.respond(200, claimView(outcome.claim, view));
+    else exchange.problem(problemForOutcome(outcome, view));
   });
 }
 
@@ -163,19 +164,18 @@ export function shrinkClaim(exchange: Exchange): void {
   const body = exchange.request.body as ShrinkBody;
   const sessionId = presentedSession(exchange, body.sessionId);
   exchange.write({ kind: "shrink", sessionId, claimId, permits: body.permits }, ({ outcome, view }) => {
-    if (outcome.kind === "shrunk") answerClaim(exchange, outcome.claim, view);
-    else exchange.problem(refusedOutcome(outcome, view));
+    if (outcome.kind === "shrunk") respondWithClaim(exchange, outcome.claim, view);
+    else exchange.problem(problemForOutcome(outcome, view));
   });
 }
 
-// ---- waiting
-// -------------------------------------------------------------------------------------------------------
+// ---- waiting ----------------------------------------------------------------------------------------------
 
 interface LongPollOptions {
   /** If undefined, waits until the claim is decided. */
   readonly pollMs: number | undefined;
   /** Responds with the claim's current state: granted, ended, or still waiting when the poll times out. */
-  readonly show: (claim: Claim, view: View) => void;
+  readonly respond: (claim: Claim, view: View) => void;
   /**
    * Selects the response when leadership is lost. If true, reports that the claim is still waiting. If false,
    * redirects to the new leader.
@@ -187,7 +187,11 @@ interface LongPollOptions {
  * Holds the request open until the claim changes or `pollMs` elapses. Must be called from the callback that
  * observed the claim as waiting.
  */
-function longPoll(exchange: Exchange, { id }: Claim, { pollMs, show: respond, movedKeepsId }: LongPollOptions): void {
+function longPoll(
+  exchange: Exchange,
+  { id }: Claim,
+  { pollMs, respond, movedKeepsId }: LongPollOptions,
+): void {
   const { node } = exchange;
   const stop = node.watchClaim(id, (changed, view) =>
     exchange.guard(() => {
@@ -214,7 +218,7 @@ function longPoll(exchange: Exchange, { id }: Claim, { pollMs, show: respond, mo
 /** Marks the claim as polled by this session until the response is sent or the client disconnects. */
 function attach(exchange: Exchange, sessionId: string, claimId: string): void {
   const { whole = exchange } = exchange.request.part ?? {};
-  whole.onEnd(exchange.node.attend(sessionId, claimId));
+  whole.onEnd(exchange.node.trackRequest(sessionId, claimId));
 }
 
 /**
@@ -224,7 +228,7 @@ function attach(exchange: Exchange, sessionId: string, claimId: string): void {
  */
 function leavePoll(exchange: Exchange, { id, session }: Claim): void {
   if (pollingSession(exchange) === session.id) exchange.node.abandon(id);
-  else exchange.node.noteAnswered(id);
+  else exchange.node.noteResponded(id);
 }
 
 /** Returns the session presented by a poll. Read-only callers have none. */

@@ -7,7 +7,7 @@ import type { ClusterView, ConfigurationView, JoinerView, MemberView } from "../
 import { unreachable } from "../../../../base/assert.ts";
 import { memberName } from "../../../../base/identity.ts";
 import { countSessions } from "../../../../core/locks/records.ts";
-import { firstEnd } from "../../../certs/folder.ts";
+import { firstToExpire } from "../../../certs/folder.ts";
 import type { FetchStatus, NodeStatus, View } from "../../../node/contract.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { Exchange } from "../exchange.ts";
@@ -18,7 +18,7 @@ export function getCluster(exchange: Exchange): void {
   const status = node.status();
   const elsewhere = status.isRemoved === true ? node.notLeading() : undefined;
   if (elsewhere !== undefined) return exchange.sendToLeader(elsewhere);
-  exchange.answer(200, clusterView(context.options, status, node.leaderView() ?? node.staleView()));
+  exchange.respond(200, clusterView(context.options, status, node.leaderView() ?? node.staleView()));
 }
 
 function clusterView(
@@ -56,7 +56,7 @@ function memberViews(
   options: HttpServerOptions,
   { name: self, members, lastIndex }: NodeStatus,
 ): readonly MemberView[] {
-  const own = options.tls && firstEnd(options.tls.certificates.current).at;
+  const own = options.tls && firstToExpire(options.tls.certificates.current).at;
   return members.map((one) => {
     const { name, member, role, isLeaving, state, matchIndex, fetchedBytes, lastContactMs } = one;
     const url = options.urlOf(member);
@@ -100,15 +100,15 @@ export function transferLeadership(exchange: Exchange): void {
   if (to !== undefined && !names.includes(to))
     throw invalid("/to", `must be one of ${names.join(", ")}, but is ${JSON.stringify(to)}`);
   exchange.readConfirmed(() => {
-    if (to === node.status().name) return exchange.answer(200, { state: "done", target: to });
+    if (to === node.status().name) return exchange.respond(200, { state: "done", target: to });
     const result = node.transferLeadership(to);
     switch (result.kind) {
       case "started":
-        return exchange.answer(202, { state: "started", target: result.target });
+        return exchange.respond(202, { state: "started", target: result.target });
       case "not-leader":
         return exchange.sendToLeader(result);
       case "refused":
-        return exchange.refuse("config-conflict", `Cannot transfer leadership now: ${result.reason}.`, {
+        return exchange.reject("config-conflict", `Cannot transfer leadership now: ${result.reason}.`, {
           reason: result.reason,
         });
       default:
@@ -128,7 +128,8 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
   const reasons: string[] = [];
   if (leader === undefined) reasons.push(describeLeaderless(status));
   if (!isFounded) reasons.push("the cluster's settings have not arrived yet");
-  else if (role === "leader" && !isServing) reasons.push("this leader has not yet committed an entry in its term");
+  else if (role === "leader" && !isServing)
+    reasons.push("this leader has not yet committed an entry in its term");
   if (fetching !== undefined) reasons.push(describeFetch(fetching));
   else if (missing > 0) reasons.push(`${missing} committed entries have not been applied yet`);
   return reasons;

@@ -4,5 +4,9 @@ import type { Exchange } from "../exchange.ts";
 export function connect(exchange: Exchange): void {
   const notLeading = exchange.node.notLeading();
   if (notLeading !== undefined) exchange.sendToLeader(notLeading);
-  else exchange.refuse("upgrade-required", "This endpoint accepts only WebSocket connections. Send an upgrade request.");
+  else
+    exchange.reject(
+      "upgrade-required",
+      "This endpoint accepts only WebSocket connections. Send an upgrade request.",
+    );
 }

@@ -7,7 +7,7 @@ import type { MembersBody, RemoveMemberBody } from "../../../../api/schemas.ts";
 import type { MembersChange } from "../../../../api/types.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { memberName } from "../../../../base/identity.ts";
-import type { MembersAnswer, MembershipRequest, QuorumFacts } from "../../../node/contract.ts";
+import type { MembershipRequest, MembershipResult, QuorumSummary } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { invalid } from "../render/problems.ts";
 import { decodedParam } from "../request/fields.ts";
@@ -16,7 +16,10 @@ export function postMembers(exchange: Exchange): void {
   const body = exchange.request.body as MembersBody;
   const { id, replaces, incarnation, peer, http } = body;
   if ((peer === undefined) !== (http === undefined))
-    throw invalid(peer === undefined ? "/peer" : "/http", "is required: peer and http must be given together");
+    throw invalid(
+      peer === undefined ? "/peer" : "/http",
+      "is required: peer and http must be given together",
+    );
   const joiner = { incarnation, peer, http };
   change(
     exchange,
@@ -42,10 +45,10 @@ function change(
     const result = node.changeMembers(request, { expected: configuration, isDryRun: dryRun });
     switch (result.kind) {
       case "started":
-        return exchange.answer(202, changeView(result));
+        return exchange.respond(202, changeView(result));
       case "done":
       case "dry-run":
-        return exchange.answer(200, changeView(result));
+        return exchange.respond(200, changeView(result));
       case "not-leader":
         return exchange.sendToLeader(result);
       case "refused":
@@ -61,7 +64,7 @@ function changeView({
   index,
   before,
   after,
-}: Extract<MembersAnswer, { readonly index: number }>): MembersChange {
+}: Extract<MembershipResult, { readonly index: number }>): MembersChange {
   return {
     state: kind,
     configuration: index,
@@ -70,26 +73,30 @@ function changeView({
   };
 }
 
-function quorumView({ voters, quorum, mayFail }: QuorumFacts): MembersChange["before"] {
+function quorumView({ voters, quorum, mayFail }: QuorumSummary): MembersChange["before"] {
   return { members: voters, quorum, mayFail };
 }
 
 function rejectChange(
   exchange: Exchange,
   request: MembershipRequest,
-  { reason, names }: Extract<MembersAnswer, { readonly kind: "refused" }>,
+  { reason, names }: Extract<MembershipResult, { readonly kind: "refused" }>,
 ): void {
   if (reason === "unknown")
-    return exchange.refuse("not-found", `Member "${request.name}" does not exist. Current members: ${names.join(", ")}.`);
-  const isLeadersOwn = request.kind === "replace" && (request.by ?? request.name) === exchange.node.status().name;
+    return exchange.reject(
+      "not-found",
+      `Member "${request.name}" does not exist. Current members: ${names.join(", ")}.`,
+    );
+  const isLeadersOwn =
+    request.kind === "replace" && (request.by ?? request.name) === exchange.node.status().name;
   const detail =
     reason === "not-waiting" && isLeadersOwn
       ? `${request.name} is the leader, and cannot see a node waiting to join under its own name. Run holdfast cluster transfer-leadership first, then retry.`
       : describeRejection(request, reason, names);
-  exchange.refuse("config-conflict", detail, { reason });
+  exchange.reject("config-conflict", detail, { reason });
 }
 
-type Reason = Exclude<Extract<MembersAnswer, { readonly kind: "refused" }>["reason"], "unknown">;
+type Reason = Exclude<Extract<MembershipResult, { readonly kind: "refused" }>["reason"], "unknown">;
 
 function describeRejection(request: MembershipRequest, reason: Reason, names: readonly string[]): string {
   const joiner = request.kind === "replace" ? (request.by ?? request.name) : request.name;

@@ -12,8 +12,8 @@ import { countKeys } from "../../../../core/locks/once-keys.ts";
 import { type LockNote, tokenNameIn } from "../../../../core/locks/records.ts";
 import { onceVersion } from "../../../../core/locks/versions.ts";
 import type { Exchange } from "../exchange.ts";
-import { refusedOutcome } from "../render/outcomes.ts";
-import { answerPage } from "../render/pagination.ts";
+import { problemForOutcome } from "../render/outcomes.ts";
+import { respondWithPage } from "../render/pagination.ts";
 import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
 
@@ -23,7 +23,7 @@ const removedMax = 1_000;
 export function listNotes(exchange: Exchange): void {
   const { olderThanMs, ...filters } = exchange.request.query as Readonly<Record<string, string>>;
   const matches = matcherOf({ ...filters, olderThanMs: Number(olderThanMs ?? 0) });
-  answerPage<LockNote>(exchange, {
+  respondWithPage<LockNote>(exchange, {
     walk:
       ({ state }) =>
       (visit) => {
@@ -42,15 +42,15 @@ export function removeNotes(exchange: Exchange): void {
   if (Object.keys(filters).length === 0)
     throw invalid("/prefix", 'or another filter is required; to remove all notes, send "prefix": ""');
   const matches = matcherOf(filters);
-  exchange.whenAllKnow(onceVersion, "removing notes requires", (state) => {
+  exchange.requireVersion(onceVersion, "removing notes requires", (state) => {
     const notes: Pick<LockNote, "name" | "wallMs">[] = [];
     for (const note of state.notes.values()) {
       if (matches(note) && !isBlank(note)) notes.push({ name: note.name, wallMs: note.wallMs });
       if (notes.length > removedMax) break;
     }
     exchange.write({ kind: "remove-notes", notes: notes.slice(0, removedMax) }, ({ outcome, view }) => {
-      if (outcome.kind !== "notes-removed") return exchange.problem(refusedOutcome(outcome, view));
-      exchange.answer(200, { removed: outcome.count, more: notes.length > removedMax });
+      if (outcome.kind !== "notes-removed") return exchange.problem(problemForOutcome(outcome, view));
+      exchange.respond(200, { removed: outcome.count, more: notes.length > removedMax });
     });
   });
 }

@@ -3,18 +3,18 @@
  */
 import { isWellFormed, utf8Length } from "../../../../api/names.ts";
 import type { NoteBody, ReserveNoteBody } from "../../../../api/schemas.ts";
-import { meantName } from "../../../../core/locks/names.ts";
+import { resolveResourceName } from "../../../../core/locks/names.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import { notesVersion, onceVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { refusedOutcome } from "../render/outcomes.ts";
+import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid, olderMembers, ProblemError } from "../render/problems.ts";
 import { demandOfHolder } from "../request/authorize.ts";
 import { checkedName, claimIdParam, ownClaimId, presentedSession } from "../request/fields.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
-import { answerClaim } from "./claims.ts";
+import { respondWithClaim } from "./claims.ts";
 
 export function writeNote(exchange: Exchange): void {
   const { seen, replaces, once } = exchange.request.body as NoteBody;
@@ -32,7 +32,7 @@ export function writeNote(exchange: Exchange): void {
     return reject(exchange, { kind: "quota", limit: "noteBytes", max: bytesMax }, view);
   const newer = isOlder ? undefined : { bytesMax, isKey: once || undefined, replaces };
   exchange.write({ kind: "write-note", ...fields, seen, ...newer }, ({ outcome, view: after }) => {
-    if (outcome.kind === "noted") answerClaim(exchange, outcome.claim, after);
+    if (outcome.kind === "noted") respondWithClaim(exchange, outcome.claim, after);
     else reject(exchange, outcome, after);
   });
 }
@@ -44,9 +44,9 @@ export function reserveNote(exchange: Exchange): void {
   const { noteBytesMax: bytesMax } = exchange.context.options;
   exchange.write({ kind: "reserve-note", ...fields, isKey, bytesMax }, ({ outcome, view }) => {
     if (outcome.kind !== "note-reserved") return reject(exchange, outcome, view);
-    const lock = meantName(view.state, fields.name ?? outcome.claim.asked[0]?.name ?? "");
+    const lock = resolveResourceName(view.state, fields.name ?? outcome.claim.asked[0]?.name ?? "");
     const note = visibleNote(view.state, lock)?.text ?? "";
-    exchange.answer(200, { claimId: chosenClaimId(outcome.claim), done: outcome.isDone, note });
+    exchange.respond(200, { claimId: chosenClaimId(outcome.claim), done: outcome.isDone, note });
   });
 }
 
@@ -86,9 +86,9 @@ function checkedFields(exchange: Exchange, version: number): NoteFields | undefi
 
 function reject(exchange: Exchange, outcome: Outcome, view: View): void {
   if (outcome.kind !== "claim-ended" && outcome.kind !== "claim-lost")
-    return exchange.problem(refusedOutcome(outcome, view));
+    return exchange.problem(problemForOutcome(outcome, view));
   const { claim } = outcome;
   const { reason } = claim.end ?? {};
   const detail = `The note was not written, because the claim is no longer held (${reason}).`;
-  exchange.refuse("claim-lost", detail, { claimId: chosenClaimId(claim), reason });
+  exchange.reject("claim-lost", detail, { claimId: chosenClaimId(claim), reason });
 }

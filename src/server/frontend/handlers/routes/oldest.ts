@@ -2,16 +2,16 @@
  * GET /v1/oldest: the locks and semaphores with the oldest holds and the oldest waiters, and those in
  * lock-delay after a lost holder.
  */
-import { rightTo } from "../../../../api/access.ts";
+import { createRoleFilter } from "../../../../api/access.ts";
 import type { LockView, OldestView, SemaphoreView } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
-import { closedResources, oldestHolds, oldestWaits } from "../../../../core/locks/oldest.ts";
-import type { Claim, Resource, Wanted } from "../../../../core/locks/records.ts";
-import { refusalIn } from "../../../../core/locks/resources.ts";
+import { delayedResources, oldestHolds, oldestWaits } from "../../../../core/locks/oldest.ts";
+import type { Claim, ClaimSelector, Resource } from "../../../../core/locks/records.ts";
+import { resourceRejectionOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange, HttpContext, ReadQuery } from "../exchange.ts";
-import { type AnswerBudget, showWithinRoom } from "../load-shedding/response-budget.ts";
-import { searchInTurn } from "../load-shedding/scan-scheduler.ts";
+import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
+import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
 import { invalid } from "../render/problems.ts";
 import { summaryOf } from "../render/resource-views.ts";
 
@@ -27,7 +27,7 @@ const cacheEntriesMax = 20;
 
 interface CacheEntry {
   readonly atMs: number;
-  readonly answer: OldestView;
+  readonly response: OldestView;
 }
 
 /** Cached responses, keyed by the caller's permissions and the list length. */
@@ -44,37 +44,37 @@ export function getOldest(exchange: Exchange): void {
   const key = JSON.stringify([caller.grants, count]);
   const cachedResponse = ({ revision }: View): OldestView | undefined => {
     const before = cache.get(key);
-    const isSame = consistency === "stale" || before?.answer.revision === revision;
+    const isSame = consistency === "stale" || before?.response.revision === revision;
     return before !== undefined && isSame && performance.now() - before.atMs < freshMs
-      ? before.answer
+      ? before.response
       : undefined;
   };
   const respond = (view: View): void => {
     let found = cachedResponse(view);
     if (found === undefined) {
-      found = oldestOf(view, { count, isWanted: rightTo(caller, "read") });
+      found = oldestOf(view, { count, isWanted: createRoleFilter(caller, "read") });
       if (cache.size >= cacheEntriesMax) cache.clear();
-      cache.set(key, { atMs: performance.now(), answer: found });
+      cache.set(key, { atMs: performance.now(), response: found });
     }
-    exchange.answer(200, found);
+    exchange.respond(200, found);
   };
   exchange.read(
     (view) => {
-      if (cachedResponse(view) === undefined) searchInTurn(exchange, view, respond);
+      if (cachedResponse(view) === undefined) scheduleScan(exchange, view, respond);
       else respond(view);
     },
     () => true,
   );
 }
 
-function oldestOf(view: View, wanted: Wanted): OldestView {
+function oldestOf(view: View, wanted: ClaimSelector): OldestView {
   const { state, clusterTimeMs, revision } = view;
   const holds = resourcesOf(oldestHolds(state, wanted), wanted);
   const waits = resourcesOf(oldestWaits(state, wanted), wanted);
-  const render = (resource: Resource, budget: AnswerBudget): LockView | SemaphoreView =>
+  const render = (resource: Resource, budget: ResponseBudget): LockView | SemaphoreView =>
     summaryOf(resource, view, budget);
-  const [held, waited] = [showWithinRoom(holds, render), showWithinRoom(waits, render)];
-  const closed = showWithinRoom(closedResources(state, wanted), render);
+  const [held, waited] = [renderWithinBudget(holds, render), renderWithinBudget(waits, render)];
+  const closed = renderWithinBudget(delayedResources(state, wanted), render);
   const isTruncated = held.length < holds.length || waited.length < waits.length;
   return {
     held,
@@ -90,10 +90,10 @@ function oldestOf(view: View, wanted: Wanted): OldestView {
  * Maps each claim to the resource that it waits for, or else to its first resource. Each resource appears
  * once, at the position of its oldest claim.
  */
-function resourcesOf(claims: readonly Claim[], { isWanted }: Wanted): readonly Resource[] {
+function resourcesOf(claims: readonly Claim[], { isWanted }: ClaimSelector): readonly Resource[] {
   const resources = claims.map((claim) => {
     const seen = claim.resources.filter(({ resource }) => isWanted(resource.name));
-    const awaited = claim.state === "waiting" && seen.find((claimed) => refusalIn(claimed, claim));
+    const awaited = claim.state === "waiting" && seen.find((claimed) => resourceRejectionOf(claimed, claim));
     return present(awaited || seen[0], "a resource that the caller may read").resource;
   });
   return [...new Set(resources)];

@@ -2,14 +2,14 @@
  * /v1/locks and /v1/semaphores: get and list resources, and configure semaphores. An unused lock is reported
  * as free, whereas a semaphore that was never created is not found.
  */
-import { type Caller, rightTo, singleNames } from "../../../../api/access.ts";
+import { type Caller, createRoleFilter, singleNames } from "../../../../api/access.ts";
 import type { SetSemaphoreBody } from "../../../../api/schemas.ts";
-import { meantName } from "../../../../core/locks/names.ts";
+import { resolveResourceName } from "../../../../core/locks/names.ts";
 import type { Lock, LockNote, ReadableState, Resource, Semaphore } from "../../../../core/locks/records.ts";
 import type { Proposal } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { kindMismatch, refusedOutcome, semaphoreUnknown } from "../render/outcomes.ts";
-import { answerPage } from "../render/pagination.ts";
+import { kindMismatch, problemForOutcome, semaphoreUnknown } from "../render/outcomes.ts";
+import { respondWithPage } from "../render/pagination.ts";
 import {
   freeLockView,
   lockStateOf,
@@ -24,13 +24,13 @@ export function getLock(exchange: Exchange): void {
   const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
-      const name = meantName(view.state, requestedName);
+      const name = resolveResourceName(view.state, requestedName);
       const found = view.state.resources.get(name);
-      if (found === undefined) exchange.answer(200, freeLockView(name, view));
-      else if (found.kind === "lock") exchange.answer(200, lockView(found, view, exchange.room()));
+      if (found === undefined) exchange.respond(200, freeLockView(name, view));
+      else if (found.kind === "lock") exchange.respond(200, lockView(found, view, exchange.budget()));
       else exchange.problem(kindMismatch(name, found.kind));
     },
-    (view) => view.state.resources.get(meantName(view.state, requestedName))?.kind !== "semaphore",
+    (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind !== "semaphore",
   );
 }
 
@@ -38,13 +38,14 @@ export function getSemaphore(exchange: Exchange): void {
   const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
-      const name = meantName(view.state, requestedName);
+      const name = resolveResourceName(view.state, requestedName);
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.problem(semaphoreUnknown(name));
-      else if (found.kind === "semaphore") exchange.answer(200, semaphoreView(found, view, exchange.room()));
+      else if (found.kind === "semaphore")
+        exchange.respond(200, semaphoreView(found, view, exchange.budget()));
       else exchange.problem(kindMismatch(name, found.kind));
     },
-    (view) => view.state.resources.get(meantName(view.state, requestedName))?.kind === "semaphore",
+    (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind === "semaphore",
   );
 }
 
@@ -54,8 +55,8 @@ export function listLocks(exchange: Exchange): void {
     readonly state?: string;
   };
   const { caller } = exchange.request;
-  const mayRead = rightTo(caller, "read");
-  answerPage<Lock | LockNote>(exchange, {
+  const mayRead = createRoleFilter(caller, "read");
+  respondWithPage<Lock | LockNote>(exchange, {
     walk:
       ({ state: { resources, notes }, clusterTimeMs }) =>
       (visit, mayShow) => {
@@ -80,8 +81,8 @@ export function listLocks(exchange: Exchange): void {
 export function listSemaphores(exchange: Exchange): void {
   const { prefix = "" } = exchange.request.query as { readonly prefix?: string };
   const { caller } = exchange.request;
-  const mayRead = rightTo(caller, "read");
-  answerPage<Semaphore>(exchange, {
+  const mayRead = createRoleFilter(caller, "read");
+  respondWithPage<Semaphore>(exchange, {
     walk:
       ({ state: { resources } }) =>
       (visit) => {
@@ -119,9 +120,12 @@ export function deleteSemaphore(exchange: Exchange): void {
 function write(exchange: Exchange, proposal: Proposal): void {
   exchange.write(proposal, ({ outcome, revision, view }) => {
     if (outcome.kind === "semaphore")
-      exchange.answer(outcome.created ? 201 : 200, semaphoreView(outcome.semaphore, view, exchange.room()));
+      exchange.respond(
+        outcome.created ? 201 : 200,
+        semaphoreView(outcome.semaphore, view, exchange.budget()),
+      );
     else if (outcome.kind === "semaphore-deleted")
-      exchange.answer(200, { semaphore: outcome.name, state: "deleted", revision });
-    else exchange.problem(refusedOutcome(outcome, view));
+      exchange.respond(200, { semaphore: outcome.name, state: "deleted", revision });
+    else exchange.problem(problemForOutcome(outcome, view));
   });
 }

@@ -3,11 +3,11 @@ import type { Caller } from "../../../../api/access.ts";
 import type { RevokeBody } from "../../../../api/schemas.ts";
 import { revokeVersion } from "../../../../core/locks/versions.ts";
 import type { Exchange } from "../exchange.ts";
-import { claimUnknown, refusedOutcome } from "../render/outcomes.ts";
+import { claimUnknown, problemForOutcome } from "../render/outcomes.ts";
 import { invalid, olderMembers } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
 import { demandRole } from "../request/authorize.ts";
-import { claimAsked, claimIdParam, plainTextFault } from "../request/fields.ts";
+import { claimIdParam, findReadableClaim, validatePlainText } from "../request/fields.ts";
 
 /** Appends the name of the operator's token to the reason, so that the holder knows whom to contact. */
 function reasonOf({ name }: Caller, reason: string): string {
@@ -17,11 +17,11 @@ function reasonOf({ name }: Caller, reason: string): string {
 export function revokeClaim(exchange: Exchange): void {
   const requestedId = claimIdParam(exchange);
   const { reason, inMs = 0, holderIsGone = false } = exchange.request.body as RevokeBody;
-  const error = plainTextFault(reason);
+  const error = validatePlainText(reason);
   if (error !== undefined) throw invalid("/reason", error);
   exchange.readConfirmed((confirmed) => {
     if (confirmed.state.version < revokeVersion) return exchange.problem(olderMembers("`:revoke` requires"));
-    const claim = claimAsked(exchange, requestedId, confirmed);
+    const claim = findReadableClaim(exchange, requestedId, confirmed);
     if (claim === undefined) return exchange.problem(claimUnknown);
     for (const { name } of claim.asked) demandRole(exchange.request.caller, "operate", name);
     const command = {
@@ -32,9 +32,9 @@ export function revokeClaim(exchange: Exchange): void {
       isGone: holderIsGone,
     } as const;
     exchange.write(command, ({ outcome, view }) => {
-      if (outcome.kind !== "revoked") return exchange.problem(refusedOutcome(outcome, view));
+      if (outcome.kind !== "revoked") return exchange.problem(problemForOutcome(outcome, view));
       const exclusion = holderIsGone ? { mutualExclusion: "by fence only" } : undefined;
-      exchange.answer(200, { ...claimView(outcome.claim, view), ...exclusion });
+      exchange.respond(200, { ...claimView(outcome.claim, view), ...exclusion });
     });
   });
 }

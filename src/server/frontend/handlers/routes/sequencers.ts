@@ -10,10 +10,10 @@ import type { CheckView, ResourceView } from "../../../../api/types.ts";
 import { checkGrant } from "../../../../core/locks/check.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { claimUnknown, endedClaim, refusedOutcome } from "../render/outcomes.ts";
+import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
 import type { Problem } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
-import { claimAsked, claimIdParam, presentedSession } from "../request/fields.ts";
+import { claimIdParam, findReadableClaim, presentedSession } from "../request/fields.ts";
 
 export function checkSequencers(exchange: Exchange): void {
   const { sequencers } = exchange.request.body as CheckBody;
@@ -21,7 +21,7 @@ export function checkSequencers(exchange: Exchange): void {
   exchange.read(
     (view) => {
       const results = sequencers.map((encoded) => checkView(encoded, view, caller));
-      exchange.answer(200, { results, revision: view.revision });
+      exchange.respond(200, { results, revision: view.revision });
     },
     () => false,
   );
@@ -35,9 +35,10 @@ export function signClaim(exchange: Exchange): void {
   const requestedId = claimIdParam(exchange);
   const sessionId = presentedSession(exchange, (exchange.request.body as SessionBody).sessionId);
   exchange.readConfirmed((view) => {
-    const claim = claimAsked(exchange, requestedId, view);
+    const claim = findReadableClaim(exchange, requestedId, view);
     if (claim === undefined) return exchange.problem(claimUnknown);
-    if (claim.session.id !== sessionId) return exchange.problem(refusedOutcome({ kind: "not-holder" }, view));
+    if (claim.session.id !== sessionId)
+      return exchange.problem(problemForOutcome({ kind: "not-holder" }, view));
     if (claim.state === "ended") return exchange.problem(endedClaim(claim, view));
     const held = claimView(claim, view);
     if (held.state !== "held")
@@ -48,7 +49,7 @@ export function signClaim(exchange: Exchange): void {
       if (sequencer === undefined) return exchange.problem(cannotSign(noSigningKey));
       resources.push({ ...resource, sequencer });
     }
-    exchange.answer(200, { ...held, resources });
+    exchange.respond(200, { ...held, resources });
   });
 }
 
@@ -56,7 +57,7 @@ const noSigningKey =
   "This node has no signing key. Run `holdfast cert --config FILE`, copy the node's directory, and set `security.tls`.";
 
 function cannotSign(detail: string): Problem {
-  return { code: "invalid", detail, facts: { errors: [{ path: "", message: detail }] } };
+  return { code: "invalid", detail, fields: { errors: [{ path: "", message: detail }] } };
 }
 
 function checkView(encoded: string, { state }: View, caller: Caller): CheckView {

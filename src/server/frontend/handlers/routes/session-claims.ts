@@ -8,7 +8,7 @@ import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { sessionEnded, sessionUnknown } from "../render/outcomes.ts";
 import { claimView } from "../render/views.ts";
-import { ownSessionId, pollMsAsked, sessionIdParam } from "../request/fields.ts";
+import { ownSessionId, parsePollMs, sessionIdParam } from "../request/fields.ts";
 
 /**
  * Maximum number of claims per response, exceeded only to include all claims of the last revision. A
@@ -20,7 +20,7 @@ export function getSessionClaims(exchange: Exchange): void {
   const requestedId = ownSessionId(exchange, sessionIdParam(exchange));
   const { since: sinceParam = "0" } = exchange.request.query as { readonly since?: string };
   const since = Number(sinceParam);
-  const pollMs = pollMsAsked(exchange);
+  const pollMs = parsePollMs(exchange);
   const { node } = exchange;
 
   /**
@@ -78,7 +78,7 @@ function respondWithChanges(
   const last = changed.find(({ resources }) => (left -= Math.max(1, resources.length)) <= 0)?.revision;
   const shown = last === undefined ? changed : changed.filter(({ revision }) => revision <= last);
   const hasMore = shown.length < changed.length;
-  const budget = exchange.room();
+  const budget = exchange.budget();
   const body = {
     sessionRef: session.ref,
     revision: hasMore && last !== undefined ? last : view.revision,
@@ -88,7 +88,7 @@ function respondWithChanges(
     // neither listed nor live as ended.
     ...(session.forgottenRevision > since ? { forgotten: true } : undefined),
   };
-  exchange.answer(
+  exchange.respond(
     200,
     body,
     shown.map(({ id }) => id),

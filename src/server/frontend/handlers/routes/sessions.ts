@@ -15,9 +15,9 @@ import type { KeepAliveOutcome } from "../../../../core/locks/outcomes.ts";
 import { keysSessionId, type ReadableState, type Session } from "../../../../core/locks/records.ts";
 import { killGoneVersion, namesVersion, sharesVersion } from "../../../../core/locks/versions.ts";
 import type { Proposal } from "../../../node/contract.ts";
-import type { Applied, Exchange } from "../exchange.ts";
-import { refusedOutcome, sessionEnded, sessionUnknown } from "../render/outcomes.ts";
-import { answerPage } from "../render/pagination.ts";
+import type { AppliedProposal, Exchange } from "../exchange.ts";
+import { problemForOutcome, sessionEnded, sessionUnknown } from "../render/outcomes.ts";
+import { respondWithPage } from "../render/pagination.ts";
 import { badRequest, invalid, olderMembers, ProblemError } from "../render/problems.ts";
 import {
   endedHolds,
@@ -27,7 +27,7 @@ import {
   sessionClaims,
   sessionView,
 } from "../render/views.ts";
-import { atMost, metadataOf, ownSessionId, plainTextFault, sessionIdParam } from "../request/fields.ts";
+import { atMost, metadataOf, ownSessionId, sessionIdParam, validatePlainText } from "../request/fields.ts";
 import { refOf } from "../request/session-ref.ts";
 
 export function openSession(exchange: Exchange): void {
@@ -54,7 +54,7 @@ export function openSession(exchange: Exchange): void {
     metadata: metadataOf("/metadata", body.metadata, settings),
     realm: version < sharesVersion ? undefined : exchange.request.caller.realm,
   };
-  const onApplied = ({ outcome, revision, view }: Applied): void => {
+  const onApplied = ({ outcome, revision, view }: AppliedProposal): void => {
     if (outcome.kind === "session") {
       const { session, created } = outcome;
       const own = { sessionId: requestedId, ...sessionView(session, view, revision) };
@@ -62,7 +62,7 @@ export function openSession(exchange: Exchange): void {
       const renewal = created
         ? undefined
         : { ended: endedHolds(session.unseenEnds), revokes: revokesOf(session, view) };
-      exchange.answer(created ? 201 : 200, { ...own, ...renewal });
+      exchange.respond(created ? 201 : 200, { ...own, ...renewal });
     } else if (outcome.kind === "session-ended") {
       const next =
         outcome.session.end?.lost === undefined
@@ -71,8 +71,8 @@ export function openSession(exchange: Exchange): void {
       exchange.problem(sessionEnded(outcome.session, next));
     } else if (outcome.kind === "token-unknown") {
       const detail = `Token "${outcome.name}" has been deleted.`;
-      exchange.problem({ code: "unauthenticated", detail, facts: { reason: "unknown" } });
-    } else exchange.problem(refusedOutcome(outcome, view));
+      exchange.problem({ code: "unauthenticated", detail, fields: { reason: "unknown" } });
+    } else exchange.problem(problemForOutcome(outcome, view));
   };
   exchange.write(proposal, onApplied, { generatedIds: { sessionId: requestedId } });
 }
@@ -98,7 +98,7 @@ function respondToRenewal(
   switch (outcome.kind) {
     case "renewed": {
       const { session, unseenEnds: ends } = outcome;
-      return exchange.answer(200, keepAliveView(session, exchange.node.staleView(), { ends, revision }));
+      return exchange.respond(200, keepAliveView(session, exchange.node.staleView(), { ends, revision }));
     }
     case "seen-ahead":
       throw invalid(
@@ -133,14 +133,14 @@ export function closeSession(exchange: Exchange): void {
 export function killSession(exchange: Exchange): void {
   const sessionRef = sessionIdParam(exchange);
   const { reason, holderIsGone = false } = exchange.request.body as KillSessionBody;
-  const error = plainTextFault(reason);
+  const error = validatePlainText(reason);
   if (error !== undefined) throw invalid("/reason", error);
   const kill = (kind: "kill-session" | "kill-gone-session"): void =>
     exchange.write({ kind, sessionRef, note: reason }, (applied) =>
       respondToEnd(exchange, "session-killed", applied),
     );
   if (!holderIsGone) return kill("kill-session");
-  exchange.whenAllKnow(killGoneVersion, "`holderIsGone` requires", () => kill("kill-gone-session"));
+  exchange.requireVersion(killGoneVersion, "`holderIsGone` requires", () => kill("kill-gone-session"));
 }
 
 /**
@@ -150,12 +150,12 @@ export function killSession(exchange: Exchange): void {
 function respondToEnd(
   exchange: Exchange,
   end: "session-closed" | "session-killed",
-  { outcome, view }: Applied,
+  { outcome, view }: AppliedProposal,
 ): void {
-  if (outcome.kind !== end) return exchange.problem(refusedOutcome(outcome, view));
+  if (outcome.kind !== end) return exchange.problem(problemForOutcome(outcome, view));
   const isVouched = outcome.kind === "session-killed" && outcome.vouched !== undefined;
   const exclusion = isVouched ? { mutualExclusion: "by fence only" } : undefined;
-  exchange.answer(200, { ...endedSessionView(outcome.session), ...exclusion });
+  exchange.respond(200, { ...endedSessionView(outcome.session), ...exclusion });
 }
 
 /** Gets a session by ID or by ref. The response includes the ID only if the request used it. */
@@ -176,7 +176,7 @@ export function getSession(exchange: Exchange): void {
       const ended = unseenEnds.length === 0 ? undefined : { ended: endedHolds(unseenEnds) };
       const id = session.id === ownId ? { sessionId: requestedId, ...ended } : undefined;
       const shown = sessionView(session, view, view.revision);
-      exchange.answer(200, { ...id, ...shown, ...sessionClaims(session, view, exchange.room()) });
+      exchange.respond(200, { ...id, ...shown, ...sessionClaims(session, view, exchange.budget()) });
     },
     (view) => {
       const session = find(view.state);
@@ -186,7 +186,7 @@ export function getSession(exchange: Exchange): void {
 }
 
 export function listSessions(exchange: Exchange): void {
-  answerPage<Session>(exchange, {
+  respondWithPage<Session>(exchange, {
     walk:
       ({ state }) =>
       (visit) =>

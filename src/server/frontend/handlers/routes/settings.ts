@@ -5,15 +5,15 @@
 import type { SettingsBody } from "../../../../api/schemas.ts";
 import { isSettingName, settingBounds, settingNames } from "../../../../core/locks/settings.ts";
 import type { Exchange } from "../exchange.ts";
-import { refusedOutcome } from "../render/outcomes.ts";
+import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 
 export function getSettings(exchange: Exchange): void {
   exchange.read(
     ({ state, revision }) => {
       if (state.settings === undefined)
-        exchange.problem(refusedOutcome({ kind: "not-founded" }, exchange.node.staleView()));
-      else exchange.answer(200, { settings: { ...state.settings }, revision });
+        exchange.problem(problemForOutcome({ kind: "not-founded" }, exchange.node.staleView()));
+      else exchange.respond(200, { settings: { ...state.settings }, revision });
     },
     ({ state }) => state.settings !== undefined,
   );
@@ -28,7 +28,7 @@ export function putSettings(exchange: Exchange): void {
     return [name, value + 0] as const;
   });
   exchange.write({ kind: "set-settings", changes }, ({ outcome, revision, view }) => {
-    if (outcome.kind === "settings") exchange.answer(200, { settings: { ...outcome.settings }, revision });
-    else exchange.problem(refusedOutcome(outcome, view));
+    if (outcome.kind === "settings") exchange.respond(200, { settings: { ...outcome.settings }, revision });
+    else exchange.problem(problemForOutcome(outcome, view));
   });
 }

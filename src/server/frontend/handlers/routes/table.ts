@@ -4,7 +4,7 @@
  */
 
 import type { Exchange } from "../exchange.ts";
-import type { Answer, HandlerRequest, NodeRoute } from "../handler-request.ts";
+import type { Dispatch, HandlerRequest, NodeRoute } from "../handler-request.ts";
 import { getBackup, makeSnapshot } from "./backup.ts";
 import { batch } from "./batch.ts";
 import { getChanges } from "./changes.ts";
@@ -32,9 +32,9 @@ import { endTokenSessions } from "./token-sessions.ts";
 import { deleteToken, listTokens, setToken } from "./tokens.ts";
 import { whoami } from "./whoami.ts";
 
-type Handler = (exchange: Exchange, dispatch: Answer) => void;
+type Handler = (exchange: Exchange, dispatch: Dispatch) => void;
 /** A handler that re-authorizes its caller before responding. */
-type PollHandler = (exchange: Exchange, dispatch: Answer, request: HandlerRequest) => void;
+type PollHandler = (exchange: Exchange, dispatch: Dispatch, request: HandlerRequest) => void;
 
 export const handlers: Readonly<
   Record<Exclude<NodeRoute, "get-changes">, Handler> & Record<"get-changes", PollHandler>

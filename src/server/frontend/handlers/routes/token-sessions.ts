@@ -11,7 +11,7 @@ import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import type { Unapplied } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
-import { plainTextFault } from "../request/fields.ts";
+import { validatePlainText } from "../request/fields.ts";
 import { tokenParam } from "./tokens.ts";
 
 /** Maximum number of sessions killed per request, so that the request completes in time. */
@@ -29,13 +29,13 @@ export function endTokenSessions(exchange: Exchange): void {
       "must not be the first token, which shares its sessions with callers that have no token",
     );
   const { reason, holderIsGone = false } = exchange.request.body as KillSessionBody;
-  const error = plainTextFault(reason);
+  const error = validatePlainText(reason);
   if (error !== undefined) throw invalid("/reason", error);
   const kind = holderIsGone ? "kill-gone-session" : "kill-session";
-  exchange.whenAllKnow(sharesVersion, "ending all sessions of a token requires", (state) => {
+  exchange.requireVersion(sharesVersion, "ending all sessions of a token requires", (state) => {
     const refs = sessionsOf(state, name);
     endAll(exchange, refs.slice(0, endedMax), { kind, note: reason }, (ended) =>
-      exchange.answer(200, { name, ended, left: Math.max(0, refs.length - endedMax) }),
+      exchange.respond(200, { name, ended, left: Math.max(0, refs.length - endedMax) }),
     );
   });
 }

@@ -3,13 +3,13 @@
  * creates it; the cluster stores its hash.
  */
 import { createHash } from "node:crypto";
-import { allNames, firstToken, type Role } from "../../../../api/access.ts";
-import { lockNameFault } from "../../../../api/names.ts";
-import type { GrantAsked, SetTokenBody } from "../../../../api/schemas.ts";
+import { type AccessRole, allNames, firstToken } from "../../../../api/access.ts";
+import { lockNameErrorOf } from "../../../../api/names.ts";
+import type { GrantBody, SetTokenBody } from "../../../../api/schemas.ts";
 import { tokenBytes, tokenOf } from "../../../../api/tokens.ts";
 import type { TokenView } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
-import { compareText } from "../../../../base/order.ts";
+import { compareStrings } from "../../../../base/order.ts";
 import type { Metadata } from "../../../../core/locks/commands.ts";
 import { realmOf, type Token } from "../../../../core/locks/records.ts";
 import { limitsOf } from "../../../../core/locks/settings.ts";
@@ -17,7 +17,7 @@ import { sharesVersion, tokensVersion } from "../../../../core/locks/versions.ts
 import type { Proposal, View } from "../../../node/contract.ts";
 import { grantsOf } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
-import { refusedOutcome } from "../render/outcomes.ts";
+import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
 import { decodedParam } from "../request/fields.ts";
@@ -25,7 +25,7 @@ import { decodedParam } from "../request/fields.ts";
 export function listTokens(exchange: Exchange): void {
   exchange.readConfirmed(({ state }) => {
     const items = Array.from(state.tokens.values(), (token) => tokenView(token, state));
-    exchange.answer(200, { items: items.sort((a, b) => compareText(a.name, b.name)) });
+    exchange.respond(200, { items: items.sort((a, b) => compareStrings(a.name, b.name)) });
   });
 }
 
@@ -41,7 +41,7 @@ export function setToken(exchange: Exchange): void {
     throw invalid("/expiresAt", "must be a timestamp such as 2027-01-31T00:00:00Z");
   const isLimited = body.sessionsMax !== undefined || body.claimsMax !== undefined;
   const needed = isLimited ? sharesVersion : tokensVersion;
-  exchange.whenAllKnow(needed, isLimited ? "token limits require" : "tokens require", (state) => {
+  exchange.requireVersion(needed, isLimited ? "token limits require" : "tokens require", (state) => {
     const known = state.tokens.get(name);
     const { sessionsMax = known?.sessionsMax, claimsMax = known?.claimsMax } = body;
     const grants = given ?? known?.grants;
@@ -69,20 +69,20 @@ export function setToken(exchange: Exchange): void {
       oldSecretUntilWallMs,
     };
     exchange.write(command, ({ outcome, view }) => {
-      if (outcome.kind !== "token") return exchange.problem(refusedOutcome(outcome, view));
+      if (outcome.kind !== "token") return exchange.problem(problemForOutcome(outcome, view));
       const { token, created } = outcome;
       const shown = token.hash === hash ? { token: secret } : undefined;
-      exchange.answer(created ? 201 : 200, { ...tokenView(token, view.state), ...shown });
+      exchange.respond(created ? 201 : 200, { ...tokenView(token, view.state), ...shown });
     });
   });
 }
 
 export function deleteToken(exchange: Exchange): void {
   const name = tokenParam(exchange);
-  exchange.whenAllKnow(tokensVersion, "tokens require", () =>
+  exchange.requireVersion(tokensVersion, "tokens require", () =>
     exchange.write({ kind: "delete-token", name }, ({ outcome, revision, view }) => {
-      if (outcome.kind === "token-deleted") exchange.answer(200, { name, state: "deleted", revision });
-      else exchange.problem(refusedOutcome(outcome, view));
+      if (outcome.kind === "token-deleted") exchange.respond(200, { name, state: "deleted", revision });
+      else exchange.problem(problemForOutcome(outcome, view));
     }),
   );
 }
@@ -94,19 +94,19 @@ export function tokenParam(exchange: Exchange): string {
 }
 
 /** Validates the requested grants and returns them in the cluster's storage order. */
-function parseGrants(requested: readonly GrantAsked[]): Metadata {
-  const grants = new Map<string, Role>();
+function parseGrants(requested: readonly GrantBody[]): Metadata {
+  const grants = new Map<string, AccessRole>();
   for (const [i, { role, names }] of requested.entries()) {
     const at = `/grants/${i}/names`;
     if (names !== allNames && names.includes("*"))
       throw invalid(at, `must end with "/" to match a prefix, or be ${allNames} to match all names`);
-    const error = names === allNames ? undefined : lockNameFault(names.replace(/\/$/, ""));
+    const error = names === allNames ? undefined : lockNameErrorOf(names.replace(/\/$/, ""));
     if (error !== undefined) throw invalid(at, error);
     if (grants.has(names)) throw invalid(at, "is listed twice. Keep only the higher role");
     if (role === "admin" && names !== allNames) throw invalid(at, `must be ${allNames} for the admin role`);
     grants.set(names, role);
   }
-  return [...grants].sort(([a], [b]) => compareText(a, b));
+  return [...grants].sort(([a], [b]) => compareStrings(a, b));
 }
 
 function tokenView(token: Token, { settings, shares }: View["state"]): TokenView {

@@ -5,5 +5,5 @@ import { expiryOf } from "./tokens.ts";
 export function whoami(exchange: Exchange): void {
   const { name, id, grants, expiresWallMs } = exchange.request.caller;
   const identity = name === undefined ? undefined : { name, id };
-  exchange.answer(200, { ...identity, grants, ...expiryOf(expiresWallMs) });
+  exchange.respond(200, { ...identity, grants, ...expiryOf(expiresWallMs) });
 }

@@ -1,33 +1,33 @@
 /** Serializes changes to their wire format. Most watchers receive the same changes, so the JSON is cached. */
-import type { ChangeView, NotedView, TakenBackView } from "../../../../api/types.ts";
+import type { ChangeView, NotedView, RevokedView } from "../../../../api/types.ts";
 import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Change } from "../../../node/change-feed.ts";
 import { ownerView, wallTime } from "../render/views.ts";
 
 const cacheCharactersMax = 4_000_000;
 
-export class ChangeTexts {
-  readonly #kept = new Map<Change, string>();
+export class ChangeJsonCache {
+  readonly #cache = new Map<Change, string>();
   #characters = 0;
 
   /** Returns the change as JSON, including only the resources that the caller may read. */
-  textOf(change: Change, to: { mayKnow(name: string): boolean }): string {
+  serialize(change: Change, to: { mayKnow(name: string): boolean }): string {
     const mayKnow = ({ name }: ResourceRequest): boolean => to.mayKnow(name);
     if (!change.asked.every(mayKnow)) return JSON.stringify(changeView(change, change.asked.filter(mayKnow)));
-    let json = this.#kept.get(change);
+    let json = this.#cache.get(change);
     if (json !== undefined) return json;
     json = JSON.stringify(changeView(change, change.asked));
     this.#characters += json.length;
     if (this.#characters > cacheCharactersMax) {
-      this.#kept.clear();
+      this.#cache.clear();
       this.#characters = json.length;
     }
-    this.#kept.set(change, json);
+    this.#cache.set(change, json);
     return json;
   }
 }
 
-function changeView(change: Change, shown: Change["asked"]): ChangeView | TakenBackView | NotedView {
+function changeView(change: Change, shown: Change["asked"]): ChangeView | RevokedView | NotedView {
   const { revision, wallMs, state, claimId, sessionRef, label, owner, fence, reason, note, leftMs } = change;
   const holder = {
     resources: shown.map((one) => resourceView(one, change)),
@@ -61,7 +61,10 @@ function changeView(change: Change, shown: Change["asked"]): ChangeView | TakenB
   };
 }
 
-function resourceView(requested: ResourceRequest, { state, permits }: Change): ChangeView["resources"][number] {
+function resourceView(
+  requested: ResourceRequest,
+  { state, permits }: Change,
+): ChangeView["resources"][number] {
   if (requested.kind === "lock") return { lock: requested.name, mode: requested.mode };
   return state === "ended"
     ? { semaphore: requested.name }

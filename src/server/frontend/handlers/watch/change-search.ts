@@ -3,19 +3,19 @@
  * a node retains many changes, so the work of one scan is bounded, and the next scan resumes where it
  * stopped.
  */
-import { type Caller, rightTo } from "../../../../api/access.ts";
+import { type Caller, createRoleFilter } from "../../../../api/access.ts";
 import type { ChangesQuery } from "../../../../api/schemas.ts";
 import { trimName } from "../../../../base/trim-name.ts";
 import type { Change, Changes } from "../../../node/change-feed.ts";
-import type { ChangeTexts } from "./change-json.ts";
+import type { ChangeJsonCache } from "./change-json.ts";
 
 /** A response ends with the first revision at which it reaches this length. */
 const responseCharactersMax = 200_000;
 /** A scan ends with the first revision at which it has checked this many names. */
 const scanNamesMax = 20_000;
 
-export interface Found {
-  readonly texts: Texts;
+export interface ChangeScanResult {
+  readonly serialized: SerializedChanges;
   /** Total length of the serialized changes. */
   readonly characters: number;
   /** Number of names checked. */
@@ -31,7 +31,7 @@ export interface Found {
  * The serialized changes of one response. Revocations and notes go in separate lists, because older clients
  * would display them as new holds.
  */
-export class Texts {
+export class SerializedChanges {
   readonly changes: string[] = [];
   readonly revoked: string[] = [];
   readonly notes: string[] = [];
@@ -55,63 +55,63 @@ export class ChangeFilter {
   constructor(caller: Caller, { name, prefix = "" }: ChangesQuery) {
     this.#prefix = prefix;
     this.#names = name === undefined ? undefined : new Set([name, trimName(name)]);
-    this.mayKnow = rightTo(caller, "read");
+    this.mayKnow = createRoleFilter(caller, "read");
   }
 
   has({ asked }: Change): boolean {
-    for (const { name } of asked) if (this.#isAsked(name) && this.mayKnow(name)) return true;
+    for (const { name } of asked) if (this.#isRequested(name) && this.mayKnow(name)) return true;
     return false;
   }
 
-  #isAsked(name: string): boolean {
+  #isRequested(name: string): boolean {
     return this.#names === undefined ? name.startsWith(this.#prefix) : this.#names.has(name);
   }
 }
 
 /** Collects one scan's serialized changes and tracks its cost. */
 class ScanPass {
-  readonly texts = new Texts();
+  readonly serialized = new SerializedChanges();
   characters = 0;
   names = 0;
 
-  meet(change: Change, filter: ChangeFilter, cache: ChangeTexts): void {
+  visit(change: Change, filter: ChangeFilter, cache: ChangeJsonCache): void {
     this.names += change.asked.length;
     if (!filter.has(change)) return;
-    const json = cache.textOf(change, filter);
-    this.texts.add(change, json);
+    const json = cache.serialize(change, filter);
+    this.serialized.add(change, json);
     this.characters += json.length;
   }
 }
 
 /** The revision after which a scan starts, and the node's last applied revision. */
-export interface Range {
+export interface RevisionRange {
   readonly since: number;
   readonly now: number;
 }
 
 export function changesAfter(
   changes: Changes,
-  { since, now }: Range,
+  { since, now }: RevisionRange,
   filter: ChangeFilter,
-  cache: ChangeTexts,
-): Found {
+  cache: ChangeJsonCache,
+): ChangeScanResult {
   const { list, completeAfter } = changes;
   const scan = new ScanPass();
-  let to = changes.placeAfter(since);
+  let to = changes.indexAfter(since);
   for (; to < list.length; to++) {
     const change = list[to] as Change;
     const isLong = scan.characters >= responseCharactersMax || scan.names >= scanNamesMax;
     if (isLong && change.revision !== list[to - 1]?.revision) break;
-    scan.meet(change, filter, cache);
+    scan.visit(change, filter, cache);
   }
-  const { texts: serialized, characters, names } = scan;
+  const { serialized, characters, names } = scan;
   const hasMore = to < list.length;
   const revision = hasMore ? (list[to - 1] as Change).revision : Math.max(since, now);
-  return { texts: serialized, characters, names, revision, hasMore, isForgotten: since < completeAfter };
+  return { serialized, characters, names, revision, hasMore, isForgotten: since < completeAfter };
 }
 
 /** Scans backwards for the latest changes. */
-export class Newest {
+export class LatestChangesScan {
   readonly #count: number;
   readonly #now: number;
   /**
@@ -130,11 +130,11 @@ export class Newest {
   }
 
   /** Continues the scan. The result contains no changes until the final call. */
-  goOn(changes: Changes, filter: ChangeFilter, cache: ChangeTexts): Found {
+  resume(changes: Changes, filter: ChangeFilter, cache: ChangeJsonCache): ChangeScanResult {
     const { list } = changes;
     const before = this.#characters;
     let names = 0;
-    let from = changes.placeAfter(this.#seenFrom - 1);
+    let from = changes.indexAfter(this.#seenFrom - 1);
     let hasMore = false;
     while (from > 0 && this.#found.length < this.#count && this.#characters < responseCharactersMax) {
       const change = list[from - 1] as Change;
@@ -143,13 +143,13 @@ export class Newest {
       names += change.asked.length;
       if (filter.has(change)) {
         this.#found.push(change);
-        this.#characters += cache.textOf(change, filter).length;
+        this.#characters += cache.serialize(change, filter).length;
       }
       from--;
     }
     this.#seenFrom = list[from]?.revision ?? this.#seenFrom;
     return {
-      texts: hasMore ? new Texts() : this.#textsOf(filter, cache),
+      serialized: hasMore ? new SerializedChanges() : this.#serialize(filter, cache),
       characters: this.#characters - before,
       names,
       revision: this.#now,
@@ -162,10 +162,10 @@ export class Newest {
    * Serializes the matches, oldest first. Filters them again, because the caller's permissions may have
    * changed.
    */
-  #textsOf(filter: ChangeFilter, cache: ChangeTexts): Texts {
-    const serialized = new Texts();
+  #serialize(filter: ChangeFilter, cache: ChangeJsonCache): SerializedChanges {
+    const serialized = new SerializedChanges();
     for (const change of this.#found.toReversed())
-      if (filter.has(change)) serialized.add(change, cache.textOf(change, filter));
+      if (filter.has(change)) serialized.add(change, cache.serialize(change, filter));
     return serialized;
   }
 }

@@ -9,22 +9,22 @@ import type { HoldfastNode } from "../../../node/contract.ts";
 import { FairShare, RoundRobinQueue } from "../../listener/fair-share.ts";
 import type { HttpContext, HttpHost } from "../exchange.ts";
 import { ByPrefix } from "./by-prefix.ts";
-import { ChangeTexts } from "./change-json.ts";
+import { ChangeJsonCache } from "./change-json.ts";
 
 export interface Watcher {
   /** Identifies the caller, for fair scheduling. */
   readonly caller: string;
   /** The name prefix being watched. */
-  readonly about: string;
+  readonly prefix: string;
   /** The watcher needs only changes after this revision. */
   since: number;
   /** Scans the changes after `since`, and responds if any match. */
-  look(): Looked;
+  scan(): WatcherProgress;
   /** Makes the watcher respond even if nothing has changed. */
   end(): void;
 }
 
-export interface Looked {
+export interface WatcherProgress {
   /**
    * Cost of the scan, in response characters. Elapsed time would be more accurate, but simulation runs must
    * be deterministic.
@@ -54,11 +54,11 @@ const clusterCheckEveryMs = 1_000;
 
 export class Watchers {
   /** Shared, because most watchers receive the same changes. */
-  readonly texts = new ChangeTexts();
+  readonly jsonCache = new ChangeJsonCache();
   /** Slots for long-polling requests. */
   readonly waiting = new FairShare(watchersMax);
   /** Slots for requests that do not wait for changes. */
-  readonly atOnce = new FairShare(watchersMax);
+  readonly immediate = new FairShare(watchersMax);
   readonly #changes: Changes;
   readonly #after: HttpHost["after"];
   /** Watchers that have changes to scan. */
@@ -72,13 +72,13 @@ export class Watchers {
    * Returns a summary of the leader and members. When it changes, idle watchers get a response, so that they
    * can switch to another node.
    */
-  readonly #factsNow: () => string;
-  #facts: string | undefined;
+  readonly #summarizeCluster: () => string;
+  #clusterSummary: string | undefined;
 
   constructor(changes: Changes, after: HttpHost["after"], summarize: () => string) {
     this.#changes = changes;
     this.#after = after;
-    this.#factsNow = summarize;
+    this.#summarizeCluster = summarize;
   }
 
   get size(): number {
@@ -88,41 +88,41 @@ export class Watchers {
   /** Schedules a scan for the watcher, immediately or behind those already queued. */
   add(watcher: Watcher): void {
     if (!this.#isListening) this.#listen();
-    if (this.#idle.remove(watcher.about, watcher)) watcher.since = Math.max(watcher.since, this.#seen);
+    if (this.#idle.remove(watcher.prefix, watcher)) watcher.since = Math.max(watcher.since, this.#seen);
     this.#due.add(watcher.caller, watcher);
-    if (this.#facts === undefined) this.#watchFacts();
-    if (!this.#isPausing) this.#goOn();
+    if (this.#clusterSummary === undefined) this.#checkCluster();
+    if (!this.#isPausing) this.#runDue();
   }
 
-  #watchFacts(): void {
-    const before = this.#facts;
-    this.#facts = this.size === 0 ? undefined : this.#factsNow();
-    if (this.#facts === undefined) return;
-    if (before !== undefined && before !== this.#facts)
+  #checkCluster(): void {
+    const before = this.#clusterSummary;
+    this.#clusterSummary = this.size === 0 ? undefined : this.#summarizeCluster();
+    if (this.#clusterSummary === undefined) return;
+    if (before !== undefined && before !== this.#clusterSummary)
       for (const watcher of this.#idle.takeAll()) watcher.end();
-    this.#after(clusterCheckEveryMs, () => this.#watchFacts());
+    this.#after(clusterCheckEveryMs, () => this.#checkCluster());
   }
 
   remove(watcher: Watcher): void {
     this.#due.remove(watcher.caller, watcher);
-    this.#idle.remove(watcher.about, watcher);
+    this.#idle.remove(watcher.prefix, watcher);
   }
 
-  #goOn(): void {
+  #runDue(): void {
     let work = 0;
     while (work < workMax) {
       const watcher = this.#due.next();
       if (watcher === undefined) break;
-      const progress = watcher.look();
+      const progress = watcher.scan();
       work += progress.work;
       if (progress.next === "more") this.#due.add(watcher.caller, watcher);
-      else if (progress.next === "wait") this.#idle.add(watcher.about, watcher);
+      else if (progress.next === "wait") this.#idle.add(watcher.prefix, watcher);
     }
     if (work === 0) return;
     this.#isPausing = true;
     this.#after(work / workPerMs, () => {
       this.#isPausing = false;
-      this.#goOn();
+      this.#runDue();
     });
   }
 
@@ -143,7 +143,7 @@ export class Watchers {
   #wake(): void {
     const { list, completeAfter } = this.#changes;
     const names = list
-      .slice(this.#changes.placeAfter(this.#seen))
+      .slice(this.#changes.indexAfter(this.#seen))
       .flatMap(({ asked }) => asked.map(({ name }) => name));
     for (const watcher of this.#seen < completeAfter ? this.#idle.takeAll() : this.#idle.take(names)) {
       watcher.since = Math.max(watcher.since, this.#seen);
@@ -152,7 +152,7 @@ export class Watchers {
     this.#isListening = false;
     if (this.size === 0) return;
     this.#listen();
-    if (!this.#isPausing) this.#goOn();
+    if (!this.#isPausing) this.#runDue();
   }
 }
 
@@ -171,7 +171,8 @@ export function countWatchers({ connections }: HttpContext): number {
 }
 
 export function watchersOf({ connections, host }: HttpContext, node: HoldfastNode): Watchers {
-  const watchers = instances.get(connections) ?? new Watchers(node.changes, host.after, () => summarizeCluster(node));
+  const watchers =
+    instances.get(connections) ?? new Watchers(node.changes, host.after, () => summarizeCluster(node));
   instances.set(connections, watchers);
   return watchers;
 }

@@ -6,10 +6,10 @@
  */
 import { createHash } from "node:crypto";
 import { type Identity, identityMember, isMember, type Roster } from "../../base/identity.ts";
-import { compareText } from "../../base/order.ts";
-import type { TransportRefusal } from "./contract.ts";
+import { compareStrings } from "../../base/order.ts";
+import type { TransportRejection } from "./contract.ts";
 import { type Hello, type KnownMembers, knownIncarnation } from "./hello.ts";
-import { makeRefusal, notAMemberText, reinitialisedText } from "./refusal.ts";
+import { createRejection, notAMemberMessage, reinitializedMessage } from "./rejection.ts";
 
 /** An initial member as listed in the cluster file: its name and peer address. */
 export interface MemberAddress {
@@ -23,7 +23,7 @@ export interface MemberAddress {
  * What a node records when it enters a cluster. It is written to the store, the anchor and the identity, in
  * that order.
  */
-export interface Foundation {
+export interface ClusterEnrollment {
   readonly clusterId: string;
   readonly roster: Roster;
   /**
@@ -35,27 +35,27 @@ export interface Foundation {
 export type JoiningDecision =
   /** `members` lists the cluster members that are connected, and is empty if there are none. */
   | { readonly kind: "waiting"; readonly members: readonly string[] }
-  | { readonly kind: "join"; readonly foundation: Foundation; readonly known: KnownMembers };
+  | { readonly kind: "join"; readonly foundation: ClusterEnrollment; readonly known: KnownMembers };
 
-export type FoundingDecision =
+export type BootstrapDecision =
   /**
    * For each name in `ambiguous`, two incarnations are connected at the same time, and one must be stopped.
    */
   | { readonly kind: "waiting"; readonly missing: readonly string[]; readonly ambiguous: readonly string[] }
   /** All initial members are connected, are new, and have the same cluster file. */
-  | { readonly kind: "found"; readonly foundation: Foundation }
+  | { readonly kind: "found"; readonly foundation: ClusterEnrollment }
   /**
    * The others have bootstrapped a cluster with this incarnation, but this node crashed before recording it.
    */
-  | { readonly kind: "adopt"; readonly foundation: Foundation }
+  | { readonly kind: "adopt"; readonly foundation: ClusterEnrollment }
   /** A cluster with these names already exists, and it does not know this incarnation. */
-  | { readonly kind: "refuse"; readonly refusal: TransportRefusal };
+  | { readonly kind: "refuse"; readonly refusal: TransportRejection };
 
 /**
  * Returns a digest of 64 hex digits that is equal on all nodes whose cluster files agree on the bootstrap
  * inputs.
  */
-export function founderDigest(input: {
+export function bootstrapDigest(input: {
   readonly clusterName: string;
   readonly clusterKey: string | undefined;
   /** The hash of the backup that all initial members are restored from. */
@@ -63,7 +63,7 @@ export function founderDigest(input: {
   readonly members: readonly MemberAddress[];
 }): string {
   const members = [...input.members]
-    .sort((a, b) => compareText(a.id, b.id))
+    .sort((a, b) => compareStrings(a.id, b.id))
     .map(({ id, host, port }) => [id, host, port]);
   const seed = input.seed === undefined ? [] : [input.seed];
   return sha256Hex(
@@ -77,7 +77,7 @@ export function founderDigest(input: {
  */
 export function clusterIdOf(digest: string, roster: Roster): string {
   const pairs = Object.keys(roster)
-    .sort(compareText)
+    .sort(compareStrings)
     .map((name) => [name, roster[name]]);
   return sha256Hex(JSON.stringify(["holdfast-cluster", digest, pairs])).slice(0, 32);
 }
@@ -86,14 +86,14 @@ export function clusterIdOf(digest: string, roster: Roster): string {
  * Decides the next step of a `new` node. `hellos` has one HELLO for each live connection that passed
  * `checkHello`. HELLOs from nodes that are not initial members are ignored.
  */
-export function decideFounding(input: {
+export function decideBootstrap(input: {
   readonly identity: Identity;
   readonly digest: string;
   readonly founders: readonly string[];
   readonly hellos: readonly Hello[];
-}): FoundingDecision {
+}): BootstrapDecision {
   const { identity, digest } = input;
-  const others = input.founders.filter((name) => name !== identity.name).sort(compareText);
+  const others = input.founders.filter((name) => name !== identity.name).sort(compareStrings);
   const peerHellos = input.hellos.filter((hello) => others.includes(hello.name));
   const existing = checkExistingCluster(identity, peerHellos.filter(isMember));
   if (existing !== undefined) return existing;
@@ -107,7 +107,7 @@ export function decideFounding(input: {
   if (missing.length + ambiguous.length > 0) return { kind: "waiting", missing, ambiguous };
   const pairs = others.map((name): [string, string] => [name, [...(incarnations.get(name) ?? [])].join()]);
   const all: [string, string][] = [...pairs, [identity.name, identity.incarnation]];
-  const roster = Object.fromEntries(all.sort(([a], [b]) => compareText(a, b)));
+  const roster = Object.fromEntries(all.sort(([a], [b]) => compareStrings(a, b)));
   return { kind: "found", foundation: { clusterId: clusterIdOf(digest, roster), roster, since: 0 } };
 }
 
@@ -125,21 +125,21 @@ export function decideJoining(identity: Identity, hellos: readonly Hello[]): Joi
   const isNamed = known?.members.some(({ id }) => id === self) === true;
   if (isNamed && clusterId !== undefined && founders !== undefined)
     return { kind: "join", foundation: { clusterId, roster: founders, since: known.index }, known };
-  return { kind: "waiting", members: [...new Set(members.map(({ name }) => name))].sort(compareText) };
+  return { kind: "waiting", members: [...new Set(members.map(({ name }) => name))].sort(compareStrings) };
 }
 
 /**
  * Handles HELLOs from members of an existing cluster. If there are any, this node must not bootstrap another
  * cluster: it either adopts that one or stops.
  */
-function checkExistingCluster(identity: Identity, members: readonly Hello[]): FoundingDecision | undefined {
-  let adopted: Foundation | undefined;
+function checkExistingCluster(identity: Identity, members: readonly Hello[]): BootstrapDecision | undefined {
+  let adopted: ClusterEnrollment | undefined;
   for (const { founders, clusterId } of members) {
     if (founders === undefined || clusterId === undefined) continue;
     const known = knownIncarnation(founders, identity.name);
-    if (known === undefined) return reject("not-a-member", notAMemberText(identity.name, founders));
+    if (known === undefined) return reject("not-a-member", notAMemberMessage(identity.name, founders));
     if (known !== identity.incarnation)
-      return reject("reinitialised", reinitialisedText(identity.name, known));
+      return reject("reinitialised", reinitializedMessage(identity.name, known));
     if (adopted !== undefined && adopted.clusterId !== clusterId) {
       const text = `two clusters, ${adopted.clusterId} and ${clusterId}, both list this node as an initial member`;
       return reject("wrong-cluster", `${text}. Stop the one that is no longer needed`);
@@ -149,8 +149,8 @@ function checkExistingCluster(identity: Identity, members: readonly Hello[]): Fo
   return adopted === undefined ? undefined : { kind: "adopt", foundation: adopted };
 }
 
-function reject(code: TransportRefusal["code"], text: string): FoundingDecision {
-  return { kind: "refuse", refusal: makeRefusal(code, text) };
+function reject(code: TransportRejection["code"], text: string): BootstrapDecision {
+  return { kind: "refuse", refusal: createRejection(code, text) };
 }
 
 function sha256Hex(text: string): string {

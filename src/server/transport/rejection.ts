@@ -6,26 +6,26 @@ import { type Identity, identityMember, memberId, memberName, type Roster } from
 import { Fields, Source } from "../../core/codec/fields.ts";
 import { packRow } from "../../core/codec/shape.ts";
 import type { MemberId } from "../../core/raft/types.ts";
-import { ofUnknownAuthority } from "../certs/verify-peer.ts";
-import type { RefusalCode, TransportRefusal } from "./contract.ts";
-import { type Hello, helloMember, type OtherProtocol, protocolMax, protocolMin } from "./hello.ts";
+import { unknownAuthorityMessage } from "../certs/verify-peer.ts";
+import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
+import { type Hello, helloMember, type IncompatibleHello, protocolMax, protocolMin } from "./hello.ts";
 
 /**
  * Creates a rejection. The exit code is 70 for a directory that has lost data, 72 for a removed member, and
  * 78 otherwise (docs: exit codes).
  */
-export function makeRefusal(code: RefusalCode, text: string): TransportRefusal {
+export function createRejection(code: HandshakeRejectionCode, text: string): TransportRejection {
   return { code, text, exitCode: code === "rolled-back" ? 70 : code === "removed" ? 72 : 78 };
 }
 
-export function protocolText(self: string, other: OtherProtocol): string {
+export function protocolMismatchMessage(self: string, other: IncompatibleHello): string {
   return (
     `${self} supports peer protocol versions ${protocolMin} to ${protocolMax}, but the other side supports ${other.protocolMin} to ` +
     `${other.protocolMax}. Install the same Holdfast version on both; check with: holdfast --version`
   );
 }
 
-export function nameText(self: Identity, hello: Hello): string {
+export function wrongNameMessage(self: Identity, hello: Hello): string {
   return (
     `${self.name} belongs to cluster "${self.clusterName}", but ${hello.name} belongs to "${hello.clusterName}". ` +
     `Fix the peer addresses or clusterName in the cluster file of ${hello.name}, then run: ` +
@@ -33,28 +33,28 @@ export function nameText(self: Identity, hello: Hello): string {
   );
 }
 
-export function targetText(self: Identity, hello: Hello): string {
+export function wrongTargetMessage(self: Identity, hello: Hello): string {
   return (
     `${hello.name} dialed ${hello.target} but reached ${self.name}. Fix the peer address of ${hello.target} ` +
     `in the cluster file of ${hello.name}, then run: holdfast config check FILE`
   );
 }
 
-export function incarnationText(self: Identity, hello: Hello): string {
+export function otherIncarnationMessage(self: Identity, hello: Hello): string {
   return (
     `expected ${hello.target} but reached ${identityMember(self)}, which has a different data directory. If the original one is lost, ` +
     `run on an existing member: holdfast cluster replace ${self.name}`
   );
 }
 
-export function clusterText(self: Identity, hello: Hello): string {
+export function wrongClusterMessage(self: Identity, hello: Hello): string {
   return (
     `the data directory of ${hello.name} belongs to cluster ID ${hello.clusterId}, but that of ${self.name} belongs to ` +
     `${self.clusterId}. Start ${hello.name} with its data directory for this cluster: ${serverCommand(hello.name)}`
   );
 }
 
-export function foundersText(self: Identity, hello: Hello): string {
+export function bootstrapMismatchMessage(self: Identity, hello: Hello): string {
   return (
     `${self.name} and ${hello.name} are both new, but their cluster files differ in the initial members, peer ` +
     `addresses or cluster key, or they were not restored from the same backup. Use the same cluster file on both, ` +
@@ -62,7 +62,7 @@ export function foundersText(self: Identity, hello: Hello): string {
   );
 }
 
-export function notAMemberText(name: string, initialMembers: Roster | undefined): string {
+export function notAMemberMessage(name: string, initialMembers: Roster | undefined): string {
   const names = Object.keys(initialMembers ?? {}).sort();
   return (
     `${name} is new and is not an initial member of this cluster (${names.join(", ")}). To join the cluster, use a new data ` +
@@ -71,7 +71,7 @@ export function notAMemberText(name: string, initialMembers: Roster | undefined)
   );
 }
 
-export function reinitialisedText(name: string, known: string): string {
+export function reinitializedMessage(name: string, known: string): string {
   return (
     `${name} has a new data directory, but this cluster knows it as ${memberId(name, known)}. A wiped node must not ` +
     `vote as that member. Start it with its original directory: ${serverCommand(name)}. If that is lost, replace the ` +
@@ -84,10 +84,12 @@ export function reinitialisedText(name: string, known: string): string {
  * Returns the message for a removed member. If another node in `members` now has the same name, the message
  * suggests a new name, because reusing the old one would replace a healthy member.
  */
-export function removedText(member: MemberId, members: readonly MemberId[]): string {
+export function removedMemberMessage(member: MemberId, members: readonly MemberId[]): string {
   const name = memberName(member);
   const isReplaced = members.some((other) => memberName(other) === name);
-  const [reason, newName] = isReplaced ? [`another node has replaced it as ${name}`, "NEW-NAME"] : ["it was removed", name];
+  const [reason, newName] = isReplaced
+    ? [`another node has replaced it as ${name}`, "NEW-NAME"]
+    : ["it was removed", name];
   return (
     `${member} is no longer a member of this cluster: ${reason}. Its data directory is kept. ` +
     `To bring this host back as a new member, run: ${joinCommands(newName, "add")}`
@@ -105,7 +107,7 @@ function joinCommands(name: string, verb: "add" | "replace"): string {
   );
 }
 
-export function outgrownText(hello: Hello, version: number): string {
+export function outdatedBuildMessage(hello: Hello, version: number): string {
   return (
     `this cluster runs lock machine version ${version}, but the build of ${hello.name} supports only up to ${hello.knownVersion}. Its ` +
     "data is intact: start it with the Holdfast release that the other members run, or a newer one; check with: " +
@@ -113,16 +115,16 @@ export function outgrownText(hello: Hello, version: number): string {
   );
 }
 
-export function certificateText(reason: string): string {
+export function badCertificateMessage(reason: string): string {
   const remedy =
     `${reason}. On the host that has the cluster's CA, issue new certificates with: holdfast cert --config FILE; then copy the ` +
     "node's certificate directory to the node. No restart is needed";
-  return reason === ofUnknownAuthority
+  return reason === unknownAuthorityMessage
     ? `${remedy}. The rejecting node may have an outdated ca.crt: update its certificate directory too`
     : remedy;
 }
 
-export function tlsRequiredText(self: string): string {
+export function peerTlsRequiredMessage(self: string): string {
   return (
     `${self} requires TLS from other members. Install this node's certificate directory, set security.tls in the cluster file ` +
     `to its parent directory, and restart the node. If you are migrating a running cluster to TLS, ${self} needs ` +
@@ -130,7 +132,7 @@ export function tlsRequiredText(self: string): string {
   );
 }
 
-export function duplicateText(hello: Hello): string {
+export function duplicateMemberMessage(hello: Hello): string {
   return (
     `${helloMember(hello)} is already running as another process. Two copies of one data directory would vote ` +
     `twice. Stop one of them; a second member needs its own directory: ` +
@@ -138,7 +140,7 @@ export function duplicateText(hello: Hello): string {
   );
 }
 
-export function rolledBackText(hello: Hello, step: number, floor: number): string {
+export function rolledBackMessage(hello: Hello, step: number, floor: number): string {
   return (
     `the data directory of ${helloMember(hello)} is at step ${step} but was previously at step ${floor}: it is an outdated ` +
     `copy, or it has lost writes. Start ${hello.name} with its latest directory: ${serverCommand(hello.name)}. If ` +
@@ -150,7 +152,7 @@ function serverCommand(name: string): string {
   return `holdfast server --config FILE --id ${name} --data DIR`;
 }
 
-const rejectionCodes: ReadonlySet<string> = new Set<RefusalCode>([
+const rejectionCodes: ReadonlySet<string> = new Set<HandshakeRejectionCode>([
   "protocol",
   "wrong-name",
   "wrong-target",
@@ -168,7 +170,7 @@ const rejectionCodes: ReadonlySet<string> = new Set<RefusalCode>([
 ]);
 const messageLengthMax = 2000;
 
-export function encodeRefusal(rejection: TransportRefusal): Uint8Array {
+export function encodeRejection(rejection: TransportRejection): Uint8Array {
   return packRow([rejection.code, rejection.text.slice(0, messageLengthMax)]);
 }
 
@@ -176,11 +178,11 @@ export function encodeRefusal(rejection: TransportRefusal): Uint8Array {
  * Decodes a rejection. A newer build may send an unknown code, which its message then explains. Control
  * characters are replaced, because the message is printed to a terminal. Throws DecodeError.
  */
-export function decodeRefusal(bytes: Uint8Array): TransportRefusal {
+export function decodeRejection(bytes: Uint8Array): TransportRejection {
   const fields = Fields.of(new Source(bytes), "refusal");
   const code = fields.text("code", bytes.length);
   const message = fields.text("text", bytes.length);
   fields.endAll();
-  const known = rejectionCodes.has(code) ? (code as RefusalCode) : "protocol";
-  return makeRefusal(known, message.slice(0, messageLengthMax).replace(/\p{Cc}/gu, " "));
+  const known = rejectionCodes.has(code) ? (code as HandshakeRejectionCode) : "protocol";
+  return createRejection(known, message.slice(0, messageLengthMax).replace(/\p{Cc}/gu, " "));
 }

@@ -4,19 +4,19 @@
  * affects only memory usage.
  */
 import { isSameMetadata } from "../commands.ts";
-import type { Blocker, ClaimEnd, Refusal } from "../records.ts";
+import type { Blocker, ClaimEnd, ClaimRejection } from "../records.ts";
 
 /** Details of why a claim ended, in addition to its reason. */
-export type Cause = Pick<ClaimEnd, "refusal" | "denial">;
+export type ClaimEndCause = Pick<ClaimEnd, "refusal" | "denial">;
 
 /** Cache of recently seen blockers, by claim ID. */
-export class KnownBlockers {
+export class BlockerCache {
   readonly #known = new Map<string, Blocker>();
 
   /**
    * Returns the rejection with its blockers replaced by equal cached records. `max` limits the cache size.
    */
-  share(rejection: Refusal, max: number): Refusal {
+  share(rejection: ClaimRejection, max: number): ClaimRejection {
     if (this.#known.size > max) this.#known.clear();
     return { ...rejection, blockedBy: rejection.blockedBy.map((blocker) => this.#shared(blocker)) };
   }
@@ -42,11 +42,11 @@ function isSameBlocker(a: Blocker, b: Blocker): boolean {
 }
 
 /** Compares two causes. Blockers are compared by identity, so they must have been interned. */
-export function isSameCause(a: Cause, b: Cause): boolean {
+export function isSameCause(a: ClaimEndCause, b: ClaimEndCause): boolean {
   return isSameRejection(a.refusal, b.refusal) && JSON.stringify(a.denial) === JSON.stringify(b.denial);
 }
 
-function isSameRejection(a: Refusal | undefined, b: Refusal | undefined): boolean {
+function isSameRejection(a: ClaimRejection | undefined, b: ClaimRejection | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return (
     a.reason === b.reason &&

@@ -4,11 +4,11 @@
  * this node knows no leader and a majority of the other members gives the same reason. A node that belongs to
  * no cluster yet loses nothing by stopping.
  */
-import type { RefusalCode } from "./contract.ts";
+import type { HandshakeRejectionCode } from "./contract.ts";
 
-export interface RefusalHeard {
+export interface ReceivedRejection {
   readonly from: string;
-  readonly code: RefusalCode;
+  readonly code: HandshakeRejectionCode;
   /** True if this node belongs to a cluster. */
   readonly isMember: boolean;
   /** The names of the other members. Rejections from any other node never count toward the majority. */
@@ -20,13 +20,13 @@ export interface RefusalHeard {
  * Reasons that can be resolved without a restart: another node may be using the address of a member that has
  * been offline for a long time, and certificates can be replaced.
  */
-const transientCodes: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
+const transientCodes: ReadonlySet<HandshakeRejectionCode> = new Set<HandshakeRejectionCode>([
   "other-incarnation",
   "certificate",
   "tls-required",
 ]);
 
-const mayBeTheirMistake: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
+const mayBeTheirMistake: ReadonlySet<HandshakeRejectionCode> = new Set<HandshakeRejectionCode>([
   "protocol",
   "wrong-name",
   "wrong-target",
@@ -34,21 +34,21 @@ const mayBeTheirMistake: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
   "outgrown",
 ]);
 
-export class RefusalWeight {
+export class RejectionPolicy {
   /** The latest rejection from each member. */
-  readonly #said = new Map<string, RefusalCode>();
+  readonly #lastRejections = new Map<string, HandshakeRejectionCode>();
 
   /** Returns `final` to exit with the rejection's exit code, or `warn` to log it and keep dialing. */
-  weigh({ from, code, isMember, others, knowsLeader }: RefusalHeard): "final" | "warn" {
+  classify({ from, code, isMember, others, knowsLeader }: ReceivedRejection): "final" | "warn" {
     if (transientCodes.has(code)) return "warn";
     if (!isMember || !mayBeTheirMistake.has(code)) return "final";
-    if (others.includes(from)) this.#said.set(from, code);
-    const same = others.filter((other) => this.#said.get(other) === code).length;
+    if (others.includes(from)) this.#lastRejections.set(from, code);
+    const same = others.filter((other) => this.#lastRejections.get(other) === code).length;
     return !knowsLeader && same * 2 > others.length ? "final" : "warn";
   }
 
   /** Forgets the previous rejection from `from`, which has now accepted this node. */
   clear(from: string): void {
-    this.#said.delete(from);
+    this.#lastRejections.delete(from);
   }
 }

@@ -29,7 +29,7 @@ const histogram = (help: string, buckets: readonly number[], ...labels: string[]
 };
 
 /** All metrics, keyed by unprefixed name, in the order of `docs/METRICS.md`. */
-export const catalogue = {
+export const metricCatalog = {
   build_info: gauge("always 1, labeled with the Holdfast and Node.js versions", "version", "node"),
   start_time_seconds: gauge("process start time, in Unix seconds"),
   cpu_seconds_total: counter("CPU time used by the process", "mode"),
@@ -40,15 +40,24 @@ export const catalogue = {
     "event loop delay over at least the last 30 seconds: median, 99th percentile and maximum",
     "quantile",
   ),
-  late_ticks_total: counter("ticks that ran more than five tick intervals late because the process was stalled"),
-  tls_expiry_timestamp_seconds: gauge("expiry time of each of this node's certificates, in Unix seconds", "certificate"),
+  late_ticks_total: counter(
+    "ticks that ran more than five tick intervals late because the process was stalled",
+  ),
+  tls_expiry_timestamp_seconds: gauge(
+    "expiry time of each of this node's certificates, in Unix seconds",
+    "certificate",
+  ),
 
   raft_term: gauge("current Raft term of this node"),
   raft_is_leader: gauge("1 if this node is the leader"),
   raft_is_serving: gauge("1 if this node is the leader and is serving requests"),
   raft_has_leader: gauge("1 if this node knows of a leader"),
   raft_role_changes_total: counter("Raft role transitions of this node, by new role", "role"),
-  raft_campaigns_total: counter("election campaigns started by this node, by phase and reason", "phase", "reason"),
+  raft_campaigns_total: counter(
+    "election campaigns started by this node, by phase and reason",
+    "phase",
+    "reason",
+  ),
   raft_leaders_lost_total: counter("times that the leader's process was detected to have exited"),
   raft_truncations_total: counter("times that conflicting log entries from an earlier leader were truncated"),
   raft_transfers_total: counter("leadership transfers, by result", "result"),
@@ -72,13 +81,19 @@ export const catalogue = {
     "1 if the member is reachable; 0 if it is disconnected or has been silent for five seconds",
     "member",
   ),
-  raft_peer_match_index: gauge("leader only: index of the last entry known to be replicated to the member", "member"),
+  raft_peer_match_index: gauge(
+    "leader only: index of the last entry known to be replicated to the member",
+    "member",
+  ),
   raft_peer_lag_entries: gauge("leader only: number of entries that the member is behind", "member"),
   raft_peer_inflight_appends: gauge(
     "leader only: non-empty appends that the member has not yet acknowledged",
     "member",
   ),
-  raft_peer_inflight_bytes: gauge("leader only: size of the commands in appends that the member has not yet acknowledged", "member"),
+  raft_peer_inflight_bytes: gauge(
+    "leader only: size of the commands in appends that the member has not yet acknowledged",
+    "member",
+  ),
   raft_peer_round_trip_seconds: gauge(
     "leader only: smoothed heartbeat round-trip time to the member; includes the network and both processes, but no disk I/O",
     "member",
@@ -93,10 +108,7 @@ export const catalogue = {
     seconds,
     "result",
   ),
-  raft_reads_total: counter(
-    "linearizable client reads submitted to this node, by result",
-    "result",
-  ),
+  raft_reads_total: counter("linearizable client reads submitted to this node, by result", "result"),
   raft_read_seconds: histogram(
     "latency of linearizable reads; result `confirmed` includes a round trip to a quorum",
     seconds,
@@ -124,12 +136,17 @@ export const catalogue = {
   resources: gauge("locks and semaphores in use", "kind"),
   notes: gauge("number of lock notes"),
   note_bytes: gauge("approximate memory used by all notes"),
-  note_bytes_max: gauge("memory budget for notes while this node is the leader; a single token may use half of it"),
+  note_bytes_max: gauge(
+    "memory budget for notes while this node is the leader; a single token may use half of it",
+  ),
   cluster_time_seconds: gauge("the state machine's clock; does not advance while there is no leader"),
   sessions_opened_total: counter("sessions opened"),
   sessions_ended_total: counter("sessions ended, by reason", "reason"),
   claims_granted_total: counter("claims granted, by mode; `permits` means a semaphore", "mode"),
-  claim_wait_seconds: histogram("cluster time from acquire to grant; 0 for claims that did not wait", claimSeconds),
+  claim_wait_seconds: histogram(
+    "cluster time from acquire to grant; 0 for claims that did not wait",
+    claimSeconds,
+  ),
   claim_hold_seconds: histogram("cluster time from grant to the end of the hold", claimSeconds),
   holds_ended_total: counter("holds ended, by reason", "reason"),
   waits_ended_total: counter(
@@ -155,4 +172,4 @@ export const catalogue = {
   ),
 } satisfies Readonly<Record<string, MetricEntry>>;
 
-export type MetricName = keyof typeof catalogue;
+export type MetricName = keyof typeof metricCatalog;

@@ -1,4 +1,4 @@
 /** Returns the message of any thrown value. */
-export function errorText(error: unknown): string {
+export function errorMessageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
