@@ -539,7 +539,16 @@ export const responseSchemas = {
     },
     {
       retryAfterMs: count,
-      errors: listOf(shape({ path: text, message: text })),
+      errors: listOf(
+        shape(
+          { path: text, message: text },
+          {
+            unknown: { type: "boolean", description: "True if this node does not know the field." },
+            max: { ...count, description: "The limit that the value exceeds." },
+          },
+        ),
+      ),
+      missing: { type: "string", enum: ["session", "claim", "semaphore"] },
       reason: text,
       claimId: text,
       sessionId: {

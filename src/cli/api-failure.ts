@@ -1,5 +1,7 @@
 /** Converts an API error response into a command failure: a human-readable message and an exit code. */
 
+import type { FieldError } from "../api/types.ts";
+import { formatDuration } from "../base/duration.ts";
 import type { ApiResponse } from "../clients/typescript/attempt.ts";
 import type { RefusedError } from "../clients/typescript/errors.ts";
 import { olderLeader } from "../clients/typescript/notes.ts";
@@ -38,6 +40,8 @@ const flags = /^--(ttl|lock-delay|max-hold|wait|permits|capacity|label|reason|to
 
 function flagOf(path: string): string {
   const field = path.replace(/^\//, "");
+  if (field === "minHoldMs") return "--at-least";
+  if (field === "inMs") return "--in";
   const flag = `--${field.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
   return flags.test(flag) ? flag : field;
 }
@@ -52,7 +56,7 @@ function remedyOf(body: ProblemBody, code: string): string | undefined {
     case "not-holder":
       return "Pass the session that created the claim with --session or HOLDFAST_SESSION. To end another client's session, run `holdfast session kill REF --reason TEXT`.";
     case "not-found":
-      return missingRemedy(String(body.detail));
+      return missingRemedy(body);
     case "session-expired":
       return "Open a new session with `holdfast session create`, or omit --session and unset HOLDFAST_SESSION.";
     case "exceeds-capacity":
@@ -80,12 +84,10 @@ function shellSafeName(name: unknown): string {
   return typeof name === "string" && /^[\w./:@%+,-]+$/.test(name) ? name : "NAME";
 }
 
-/** The API uses `not-found` for every kind of missing object, so only the message identifies the kind. */
-function missingRemedy(detail: string): string | undefined {
-  if (detail.startsWith("No semaphore")) {
-    return "Pass `--capacity N` with --permits, or create it with `holdfast semaphore set NAME --capacity N`.";
-  }
-  if (!detail.startsWith("No session")) return undefined;
+function missingRemedy({ missing, name }: ProblemBody): string | undefined {
+  if (missing === "semaphore")
+    return `Pass \`--capacity N\` with --permits, or create it with \`holdfast semaphore set ${shellSafeName(name)} --capacity N\`.`;
+  if (missing !== "session") return undefined;
   return "List live sessions with `holdfast session ls`, or open one with `holdfast session create`.";
 }
 
@@ -101,7 +103,9 @@ function formatNotAcquired(body: ProblemBody): string {
 
 /** Returns the server's error message, without advice. */
 export function detailOf(response: ApiResponse): string {
-  const { detail } = problemOf(response);
+  const { detail, missing, name } = problemOf(response);
+  // The server's message advises a PUT.
+  if (missing === "semaphore") return `Semaphore "${name}" does not exist.`;
   return typeof detail === "string" ? detail : `the node responded with status ${response.status}`;
 }
 
@@ -118,15 +122,26 @@ function exitCodeFor(status: number, code: string): number {
  * release supports, so such a server is older.
  */
 function unknownField(body: ProblemBody): string | undefined {
-  return fieldErrorsOf(body).find(({ message }) => message === "is not a field of this request")?.path;
+  // Nodes before 0.3.0 do not set `unknown`.
+  const isUnknown = ({ unknown, message }: FieldError): boolean =>
+    unknown ?? message === "is not a field of this request";
+  return fieldErrorsOf(body).find(isUnknown)?.path;
 }
 
 function invalidFields(body: ProblemBody, nameOf: FieldName): readonly string[] {
-  return fieldErrorsOf(body).flatMap(({ path: field = "", message }) => {
+  return fieldErrorsOf(body).flatMap(({ path: field = "", message, max }) => {
     if (typeof message !== "string") return [];
-    const unit = /Ms(Max)?$/.test(field) && /\d$/.test(message) ? " ms" : "";
-    return [`${nameOf(field)} ${message}${unit}`];
+    const isDuration = /Ms(Max)?$/.test(field);
+    if (isDuration && typeof max === "number")
+      return [`${nameOf(field)} must be at most ${formatLimit(max)}`];
+    return [`${nameOf(field)} ${message}${isDuration && /\d$/.test(message) ? " ms" : ""}`];
   });
+}
+
+const dayMs = 86_400_000;
+
+function formatLimit(ms: number): string {
+  return ms > 0 && ms % dayMs === 0 ? `${ms / dayMs}d` : formatDuration(ms);
 }
 
 /** An API response with a typed body. */

@@ -12,20 +12,24 @@ import { chosenClaimId } from "../request/session-ref.ts";
 import { type Problem, type ProblemFields, reportBug } from "./problems.ts";
 import { claimView, endedSessionView, obstacleView } from "./views.ts";
 
+// CLIs before 0.3.0 recognize these errors by "No session" and "No semaphore" at the start of `detail`.
 export const sessionUnknown: Problem = {
   code: "not-found",
   detail: "No session with this ID exists, or it ended too long ago. Open a new session.",
+  fields: { missing: "session" },
 };
 
 export const claimUnknown: Problem = {
   code: "not-found",
   detail: "No claim with this ID exists, or it ended too long ago.",
+  fields: { missing: "claim" },
 };
 
 export function semaphoreUnknown(name: string): Problem {
   return {
     code: "not-found",
     detail: `No semaphore named "${name}" exists. Create it with PUT, or pass its capacity when acquiring.`,
+    fields: { missing: "semaphore", name },
   };
 }
 

@@ -37,8 +37,8 @@ export class ProblemError extends Error {
 }
 
 /** Creates a validation error for a field of the body, query or path. */
-export function invalid(path: string, message: string): ProblemError {
-  const errors: readonly FieldError[] = [{ path, message }];
+export function invalid(path: string, message: string, max?: number): ProblemError {
+  const errors: readonly FieldError[] = [{ path, message, ...(max !== undefined && { max }) }];
   return new ProblemError({ code: "invalid", detail: `${path} ${message}`, fields: { errors } });
 }
 

@@ -124,7 +124,7 @@ export function presentedSession(exchange: Exchange, inBody: string | undefined)
  * equal bytes.
  */
 export function atMost(path: string, value: number, max: number): number {
-  if (value > max) throw invalid(path, `must be at most ${max}`);
+  if (value > max) throw invalid(path, `must be at most ${max}`, max);
   return value + 0;
 }
 

@@ -76,6 +76,7 @@ function fieldError({ instancePath, keyword, params, message }: ErrorObject, whe
   const path = keyword === "additionalProperties" ? `${instancePath}/${String(extra)}` : instancePath;
   const allowed = params["allowedValues"];
   const rule = rules.get(String(params["pattern"]));
+  // The CLI of 0.2.0 matches the message for an unknown field.
   const description =
     keyword === "additionalProperties"
       ? "is not a field of this request"
@@ -83,5 +84,10 @@ function fieldError({ instancePath, keyword, params, message }: ErrorObject, whe
         ? `must be ${allowed.join(" or ")}`
         : (rule ?? message ?? "is not valid");
   // Query parameters are reported by name, and body fields as JSON pointers.
-  return { path: where === "body" ? path || "/" : path.slice(1), message: description };
+  return {
+    path: where === "body" ? path || "/" : path.slice(1),
+    message: description,
+    ...(keyword === "additionalProperties" && { unknown: true }),
+    ...(keyword === "maximum" && { max: Number(params["limit"]) }),
+  };
 }
