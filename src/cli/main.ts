@@ -1,9 +1,10 @@
 /** Runs a command line and returns its exit code. Thrown failures are printed only here. */
 import { CommanderError } from "commander";
-import { asFailure, exitCodes } from "./exit-codes.ts";
+import { asFailure, type CliFailure, exitCodes } from "./exit-codes.ts";
 import { outputFormatOf } from "./options.ts";
 import { createOutput } from "./output.ts";
 import { createProgram } from "./program.ts";
+import { asLogLine } from "./server-log.ts";
 import { guardStreams } from "./streams.ts";
 import { version } from "./version.ts";
 
@@ -22,13 +23,17 @@ export async function main(argv: readonly string[]): Promise<number> {
     { argv, output: commanderOutput, ended: (exitCode) => (code = exitCode) },
     version(),
   );
+  const report = (failure: CliFailure): void => {
+    const command = program.commands.find((one) => one.name() === program.args[0]);
+    output.failure(command?.name() === "server" ? asLogLine(failure, command.getOptionValue("id")) : failure);
+  };
   try {
     await program.parseAsync([...argv], { from: "user" });
     return code;
   } catch (error) {
     if (!(error instanceof CommanderError)) {
       const failure = asFailure(error);
-      output.failure(failure);
+      report(failure);
       return failure.exitCode;
     }
     if (error.exitCode === 0) return exitCodes.ok;
@@ -36,7 +41,7 @@ export async function main(argv: readonly string[]): Promise<number> {
       const text = messages.join("").trim();
       const detail =
         error.code === "commander.help" ? formatMissingCommand(text) : text.replace(/^error: /, "");
-      output.failure({ exitCode: exitCodes.usage, code: "usage", detail });
+      report({ exitCode: exitCodes.usage, code: "usage", detail });
     }
     return exitCodes.usage;
   }

@@ -3,8 +3,10 @@
  * so every value is truncated; otherwise any client could fill the log disk.
  */
 
+import { logEvents } from "../base/log-events.ts";
 import type { Logger, LogLevel } from "../base/logger.ts";
 import { printable } from "../base/printable.ts";
+import type { CliFailure } from "./exit-codes.ts";
 import type { OutputFormat } from "./output.ts";
 import { jsonOf } from "./output.ts";
 
@@ -15,6 +17,7 @@ const charactersMax: Readonly<Record<LogLevel, number>> = { info: 1_500, warn: 1
 
 export function createServerLog(
   format: OutputFormat,
+  node: string,
   write: (line: string) => void = (line) => void process.stderr.write(line),
 ): Logger {
   return (level, event, rawFields) => {
@@ -22,10 +25,17 @@ export function createServerLog(
     const fields = Object.fromEntries(
       Object.entries(rawFields).map(([name, value]) => [name, truncate(value, charactersMax[level])]),
     );
-    const line =
-      format === "text" ? formatLine(time, level, event, fields) : jsonOf({ time, level, event, ...fields });
-    write(`${line}\n`);
+    if (format === "text") return write(`${formatLine(time, level, event, fields)}\n`);
+    const message = fields["text"] ?? logEvents[event];
+    write(`${jsonOf({ time, level, node, event, message, ...fields })}\n`);
   };
+}
+
+/** Gives the failure of `holdfast server` the fields of a log line, so that collectors see it as an error. */
+export function asLogLine(failure: CliFailure, node = ""): CliFailure {
+  const time = new Date().toISOString();
+  const fields = { time, level: "error", node, event: "failed", message: failure.detail };
+  return { ...failure, fields: { ...failure.fields, ...fields } };
 }
 
 /** Returns the value, or just the start and end of its string form if that is too long. */

@@ -372,7 +372,7 @@ class RunningServer implements Server {
     const founded = await this.#loader.bind(directory, foundation);
     const { clusterId, roster, since } = foundation;
     const fields = since === 0 ? { members: rosterMembers(roster) } : { since };
-    this.#options.log("info", founded.identity.state, { clusterId, ...fields });
+    this.#options.log("info", since === 0 ? "founded" : "joined", { clusterId, ...fields });
     return founded;
   }
 

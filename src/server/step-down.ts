@@ -2,6 +2,7 @@
  * Transfers leadership before a leader shuts down, and keeps serving until the transfer completes. In-flight
  * requests finish, new ones are redirected to the successor, and no client has to wait for an election.
  */
+import type { Logger } from "../base/logger.ts";
 import type { NodeDriver } from "./node/host.ts";
 
 /** The interval between checks for a new leader. */
@@ -11,7 +12,7 @@ export interface HandOverOptions {
   readonly self: string;
   /** If the transfer has not succeeded after this time, Raft aborts it and an election follows. */
   readonly electionTimeoutMs: number;
-  readonly log: (level: "info", event: string, fields: Readonly<Record<string, unknown>>) => void;
+  readonly log: Logger;
   readonly isFailed: () => boolean;
 }
 

@@ -35,7 +35,7 @@ export interface NodeCommandOptions extends ConfigOptions {
 /**
  * Loads the cluster file. Throws ConfigError if it is invalid, or CliError (78) if it does not list the node.
  */
-export function loadNodeConfig(options: NodeCommandOptions, output: Output): ClusterConfig {
+export function loadNodeConfig(options: NodeCommandOptions, output: Pick<Output, "note">): ClusterConfig {
   const flags = options.set ?? new Map();
   const { config, warnings } = loadClusterFile(options.config, { environment: process.env, flags });
   for (const warning of warnings) output.note("warning", `warning: ${warning}`);
@@ -90,8 +90,10 @@ type StopCause =
   | { readonly kind: "failed"; readonly failure: ServerFailure };
 
 export async function server({ options, output }: Invocation<NodeCommandOptions>): Promise<void> {
-  const config = loadNodeConfig(options, output);
-  const log = createServerLog(output.format);
+  const log = createServerLog(output.format, options.id);
+  const warnings: Pick<Output, "note"> =
+    output.format === "text" ? output : { note: (_, text) => log("warn", "warning", { text }) };
+  const config = loadNodeConfig(options, warnings);
   const { startServer } = await import("../../server/server.ts");
   let end: (cause: StopCause) => void = () => {};
   const ended = new Promise<StopCause>((resolve) => {
@@ -99,7 +101,7 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
   });
   const reload = async (): Promise<void> => {
     try {
-      (await starting).reload(loadNodeConfig(options, output));
+      (await starting).reload(loadNodeConfig(options, warnings));
     } catch (error) {
       const why = asFailure(error).detail.replaceAll("\n", "; ");
       log("warn", "reload-failed", { text: `configuration not reloaded: ${why}` });

@@ -5,6 +5,7 @@
  */
 
 import { memberName } from "../../base/identity.ts";
+import type { LogEventName } from "../../base/log-events.ts";
 import type { Logger, LogLevel } from "../../base/logger.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ClaimChange, ClaimEndReason, Session } from "../../core/locks/records.ts";
@@ -54,7 +55,9 @@ export class EventLog {
 
   note(event: NodeEvent): void {
     const { kind, ...fields } = event;
-    switch (event.kind) {
+    switch (kind) {
+      case "append":
+      case "commit":
       case "vote":
       case "mismatch":
         return;
@@ -75,7 +78,7 @@ export class EventLog {
     }
   }
 
-  #log(level: LogLevel, event: string, fields: Readonly<Record<string, unknown>>): void {
+  #log(level: LogLevel, event: LogEventName, fields: Readonly<Record<string, unknown>>): void {
     this.#options.log(level, event, fields);
   }
 
@@ -138,7 +141,14 @@ export class EventLog {
     for (const [session, { held, waiting, names }] of losses) {
       const { ref, label, end, ttlMs } = session;
       const why = end?.reason === "killed" ? { why: end.note } : { ttlMs };
-      this.#logEnd(`session-${end?.reason}`, { session: ref, label, held, waiting, names, ...why });
+      this.#logEnd(end?.reason === "killed" ? "session-killed" : "session-expired", {
+        session: ref,
+        label,
+        held,
+        waiting,
+        names,
+        ...why,
+      });
     }
   }
 
@@ -156,7 +166,7 @@ export class EventLog {
     this.#logEnd(event, fields);
   }
 
-  #logEnd(event: string, fields: Readonly<Record<string, unknown>>): void {
+  #logEnd(event: LogEventName, fields: Readonly<Record<string, unknown>>): void {
     const suppression = this.#ends.take(this.#options.monotonicMs());
     if (suppression !== undefined) this.#log("warn", event, { ...fields, ...suppression });
   }

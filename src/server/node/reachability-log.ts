@@ -2,6 +2,7 @@
  * Logs unreachable members and the absence of a leader, once the outage has lasted longer than a restart or
  * an election would. Also logs when such a member is reachable again.
  */
+import type { LogEventName } from "../../base/log-events.ts";
 import type { Logger } from "../../base/logger.ts";
 
 export interface ReachabilityLogOptions {
@@ -62,7 +63,7 @@ export class ReachabilityLog {
   #maybeReport(
     outage: Outage,
     nowMs: number,
-    event: string,
+    event: LogEventName,
     fields: Readonly<Record<string, unknown>>,
   ): void {
     const forMs = nowMs - outage.sinceMs;

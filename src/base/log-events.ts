@@ -1,0 +1,66 @@
+/**
+ * Every event that a node logs, with its description. The names are stable, because operators search for them.
+ * A description is the `message` of a JSON line that has no text of its own, and is listed in the manual.
+ */
+export const logEvents = {
+  listening: "The node is accepting connections.",
+  peers: "The connections to other members changed.",
+  founded: "The cluster was bootstrapped.",
+  joined: "The node joined an existing cluster.",
+  restored: "The state was restored from a backup.",
+  reloaded: "Certificates and security settings were reloaded.",
+  "reload-failed": "The cluster file could not be reloaded.",
+  "restart-needed": "A changed setting takes effect only after a restart.",
+  warning: "The configuration has a likely mistake.",
+  stopping: "The node is shutting down.",
+  "handed-over": "Leadership was transferred before shutdown.",
+  "no-hand-over": "Leadership could not be transferred before shutdown.",
+  stopped: "The node has shut down.",
+  leaving: "The node was removed from the cluster.",
+  failed: "The node could not start or continue. See `exitCode`.",
+  internal: "A request failed because of a bug.",
+
+  role: "The node's Raft role or leader changed. `withoutLeaderMs` is the time without a leader.",
+  campaign: "The node started an election. `quietMs` is the time since the leader's last message.",
+  "leader-lost": "The leader's process is gone.",
+  transfer: "A leadership transfer started, was sent or was aborted.",
+  "no-leader": "The node has known no leader for five seconds.",
+  "member-unreachable": "A member has been unreachable for five seconds.",
+  "member-reachable": "A member is reachable again.",
+  configuration: "The membership changed.",
+  version: "The cluster version was raised.",
+  truncate: "Uncommitted entries from an earlier leader were discarded.",
+  disagreement: "Members computed different state hashes.",
+
+  "snapshot-begun": "A snapshot was started.",
+  "snapshot-made": "A snapshot was completed.",
+  "snapshot-dropped": "A snapshot failed and will be retried.",
+  "snapshot-damaged": "A snapshot is unreadable.",
+  "reads-whole-log": "The node is reading its entire log at startup.",
+  compact: "The log was compacted.",
+  offer: "A lagging member was offered a snapshot.",
+  "fetch-begun": "A snapshot transfer from another member started.",
+  "fetch-done": "A snapshot transfer completed.",
+  "fetch-dropped": "A snapshot transfer failed and will be retried.",
+  install: "A snapshot from another member was installed.",
+
+  late: "The process stalled: garbage collection (`gc`), its own work (`cpu`), or a busy or paused machine (`not-run`).",
+  "slow-disk": "An fsync took longer than half an election timeout.",
+
+  "session-expired": "A session expired while it had claims.",
+  "session-killed": "An operator killed a session.",
+  "holder-gone": "An operator killed a session with `--holder-is-gone`.",
+  "max-hold": "A hold reached its maximum duration.",
+  revoked: "An operator revoked a claim.",
+  "lease-over": "A Redis key expired.",
+  "redis-refused": "A Redis client sent an unsupported command.",
+  "redis-cut": "A Redis connection could not be proxied to the leader.",
+  audit: "An operator made a request, or a request was denied.",
+
+  "tls-renewed": "New certificates were loaded.",
+  "tls-kept": "The new certificate files are unusable, so the previous ones stay in use.",
+  "tls-names": "A certificate does not cover all of the node's host names.",
+  "tls-ends": "A certificate expires soon.",
+} as const;
+
+export type LogEventName = keyof typeof logEvents;
