@@ -4,7 +4,7 @@
  */
 
 export interface MetricEntry {
-  readonly kind: "counter" | "gauge" | "histogram";
+  readonly kind: "counter" | "gauge" | "histogram" | "summary";
   /** The Prometheus `HELP` string. */
   readonly help: string;
   readonly labels?: readonly string[];
@@ -36,10 +36,11 @@ export const metricCatalog = {
   resident_memory_bytes: gauge("resident memory of the process"),
   heap_used_bytes: gauge("JavaScript heap memory in use"),
   gc_seconds_total: counter("time spent in garbage collection pauses", "kind"),
-  event_loop_delay_seconds: gauge(
-    "event loop delay over at least the last 30 seconds: median, 99th percentile and maximum",
-    "quantile",
-  ),
+  event_loop_delay_seconds: {
+    kind: "summary",
+    help: "event loop delay over at least the last 30 seconds: median, 99th percentile and maximum",
+    labels: ["quantile"],
+  },
   late_ticks_total: counter(
     "ticks that ran more than five tick intervals late because the process was stalled",
   ),

@@ -2,7 +2,7 @@
  * The Prometheus metrics of one process. Some are updated on events, and the rest are read at scrape time.
  * Recording costs one addition; nothing here may slow down a request or throw to its caller.
  */
-import { createHistogram, type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
+import { type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
@@ -13,6 +13,7 @@ import type { NodeEvent, Timings } from "../node/host.ts";
 import { AppliedCounts, type AppliedEntryId } from "./applied.ts";
 import { type MetricEntry, type MetricName, metricCatalog, metricPrefix } from "./catalog.ts";
 import { Distribution, Distributions } from "./distribution.ts";
+import { EventLoopDelay } from "./event-loop-delay.ts";
 
 /** The gauge values of the process, read at scrape time. */
 export interface Gauges {
@@ -65,9 +66,6 @@ const zeroInitialized: readonly (readonly [MetricName, string, readonly string[]
   ["snapshots_total", "result", ["made", "dropped"]],
   ["snapshot_fetches_total", "result", ["done", "dropped"]],
 ];
-const microsecond = 1e-6;
-/** A typical Prometheus scrape interval. */
-const delayWindowMs = 30_000;
 
 /** Adds the fields that Node's type declarations omit. */
 interface NodeGCEntry extends PerformanceEntry {
@@ -92,11 +90,7 @@ export class Metrics implements Timings {
   readonly #responses = new Map<string, Map<number, number>>();
   readonly #responseMs = new Map<string, number>();
   readonly #problems = new Map<string, number>(errorCodes.map((code) => [code, 0]));
-  /** Histogram of tick delays, in microseconds. */
-  readonly #delay = createHistogram();
-  /** The delay quantiles of the previous window. */
-  #previousDelays: readonly number[] = [];
-  #delaySinceMs = performance.now();
+  readonly #delay: EventLoopDelay;
   readonly #gcObserver: PerformanceObserver;
   /** Total garbage collection time in milliseconds. May briefly lag behind the latest collection. */
   gcMs = 0;
@@ -105,6 +99,7 @@ export class Metrics implements Timings {
     this.#options = options;
     for (const [name, entry] of Object.entries(metricCatalog) as [MetricName, MetricEntry][])
       this.#register(name, entry);
+    this.#delay = this.#publish("event_loop_delay_seconds", new EventLoopDelay());
     this.#writeSeconds = this.#distribution("storage_write_seconds");
     this.#writeEntries = this.#distribution("storage_write_entries");
     this.#snapshotSeconds = this.#distribution("snapshot_seconds");
@@ -151,15 +146,15 @@ export class Metrics implements Timings {
   }
 
   /**
-   * Registers a custom histogram, because the library's own hashes labels on every observation. The registry
+   * Registers a custom histogram or summary, because the library's own hashes labels on every observation. The registry
    * needs only `name` and `get`.
    */
-  #publish<D extends Distribution | Distributions>(name: MetricName, distribution: D): D {
-    const { help } = metricCatalog[name];
+  #publish<D extends Distribution | Distributions | EventLoopDelay>(name: MetricName, distribution: D): D {
+    const { help, kind } = metricCatalog[name];
     const full = metricPrefix + name;
     const metric = {
       name: full,
-      get: async () => ({ name: full, help, type: "histogram", values: distribution.samples(full) }),
+      get: async () => ({ name: full, help, type: kind, values: distribution.samples(full) }),
     };
     this.#registry.registerMetric(metric as unknown as Metric);
     return distribution;
@@ -205,26 +200,6 @@ export class Metrics implements Timings {
     const { rss, heapUsed } = process.memoryUsage();
     this.#set("resident_memory_bytes", rss);
     this.#set("heap_used_bytes", heapUsed);
-    this.#collectDelay();
-  }
-
-  /**
-   * Publishes the event loop delay. A frequent scraper must not hide a stall from an infrequent one, so each
-   * window lasts at least 30 seconds and is still reported during the next window.
-   */
-  #collectDelay(): void {
-    const delay = this.#delay;
-    const measured = [delay.percentile(50), delay.percentile(99), delay.max].map(
-      (late) => late * microsecond,
-    );
-    for (const [i, quantile] of ["0.5", "0.99", "1"].entries()) {
-      const worst = Math.max(measured[i] ?? 0, this.#previousDelays[i] ?? 0);
-      this.#set("event_loop_delay_seconds", worst, { quantile });
-    }
-    if (performance.now() - this.#delaySinceMs < delayWindowMs) return;
-    this.#previousDelays = measured;
-    this.#delaySinceMs = performance.now();
-    delay.reset();
   }
 
   #collectResponses(): void {
@@ -343,7 +318,7 @@ export class Metrics implements Timings {
    * timer for this would double the wakeups of an idle process.
    */
   noteTick({ lateMs, isLate }: { readonly lateMs: number; readonly isLate: boolean }): void {
-    this.#delay.record(Math.max(1, Math.round(lateMs * 1_000)));
+    this.#delay.observe(lateMs);
     if (isLate) this.#count("late_ticks_total");
   }
 
