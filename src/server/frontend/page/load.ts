@@ -41,7 +41,7 @@ export async function loadPageData(get: HttpGet, location: PageLocation): Promis
     mustGet<WhoamiView>(get, "v1/whoami"),
     mustGet<ClusterView>(get, "v1/cluster"),
   ]);
-  const readable = identity.grants.filter(({ role }) => role !== "none" && role !== "monitor");
+  const readable = identity.grants.filter(({ role }) => !["none", "monitor", "backup"].includes(role));
   const isReader = readable.length > 0;
   const mayReadAll = readable.some(({ names }) => names === "*");
   const seen: Omit<PageData, "found"> = { location, cluster, isReader };
@@ -91,14 +91,15 @@ const noLeaderContact =
 async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): Promise<PageContent> {
   switch (location.kind) {
     case "overview": {
-      const [oldest, sessions] = await Promise.all([
+      const [oldest, semaphores, sessions] = await Promise.all([
         mustGet<OldestView>(get, stale("v1/oldest", { limit: rowsMax })),
+        mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", { limit: rowsMax })),
         mayReadAll
           ? mustGet<ListView<SessionView>>(get, stale("v1/sessions", { limit: itemsMax }))
           : undefined,
       ]);
       const { held, waited, closed } = oldest;
-      return { kind: "overview", held, waited, closed, sessions: sessions?.items };
+      return { kind: "overview", held, waited, closed, semaphores, sessions: sessions?.items };
     }
     case "find": {
       const query = { prefix: location.text, limit: itemsMax };

@@ -1,5 +1,12 @@
 /** The cluster data shown at one page location. Pure. */
-import type { ClusterView, FeedEventView, LockView, SemaphoreView, SessionView } from "../../../api/types.ts";
+import type {
+  ClusterView,
+  FeedEventView,
+  ListView,
+  LockView,
+  SemaphoreView,
+  SessionView,
+} from "../../../api/types.ts";
 import type { PageLocation } from "./location.ts";
 
 export type NamedView = LockView | SemaphoreView;
@@ -22,6 +29,8 @@ export type PageContent =
       readonly waited: readonly NamedView[];
       /** Resources in lock-delay after their last holder was lost. */
       readonly closed?: readonly NamedView[] | undefined;
+      /** The first semaphores by name. */
+      readonly semaphores?: ListView<SemaphoreView>;
       /** Undefined if the caller may not list sessions. */
       readonly sessions: readonly SessionView[] | undefined;
     }

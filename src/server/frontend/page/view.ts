@@ -1,5 +1,5 @@
 /** Renders the page from the latest cluster data. The server and the browser use the same functions. Pure. */
-import type { ClusterView, MemberView, SessionView } from "../../../api/types.ts";
+import type { ClusterView, ListView, MemberView, SemaphoreView, SessionView } from "../../../api/types.ts";
 import {
   type BannerContent,
   banner,
@@ -197,6 +197,7 @@ function contentOf({ cluster, location }: PageData, found: PageContent, revokeSt
             lost.length > 0
               ? resourceTable("In lock-delay after a lost holder", "held", lost, "")
               : undefined,
+            found.semaphores && semaphoresOf(found.semaphores),
             found.sessions && sessionsOf(found.sessions, cluster),
           ),
           held.length > 0
@@ -283,6 +284,22 @@ function andMore(item: NamedView): string {
   if (many !== undefined) return ` and others, ${many} in total`;
   const { length } = item.holders;
   return length > 1 ? ` and ${length - 1} more` : "";
+}
+
+function semaphoresOf({ items, cursor }: ListView<SemaphoreView>): Child {
+  if (items.length === 0) return undefined;
+  return table(
+    cursor === undefined ? "Semaphores" : `Semaphores (first ${items.length}, by name)`,
+    ["Name", "In use", "Waiting"],
+    items.map(({ semaphore, capacity, available, queueLength }) => ({
+      key: semaphore,
+      cells: [
+        nameLink("semaphore", semaphore),
+        `${number(capacity - available)} of ${number(capacity)}`,
+        number(queueLength),
+      ],
+    })),
+  );
 }
 
 function sessionsOf(sessions: readonly SessionView[], { counts, leader }: ClusterView): Tree {
