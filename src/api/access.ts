@@ -6,13 +6,20 @@ import { trimName } from "../base/trim-name.ts";
 import { guardedNameOf } from "./names.ts";
 
 /** Each role includes the permissions of the roles before it. `none` allows only health checks. */
-export const roles = ["none", "monitor", "read", "acquire", "operate", "admin"] as const;
+export const rankedRoles = ["none", "monitor", "read", "acquire", "operate", "admin"] as const;
+
+/**
+ * `backup` is `monitor` plus backups, which only `admin` includes. Releases before 0.3.0 do not know it, and
+ * grant nothing for it.
+ */
+export const roles = [...rankedRoles, "backup"] as const;
 
 export type AccessRole = (typeof roles)[number];
 
 /** Returns true if the role `has` includes the role `needed`. */
 export function isAllowed(has: AccessRole, needed: AccessRole): boolean {
-  return roles.indexOf(has) >= roles.indexOf(needed);
+  if (needed === "backup") return has === "backup" || has === "admin";
+  return rankedRoles.indexOf(has === "backup" ? "monitor" : has) >= rankedRoles.indexOf(needed);
 }
 
 /**

@@ -356,7 +356,8 @@ export const routes = {
   },
   "get-backup": {
     method: "GET",
-    needs: "admin",
+    needs: "backup",
+    isOfAll: true,
     path: "/v1/cluster/backup",
     query: noQuery,
     summary: "Download a backup of the full state, for `cluster restore`",

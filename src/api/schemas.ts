@@ -213,7 +213,8 @@ export const setTokenBody = object({
         role: {
           type: "string",
           enum: roles.slice(1),
-          description: "Each role includes the permissions of the roles before it.",
+          description:
+            "Each role up to `admin` includes those before it. `backup` is `monitor` plus backups.",
         },
         names: { ...name, description: "`*` for all names, a prefix such as `billing/`, or a single name." },
       },

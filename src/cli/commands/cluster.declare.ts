@@ -42,8 +42,8 @@ export const accessCommands: CommandTable = {
     summary: "create a token and print its secret, or update its permissions",
     details: [
       "A grant is a role and the names it applies to: acquire:billing/ for every name under that prefix, acquire:billing/close",
-      "for one name, read:* for all. Each role includes the preceding ones: monitor, read, acquire, operate, admin. The secret is",
-      "printed only once, when it is created.",
+      "for one name, read:* for all. Each role includes the preceding ones: monitor, read, acquire, operate, admin. The role backup",
+      "allows only backups and monitoring. The secret is printed only once, when it is created.",
     ],
     operands: {
       name: "token name, such as billing or ci",
@@ -63,6 +63,7 @@ export const accessCommands: CommandTable = {
     },
     examples: {
       "holdfast token set ci acquire:ci/ read:*": "allow locking under ci/ and reading everything",
+      "holdfast token set nightly backup": "allow backups without the admin role",
       "holdfast token set ci --new-secret --now": "replace a leaked secret",
       "holdfast token set ci --sessions-max 50": "limit the token to 50 sessions",
     },
@@ -187,7 +188,7 @@ export const clusterCommands: CommandTable = {
     details: [
       "The backup contains every write acknowledged before the request: sessions, claims, locks, semaphores, settings and fencing tokens.",
       "It is verified as it downloads and renamed into place only when complete. Its only secrets are session IDs; protect it",
-      "as you would a data directory.",
+      "as you would a data directory. Needs the backup or admin role.",
     ],
     operands: { file: "output file" },
     options: { "--force": "overwrite an existing file" },

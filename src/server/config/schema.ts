@@ -2,7 +2,7 @@
  * The table of all cluster file keys except `members`. The parser, the environment variable names and the
  * docs are derived from it.
  */
-import { roles } from "../../api/access.ts";
+import { rankedRoles } from "../../api/access.ts";
 import { type SettingName, settingBounds, settingNames } from "../../core/locks/settings.ts";
 import { defaultNode, defaultTiming } from "./types.ts";
 
@@ -132,7 +132,7 @@ export const fields: readonly Field[] = [
   },
   {
     path: "security.anonymous",
-    type: { kind: "word", words: roles },
+    type: { kind: "word", words: rankedRoles },
     doc: "Role of callers without a token. Defaults to none if `tls` is set, otherwise admin.",
   },
   {

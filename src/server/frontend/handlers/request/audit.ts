@@ -13,7 +13,8 @@ export function audit(
   { id, param }: Extract<RouteMatch, { kind: "route" }>,
   fields: Omit<AuditEntry, "did" | "on">,
 ): void {
-  const isOperatorRoute = isAllowed(routeOf(id).needs, "operate");
+  const { needs } = routeOf(id);
+  const isOperatorRoute = isAllowed(needs, "operate") || needs === "backup";
   if (isOperatorRoute || fields.status === 401 || fields.status === 403)
     options.audit?.({
       ...fields,

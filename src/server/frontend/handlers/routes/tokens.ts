@@ -32,7 +32,10 @@ export function listTokens(exchange: Exchange): void {
 export function setToken(exchange: Exchange): void {
   const name = tokenParam(exchange);
   if (name === firstToken)
-    throw invalid("name", "must not be the first token. Change that one with `holdfast cert --new-admin`");
+    throw invalid(
+      "name",
+      "must not be the initial admin token. Change that one with `holdfast cert --new-admin`",
+    );
   const body = exchange.request.body as SetTokenBody;
   const { grants: requested, newSecret = false, expiresAt, oldSecretMs = 0 } = body;
   const given = requested && parseGrants(requested);
@@ -103,7 +106,8 @@ function parseGrants(requested: readonly GrantBody[]): Metadata {
     const error = names === allNames ? undefined : lockNameErrorOf(names.replace(/\/$/, ""));
     if (error !== undefined) throw invalid(at, error);
     if (grants.has(names)) throw invalid(at, "is listed twice. Keep only the higher role");
-    if (role === "admin" && names !== allNames) throw invalid(at, `must be ${allNames} for the admin role`);
+    if ((role === "admin" || role === "backup") && names !== allNames)
+      throw invalid(at, `must be ${allNames} for the ${role} role`);
     grants.set(names, role);
   }
   return [...grants].sort(([a], [b]) => compareStrings(a, b));
