@@ -1,4 +1,4 @@
-// With Java 11 or newer: java Nightly.java. The program ends when the lock is lost.
+// With Java 11 or newer: java Nightly.java. The process exits if the lock is lost.
 import java.net.URI;
 import java.net.http.*;
 import java.time.Duration;
@@ -20,12 +20,12 @@ class Nightly {
           .header("Content-Type", "application/json").header("Holdfast-Session", SESSION)
           .method(method, HttpRequest.BodyPublishers.ofString(body)).build();
       try {
-        var answer = HTTP.send(request, HttpResponse.BodyHandlers.ofString());
-        if (answer.statusCode() == 202 || answer.body().contains("\"retryable\":true")) continue; // 202: it waits
-        if (answer.statusCode() < 300) return answer.body();
-        throw new IllegalStateException(answer.body());
+        var response = HTTP.send(request, HttpResponse.BodyHandlers.ofString());
+        if (response.statusCode() == 202 || response.body().contains("\"retryable\":true")) continue; // 202: still queued
+        if (response.statusCode() < 300) return response.body();
+        throw new IllegalStateException(response.body());
       } catch (java.io.IOException noAnswer) {
-        // It may have been done or not. The same ids make it safe to repeat.
+        // The outcome is unknown. Retrying with the same IDs is idempotent.
       }
     }
   }
@@ -48,7 +48,7 @@ class Nightly {
   public static void main(String[] args) throws Exception {
     var threads = Executors.newCachedThreadPool(run -> {
       var thread = new Thread(run);
-      thread.setDaemon(true); // so that an exception in the work ends the program, and with it the renewals
+      thread.setDaemon(true); // so that an exception in the work ends the process and its keepalives
       return thread;
     });
     threads.submit(() -> {

@@ -3,7 +3,7 @@ import { createHoldfast, nameOf } from "holdfast";
 
 const holdfast = createHoldfast({ label: "billing-api", timeoutMs: 2_000 });
 const app = fastify({ forceCloseConnections: true });
-// One charge at a time for each customer. Errors carry their status: 409 when somebody else has the lock, 503 without a cluster.
+// One charge at a time per customer. Errors carry a status: 409 if the lock is held, 503 if the cluster is unavailable.
 app.post<{ Params: { id: string }; Querystring: { wait?: string } }>("/charge/:id", (request, reply) => {
   const gone = new AbortController();
   reply.raw.once("close", () => gone.abort());

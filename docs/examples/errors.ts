@@ -6,8 +6,8 @@ const lock = await one.lock("orders");
 try {
   await two.lock("orders", { waitMs: 100 });
 } catch (error) {
-  if (error instanceof NotAcquiredError) console.log("somebody else has it");
-  else if (error instanceof HoldfastError && error.retryable) console.log("the cluster is not there");
+  if (error instanceof NotAcquiredError) console.log("held by another client");
+  else if (error instanceof HoldfastError && error.retryable) console.log("the cluster is unavailable");
   else throw error;
 }
 

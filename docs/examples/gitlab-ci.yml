@@ -1,4 +1,4 @@
-# For GitLab CI from version 17.1: copy it to .gitlab-ci.yml. Both jobs work under one lock, which belongs to the pipeline.
+# For GitLab CI 17.1 or later: copy this to .gitlab-ci.yml. The pipeline is a named holder, so both jobs share one lock.
 stages: [migrate, deploy]
 migrate:
   stage: migrate

@@ -3,7 +3,7 @@ import type { AddressInfo } from "node:net";
 import { createHoldfast } from "holdfast";
 import { createFenceGuard, fenced } from "holdfast/fencing";
 
-// The lock `ledger` protects this server: late requests of an earlier holder are refused.
+// The lock `ledger` protects this server: requests from a stale holder are rejected.
 const protect = fenced(createFenceGuard(), "ledger");
 const lines: string[] = [];
 const server = createServer((request, response) =>

@@ -4,7 +4,7 @@ const holdfast = createHoldfast();
 const customers = ["ann", "bob", "cem"];
 
 await holdfast.withLock("import", async (lock) => {
-  // The note is what the last holder wrote, on whatever machine it ran. At first it is empty.
+  // The note is what the previous holder wrote, on any machine. Initially it is empty.
   for (let done = Number(lock.note); done < customers.length; done++) {
     console.log(`imports ${customers[done]}`);
     await lock.write(`${done + 1}`);

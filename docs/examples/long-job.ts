@@ -7,9 +7,9 @@ const parts = ["orders", "invoices", "mails"];
 try {
   await holdfast.withLock("migrate", async (lock) => {
     for (const part of parts) {
-      // A call that takes a signal ends at once when the lock is lost.
+      // A call that takes a signal aborts as soon as the lock is lost.
       await sleep(10, undefined, { signal: lock.signal });
-      // Check the lock again right before a step that cannot be undone.
+      // Check the lock again right before an irreversible step.
       lock.assertHeld();
       console.log(`moved ${part}`);
     }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Holdfast, LockLostError } from "holdfast";
 import { createTestCluster } from "holdfast/testing";
 
-// The job under test: it puts its work back when it loses the lock.
+// The job under test requeues its work when it loses the lock.
 async function job(holdfast: Holdfast, log: string[]): Promise<void> {
   try {
     await holdfast.withLock("nightly", async ({ signal }) => {
@@ -22,7 +22,7 @@ const running = job(holdfast, log);
 await cluster.advance(1_000);
 
 cluster.partition(holdfast);
-await cluster.advance(20_000); // returns at once: the clock is virtual
+await cluster.advance(20_000); // returns immediately: the clock is virtual
 await running;
 
 assert.deepEqual(log, ["begun", "put back"]);

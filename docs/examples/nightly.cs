@@ -1,28 +1,28 @@
-// With .NET 10 or newer: dotnet run nightly.cs. The program ends when the lock is lost.
+// With .NET 10 or newer: dotnet run nightly.cs. The process exits if the lock is lost.
 var (session, claim) = (Guid.NewGuid().ToString(), Guid.NewGuid().ToString());
 string[] nodes = ["http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402"];
-var lease = TimeSpan.FromSeconds(13.5); // for a ttl of 15 s
+var lease = TimeSpan.FromSeconds(13.5); // for a TTL of 15 s
 var http = new HttpClient { Timeout = TimeSpan.FromSeconds(4) };
 http.DefaultRequestHeaders.Add("Holdfast-Session", session);
 using var end = new Timer(_ => Stop("the lease or the grace period of a revoke expired"), null, lease, Timeout.InfiniteTimeSpan);
 
 void Stop(string reason) => Environment.FailFast("lock lost: " + reason);
 
-// Repeats a request until it is decided, each time at the next node.
+// Retries a request, on the next node each time, until it is decided.
 async Task<string> Ask(string method, string path, string body = "")
 {
     for (var i = 0; ; i++, await Task.Delay(200))
         try
         {
             var content = new StringContent(body, null, "application/json");
-            var answer = await http.SendAsync(new(new(method), nodes[i % nodes.Length] + path) { Content = content });
-            var text = await answer.Content.ReadAsStringAsync();
-            if ((int)answer.StatusCode == 202 || text.Contains("\"retryable\":true")) continue; // 202: it waits
-            return answer.IsSuccessStatusCode ? text : throw new InvalidOperationException(text);
+            var response = await http.SendAsync(new(new(method), nodes[i % nodes.Length] + path) { Content = content });
+            var text = await response.Content.ReadAsStringAsync();
+            if ((int)response.StatusCode == 202 || text.Contains("\"retryable\":true")) continue; // 202: still queued
+            return response.IsSuccessStatusCode ? text : throw new InvalidOperationException(text);
         }
         catch (Exception error) when (error is HttpRequestException or TaskCanceledException)
         {
-            // It may have been done or not. The same ids make it safe to repeat.
+            // The outcome is unknown. Retrying with the same IDs is idempotent.
         }
 }
 

@@ -1,6 +1,6 @@
 import { createHoldfast } from "holdfast";
 
-// The same name in every step of the pipeline, on whatever machine it runs.
+// Every step of the pipeline uses the same holder name, on any machine.
 const as = process.env["PIPELINE"] ?? "release 42";
 
 const first = createHoldfast({ as, ttlMs: 7_200_000 });

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createHoldfast } from "holdfast";
 
 const holdfast = createHoldfast({ label: "renderer" });
-// At most three jobs run at a time, on all machines together.
+// At most three jobs run at a time, across all machines.
 const slots = holdfast.semaphore("jobs/render", { capacity: 3 });
 
 async function render(job: number, signal: AbortSignal): Promise<void> {

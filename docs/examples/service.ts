@@ -5,10 +5,10 @@ const holdfast = createHoldfast({ label: "mailer" });
 const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 
-// Waits until this instance is elected, and runs the callback while it leads. After a loss it campaigns again, until `stop` is aborted.
+// Runs the callback while this instance is the leader, and campaigns again after a loss until `stop` aborts.
 await holdfast.elect("mailer/leader", { value: "10.0.3.7:8080", signal: stop.signal }, async (term) => {
-  console.log("leads");
-  while (!term.signal.aborted) await sleep(10); // a piece of the work
-  console.log("leads no more");
+  console.log("elected");
+  while (!term.signal.aborted) await sleep(10); // the work
+  console.log("stepped down");
 });
 await holdfast.close();

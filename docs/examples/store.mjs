@@ -1,4 +1,4 @@
-// A store for one report: PUT replaces it unless a higher fence has written before. One thread, so check and write are one step.
+// Stores one report. PUT replaces it unless a higher fencing token has written. Check and write are atomic on one thread.
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 

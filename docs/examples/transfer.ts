@@ -5,7 +5,7 @@ const balances = { "acct/1": 100, "acct/2": 100 };
 type Account = keyof typeof balances;
 
 async function move(amount: number, from: Account, to: Account): Promise<void> {
-  // Both locks or none: two transfers in opposite directions never wait for each other.
+  // Both locks or neither, so transfers in opposite directions cannot deadlock.
   await holdfast.withLock([from, to], () => {
     balances[from] -= amount;
     balances[to] += amount;

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: holdfast
+description: A distributed lock service, replicated with Raft
+type: application
+version: 0.3.0
+appVersion: "0.3.0"

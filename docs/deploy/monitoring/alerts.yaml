@@ -1,0 +1,106 @@
+# Prometheus alerting rules for Holdfast. Use one job per cluster. The thresholds are starting points.
+groups:
+  - name: holdfast
+    rules:
+      - alert: HoldfastNobodyServes
+        # If all nodes are down, the series disappear. The second term matches jobs seen in the last day, including decommissioned
+        # ones. The third fires if Prometheus has seen no cluster at all.
+        expr: >-
+          sum by (job) (holdfast_raft_is_serving) == 0
+          or (count by (job) (last_over_time(holdfast_raft_is_serving[1d])) unless count by (job) (holdfast_raft_is_serving))
+          or absent(last_over_time(holdfast_raft_is_serving[1d]))
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: no leader. Locks cannot be granted or renewed."
+          runbook: docs/operations/troubleshooting.md#no-leader
+      - alert: HoldfastCertificateEnds
+        expr: holdfast_tls_expiry_timestamp_seconds - time() < 21 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: its {{ $labels.certificate }} certificate expires in {{ $value | humanizeDuration }}."
+          runbook: docs/operations/security.md#renew-certificates
+      - alert: HoldfastMemberUnreachable
+        expr: max by (job, member) (holdfast_raft_peer_up) == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.member }} is unreachable. Fault tolerance is reduced."
+          runbook: docs/operations/troubleshooting.md#node-failure-and-failover
+      - alert: HoldfastMembersDisagree
+        expr: sum by (job) (increase(holdfast_state_disagreements_total[1h])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: members computed different states from the same log."
+          runbook: docs/operations/troubleshooting.md#state-divergence
+      - alert: HoldfastManyElections
+        # A rolling restart causes up to one per node.
+        expr: sum by (job) (increase(holdfast_raft_role_changes_total{role="leader"}[15m])) > 5
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: leadership changed {{ $value | humanize }} times in 15 minutes."
+          runbook: docs/operations/monitoring.md#useful-queries
+      - alert: HoldfastSlowDisk
+        # The default election timeout is 750 ms; heartbeats do not wait for a write, but responses do.
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(holdfast_storage_write_seconds_bucket[5m]))) > 0.2
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: p99 write latency, including fsync, is {{ $value | humanizeDuration }}."
+          runbook: docs/operations/sizing.md#sizing
+      - alert: HoldfastFollowerLags
+        expr: max by (job, member) (holdfast_raft_peer_lag_entries) > 20000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.member }} is {{ $value | humanize }} entries behind."
+          runbook: docs/operations/troubleshooting.md#node-failure-and-failover
+      - alert: HoldfastLogGrows
+        # Half the default node.logBytes. Snapshots normally keep the log far smaller.
+        expr: holdfast_raft_log_bytes > 512 * 1024 * 1024
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: the Raft log is {{ $value | humanize1024 }}B. At node.logBytes new claims are rejected."
+          runbook: docs/operations/sizing.md#snapshots-and-log-size
+      - alert: HoldfastSnapshotsFail
+        expr: sum by (job, instance) (increase(holdfast_snapshots_total{result="dropped"}[1h])) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: snapshots keep failing. See snapshot-dropped in its log."
+          runbook: docs/operations/sizing.md#snapshots-and-log-size
+      - alert: HoldfastProcessStalls
+        expr: sum by (job, instance) (increase(holdfast_late_ticks_total[10m])) > 5
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: the process stalls repeatedly. Check for CPU contention or low memory."
+          runbook: docs/operations/troubleshooting.md#node-failure-and-failover
+      - alert: HoldfastConnectionsFull
+        expr: holdfast_client_connections > 0.9 * holdfast_client_connections_max
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value | humanize }} clients are connected. At node.connections new ones are rejected."
+          runbook: docs/operations/sizing.md#sizing
+      - alert: HoldfastRefusesForLimits
+        expr: sum by (job, code) (rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m])) > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value | humanize }} requests per second are rejected with {{ $labels.code }}."
+          runbook: docs/concepts/guarantees.md#limits
+      - alert: HoldfastSessionsExpire
+        # Tune this to your workload. Clients that shut down cleanly close their sessions.
+        expr: max by (job) (increase(holdfast_sessions_ended_total{reason="expired"}[10m])) > 50
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value | humanize }} sessions expired in ten minutes: clients are crashing or failing to renew."
+          runbook: docs/operations/troubleshooting.md#client-failure
+      - alert: HoldfastWaitsLong
+        # Set this above your longest critical section.
+        expr: max by (job) (holdfast_longest_wait_seconds) > 900
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a claim has waited for {{ $value | humanizeDuration }}. The holder may be stuck."
+          runbook: docs/operations/troubleshooting.md#stuck-lock
