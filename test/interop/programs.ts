@@ -8,6 +8,7 @@ export const debian = {
   "curator-recipes.jar": "libcurator-recipes-java",
   gunicorn: "gunicorn",
   haproxy: "haproxy",
+  ip: "iproute2",
   javac: "default-jdk-headless",
   logrotate: "logrotate",
   nginx: "nginx-light",
@@ -18,7 +19,15 @@ export const debian = {
 } as const;
 
 /** By file, the packages of conda-forge, for what Debian does not have. */
-export const condaForge = { terraform: "terraform", tofu: "opentofu", traefik: "traefik" } as const;
+export const condaForge = {
+  etcd: "etcd",
+  helm: "kubernetes-helm",
+  "kube-apiserver": "kubernetes-server",
+  kubectl: "kubernetes-client",
+  terraform: "terraform",
+  tofu: "opentofu",
+  traefik: "traefik",
+} as const;
 
 export type Program = keyof typeof debian | keyof typeof condaForge;
 

@@ -1,0 +1,107 @@
+/**
+ * Linux hosts on a private network, 10.0.0.0/24, made of namespaces. Each has its own processes, users,
+ * /etc, /opt, /usr/bin and /var/lib, so installation commands run unchanged and never touch this machine.
+ * Needs root. `scp` and `systemctl` are stand-ins, because the hosts run neither sshd nor systemd.
+ */
+import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { find } from "./programs.ts";
+
+const namespaces = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
+
+export const canCreateHosts =
+  find("ip") !== undefined && spawnSync("unshare", [...namespaces, "true"]).status === 0;
+
+/** Runs the unit's ExecStart with its User, Environment and UMask. It does not apply the sandbox. */
+const systemctl = String.raw`#!/bin/bash
+set -e
+verb=$1; for unit; do :; done
+id=$(echo "$unit" | cut -d@ -f2)
+value() { sed -n "s/^$1=//p" /etc/systemd/system/holdfast@.service | sed "s/%i/$id/g"; }
+if [ $verb = stop ] || [ $verb = restart ]; then
+  kill "$(cat ~/node.pid)"
+  while [ -e "/proc/$(cat ~/node.pid)" ]; do sleep 0.1; done
+fi
+[ $verb != stop ] || exit 0
+cd /
+umask "$(value UMask)"
+env -i PATH=/usr/bin:/bin $(value Environment) setpriv --reuid "$(value User)" --regid "$(value Group)" --init-groups \
+  $(value ExecStart) < /dev/null >> ~/journal 2>&1 &
+echo $! > ~/node.pid
+`;
+
+/** `scp -r FILES… root@ADDRESS:` */
+const scp = String.raw`#!/bin/bash
+for target; do :; done
+exec cp "${"$"}{@:1:$#-1}" "$HOME/../../$(echo "$target" | sed 's/root@//; s/:$//')/home"
+`;
+
+/** Process 1 of a host. It reaps orphans, and exits when the test closes its stdin. */
+const init = `
+  for folder in /etc /opt /usr/bin /var/lib; do
+    mkdir -p "upper$folder" "work$folder"
+    mount -t overlay overlay -o "lowerdir=$folder,upperdir=$PWD/upper$folder,workdir=$PWD/work$folder" $folder
+  done
+  ip link set lo up
+  echo ready
+  cat <&0 & wait`;
+
+export class Host {
+  readonly home: string;
+  readonly #folder: string;
+  readonly #process: ChildProcess;
+
+  private constructor(folder: string) {
+    this.#folder = folder;
+    this.home = join(folder, "home");
+    mkdirSync(this.home, { recursive: true, mode: 0o700 });
+    mkdirSync(join(folder, "bin"));
+    for (const [name, script] of Object.entries({ scp, systemctl }))
+      writeFileSync(join(folder, "bin", name), script, { mode: 0o755 });
+    writeFileSync(join(folder, "variables"), "");
+    this.#process = spawn("unshare", [...namespaces, "bash", "-ec", init], {
+      cwd: folder,
+      stdio: ["pipe", "pipe", "inherit"],
+    });
+  }
+
+  /** The first host carries the network's bridge; later ones name it as `first`. */
+  static async start(directory: string, address: string, first?: Host): Promise<Host> {
+    const host = new Host(join(directory, address));
+    const { stdout } = host.#process;
+    if (stdout !== null) await once(stdout, "data");
+    if (first === undefined) host.#ip("link add eth0 type bridge");
+    else {
+      const port = `port${address.split(".").at(-1)}`;
+      first.#ip(`link add ${port} type veth peer name eth0 netns ${host.#process.pid}`);
+      first.#ip(`link set ${port} master eth0 up`);
+    }
+    host.#ip(`address add ${address}/24 dev eth0`);
+    host.#ip("link set eth0 up");
+    return host;
+  }
+
+  /** Runs a script as root and returns its stdout. Variables carry over to the next call, as in one shell. */
+  async run(script: string): Promise<string> {
+    const own = `/proc/${this.#process.pid}/ns`;
+    const enter = [`--mount=${own}/mnt`, `--net=${own}/net`, `--pid=${own}/pid_for_children`];
+    const variables = join(this.#folder, "variables");
+    const session = `cd; . ${variables}; set -a\n${script}\nexport -p > ${variables}`;
+    const env = { HOME: this.home, PATH: `${join(this.#folder, "bin")}:/usr/sbin:/usr/bin:/sbin:/bin` };
+    const words = [...enter, "bash", "-ec", session];
+    return (await promisify(execFile)("nsenter", words, { env, timeout: 60_000 })).stdout;
+  }
+
+  /** Kills all of the host's processes. */
+  async powerOff(): Promise<void> {
+    if (this.#process.kill("SIGKILL")) await once(this.#process, "exit");
+  }
+
+  #ip(command: string): void {
+    const network = `--net=/proc/${this.#process.pid}/ns/net`;
+    execFileSync("nsenter", [network, find("ip") ?? "ip", ...command.split(" ")]);
+  }
+}
