@@ -60,7 +60,7 @@ node:
 # listen: { http: 127.0.0.1:7400, peer: 127.0.0.1:7410 }
 
 # `holdfast cert --config FILE` creates certificates and an admin token. Then set `security: { tls: tls }`
-# to enable TLS on both ports and require a token from clients (docs/SECURITY.md).
+# to enable TLS on both ports and require a token from clients (docs/operations/security.md).
 # Without TLS, addresses that other hosts can reach are rejected unless you set `open: true`.
 # `hosts` lists additional host names at which clients reach this node, such as a proxy's:
 # "locks.example, locks.internal". Requests for any other host name are rejected, to prevent DNS rebinding.

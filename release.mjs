@@ -86,6 +86,11 @@ function maybeMakeArchive() {
     return;
   }
   process.stderr.write("the archive …\n");
+  const major = Number.parseInt(process.versions.node, 10);
+  if (major < 22 || major % 2 === 1)
+    process.stderr.write(
+      `warning: the archive includes Node.js ${process.version}, which has no long-term security support. For production, build with Node.js 24.\n`,
+    );
   const name = `holdfast-${version}-linux-${process.arch}`;
   const folder = join(place, name);
   renameSync(join(place, "package"), folder);

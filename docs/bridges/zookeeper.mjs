@@ -4,7 +4,7 @@
 //   HOLDFAST_ENDPOINTS=http://lock-1:7400,http://lock-2:7400 node zookeeper.mjs 127.0.0.1:2181
 // Start two on two machines and give clients both addresses. Then sessions and locks survive the loss of either one.
 //
-// EXPERIMENTAL: a lock can have two holders after a reconnection, and watches can fire wrongly or not at all. See ../MIGRATING.md#zookeeper.
+// EXPERIMENTAL: a lock can have two holders after a reconnection, and watches can fire wrongly or not at all. See ../guides/migrating.md#zookeeper.
 //
 // - Who has the lock /jobs/a by the recipe of kazoo or Curator also has the Holdfast lock `jobs/a`. So `holdfast run jobs/a` and such a client
 //   exclude each other. Semaphores of both kinds do not, nor does a read lock that is taken under the write lock of the same client.
@@ -891,7 +891,7 @@ const [host, port] = /^(?:\[?(.*?)\]?:)?(\d+)$/.exec(process.argv[2] ?? "2181")?
 if (port === undefined) fail("usage: node zookeeper.mjs [HOST:PORT]", 2);
 log(
   "this bridge is experimental: a lock can have two holders after a reconnection, and watches can fire wrongly or not at all. " +
-    "Read the known bugs in docs/MIGRATING.md before you rely on it.",
+    "Read the known bugs in docs/guides/migrating.md before you rely on it.",
 );
 try {
   await keys.ask(["ZADD", "zk", "NX", 0, "children", 0, "version", 0, "made", 0, "changed", -1, "="]);

@@ -1,6 +1,6 @@
 /**
- * The error catalog: every error code that a response can carry, with its status and meaning. The server
- * builds error responses from this table, clients base their retries on it, and a test keeps docs/API.md in
+ * The error catalog: every error code that a response can carry, with its status, cause and remedy. The server
+ * builds error responses from this table, clients base their retries on it, and a test keeps docs/reference/errors.md in
  * sync with it. "Held by another client" and "cannot reach a quorum" never share a code, and "outcome
  * unknown" has its own.
  */
@@ -13,8 +13,8 @@ export interface ErrorEntry {
   readonly retryable: boolean;
   /** Suggested delay before a retry, if any. */
   readonly retryAfterMs?: number;
-  /** The cause, followed by the remedy. */
-  readonly meaning: string;
+  readonly cause: string;
+  readonly remedy: string;
 }
 
 export type ErrorCode = keyof typeof errorCatalog;
@@ -24,279 +24,295 @@ export const errorCatalog = {
     status: 307,
     title: "Not the leader",
     retryable: true,
-    meaning: "This node is a follower. Remedy: Resend the same method and body to `Location`.",
+    cause: "This node is a follower.",
+    remedy: "Resend the same method and body to `Location`.",
   },
   "bad-request": {
     status: 400,
     title: "Malformed request",
     retryable: false,
-    meaning: "Invalid JSON, a malformed URL, or no session ID. Remedy: Correct the request.",
+    cause: "Invalid JSON, a malformed URL, or no session ID.",
+    remedy: "Correct the request.",
   },
   unauthenticated: {
     status: 401,
     title: "Authentication required",
     retryable: false,
-    meaning:
-      "The token is `missing`, `malformed` (truncated) or `unknown`; see `reason`. Remedy: Send a valid token in `Holdfast-Token`.",
+    cause: "The token is `missing`, `malformed` (truncated) or `unknown`; see `reason`.",
+    remedy: "Send a valid token in `Holdfast-Token`.",
   },
   forbidden: {
     status: 403,
     title: "Permission denied",
     retryable: false,
-    meaning:
-      "The token lacks the role given in `needs`. Remedy: Check its permissions with `GET /v1/whoami`.",
+    cause: "The token lacks the role given in `needs`.",
+    remedy: "Check its permissions with `GET /v1/whoami`.",
   },
   "not-holder": {
     status: 403,
     title: "Claim belongs to another session",
     retryable: false,
-    meaning:
-      "Only the session that created a claim can release, cancel or shrink it. Remedy: Use that session, or revoke the claim.",
+    cause: "Only the session that created a claim can release, cancel or shrink it.",
+    remedy: "Use that session, or revoke the claim.",
   },
   "foreign-origin": {
     status: 403,
     title: "Cross-origin request rejected",
     retryable: false,
-    meaning:
-      "A browser sent the request from another origin (`Origin`, `Sec-Fetch-Site`). Remedy: Call the API from your backend.",
+    cause: "A browser sent the request from another origin (`Origin`, `Sec-Fetch-Site`).",
+    remedy: "Call the API from your backend.",
   },
   "not-found": {
     status: 404,
     title: "Not found",
     retryable: false,
-    meaning:
-      "The route or object does not exist, or the session or claim ended too long ago. Remedy: Check the path and the ID.",
+    cause: "The route or object does not exist, or the session or claim ended too long ago.",
+    remedy: "Check the path and the ID.",
   },
   "method-not-allowed": {
     status: 405,
     title: "Method not allowed",
     retryable: false,
-    meaning: "The path does not support this method. Remedy: Use one listed in `Allow`.",
+    cause: "The path does not support this method.",
+    remedy: "Use one listed in `Allow`.",
   },
   "request-timeout": {
     status: 408,
     title: "Request timed out",
     retryable: true,
-    meaning: "The headers took more than 5 s to arrive, or the request more than 10 s. Remedy: Retry.",
+    cause: "The headers took more than 5 s to arrive, or the request more than 10 s.",
+    remedy: "Retry.",
   },
   "session-conflict": {
     status: 409,
     title: "Session ID in use",
     retryable: false,
-    meaning:
-      "A live session has this ID with a different TTL, lock-delay, label or metadata. Remedy: Use a new ID.",
+    cause: "A live session has this ID with a different TTL, lock-delay, label or metadata.",
+    remedy: "Use a new ID.",
   },
   "claim-conflict": {
     status: 409,
     title: "Claim ID in use",
     retryable: false,
-    meaning:
-      "The ID was used for a different session or resource, or is too old to check (`forgotten`). Remedy: Use a new ID.",
+    cause: "The ID was used for a different session or resource, or is too old to check (`forgotten`).",
+    remedy: "Use a new ID.",
   },
   "claim-ended": {
     status: 409,
     title: "Claim already ended",
     retryable: false,
-    meaning: "The claim was released or cancelled. Remedy: Acquire again with a new ID.",
+    cause: "The claim was released or cancelled.",
+    remedy: "Acquire again with a new ID.",
   },
   "claim-lost": {
     status: 409,
     title: "Lock lost",
     retryable: false,
-    meaning:
-      "The hold ended before it was released; see `reason`. Remedy: Stop. Work done under it may have run unprotected.",
+    cause: "The hold ended before it was released; see `reason`.",
+    remedy: "Stop. Work done under it may have run unprotected.",
   },
   "note-conflict": {
     status: 409,
     title: "Note not written",
     retryable: false,
-    meaning: "The claim changed after the revision in `seen`. Remedy: Check its current state in `claim`.",
+    cause: "The claim changed after the revision in `seen`.",
+    remedy: "Check its current state in `claim`.",
   },
   "note-changed": {
     status: 409,
     title: "Note mismatch",
     retryable: false,
-    meaning:
-      "The note differs from `replaces`, so it was not written. Remedy: Check the current note in `claim`.",
+    cause: "The note differs from `replaces`, so it was not written.",
+    remedy: "Check the current note in `claim`.",
   },
   "already-held": {
     status: 409,
     title: "Lock already held by this owner",
     retryable: false,
-    meaning:
-      "The `owner` holds the lock in a mode that covers this request. Remedy: Use the existing hold, returned in `claim`.",
+    cause: "The `owner` holds the lock in a mode that covers this request.",
+    remedy: "Use the existing hold, returned in `claim`.",
   },
   "already-waiting": {
     status: 409,
     title: "Owner already waiting",
     retryable: false,
-    meaning:
-      "An `owner` can have only one waiting claim. Remedy: Cancel the one in `claim`, or use a different owner.",
+    cause: "An `owner` can have only one waiting claim.",
+    remedy: "Cancel the one in `claim`, or use a different owner.",
   },
   deadlock: {
     status: 409,
     title: "Deadlock detected",
     retryable: false,
-    meaning:
-      "Waiting would complete the cycle in `blockedBy`. No lock was lost. Remedy: Release the last claim listed, which is yours, and acquire again.",
+    cause: "Waiting would complete the cycle in `blockedBy`. No lock was lost.",
+    remedy: "Release the last claim listed, which is yours, and acquire again.",
   },
   superseded: {
     status: 409,
     title: "Superseded by a newer claim",
     retryable: false,
-    meaning:
-      "The claim in `blockedBy` has the same `latest` key and replaced this one. Remedy: Usually nothing.",
+    cause: "The claim in `blockedBy` has the same `latest` key and replaced this one.",
+    remedy: "Usually nothing.",
   },
   "kind-mismatch": {
     status: 409,
     title: "Wrong resource type",
     retryable: false,
-    meaning:
-      "A lock and a semaphore cannot share a name; `is` gives the current type. Remedy: Use a different name.",
+    cause: "A lock and a semaphore cannot share a name; `is` gives the current type.",
+    remedy: "Use a different name.",
   },
   "capacity-conflict": {
     status: 409,
     title: "Capacity mismatch",
     retryable: false,
-    meaning:
-      "The semaphore exists with the capacity given in `capacity`. Remedy: Omit the field, match it, or resize with `PUT`.",
+    cause: "The semaphore exists with the capacity given in `capacity`.",
+    remedy: "Omit the field, match it, or resize with `PUT`.",
   },
   "in-use": {
     status: 409,
     title: "Semaphore in use",
     retryable: false,
-    meaning:
-      "The semaphore has holders or waiters. Remedy: Wait for them to finish. Capacity 0 blocks new grants.",
+    cause: "The semaphore has holders or waiters.",
+    remedy: "Wait for them to finish. Capacity 0 blocks new grants.",
   },
   "config-conflict": {
     status: 409,
     title: "Cluster cannot make this change now",
     retryable: false,
-    meaning:
-      "See `reason`: another change is running, quorum would be lost, the node is not waiting to join, " +
-      "the membership has changed, or a member may run an older release (`version`). " +
-      "Remedy: Check `holdfast cluster status`.",
+    cause:
+      "See `reason`: another change is running, quorum would be lost, the node is not waiting to join, the membership has changed, or a member may run an older release (`version`).",
+    remedy: "Check `holdfast cluster status`.",
   },
   "session-expired": {
     status: 410,
     title: "Session ended",
     retryable: false,
-    meaning:
-      "The session expired, was closed or was killed; see `ended`. It holds nothing. Remedy: Open a new session.",
+    cause: "The session expired, was closed or was killed; see `ended`. It holds nothing.",
+    remedy: "Open a new session.",
   },
   "too-large": {
     status: 413,
     title: "Request body too large",
     retryable: false,
-    meaning:
-      "The body exceeds `node.bodyBytes` (64 KiB), or a batch exceeds `node.batchBytes` (1 MiB) or 256 operations. Remedy: Send less.",
+    cause:
+      "The body exceeds `node.bodyBytes` (64 KiB), or a batch exceeds `node.batchBytes` (1 MiB) or 256 operations.",
+    remedy: "Send less.",
   },
   "uri-too-long": {
     status: 414,
     title: "URL too long",
     retryable: false,
-    meaning: "Path and query exceed 4,096 characters. Remedy: Shorten them.",
+    cause: "Path and query exceed 4,096 characters.",
+    remedy: "Shorten them.",
   },
   "unsupported-media-type": {
     status: 415,
     title: "Unsupported media type",
     retryable: false,
-    meaning: "The body is not declared as JSON. Remedy: Send `Content-Type: application/json`.",
+    cause: "The body is not declared as JSON.",
+    remedy: "Send `Content-Type: application/json`.",
   },
   "unknown-host": {
     status: 421,
     title: "Host not allowed",
     retryable: false,
-    meaning:
-      "The `Host` header names a host that is not in the cluster file. Remedy: Add it to `security.hosts`.",
+    cause: "The `Host` header names a host that is not in the cluster file.",
+    remedy: "Add it to `security.hosts`.",
   },
   invalid: {
     status: 422,
     title: "Validation failed",
     retryable: false,
-    meaning: "One or more fields are invalid. Remedy: Correct each `path` in `errors`.",
+    cause: "One or more fields are invalid.",
+    remedy: "Correct each `path` in `errors`.",
   },
   "exceeds-capacity": {
     status: 422,
     title: "Too many permits requested",
     retryable: false,
-    meaning: "The request exceeds the semaphore's `capacity`. Remedy: Request fewer.",
+    cause: "The request exceeds the semaphore's `capacity`.",
+    remedy: "Request fewer.",
   },
   locked: {
     status: 423,
     title: "Lock unavailable",
     retryable: false,
-    meaning:
-      "A try-lock failed; see `reason`, `blockedBy`, `delayedBy` and `availableInMs`. Remedy: Set `waitMs` to queue, with a new claim ID.",
+    cause: "A try-lock failed; see `reason`, `blockedBy`, `delayedBy` and `availableInMs`.",
+    remedy: "Set `waitMs` to queue, with a new claim ID.",
   },
   "wait-timeout": {
     status: 423,
     title: "Timed out waiting",
     retryable: false,
-    meaning: "`waitMs` elapsed and the claim ended. Remedy: Acquire again with a new ID.",
+    cause: "`waitMs` elapsed and the claim ended.",
+    remedy: "Acquire again with a new ID.",
   },
   "upgrade-required": {
     status: 426,
     title: "WebSocket required",
     retryable: false,
-    meaning:
-      "This endpoint accepts only WebSocket connections. Remedy: Use a WebSocket client, and make any proxy forward `Connection` and `Upgrade`.",
+    cause: "This endpoint accepts only WebSocket connections.",
+    remedy: "Use a WebSocket client, and make any proxy forward `Connection` and `Upgrade`.",
   },
   "tls-required": {
     status: 426,
     title: "TLS required",
     retryable: false,
-    meaning: "Plain HTTP was sent to a TLS port. Remedy: Use `https://` and trust the cluster's `ca.crt`.",
+    cause: "Plain HTTP was sent to a TLS port.",
+    remedy: "Use `https://` and trust the cluster's `ca.crt`.",
   },
   quota: {
     status: 429,
     title: "Quota exceeded",
     retryable: true,
     retryAfterMs: 1_000,
-    meaning:
-      "The setting named in `limit` has reached `max`. Remedy: Release claims or sessions, or raise the limit.",
+    cause: "The setting named in `limit` has reached `max`.",
+    remedy: "Release claims or sessions, or raise the limit.",
   },
   "headers-too-large": {
     status: 431,
     title: "Headers too large",
     retryable: false,
-    meaning: "The request line and headers exceed 8 KiB. Remedy: Send fewer.",
+    cause: "The request line and headers exceed 8 KiB.",
+    remedy: "Send fewer.",
   },
   internal: {
     status: 500,
     title: "Internal error",
     retryable: false,
-    meaning: "A server bug. The outcome is unknown. Remedy: Report it with the request ID.",
+    cause: "A server bug. The outcome is unknown.",
+    remedy: "Report it with the request ID.",
   },
   "no-leader": {
     status: 503,
     title: "No leader",
     retryable: true,
     retryAfterMs: 500,
-    meaning: "An election is in progress, or quorum is lost. Remedy: Retry. If it persists, check the nodes.",
+    cause: "An election is in progress, or quorum is lost.",
+    remedy: "Retry. If it persists, check the nodes.",
   },
   indeterminate: {
     status: 503,
     title: "Outcome unknown",
     retryable: true,
     retryAfterMs: 200,
-    meaning:
-      "Leadership was lost mid-request, or the client left too many responses unread. Remedy: Retry with the same IDs; the request is idempotent.",
+    cause: "Leadership was lost mid-request, or the client left too many responses unread.",
+    remedy: "Retry with the same IDs; the request is idempotent.",
   },
   overloaded: {
     status: 503,
     title: "Node overloaded",
     retryable: true,
     retryAfterMs: 1_000,
-    meaning:
-      "A queue, log, memory or connection limit was reached; see `reason`. Remedy: Back off and retry.",
+    cause: "A queue, log, memory or connection limit was reached; see `reason`.",
+    remedy: "Back off and retry.",
   },
   "shutting-down": {
     status: 503,
     title: "Node shutting down",
     retryable: true,
     retryAfterMs: 200,
-    meaning: "The node is stopping. Remedy: Retry on another node. Waiting claims keep their place.",
+    cause: "The node is stopping.",
+    remedy: "Retry on another node. Waiting claims keep their place.",
   },
 } as const satisfies Readonly<Record<string, ErrorEntry>>;
 

@@ -1,6 +1,6 @@
 /**
  * Validation of lock names, session IDs and claim IDs, and URL encoding of names. Clients run the same checks
- * before sending, because URL libraries rewrite the characters that are not allowed here. SEMANTICS §10.
+ * before sending, because URL libraries rewrite the characters that are not allowed here. Guarantees §10.
  * Pure.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Sequencers: strings that a holder sends to the protected resource, so that the resource can distinguish a
- * current holder from a stale one (Chubby §2.4; SEMANTICS §6). Opaque to clients, printable, and at most 1
+ * current holder from a stale one (Chubby §2.4; Guarantees §6). Opaque to clients, printable, and at most 1
  * KB.
  *
  *   hf1.<base64url of clusterId ␊ mode ␊ fence ␊ claimId ␊ name>.<CRC of the preceding part, 8 hex digits>

@@ -1,6 +1,6 @@
 /**
  * Guards a lock-protected resource by rejecting holders whose fencing token is lower than one already seen. A
- * process that was paused beyond its lease may act too late, and only the resource can stop it (SEMANTICS §6;
+ * process that was paused beyond its lease may act too late, and only the resource can stop it (Guarantees §6;
  * Chubby §2.4). The guard needs only the fencing token, and never contacts the cluster.
  */
 import { parseSequencer } from "../api/sequencer.ts";
@@ -117,7 +117,7 @@ export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
 }
 
 /**
- * Returns the marks after this use according to the two rules of SEMANTICS §6, or undefined if the use is
+ * Returns the marks after this use according to the two rules of Guarantees §6, or undefined if the use is
  * rejected.
  */
 export function marksAfter(

@@ -1,6 +1,6 @@
 /**
  * The fatal errors of a running node, each with a message for the operator and an exit code
- * (docs/FAILURES.md).
+ * (docs/operations/troubleshooting.md).
  */
 
 import { InvariantError } from "../base/assert.ts";

@@ -31,7 +31,9 @@ describe.skipIf(!canRun)("a cluster deployed from the manual", { timeout: 120_00
 
   /** Runs a block on a host, with the ID and address that the page tells the reader to set. */
   const runOn = (number: number, block: string): Promise<string> =>
-    host(number).run(block.replace("ID=n1", `ID=n${number}`).replace("HOST=10.0.0.1", `HOST=10.0.0.${number}`));
+    host(number).run(
+      block.replace("ID=n1", `ID=n${number}`).replace("HOST=10.0.0.1", `HOST=10.0.0.${number}`),
+    );
 
   /** Runs each block where its first line says. Returns what the admin machine printed. */
   async function follow(blocks: readonly string[], members: readonly number[]): Promise<string> {
@@ -68,16 +70,18 @@ describe.skipIf(!canRun)("a cluster deployed from the manual", { timeout: 120_00
     expect(printed).toContain("holding billing/close\n");
     expect(readdirSync(admin.home).filter((name) => name.endsWith(".backup"))).toHaveLength(1);
     for (const token of ["billing", "backup"])
-      await expect(admin.run(`holdfast run other --token-file ${token}.token -- true`)).rejects.toMatchObject({
-        code: 77,
-      });
+      await expect(admin.run(`holdfast run other --token-file ${token}.token -- true`)).rejects.toMatchObject(
+        {
+          code: 77,
+        },
+      );
   });
 
   it("runs each node as the service user, with only its own key, and logs JSON", async () => {
     for (const number of [1, 2, 3]) {
-      expect(await runOn(number, "stat -c %U /proc/$(cat node.pid); find /etc/holdfast ~ -name '*.key' | sort")).toBe(
-        `holdfast\n/etc/holdfast/tls/n${number}/node.key\n/etc/holdfast/tls/n${number}/sequencer.key\n`,
-      );
+      expect(
+        await runOn(number, "stat -c %U /proc/$(cat node.pid); find /etc/holdfast ~ -name '*.key' | sort"),
+      ).toBe(`holdfast\n/etc/holdfast/tls/n${number}/node.key\n/etc/holdfast/tls/n${number}/sequencer.key\n`);
       for (const line of (await runOn(number, "cat journal")).trim().split("\n"))
         expect(JSON.parse(line)).toMatchObject({ node: `n${number}`, message: expect.any(String) });
     }

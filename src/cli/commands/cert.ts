@@ -56,7 +56,7 @@ export async function cert({ options, output }: Invocation<CertOptions>): Promis
           ...(config.security.tls === undefined
             ? [
                 "For a new cluster, add to the cluster file:  security: { tls: tls }",
-                "For a running cluster, use  security: { tls: tls, plain: true, anonymous: admin }  until all nodes and clients use TLS (docs/SECURITY.md).",
+                "For a running cluster, use  security: { tls: tls, plain: true, anonymous: admin }  until all nodes and clients use TLS (docs/operations/security.md).",
               ]
             : []),
           "",

@@ -263,7 +263,7 @@ export const agentCommands: CommandTable = {
     details: [
       "Speaks the Model Context Protocol on stdin and stdout. Agents lock a file, directory or task before changing it, and can",
       "see who holds a lock. An agent's locks are released when its client exits. With --hook, each file is locked automatically",
-      "before it is edited. See docs/AGENTS.md for how to set up both.",
+      "before it is edited. See docs/guides/coding-agents.md for how to set up both.",
     ],
     options: {
       "--hook [pre-commit]": [

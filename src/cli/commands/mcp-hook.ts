@@ -47,7 +47,7 @@ export async function hook(invocation: HookInvocation): Promise<number> {
   if (invocation.options.hook === "pre-commit") return commit(invocation);
   const event = await readEvent();
   if (event === undefined)
-    throw usageError("expected an agent hook event on stdin: see docs/AGENTS.md for the setup");
+    throw usageError("expected an agent hook event on stdin: see docs/guides/coding-agents.md for the setup");
   switch (event.kind) {
     case "edit":
       return edit(invocation, event);

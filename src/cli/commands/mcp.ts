@@ -72,7 +72,7 @@ export async function mcp({ options, output }: Online<McpCommandOptions>): Promi
   if (process.stdin.isTTY)
     output.note(
       "terminal",
-      "this MCP server is meant to be started by an MCP client: see docs/AGENTS.md. Press Ctrl-C to exit.",
+      "this MCP server is meant to be started by an MCP client: see docs/guides/coding-agents.md. Press Ctrl-C to exit.",
     );
   output.note("ready", `locks for ${resolver.root} use the prefix ${resolver.prefix}/`);
   const ended = new Promise<void>((end) => {

@@ -1,6 +1,6 @@
 /**
  * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, starts and supervises the
- * command, and releases the claim when the last process of its group has exited. docs/RUN.md has the rules
+ * command, and releases the claim when the last process of its group has exited. docs/reference/run.md has the rules
  * and their rationale.
  */
 
@@ -227,7 +227,7 @@ class Run {
     session.remove(hold);
     if (cause?.kind === "lost") {
       // The process group has exited. Only now is it safe to acknowledge the end, which lets the next client
-      // acquire the lock. SEMANTICS §4.
+      // acquire the lock. Guarantees §4.
       if (cause.over.kind !== "lapsed" || !cause.isOwnLease) {
         if (session.isOwn) await session.verify(acknowledgeMsMax);
         await session.close();

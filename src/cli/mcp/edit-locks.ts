@@ -1,6 +1,6 @@
 /**
  * The locks that a coding agent acquires implicitly by editing. They belong to a named holder, because each
- * edit runs in a separate process and must find the locks of earlier edits. SEMANTICS §9.
+ * edit runs in a separate process and must find the locks of earlier edits. Guarantees §9.
  */
 
 import type { SessionView } from "../../api/types.ts";

@@ -1,6 +1,6 @@
 /**
  * Validates the options of `holdfast run` and turns them into a plan. Computes when to signal, when to kill,
- * and the exit code. Pure: no clock, processes or requests. docs/RUN.md describes the same rules.
+ * and the exit code. Pure: no clock, processes or requests. docs/reference/run.md describes the same rules.
  */
 import { utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -191,7 +191,7 @@ export function killAtMs(
     case "claim-ended":
     case "session-ended":
       // Hand-back ends at the deadline that the client had before it learned that the hold ended
-      // (SEMANTICS §4).
+      // (Guarantees §4).
       return Math.min(nowMs + graceMs, knownUntilMs);
     default:
       return unreachable(over);

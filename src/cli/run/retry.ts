@@ -48,7 +48,7 @@ function soonAfter(stopped: AbortSignal): AbortSignal {
 
 /**
  * Retries the request until a node returns a definite result, the session expires, or shortly after `stopped`
- * is aborted. SEMANTICS §3.
+ * is aborted. Guarantees §3.
  */
 export async function retryUntilDecided(
   session: ClientSession,

@@ -1,6 +1,6 @@
 /**
  * Selects a run's session: its own, or that of the enclosing run. Also determines the claim's lock-delay, and
- * builds the command's environment, through which a nested run finds the session. SEMANTICS §3 (`owner`).
+ * builds the command's environment, through which a nested run finds the session. Guarantees §3 (`owner`).
  */
 
 import { randomBytes } from "node:crypto";

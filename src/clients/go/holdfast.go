@@ -55,7 +55,7 @@ var (
 
 // Error is a refusal of the cluster.
 type Error struct {
-	Code   string // As in docs/API.md.
+	Code   string // As in docs/reference/errors.md.
 	Detail string
 	Holder string // The label of the client that has the lock, if it was not free.
 	cause  error

@@ -46,7 +46,7 @@ __all__ = ["Holdfast", "HoldfastError", "LockLost", "NotAcquired"]
 
 
 class HoldfastError(Exception):
-    """The cluster refused the request, or no node answered. `code` is a code of docs/API.md, or "unavailable" if no node answered."""
+    """The cluster refused the request, or no node answered. `code` is a code of docs/reference/errors.md, or "unavailable" if no node answered."""
 
     def __init__(self, code, text, problem=None):
         super().__init__(text)

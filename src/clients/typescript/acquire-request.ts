@@ -13,7 +13,7 @@ export interface AcquireRequest {
   readonly maxHoldMs: number | undefined;
   readonly minHoldMs?: number | undefined;
   readonly lockDelayMs: number | undefined;
-  /** The ID of a held claim of the same session (SEMANTICS §7). */
+  /** The ID of a held claim of the same session (Guarantees §7). */
   readonly beside?: string | undefined;
   readonly latest?: string | undefined;
   readonly latestNumber?: number | undefined;

@@ -1,7 +1,7 @@
 /**
  * Acquires a lock or permits: sends a claim under a live session and waits in the queue. If the session ends
  * during the wait, retries under a new session. If the caller gives up, the claim is released, so that a late
- * grant does not stay held. SEMANTICS §3.
+ * grant does not stay held. Guarantees §3.
  */
 import type { ClusterView, HeldClaimView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";

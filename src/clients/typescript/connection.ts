@@ -1,5 +1,5 @@
 /**
- * Sends a client's requests to the leader as frames on one WebSocket (`GET /v1/connect`, docs/API.md). To the
+ * Sends a client's requests to the leader as frames on one WebSocket (`GET /v1/connect`, docs/reference/http-api.md). To the
  * rest of the client this looks like HTTP, with the same requests, responses, redirects and failures. Falls
  * back to HTTP if no WebSocket can be opened, as behind some proxies or with an older node.
  */

@@ -1,6 +1,6 @@
 /**
  * Loads the CA certificate that a client uses to verify nodes (`ca.crt`), and the token that it sends to them
- * (docs/SECURITY.md). Both come from the library's options or from the environment, for applications and the
+ * (docs/operations/security.md). Both come from the library's options or from the environment, for applications and the
  * CLI alike. Files are reloaded when they change, because a process may outlive its certificates and tokens.
  */
 import { readFileSync, statSync } from "node:fs";

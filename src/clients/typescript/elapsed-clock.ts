@@ -1,6 +1,6 @@
 /**
  * The clock that measures leases. It samples the monotonic and wall clocks on every check and twice per
- * second (SEMANTICS §1 rule 9: samples at most a second apart). `elapsed.ts` computes the elapsed time from
+ * second (Guarantees §1 rule 9: samples at most a second apart). `elapsed.ts` computes the elapsed time from
  * the samples.
  */
 import { advanceElapsed, beginElapsed } from "./elapsed.ts";

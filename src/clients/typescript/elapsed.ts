@@ -1,7 +1,7 @@
 /**
  * Elapsed time as a lease holder must measure it. Each step adds the larger of the monotonic and wall clock
  * advances, and never less than 0, so a suspend or a wall clock change can only make a lease end earlier.
- * Pure; `elapsed-clock.ts` reads the clocks. SEMANTICS §1 rule 9.
+ * Pure; `elapsed-clock.ts` reads the clocks. Guarantees §1 rule 9.
  */
 
 /** A simultaneous reading of both clocks, in milliseconds. Each clock has its own epoch. */

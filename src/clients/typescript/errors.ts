@@ -8,7 +8,7 @@ import { parseProblem, problemOf, type RawResponse, viewOf } from "./responses.t
 
 /** Base class of the errors that the client reports for lock and cluster operations. */
 export abstract class HoldfastError extends Error {
-  /** A stable error code: one from docs/API.md, or one defined by the library. */
+  /** A stable error code: one from docs/reference/errors.md, or one defined by the library. */
   abstract readonly code: string;
   /** True if retrying the same call unchanged may succeed. */
   abstract readonly retryable: boolean;
@@ -170,7 +170,7 @@ export class RefusedError extends HoldfastError {
   override readonly name = "RefusedError";
   readonly code: string;
   readonly retryable: boolean;
-  /** The error response body. Some fields depend on the code (docs/API.md). */
+  /** The error response body. Some fields depend on the code (docs/reference/errors.md). */
   readonly problem: Readonly<Record<string, unknown>>;
 
   constructor(problem: Readonly<Record<string, unknown>>) {

@@ -2,7 +2,7 @@
 /**
  * A held lock or permits from the caller's point of view: the fencing token, the time for which the hold is
  * valid, and a signal for its loss. Validity is judged by the client's own clock, even right after the
- * process was suspended or blocked. The library never reacquires a lost hold automatically. SEMANTICS §1 rule
+ * process was suspended or blocked. The library never reacquires a lost hold automatically. Guarantees §1 rule
  * 9.
  */
 import type { HeldClaimView } from "../../api/types.ts";

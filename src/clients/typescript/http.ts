@@ -39,7 +39,7 @@ function securedBy(ca = ""): Promise<Protocol> {
 
 /**
  * Loads `node:https` lazily. TLS session resumption is disabled, because a resumed session gives weaker
- * authentication (docs/SECURITY.md).
+ * authentication (docs/operations/security.md).
  */
 async function loadSecured(ca: string): Promise<Protocol> {
   const https = await import("node:https");

@@ -1,7 +1,7 @@
 /**
  * Run-once jobs: `holdfast run --once` and `--newer`, and the library's `once`. A lock's note records that a
  * job has succeeded, so a job that fails or crashes is left for the next caller. From the check until the
- * record, the caller must be the only one working under its hold. SEMANTICS §4.
+ * record, the caller must be the only one working under its hold. Guarantees §4.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../api/types.ts";

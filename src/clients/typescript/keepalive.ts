@@ -1,4 +1,4 @@
-/** Sends keepalives, and converts their responses into inputs for `lease.ts`. SEMANTICS §2. */
+/** Sends keepalives, and converts their responses into inputs for `lease.ts`. Guarantees §2. */
 import type { KeepAliveView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
 import type { LeaseEnd, LeaseGrant } from "./lease.ts";

@@ -2,7 +2,7 @@
  * The client's view of a lease: how long it is valid, when to renew it, and which claims the cluster has
  * ended. Pure: it takes elapsed milliseconds (`elapsed.ts`) and returns data, and never reads a clock or
  * sends a request. The CLI and the library share this state machine, so that client-side lease validity is
- * implemented once. SEMANTICS §1 rule 9, §2.
+ * implemented once. Guarantees §1 rule 9, §2.
  */
 
 import type { EndedHold, RevokeView } from "../../api/types.ts";
@@ -53,7 +53,7 @@ interface ClaimEnd {
   readonly revision: number;
   /**
    * The lease's deadline before the first response that reported this end. Hand-back blocks other clients
-   * until then (SEMANTICS §4). That response renews the session, but does not extend this time.
+   * until then (Guarantees §4). That response renews the session, but does not extend this time.
    */
   readonly knownUntilMs: number;
   /** The operator's reason, if any. */

@@ -1,4 +1,4 @@
-/** The session of a named holder (SEMANTICS §9). All processes that use the same name share it. */
+/** The session of a named holder (Guarantees §9). All processes that use the same name share it. */
 import { createHash } from "node:crypto";
 import type { SessionView } from "../../api/types.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";

@@ -1,4 +1,4 @@
-/** Writes lock notes. SEMANTICS §4. */
+/** Writes lock notes. Guarantees §4. */
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
 import { isInvalidField, problemOf } from "./responses.ts";
 

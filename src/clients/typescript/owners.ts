@@ -1,7 +1,7 @@
 /**
  * Tracks owners within one client. The callback of `withLock` or `withPermits`, including everything that it
  * calls, is one owner; any other call is its own owner. An owner's requests run sequentially, so the client
- * can detect a request that would wait for a lock that the same owner holds. SEMANTICS §3 (`owner`).
+ * can detect a request that would wait for a lock that the same owner holds. Guarantees §3 (`owner`).
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { untilAborted } from "./abort.ts";

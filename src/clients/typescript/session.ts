@@ -266,7 +266,7 @@ export class ClientSession {
 
   /**
    * Returns the revision to send as `seen`. It excludes ended holds whose work is still running, so that
-   * hand-back blocks other clients until that work has stopped. SEMANTICS §4.
+   * hand-back blocks other clients until that work has stopped. Guarantees §4.
    */
   #acknowledged(): number | undefined {
     if (!this.isOwn) return undefined;
@@ -365,7 +365,7 @@ export class ClientSession {
   }
 
   /**
-   * Generates a claim ID. IDs of the form `<sessionRef>_<n>` stay safe to retry indefinitely (SEMANTICS §3).
+   * Generates a claim ID. IDs of the form `<sessionRef>_<n>` stay safe to retry indefinitely (Guarantees §3).
    * A borrowed session uses random IDs, because the numbers already in use are unknown. For `isScoped`, see
    * `isScopedClaim`.
    */

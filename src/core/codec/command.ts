@@ -1,7 +1,7 @@
 /**
  * Command encoding: a positional msgpack array `[format, kind, wallMs, …fields]`. The proposer encodes a
  * command once, and all members store those bytes. Every node, including the leader, applies the decoded
- * command (SEMANTICS rule 7). Any deviation from this shape is a DecodeError. Maps, extensions and shared
+ * command (Guarantees rule 7). Any deviation from this shape is a DecodeError. Maps, extensions and shared
  * structures are not used, because they would make the decoder stateful.
  */
 import {

@@ -1,7 +1,7 @@
 /**
  * Barriers: a hold that ends uncleanly leaves a lock-delay (Chubby §2.4), and in some cases also a hand-back.
  * Until both have elapsed, the hold's resources are not granted again, because the old holder may still act
- * on them (I8). The barrier of a shared hold blocks only exclusive claims. SEMANTICS §4, §5.
+ * on them (I8). The barrier of a shared hold blocks only exclusive claims. Guarantees §4, §5.
  */
 import { assert, present } from "../../base/assert.ts";
 import { extraResourcesLength } from "./memory-usage.ts";

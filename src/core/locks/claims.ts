@@ -1,6 +1,6 @@
 /**
  * Claim commands: acquire, release, shrink and cancel. A claim keeps one ID from queueing to release, and
- * every command is idempotent (SEMANTICS §3: no ghost grants).
+ * every command is idempotent (Guarantees §3: no ghost grants).
  */
 import { present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
@@ -62,7 +62,7 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
 /**
  * Returns an unacknowledged lost hold on any of the wanted resources. Another process of the same named
  * holder may have lost it, and the next one to request it must be notified and acknowledge the loss
- * (SEMANTICS §9).
+ * (Guarantees §9).
  */
 function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
   return unseenEnds.find(({ asked }) => asked.some(({ name }) => wanted.some((one) => one.name === name)));
@@ -316,7 +316,7 @@ export function ownLiveClaim(
   return claim;
 }
 
-/** Reduces a hold to `permits` permits and releases the rest. Idempotent (SEMANTICS §5). */
+/** Reduces a hold to `permits` permits and releases the rest. Idempotent (Guarantees §5). */
 export function shrink(state: LockState, command: ShrinkCommand, touched: Touched): Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
@@ -342,7 +342,7 @@ export function shrink(state: LockState, command: ShrinkCommand, touched: Touche
 
 /**
  * Denies an acquire and remembers the claim, so that a delayed duplicate cannot be granted later
- * (SEMANTICS §3).
+ * (Guarantees §3).
  */
 function deny(state: LockState, session: Session, command: AcquireCommand, denial: Denial): Outcome {
   recordEnded(state, session, command.claimId, { command, denial });

@@ -1,6 +1,6 @@
 /**
  * Commands of the lock machine. They are plain data built by the proposer, with all defaults, random IDs and
- * wall-clock times resolved, so that applying one is deterministic (SEMANTICS rules 7, 8).
+ * wall-clock times resolved, so that applying one is deterministic (Guarantees rules 7, 8).
  */
 import type { SettingName, Settings } from "./settings.ts";
 

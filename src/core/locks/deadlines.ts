@@ -1,6 +1,6 @@
 /**
  * A binary heap of deadline marks, ordered by time, kind and ID, so that deadlines fire in the same order on
- * every replica (SEMANTICS rule 4). A mark is only a hint: the deadline in the record may have moved since,
+ * every replica (Guarantees rule 4). A mark is only a hint: the deadline in the record may have moved since,
  * so renewing a session does not touch the heap. Marks are never part of the state hash. Invariant: every
  * deadline has a mark at or before it, so no deadline is due while the first mark is not.
  */

@@ -1,7 +1,7 @@
 /**
  * Deadlock detection. An owner releases nothing while it waits (`owners.ts`), so a wait is rejected if it
  * could never end even after every non-waiting owner released its holds. Only new waits are checked, and no
- * hold is ever revoked. SEMANTICS §3 (`owner`).
+ * hold is ever revoked. Guarantees §3 (`owner`).
  *
  * The search visits only waiting claims and the holders and queues of the resources they wait for. Their
  * owners' other holds may be packed on one member and not on another, so visiting those could make members

@@ -1,7 +1,7 @@
 /**
  * Ends sessions and claims, and remembers ended claims. Every end passes through this file exactly once. It
  * grants nothing: freed resources are collected in a set, and the caller grants them after everything that
- * ends in this step has ended. SEMANTICS §1 rules 4 and 6, §3 (no ghost grants), §4 (lock-delay, hand-back).
+ * ends in this step has ended. Guarantees §1 rules 4 and 6, §3 (no ghost grants), §4 (lock-delay, hand-back).
  */
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
@@ -98,7 +98,7 @@ export function endDueClaimsOf(state: LockState, session: Session, until: number
 /**
  * Expires a due session, unless failover grace extends it. Grace counts from the start of the term and is
  * limited by the session's budget, so an election does not expire the session and repeated elections do not
- * keep it alive forever (SEMANTICS rules 4 and 6). The expiry is dated at the deadline, however late this
+ * keep it alive forever (Guarantees rules 4 and 6). The expiry is dated at the deadline, however late this
  * runs. Claims that were due before the session end first, so that their hand-back covers only the old lease.
  */
 export function endSessionIfDue(state: LockState, session: Session, touched: Touched): void {
@@ -121,7 +121,7 @@ export function endSessionIfDue(state: LockState, session: Session, touched: Tou
 
 /**
  * Returns true for the session of a named holder, which is shared by every client that passes the same name
- * (SEMANTICS §9).
+ * (Guarantees §9).
  */
 export function isNamedHolderSession({ version }: LockState, sessionId: string): boolean {
   return version >= namesVersion && /^as\.([0-9a-f]{40}|[A-Za-z0-9+/]{43}=)$/.test(sessionId);

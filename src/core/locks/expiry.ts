@@ -1,6 +1,6 @@
 /**
  * Expires sessions, claims and barriers whose deadline has passed. All expiry is driven from here, so command
- * handlers need not check the time. SEMANTICS rule 4.
+ * handlers need not check the time. Guarantees rule 4.
  *
  *   entry ──▶ sweep            everything due, in order, within the entry's work budget
  *         ──▶ endDueBefore     anything still due that the command refers to

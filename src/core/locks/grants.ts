@@ -1,7 +1,7 @@
 /**
  * Grants waiting claims. The sweep may have stopped before processing all due deadlines, so scanning a queue
  * first ends its due claims: nothing is granted to an expired session, to a timed-out wait, or through a
- * barrier. SEMANTICS §1 rule 4, §3–5.
+ * barrier. Guarantees §1 rule 4, §3–5.
  */
 import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";

@@ -2,7 +2,7 @@
  * Redis keys, stored as locks. The leader evaluates Redis commands and scripts against the applied state and
  * logs only the result for each key, so the lock machine knows no Redis commands. All keys are holds of one
  * session that never ends. A key's value is its hold's metadata, and its lease is the hold's `maxHoldMs`
- * (docs/REDIS.md).
+ * (docs/reference/redis.md).
  */
 import { assert, present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";

@@ -1,7 +1,7 @@
 /**
  * Lock notes: a short string that only the exclusive holder can write. The note outlives the hold, and the
  * next holder receives it with its grant. A run-once job reserves the note first, so that recording its
- * success cannot be rejected. SEMANTICS §4.
+ * success cannot be rejected. Guarantees §4.
  */
 import { present } from "../../base/assert.ts";
 import { ownLiveClaim } from "./claims.ts";

@@ -8,7 +8,7 @@
  *             4 grants            of whatever the command freed
  *         ──▶ outcome, changed claims
  *
- * Pure and deterministic: the same entries produce byte-identical state on every replica (SEMANTICS rules 4,
+ * Pure and deterministic: the same entries produce byte-identical state on every replica (Guarantees rules 4,
  * 7, I12). It reads no clock, randomness or configuration, only the entry and the state.
  */
 import { assert, present, unreachable } from "../../base/assert.ts";
@@ -39,7 +39,7 @@ import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versi
 
 /**
  * The newest lock machine version. Any change to the effect of an entry must raise it, and must keep the old
- * behavior while `state.version` is lower (docs/decisions/0007-versions.md).
+ * behavior while `state.version` is lower (docs/internals/decisions/0007-versions.md).
  */
 export const newestVersion = 9;
 
@@ -173,7 +173,7 @@ function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, 
 /**
  * Returns true once this cluster's `found` command has been applied. A restored state already has its
  * backup's settings, but still needs that command to set the new cluster ID and raise the fencing token
- * counter (SEMANTICS §6).
+ * counter (Guarantees §6).
  */
 export function hasBootstrapped(
   { settings, clusterId }: Readonly<LockState>,
@@ -218,7 +218,7 @@ function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome
 
 /**
  * Returns the maximum interval between logged timestamps while any deadline depends on cluster time
- * (SEMANTICS rule 5).
+ * (Guarantees rule 5).
  */
 export function timeLogIntervalMs(state: LockState): number {
   let shortest = Infinity;

@@ -1,4 +1,4 @@
-/** Resolves a name with surrounding whitespace to its lock or semaphore (docs/API.md, Names). */
+/** Resolves a name with surrounding whitespace to its lock or semaphore (docs/reference/http-api.md, Names). */
 import { trimName } from "../../base/trim-name.ts";
 import type { Command } from "./commands.ts";
 import { isKey, type LockState, type ReadableState } from "./records.ts";

@@ -6,7 +6,7 @@
  *   queue of a lock = skipped waiters │ firstUnpassed …
  *
  * A lock never becomes unavailable to a waiter that it has skipped, because no later claim can acquire it
- * exclusively first. SEMANTICS §3, §7.
+ * exclusively first. Guarantees §3, §7.
  */
 import { freePermits } from "./barriers.ts";
 import {

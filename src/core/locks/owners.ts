@@ -3,12 +3,12 @@
  * for whatever the owner waits for.
  *
  * In most sessions, an owner is a thread. A thread that requests a lock it already holds would wait for
- * itself, and a blocked thread cannot make another request, so both are rejected immediately. SEMANTICS §3
+ * itself, and a blocked thread cannot make another request, so both are rejected immediately. Guarantees §3
  * (`owner`).
  *
  * A named holder is the single owner of everything its processes hold, and those processes can wait
  * concurrently. The exception is permits that a process acquired under its own `owner`, which belong to that
- * process. SEMANTICS §9.
+ * process. Guarantees §9.
  *
  * The owner index is derived from the claims and is never part of the state hash.
  */

@@ -50,7 +50,7 @@ export interface Session {
    * the current time.
    */
   expiresAt: number;
-  /** Remaining budget for failover grace. A keepalive refills it (SEMANTICS rule 6). */
+  /** Remaining budget for failover grace. A keepalive refills it (Guarantees rule 6). */
   graceLeftMs: number;
   /** Revision of the last open or keepalive response. Invariant: seen <= lastRenewal. */
   lastRenewal: number;

@@ -1,7 +1,7 @@
 /**
  * Locks and semaphores: their queues, their holders, and the rules that decide which claim is granted next.
  * Queues are FIFO: a new claim never overtakes the queue, and a shared claim overtakes only other shared
- * claims. SEMANTICS §3–5.
+ * claims. Guarantees §3–5.
  */
 import { present } from "../../base/assert.ts";
 import { barrierBlock, barrierMode, freePermits, noBarriers } from "./barriers.ts";

@@ -1,6 +1,6 @@
 /**
  * Revokes a single claim. An operator sets a deadline for the hold, and every renewal notifies the holder so
- * that it can stop in time. The session's other holds are unaffected. SEMANTICS §8.
+ * that it can stop in time. The session's other holds are unaffected. Guarantees §8.
  */
 import { acknowledgeEnd } from "./barriers.ts";
 import type { RevokeCommand } from "./commands.ts";

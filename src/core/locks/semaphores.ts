@@ -1,6 +1,6 @@
 /**
  * Operator commands to create, resize and delete semaphores. The capacity is replicated state, so clients
- * cannot disagree about it. Reducing it never revokes held permits. SEMANTICS §5.
+ * cannot disagree about it. Reducing it never revokes held permits. Guarantees §5.
  */
 import { present } from "../../base/assert.ts";
 import type { DeleteSemaphoreCommand, SetSemaphoreCommand } from "./commands.ts";

@@ -1,6 +1,6 @@
 /**
  * Session lifecycle: open, renew, close, kill, and prune ended sessions. All of it happens when an entry is
- * applied, so a deposed leader can neither renew nor expire a session (etcd #12528, #15247). SEMANTICS §1
+ * applied, so a deposed leader can neither renew nor expire a session (etcd #12528, #15247). Guarantees §1
  * rules 3–6, §2.
  */
 import { present } from "../../base/assert.ts";

@@ -1,7 +1,7 @@
 /**
  * The replicated settings: every number that the state machine reads. The first leader proposes them from its
  * cluster file. After that they are part of the state and change only through commands, so replicas with
- * different files still agree (SEMANTICS rule 8).
+ * different files still agree (Guarantees rule 8).
  */
 
 import { namesVersion } from "./versions.ts";
@@ -143,14 +143,13 @@ function defaultTokenLimit(max: number): number {
 
 /** Returns the TTL granted to a session that requests `requestedMs`. */
 export function grantedTtlMs({ electionTimeoutMaxMs, ttlMsMax }: Settings, requestedMs: number): number {
-  // With at least this TTL, a client that renews every third of the TTL survives any failover (SEMANTICS §2).
+  // With at least this TTL, a client that renews every third of the TTL survives any failover (Guarantees §2).
   const min = 4 * electionTimeoutMaxMs;
   return Math.min(Math.max(requestedMs, min), Math.max(ttlMsMax, min));
 }
 
 /**
- * Returns the safety margin by which a client stops before the cluster expires its session (SEMANTICS,
- * Belief).
+ * Returns the safety margin by which a client stops before the cluster expires its session (Guarantees, "Lease validity").
  */
 export function marginMs(ttlMs: number): number {
   return Math.max(Math.ceil(ttlMs / 10), 500);

@@ -1,6 +1,6 @@
 /**
  * The lock machine version that introduced each feature. The leader raises the version once all members
- * support the newer one (docs/decisions/0007-versions.md).
+ * support the newer one (docs/internals/decisions/0007-versions.md).
  */
 
 /** First version with `kill-gone-session`. */

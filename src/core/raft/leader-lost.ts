@@ -3,7 +3,7 @@
  * host has evidence that the leader's process ended: its connections closed and a reconnect was refused, a
  * new process responded with a different boot ID, or the old one announced its shutdown. Its followers then
  * campaign in turn, and voters that lost the same leader grant their votes. Safety depends only on the votes.
- * Deviates: not in the papers. docs/PAPERS.md explains why it cannot disrupt a leader that can reach a
+ * Deviates: not in the papers. docs/internals/raft-and-chubby.md explains why it cannot disrupt a leader that can reach a
  * quorum.
  */
 import { isVoter, votersWithout } from "./configuration.ts";

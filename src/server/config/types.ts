@@ -52,7 +52,7 @@ export interface ClusterConfig {
 export interface TimingConfig {
   readonly tickMs: number;
   readonly heartbeatMs: number;
-  /** The base timeout B in docs/PAPERS.md. Actual timeouts are drawn from [B, 2B). */
+  /** The base timeout B in docs/internals/raft-and-chubby.md. Actual timeouts are drawn from [B, 2B). */
   readonly electionTimeoutMs: number;
 }
 

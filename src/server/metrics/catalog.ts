@@ -1,6 +1,6 @@
 /**
  * The name, type, labels and help of every metric. Only metrics in this table are exported. A test compares
- * the names with `docs/METRICS.md`.
+ * the names with `docs/reference/metrics.md`.
  */
 
 export interface MetricEntry {
@@ -28,7 +28,7 @@ const histogram = (help: string, buckets: readonly number[], ...labels: string[]
   return { kind: "histogram", help, labels, buckets };
 };
 
-/** All metrics, keyed by unprefixed name, in the order of `docs/METRICS.md`. */
+/** All metrics, keyed by unprefixed name, in the order of `docs/reference/metrics.md`. */
 export const metricCatalog = {
   build_info: gauge("always 1, labeled with the Holdfast and Node.js versions", "version", "node"),
   start_time_seconds: gauge("process start time, in Unix seconds"),
@@ -168,7 +168,7 @@ export const metricCatalog = {
     "route",
   ),
   http_problems_total: counter(
-    "error responses, by the error code in docs/API.md; includes errors inside batch responses",
+    "error responses, by the error code in docs/reference/errors.md; includes errors inside batch responses",
     "code",
   ),
 } satisfies Readonly<Record<string, MetricEntry>>;

@@ -1,6 +1,6 @@
 /**
  * Tracks which clients are listening for which claims, and decides what to propose when the last one
- * disconnects (SEMANTICS §3, connection loss). This state is not replicated: the leader keeps it in memory
+ * disconnects (Guarantees §3, connection loss). This state is not replicated: the leader keeps it in memory
  * and discards it when it steps down.
  */
 import { SlotMap } from "../../base/slot-map.ts";
@@ -247,7 +247,7 @@ function requestKey(sessionId: string, claimId: string): string {
 
 /**
  * Tracks grants that were never reported to a client and are being cancelled. Until the cancel is applied, no
- * response may report such a grant, or a client would rely on a hold that is about to end. SEMANTICS §3
+ * response may report such a grant, or a client would rely on a hold that is about to end. Guarantees §3
  * (connection loss).
  */
 export class UndeliveredGrants {

@@ -1,5 +1,5 @@
 /**
- * The leader's cluster clock, which timestamps log entries (SEMANTICS rule 2). It advances only while this
+ * The leader's cluster clock, which timestamps log entries (Guarantees rule 2). It advances only while this
  * node is the leader and a quorum responds, and only in capped steps. Pauses, partitions and leaderless
  * periods therefore never count, and cluster time never runs faster than real time. Wall clocks are never
  * used.

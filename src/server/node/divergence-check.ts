@@ -1,5 +1,5 @@
 /**
- * Checks that all members get the same results from the same entries (SEMANTICS rule 7, I12). Each member
+ * Checks that all members get the same results from the same entries (Guarantees rule 7, I12). Each member
  * hashes the effects of every span of entries and sends the hash to its peers. A member that disagrees with a
  * quorum has faulty memory or a faulty build, and must stop before it serves incorrect data. This file only
  * detects divergence; the driver stops the process.

@@ -71,7 +71,7 @@ export class ProposalQueue {
   }
 
   /**
-   * Queues a keepalive. It is proposed on the next tick, or earlier together with any other entry (SEMANTICS
+   * Queues a keepalive. It is proposed on the next tick, or earlier together with any other entry (Guarantees
    * rule 3). If many sessions are renewing, it waits a few more ticks so that they can share entries.
    */
   addKeepAlive(item: KeepAliveItem, waiter: (result: RenewalResult) => void): void {

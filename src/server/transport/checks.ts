@@ -2,7 +2,7 @@
  * The ordered checks that decide whether to accept the sender of a HELLO. They are pure: the caller passes in
  * any remembered state. They reject a node whose data directory belongs to another cluster, is new although
  * the cluster knows an earlier one, or is missing steps that it had announced. Any such node could vote twice
- * in one term. docs/decisions/0005-membership.md; Raft §3.8 (what must survive a restart).
+ * in one term. docs/internals/decisions/0005-membership.md; Raft §3.8 (what must survive a restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
 import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";

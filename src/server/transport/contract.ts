@@ -7,7 +7,7 @@
  *    is bounded; when it is full, new messages are dropped and Raft retries.
  * 2. Messages are delivered only from cluster members that passed the handshake, tagged with the ID that they
  *    proved there, and in the order in which they were sent on one connection.
- * 3. `leaderLost(member)` is called only on the evidence in docs/PAPERS.md "leader-lost hint": every
+ * 3. `leaderLost(member)` is called only on the evidence in docs/internals/raft-and-chubby.md "leader-lost hint": every
  *    established connection to that member closed and a later connect was refused; or a handshake with the
  *    same member showed a different boot ID; or the member sent a goodbye. A reset, a close or a timeout
  *    alone is not evidence.

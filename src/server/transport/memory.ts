@@ -2,7 +2,7 @@
  * Remembers the boot IDs and steps of all members that this node has seen since it started. They reveal a
  * data directory that is missing steps it had announced, and a process that has replaced another. They are
  * kept only in memory, so an outdated copy of a directory goes undetected once all nodes that saw the higher
- * step have restarted (docs/FAILURES.md).
+ * step have restarted (docs/operations/troubleshooting.md).
  */
 
 interface BootHistory {

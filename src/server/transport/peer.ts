@@ -2,7 +2,7 @@
  * Manages one peer: redials it, tracks its connections, and watches for evidence that its process has exited.
  * The peer is identified by its member ID, or only by name until this node belongs to a cluster. It counts as
  * exited only if every established connection has closed and a later connect was refused at the address where
- * it last replied (docs/PAPERS.md "leader-lost hint"). A reset, a close or a timeout is not evidence, because
+ * it last replied (docs/internals/raft-and-chubby.md "leader-lost hint"). A reset, a close or a timeout is not evidence, because
  * a live process that has run out of file descriptors causes all three.
  */
 import { isIP, type Socket } from "node:net";

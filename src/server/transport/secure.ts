@@ -1,5 +1,5 @@
 /**
- * Mutual TLS for peer connections (docs/SECURITY.md). Both sides prove their member identity by certificate
+ * Mutual TLS for peer connections (docs/operations/security.md). Both sides prove their member identity by certificate
  * before any frame is accepted. Uses only TLS 1.3, and none of Node's session, SNI or ALPN callbacks, because
  * Node's known TLS vulnerabilities were in those callbacks.
  */

@@ -1,7 +1,7 @@
 /**
  * Whole-state invariants of the lock machine. Checked when a snapshot is loaded, and after every entry in
  * tests and the simulator. Cheap invariants are asserted where they could be violated (`grants.ts`). The
- * numbers refer to docs/SEMANTICS.md.
+ * numbers refer to docs/concepts/guarantees.md.
  */
 import { assert } from "../../../base/assert.ts";
 import { barrierEnd } from "../barriers.ts";
@@ -353,7 +353,7 @@ function checkOwners({ claims, owners, isOneHolder, ref }: Session): void {
   }
   for (const { waits, holds } of owners.values()) {
     entries -= waits.size + holds.size;
-    assert(isOneHolder || waits.size <= 1, "an owner must have at most one waiting claim (SEMANTICS §3)", {
+    assert(isOneHolder || waits.size <= 1, "an owner must have at most one waiting claim (Guarantees §3)", {
       session: ref,
     });
   }

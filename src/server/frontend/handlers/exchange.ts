@@ -256,7 +256,7 @@ export class Exchange {
   /**
    * Calls `render` with the applied state. The read is confirmed by a quorum, unless the client accepts stale
    * state and `isEnough` finds the requested data in it. A stale view is never used for a negative result:
-   * the read goes to the leader instead (SEMANTICS rule 1).
+   * the read goes to the leader instead (Guarantees rule 1).
    */
   read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;

@@ -29,7 +29,7 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
         `Restart ${names}, or restore the network connection to ${node}. The cluster then recovers automatically.`,
         ...partitionAdvice(unreachable),
         "While the cluster has no quorum, holders keep their locks but cannot renew them. Each client stops relying on its locks when its lease expires by its own clock, and holdfast run stops its command and exits with 90.",
-        "If quorum is permanently lost, see docs/FAILURES.md for recovery steps.",
+        "If quorum is permanently lost, see docs/operations/backup-and-recovery.md for recovery steps.",
       ],
     };
   if (isJoint && unreachable.length > 0) return jointHealth(node, leader, names);

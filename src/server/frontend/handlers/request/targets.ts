@@ -47,7 +47,10 @@ export function validateTarget(target: string, charactersMax: number): Problem |
 export function unmatched(match: Exclude<RouteMatch, { kind: "route" }>, method: string): Problem {
   switch (match.kind) {
     case "none":
-      return { code: "not-found", detail: `No route matches ${method} at this path. See docs/API.md.` };
+      return {
+        code: "not-found",
+        detail: `No route matches ${method} at this path. See docs/reference/http-api.md.`,
+      };
     case "unknown-verb":
       return {
         code: "not-found",

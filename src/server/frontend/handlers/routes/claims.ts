@@ -1,7 +1,7 @@
 /**
  * Claim routes: acquire, get (with long polling), release and shrink. A waiting claim is tied to the request
  * that created it: if the client disconnects before the response, the claim is cancelled, unless the client
- * asked to keep it (SEMANTICS §3).
+ * asked to keep it (Guarantees §3).
  *
  *    acquire ─▶ propose ─▶ held 200 · rejected 423 · waiting ─▶ watch ─▶ 200 · 423 · 410
  *                                                                └ pollMs elapsed ─▶ confirmed read ─▶ 202 + Location

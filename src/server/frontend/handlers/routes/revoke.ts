@@ -1,4 +1,4 @@
-/** Lets an operator revoke one hold or cancel one waiting claim (SEMANTICS §8). */
+/** Lets an operator revoke one hold or cancel one waiting claim (Guarantees §8). */
 import type { Caller } from "../../../../api/access.ts";
 import type { RevokeBody } from "../../../../api/schemas.ts";
 import { revokeVersion } from "../../../../core/locks/versions.ts";
