@@ -1,17 +1,19 @@
 /** Converts an API error response into a command failure: a human-readable message and an exit code. */
 
+import type { FieldError } from "../api/types.ts";
+import { formatDuration } from "../base/duration.ts";
 import type { ApiResponse } from "../clients/typescript/attempt.ts";
 import type { RefusedError } from "../clients/typescript/errors.ts";
 import { olderLeader } from "../clients/typescript/notes.ts";
 import {
   fieldErrorsOf,
-  type Problem,
+  type ProblemBody,
   parseProblem,
   problemOf,
   viewOf,
 } from "../clients/typescript/responses.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
-import { atLeastText, blockersText } from "./messages.ts";
+import { formatAtLeast, formatBlockers } from "./messages.ts";
 
 /** Maps a request field to its name on the command line. */
 export type FieldName = (path: string) => string;
@@ -21,11 +23,13 @@ export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): C
   const { status, text } = response;
   const body = parseProblem(response.body);
   const unknown = unknownField(body);
-  if (unknown !== undefined) return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
+  if (unknown !== undefined)
+    return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
   const code = typeof body.code === "string" ? body.code : `http-${status}`;
   const fields = invalidFields(body, nameOf);
-  const first = status === 423 ? [formatNotAcquired(body)] : fields.length > 0 ? fields : [detailOf(response)];
-  const detail = [[...first, ...blockersText(body)].join("\n  "), remedyOf(body, code) ?? ""]
+  const first =
+    status === 423 ? [formatNotAcquired(body)] : fields.length > 0 ? fields : [detailOf(response)];
+  const detail = [[...first, ...formatBlockers(body)].join("\n  "), remedyOf(body, code) ?? ""]
     .join("\n")
     .trimEnd();
   return new CliError({ exitCode: exitCodeFor(status, code), code, detail, body: text });
@@ -36,12 +40,14 @@ const flags = /^--(ttl|lock-delay|max-hold|wait|permits|capacity|label|reason|to
 
 function flagOf(path: string): string {
   const field = path.replace(/^\//, "");
+  if (field === "minHoldMs") return "--at-least";
+  if (field === "inMs") return "--in";
   const flag = `--${field.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
   return flags.test(flag) ? flag : field;
 }
 
 /** Returns advice in CLI terms. The server's own message is written for users of the HTTP API. */
-function remedyOf(body: Problem, code: string): string | undefined {
+function remedyOf(body: ProblemBody, code: string): string | undefined {
   switch (code) {
     case "unauthenticated":
       return "Pass a token with --token-file or HOLDFAST_TOKEN_FILE. `holdfast whoami` shows its permissions.";
@@ -50,7 +56,7 @@ function remedyOf(body: Problem, code: string): string | undefined {
     case "not-holder":
       return "Pass the session that created the claim with --session or HOLDFAST_SESSION. To end another client's session, run `holdfast session kill REF --reason TEXT`.";
     case "not-found":
-      return missingRemedy(String(body.detail));
+      return missingRemedy(body);
     case "session-expired":
       return "Open a new session with `holdfast session create`, or omit --session and unset HOLDFAST_SESSION.";
     case "exceeds-capacity":
@@ -78,27 +84,28 @@ function shellSafeName(name: unknown): string {
   return typeof name === "string" && /^[\w./:@%+,-]+$/.test(name) ? name : "NAME";
 }
 
-/** The API uses `not-found` for every kind of missing object, so only the message identifies the kind. */
-function missingRemedy(detail: string): string | undefined {
-  if (detail.startsWith("No semaphore")) {
-    return "Pass `--capacity N` with --permits, or create it with `holdfast semaphore set NAME --capacity N`.";
-  }
-  if (!detail.startsWith("No session")) return undefined;
+function missingRemedy({ missing, name }: ProblemBody): string | undefined {
+  if (missing === "semaphore")
+    return `Pass \`--capacity N\` with --permits, or create it with \`holdfast semaphore set ${shellSafeName(name)} --capacity N\`.`;
+  if (missing !== "session") return undefined;
   return "List live sessions with `holdfast session ls`, or open one with `holdfast session create`.";
 }
 
 /** Replaces the server's message, which mentions `waitMs`, a field that CLI users never see. */
-function formatNotAcquired(body: Problem): string {
+function formatNotAcquired(body: ProblemBody): string {
   const { code, reason } = body;
   const inTime = code === "wait-timeout" ? " in time" : "";
   // After a successful run, the API reports the remainder of its `--at-least` as a lock-delay.
-  const omitsReason = typeof reason !== "string" || (reason === "lock-delay" && atLeastText(body) !== undefined);
+  const omitsReason =
+    typeof reason !== "string" || (reason === "lock-delay" && formatAtLeast(body) !== undefined);
   return `not acquired${inTime}${omitsReason ? "" : ` (${reason})`}`;
 }
 
 /** Returns the server's error message, without advice. */
 export function detailOf(response: ApiResponse): string {
-  const { detail } = problemOf(response);
+  const { detail, missing, name } = problemOf(response);
+  // The server's message advises a PUT.
+  if (missing === "semaphore") return `Semaphore "${name}" does not exist.`;
   return typeof detail === "string" ? detail : `the node responded with status ${response.status}`;
 }
 
@@ -114,32 +121,46 @@ function exitCodeFor(status: number, code: string): number {
  * Returns the field that the server rejected as unknown, if any. Commands send only fields that their own
  * release supports, so such a server is older.
  */
-function unknownField(body: Problem): string | undefined {
-  return fieldErrorsOf(body).find(({ message }) => message === "is not a field of this request")?.path;
+function unknownField(body: ProblemBody): string | undefined {
+  // Nodes before 0.3.0 do not set `unknown`.
+  const isUnknown = ({ unknown, message }: FieldError): boolean =>
+    unknown ?? message === "is not a field of this request";
+  return fieldErrorsOf(body).find(isUnknown)?.path;
 }
 
-function invalidFields(body: Problem, nameOf: FieldName): readonly string[] {
-  return fieldErrorsOf(body).flatMap(({ path: field = "", message }) => {
+function invalidFields(body: ProblemBody, nameOf: FieldName): readonly string[] {
+  return fieldErrorsOf(body).flatMap(({ path: field = "", message, max }) => {
     if (typeof message !== "string") return [];
-    const unit = /Ms(Max)?$/.test(field) && /\d$/.test(message) ? " ms" : "";
-    return [`${nameOf(field)} ${message}${unit}`];
+    const isDuration = /Ms(Max)?$/.test(field);
+    if (isDuration && typeof max === "number")
+      return [`${nameOf(field)} must be at most ${formatLimit(max)}`];
+    return [`${nameOf(field)} ${message}${isDuration && /\d$/.test(message) ? " ms" : ""}`];
   });
 }
 
+const dayMs = 86_400_000;
+
+function formatLimit(ms: number): string {
+  return ms > 0 && ms % dayMs === 0 ? `${ms / dayMs}d` : formatDuration(ms);
+}
+
 /** An API response with a typed body. */
-export interface Answer<View> extends Omit<ApiResponse, "body"> {
+export interface TypedResponse<View> extends Omit<ApiResponse, "body"> {
   readonly body: View;
 }
 
 /** Returns the response if its status is 2xx. Throws CliError otherwise. */
-export function mustSucceed<View extends object>(response: ApiResponse, nameOf?: FieldName): Answer<View> {
+export function mustSucceed<View extends object>(
+  response: ApiResponse,
+  nameOf?: FieldName,
+): TypedResponse<View> {
   const body = viewOf<View>(response);
   if (body === undefined) throw apiFailure(response, nameOf);
   return { status: response.status, text: response.text, body };
 }
 
 /** Converts a rejection reported by the client library into a CliError. */
-export function refusedFailure({ problem }: RefusedError): CliError {
+export function rejectionFailure({ problem }: RefusedError): CliError {
   return apiFailure({
     status: Number(parseProblem(problem).status),
     text: JSON.stringify(problem),

@@ -1,6 +1,6 @@
 /**
  * Loads the CA certificate that a client uses to verify nodes (`ca.crt`), and the token that it sends to them
- * (docs/SECURITY.md). Both come from the library's options or from the environment, for applications and the
+ * (docs/operations/security.md). Both come from the library's options or from the environment, for applications and the
  * CLI alike. Files are reloaded when they change, because a process may outlive its certificates and tokens.
  */
 import { readFileSync, statSync } from "node:fs";
@@ -53,7 +53,7 @@ function loadCa(given: string, source: string): string {
  * Returns the CA from the library option `given` or from HOLDFAST_CA. Returns undefined if neither is set, in
  * which case Node.js's default CAs apply.
  */
-export function authorityFor(given: string | undefined): string | undefined {
+export function caFor(given: string | undefined): string | undefined {
   if (given !== undefined) return loadCa(given, "the `ca` option");
   const file = process.env["HOLDFAST_CA"] ?? "";
   return file === "" ? undefined : loadCa(file, "HOLDFAST_CA");

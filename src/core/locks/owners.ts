@@ -3,12 +3,12 @@
  * for whatever the owner waits for.
  *
  * In most sessions, an owner is a thread. A thread that requests a lock it already holds would wait for
- * itself, and a blocked thread cannot make another request, so both are rejected immediately. SEMANTICS §3
+ * itself, and a blocked thread cannot make another request, so both are rejected immediately. Guarantees §3
  * (`owner`).
  *
  * A named holder is the single owner of everything its processes hold, and those processes can wait
  * concurrently. The exception is permits that a process acquired under its own `owner`, which belong to that
- * process. SEMANTICS §9.
+ * process. Guarantees §9.
  *
  * The owner index is derived from the claims and is never part of the state hash.
  */
@@ -52,7 +52,11 @@ export function isWaitOf(waiting: Claim, { session, terms, asked }: Claim): bool
  * Returns why the owner may not request these resources now, if there is a conflict. An owner may have
  * several claims on one semaphore.
  */
-export function ownerConflict(state: LockState, session: Session, command: AcquireCommand): Denial | undefined {
+export function ownerConflict(
+  state: LockState,
+  session: Session,
+  command: AcquireCommand,
+): Denial | undefined {
   const { owner: name, resources } = command;
   if (name === undefined) return undefined;
   // Look up the locks first: a lookup unpacks the lock's hold, which only then appears in the owner index.
@@ -72,7 +76,7 @@ export function ownerConflict(state: LockState, session: Session, command: Acqui
 }
 
 /** Adds a claim that has started waiting or holding to the owner index. */
-export function noteOwner(claim: Claim): void {
+export function indexOwner(claim: Claim): void {
   const { session, state, terms, asked } = claim;
   if (state === "held") {
     const key = keyOf(session, terms.owner, asked);
@@ -89,7 +93,7 @@ export function noteOwner(claim: Claim): void {
 }
 
 /** Removes a claim from the owner index. Call while the claim is still waiting or held. */
-export function noteOwnerEnd(claim: Claim): void {
+export function unindexOwner(claim: Claim): void {
   const { session, terms, asked, state } = claim;
   if (state === "waiting") for (const key of keysOfWait(claim)) remove(session, key, "waits", claim);
   const key = keyOf(session, terms.owner, asked);
@@ -122,7 +126,7 @@ export function waitOf({ owners, isOneHolder }: Session, owner: string | undefin
  * Denies a request for resources that the named holder already holds. The denial refers to the hold that
  * covers the whole request, or else to one that covers part of it.
  */
-export function heldByName(
+export function namedHolderConflict(
   state: LockState,
   session: Session,
   { resources: asked }: AcquireCommand,

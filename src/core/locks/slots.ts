@@ -1,6 +1,6 @@
 /**
  * Slots: a claim can request a number for each of its semaphore permits. It gets the lowest numbers not used
- * by another hold or barrier, so they are always below the capacity. SEMANTICS §5.
+ * by another hold or barrier, so they are always below the capacity. Guarantees §5.
  */
 import { FreeSlots } from "./free-slots.ts";
 import type { ClaimedPermits, ClaimedResource, Semaphore } from "./records.ts";
@@ -15,7 +15,7 @@ export function slotsOf(semaphore: Semaphore): readonly number[] {
 }
 
 /** Assigns slots to the permits of a new hold, if it requested them. */
-export function numberPermits(claimed: ClaimedResource): void {
+export function assignSlots(claimed: ClaimedResource): void {
   if (claimed.mode !== "permits" || claimed.slots === undefined) return;
   const { resource, kept } = claimed;
   resource.freeSlots ??= new FreeSlots(slotsOf(resource));

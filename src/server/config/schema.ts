@@ -2,7 +2,7 @@
  * The table of all cluster file keys except `members`. The parser, the environment variable names and the
  * docs are derived from it.
  */
-import { roles } from "../../api/access.ts";
+import { rankedRoles } from "../../api/access.ts";
 import { type SettingName, settingBounds, settingNames } from "../../core/locks/settings.ts";
 import { defaultNode, defaultTiming } from "./types.ts";
 
@@ -74,12 +74,12 @@ export const fields: readonly Field[] = [
   ...group(
     "timing",
     {
-      tickMs: [5, 1000, "Tick interval. The heartbeat interval and the election timeout must be multiples of it."],
-      heartbeatMs: [
+      tickMs: [
         5,
         1000,
-        "Interval between leader heartbeats. Doubled while the cluster is idle.",
+        "Tick interval. The heartbeat interval and the election timeout must be multiples of it.",
       ],
+      heartbeatMs: [5, 1000, "Interval between leader heartbeats. Doubled while the cluster is idle."],
       // The peer handshake timeout in `server.ts` must stay above this maximum.
       electionTimeoutMs: [
         15,
@@ -132,7 +132,7 @@ export const fields: readonly Field[] = [
   },
   {
     path: "security.anonymous",
-    type: { kind: "word", words: roles },
+    type: { kind: "word", words: rankedRoles },
     doc: "Role of callers without a token. Defaults to none if `tls` is set, otherwise admin.",
   },
   {

@@ -2,7 +2,7 @@
  * Remembers the boot IDs and steps of all members that this node has seen since it started. They reveal a
  * data directory that is missing steps it had announced, and a process that has replaced another. They are
  * kept only in memory, so an outdated copy of a directory goes undetected once all nodes that saw the higher
- * step have restarted (docs/FAILURES.md).
+ * step have restarted (docs/operations/troubleshooting.md).
  */
 
 interface BootHistory {
@@ -31,7 +31,7 @@ export class MemberMemory {
    * its previous process has exited. Steps with the same boot ID are never checked against each other,
    * because its HELLOs may arrive in any order.
    */
-  meet(member: string, bootId: string, step: number): boolean {
+  record(member: string, bootId: string, step: number): boolean {
     const history = this.#members.get(member) ?? { boots: new Map(), forgottenStep: 0 };
     this.#members.set(member, history);
     dropOldest(this.#members, membersMax);

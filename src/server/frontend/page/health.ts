@@ -2,14 +2,14 @@
 import type { ClusterView, MemberView } from "../../../api/types.ts";
 import { listed } from "./format.ts";
 
-export interface Health {
+export interface ClusterHealth {
   /** `bad`: no locks can be granted. `weak`: degraded, but locks are being granted or will be shortly. */
   readonly level: "good" | "weak" | "bad";
   readonly title: string;
   readonly advice: readonly string[];
 }
 
-export function healthOf({ node, leader, members, configuration }: ClusterView): Health {
+export function healthOf({ node, leader, members, configuration }: ClusterView): ClusterHealth {
   const { quorum, phase } = configuration;
   const isJoint = phase === "joint";
   const all = members.filter(({ role }) => role !== "learner");
@@ -29,7 +29,7 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
         `Restart ${names}, or restore the network connection to ${node}. The cluster then recovers automatically.`,
         ...partitionAdvice(unreachable),
         "While the cluster has no quorum, holders keep their locks but cannot renew them. Each client stops relying on its locks when its lease expires by its own clock, and holdfast run stops its command and exits with 90.",
-        "If quorum is permanently lost, see docs/FAILURES.md for recovery steps.",
+        "If quorum is permanently lost, see docs/operations/backup-and-recovery.md for recovery steps.",
       ],
     };
   if (isJoint && unreachable.length > 0) return jointHealth(node, leader, names);
@@ -42,7 +42,8 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
         `If this persists, check /readyz on ${node} and the members' logs.`,
       ],
     };
-  if (unreachable.length === 0) return { level: "good", title: healthyTitle(voters.length, leader), advice: [] };
+  if (unreachable.length === 0)
+    return { level: "good", title: healthyTitle(voters.length, leader), advice: [] };
   const spare = reachable - quorum;
   const areLeaving = unreachable.every(({ leaving }) => leaving === true);
   const remedy = areLeaving
@@ -67,7 +68,7 @@ function lacksQuorum(voters: readonly MemberView[], quorum: number): boolean {
  * Reports health during joint consensus. The view does not list the old configuration's members, so whether
  * they have a quorum is unknown.
  */
-function jointHealth(node: string, leader: string | undefined, names: string): Health {
+function jointHealth(node: string, leader: string | undefined, names: string): ClusterHealth {
   const leaderStatus = leader === undefined ? "No leader is known" : `Last known leader: ${leader}`;
   return {
     level: "weak",

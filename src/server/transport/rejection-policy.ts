@@ -1,0 +1,54 @@
+/**
+ * Decides whether a rejection is fatal for this node. A foreign node at one member's address must not stop a
+ * member of a running cluster. A rejection that may be the other side's mistake is therefore fatal only if
+ * this node knows no leader and a majority of the other members gives the same reason. A node that belongs to
+ * no cluster yet loses nothing by stopping.
+ */
+import type { HandshakeRejectionCode } from "./contract.ts";
+
+export interface ReceivedRejection {
+  readonly from: string;
+  readonly code: HandshakeRejectionCode;
+  /** True if this node belongs to a cluster. */
+  readonly isMember: boolean;
+  /** The names of the other members. Rejections from any other node never count toward the majority. */
+  readonly others: readonly string[];
+  readonly knowsLeader: boolean;
+}
+
+/**
+ * Reasons that can be resolved without a restart: another node may be using the address of a member that has
+ * been offline for a long time, and certificates can be replaced.
+ */
+const transientCodes: ReadonlySet<HandshakeRejectionCode> = new Set<HandshakeRejectionCode>([
+  "other-incarnation",
+  "certificate",
+  "tls-required",
+]);
+
+const mayBeTheirMistake: ReadonlySet<HandshakeRejectionCode> = new Set<HandshakeRejectionCode>([
+  "protocol",
+  "wrong-name",
+  "wrong-target",
+  "wrong-cluster",
+  "outgrown",
+]);
+
+export class RejectionPolicy {
+  /** The latest rejection from each member. */
+  readonly #lastRejections = new Map<string, HandshakeRejectionCode>();
+
+  /** Returns `final` to exit with the rejection's exit code, or `warn` to log it and keep dialing. */
+  classify({ from, code, isMember, others, knowsLeader }: ReceivedRejection): "final" | "warn" {
+    if (transientCodes.has(code)) return "warn";
+    if (!isMember || !mayBeTheirMistake.has(code)) return "final";
+    if (others.includes(from)) this.#lastRejections.set(from, code);
+    const same = others.filter((other) => this.#lastRejections.get(other) === code).length;
+    return !knowsLeader && same * 2 > others.length ? "final" : "warn";
+  }
+
+  /** Forgets the previous rejection from `from`, which has now accepted this node. */
+  clear(from: string): void {
+    this.#lastRejections.delete(from);
+  }
+}
