@@ -1,94 +1,16 @@
-/**
- * Checks that docs/API.md matches the tables in src/api. The page's tables are rendered here; `UPDATE=1`
- * writes them into the page.
- */
-import { readFileSync, writeFileSync } from "node:fs";
+/** Checks that the examples in docs/reference/http-api.md match the routes in src/api. */
+
+import { readFileSync } from "node:fs";
 import { Ajv } from "ajv";
 import { describe, expect, it } from "vitest";
-import { errorCodes, errorEntry, reservedErrorCodes } from "../../src/api/errors.ts";
+import { errorCodes } from "../../src/api/errors.ts";
 import { matchRoute, routeIds, routeOf } from "../../src/api/routes.ts";
-import type { Schema } from "../../src/api/schema.ts";
-import {
-  batchOperations,
-  changesQuery,
-  claimBody,
-  lockListQuery,
-  openSessionBody,
-} from "../../src/api/schemas.ts";
+import { batchOperations } from "../../src/api/schemas.ts";
+import { readManual } from "../support/manual.ts";
 
-const page = new URL("../../docs/API.md", import.meta.url);
-let doc = readFileSync(page, "utf8");
+const doc = readManual("reference/http-");
 
-/** Asserts that the table under `heading` has these rows. With `UPDATE=1`, writes them to the page first. */
-function expectTable(heading: string, rows: string): void {
-  const old = tableUnder(heading);
-  if (process.env["UPDATE"] === "1" && old !== rows) {
-    const [before = "", after = ""] = doc.split(`\n## ${heading}\n`);
-    doc = `${before}\n## ${heading}\n${after.replace(old, () => rows)}`;
-    writeFileSync(page, doc);
-  }
-  expect(tableUnder(heading)).toBe(rows);
-}
-
-/** Returns the rows of the table under `heading`, without its header. */
-function tableUnder(heading: string): string {
-  const section = doc.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
-  const rows = section.split("\n").filter((line) => line.startsWith("|"));
-  return rows.slice(2).join("\n");
-}
-
-function endpointRows(): string {
-  return routeIds
-    .map((id) => {
-      const { method, path, verb, summary } = routeOf(id);
-      return `| \`${method} ${path}${verb === undefined ? "" : `:${verb}`}\` | ${summary} |`;
-    })
-    .join("\n");
-}
-
-function errorRows(): string {
-  return errorCodes
-    .map((code) => {
-      const { status, retryable, meaning } = errorEntry(code);
-      return `| ${status} | \`${code}\` | ${retryable ? "yes" : "no"} | ${meaning} |`;
-    })
-    .join("\n");
-}
-
-function fieldRows({ properties = {} }: Schema): string {
-  return Object.entries(properties)
-    .map(([name, schema]) => `| \`${name}\` | ${typeOf(schema)} | ${schema.description ?? ""} |`)
-    .join("\n");
-}
-
-function typeOf({ type = "object", enum: values }: Schema): string {
-  return values === undefined ? type : values.map((value) => `\`"${value}"\``).join(" or ");
-}
-
-describe("docs/API.md", () => {
-  it("lists exactly the endpoints in the route table", () => {
-    expectTable("Endpoints", endpointRows());
-  });
-
-  it("lists exactly the errors in the error catalog", () => {
-    expectTable("Errors", errorRows());
-  });
-
-  it("lists the reserved error codes", () => {
-    const sentence = /Reserved for later versions: ([^.]*)\./.exec(doc)?.[1] ?? "";
-
-    expect([...sentence.matchAll(/`([a-z-]+)`/g)].map((match) => match[1])).toEqual([...reservedErrorCodes]);
-  });
-
-  it.each([
-    ["Open a session: fields", openSessionBody],
-    ["Acquire: fields", claimBody],
-    ["List locks: query", lockListQuery],
-    ["Changes", changesQuery],
-  ])("the table \"%s\" matches the schema", (heading, schema) => {
-    expectTable(heading, fieldRows(schema));
-  });
-
+describe("docs/reference/http-api.md", () => {
   it("uses only existing routes and error codes in its examples", () => {
     const requests = [...doc.matchAll(/\b(GET|POST|PUT|DELETE) (\/[^\s`?]*)/g)];
     const codes = [...doc.matchAll(/"code":"([a-z-]+)"/g)].map((match) => match[1]);
@@ -101,7 +23,7 @@ describe("docs/API.md", () => {
     for (const code of codes) expect(errorCodes).toContain(code);
   });
 
-  it.each(["docs/API.md", "README.md"])("%s does not use curl's --json option", (name) => {
+  it.each(["docs/reference/http-api.md", "README.md"])("%s does not use curl's --json option", (name) => {
     const text = readFileSync(new URL(`../../${name}`, import.meta.url), "utf8");
 
     // `--json` requires curl 7.82, which many machines do not have.

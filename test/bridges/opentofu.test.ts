@@ -22,7 +22,7 @@ const states = (): string => join(cluster.directory, "states");
 
 beforeAll(async () => {
   const edit = (yaml: string): string => yaml.replace("lockDelayMs: 5000", "lockDelayMs: 500");
-  cluster = await Cluster.create({ isHere: true, size: 1, edit });
+  cluster = await Cluster.create({ inProcess: true, size: 1, edit });
   const inDirectory = (name: string): string => join(cluster.directory, name);
   await run(["cert", "--config", cluster.configPath]);
   const yaml = readFileSync(cluster.configPath, "utf8");
@@ -34,7 +34,16 @@ beforeAll(async () => {
     HOLDFAST_TOKEN_FILE: inDirectory("tls/admin.token"),
   };
   // With `--timeout`, the command waits until the nodes are listening.
-  const args = ["token", "set", "tofu", "acquire:tofu/", "--to", inDirectory("tofu.token"), "--timeout", "1m"];
+  const args = [
+    "token",
+    "set",
+    "tofu",
+    "acquire:tofu/",
+    "--to",
+    inDirectory("tofu.token"),
+    "--timeout",
+    "1m",
+  ];
   const created = await run(args, { environment: access });
   expect(created).toMatchObject({ code: 0 });
   mkdirSync(states());
@@ -83,7 +92,8 @@ function send(
 
 const lock = (path: string, ID: string): Promise<BridgeResponse> =>
   send("LOCK", path, JSON.stringify({ ID, Who: `${ID}@web3` }));
-const unlock = (path: string, ID: string): Promise<BridgeResponse> => send("UNLOCK", path, JSON.stringify({ ID }));
+const unlock = (path: string, ID: string): Promise<BridgeResponse> =>
+  send("UNLOCK", path, JSON.stringify({ ID }));
 const write = (path: string, ID: string, state: string): Promise<BridgeResponse> =>
   send("POST", `${path}?ID=${ID}`, state);
 

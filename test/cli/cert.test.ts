@@ -35,21 +35,24 @@ it.each([
   ["tls", 0o777],
   ["tls", 0o775],
   ["tls/n1", 0o757],
-])("cert rejects directory %s with mode %o and writes nothing until the mode is fixed", async (name, mode) => {
-  const args = ["cert", "--config", writeClusterFile(directory.path, 8100)];
-  const folder = join(directory.path, name);
-  mkdirSync(folder, { recursive: true });
-  chmodSync(folder, mode);
+])(
+  "cert rejects directory %s with mode %o and writes nothing until the mode is fixed",
+  async (name, mode) => {
+    const args = ["cert", "--config", writeClusterFile(directory.path, 8100)];
+    const folder = join(directory.path, name);
+    mkdirSync(folder, { recursive: true });
+    chmodSync(folder, mode);
 
-  const rejected = await run(args);
-  const written = readdirSync(folder);
-  chmodSync(folder, mode & ~0o022);
-  const done = await run(args);
+    const rejected = await run(args);
+    const written = readdirSync(folder);
+    chmodSync(folder, mode & ~0o022);
+    const done = await run(args);
 
-  expect(rejected).toMatchObject({ code: 78, stderr: expect.stringContaining(`chmod go-w ${folder}`) });
-  expect(written).toEqual([]);
-  expect(done.code).toBe(0);
-});
+    expect(rejected).toMatchObject({ code: 78, stderr: expect.stringContaining(`chmod go-w ${folder}`) });
+    expect(written).toEqual([]);
+    expect(done.code).toBe(0);
+  },
+);
 
 it("cert creates directories and files writable only by their owner, regardless of the umask", async () => {
   const umask = process.umask(0);

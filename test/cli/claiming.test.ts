@@ -20,7 +20,8 @@ it("a waiting command renews its long poll before a proxy would close the idle c
   const requestSpy = vi.spyOn(client, "request");
   const wanted = { lock: "deploy", mode: "exclusive" } as const;
   const waiting = claim({ client, session, wanted, signal, waiting: () => undefined, ...rest });
-  const polls = () => requestSpy.mock.calls.map(([request]) => request).filter(({ method }) => method === "GET");
+  const polls = () =>
+    requestSpy.mock.calls.map(([request]) => request).filter(({ method }) => method === "GET");
   await until(() => polls().length === 2);
 
   await holder.release();

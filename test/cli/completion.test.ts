@@ -40,16 +40,19 @@ describe.each(shells)("the %s completion script", (shell) => {
 });
 
 /** Only bash is required; the other shells are tested if they are installed. */
-test.each(shells.filter((shell) => shell === "bash" || isInstalled(shell)))("%s accepts the syntax of its completion script", (shell) => {
-  // Use a file, because fish does not read a script from a pipe.
-  const temporary = temporaryDirectory();
-  const file = join(temporary.path, "completion");
-  writeFileSync(file, completionScript(shell, program));
-  const { status, stderr } = spawnSync(shell, ["-n", file], { encoding: "utf8" });
-  temporary.remove();
+test.each(shells.filter((shell) => shell === "bash" || isInstalled(shell)))(
+  "%s accepts the syntax of its completion script",
+  (shell) => {
+    // Use a file, because fish does not read a script from a pipe.
+    const temporary = temporaryDirectory();
+    const file = join(temporary.path, "completion");
+    writeFileSync(file, completionScript(shell, program));
+    const { status, stderr } = spawnSync(shell, ["-n", file], { encoding: "utf8" });
+    temporary.remove();
 
-  expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
-});
+    expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+  },
+);
 
 describe("bash completion", () => {
   const script = completionScript("bash", program);

@@ -1,5 +1,5 @@
 /**
- * Tests the files in docs/containers: the embedded cluster files are valid and match their manifests, and the
+ * Tests the files in docs/deploy/containers: the embedded cluster files are valid and match their manifests, and the
  * image's command starts a node.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,10 +9,17 @@ import { parse, parseAllDocuments } from "yaml";
 import { parseClusterFile } from "../../src/server/config/cluster-file.ts";
 import { lateFileName } from "../../src/server/storage/rejoin.ts";
 import { freeBase } from "../support/ports.ts";
-import { endAll, type RunningProcess, run, startFile, temporaryDirectory, writeClusterFile } from "./process.ts";
+import {
+  endAll,
+  type RunningProcess,
+  run,
+  startFile,
+  temporaryDirectory,
+  writeClusterFile,
+} from "./process.ts";
 
 const readExample = (name: string): string =>
-  readFileSync(new URL(`../../docs/containers/${name}`, import.meta.url), "utf8");
+  readFileSync(new URL(`../../docs/deploy/containers/${name}`, import.meta.url), "utf8");
 
 const temporary = temporaryDirectory();
 afterAll(async () => {
@@ -41,8 +48,23 @@ test("each service in compose.yaml is a cluster member addressed by its service 
     ]);
 });
 
+const manifestObject = (kind: string) =>
+  parseAllDocuments(readExample("kubernetes.yaml"))
+    .map((each) => each.toJS())
+    .find((object) => object.kind === kind);
+
+test("kubernetes.yaml requires TLS, and never schedules two members on one machine", () => {
+  const { metadata, spec } = manifestObject("StatefulSet").spec.template;
+  const { security } = clusterOf(manifestObject("ConfigMap").data["cluster.yaml"]).config;
+
+  expect(security).toMatchObject({ tls: "/etc/holdfast-tls", plain: false });
+  expect(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution).toEqual([
+    { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels: metadata.labels } },
+  ]);
+});
+
 test("each pod in kubernetes.yaml is a cluster member addressed by its DNS name in the service", () => {
-  const [config, service, , set] = parseAllDocuments(readExample("kubernetes.yaml")).map((each) => each.toJS());
+  const [config, service, set] = ["ConfigMap", "Service", "StatefulSet"].map(manifestObject);
   const { members } = clusterOf(config.data["cluster.yaml"]).config;
   const pods = Array.from({ length: set.spec.replicas }, (_, i) => `${set.metadata.name}-${i}`);
 
@@ -52,11 +74,10 @@ test("each pod in kubernetes.yaml is a cluster member addressed by its DNS name 
     expect([peer.host, http.host]).toEqual(Array(2).fill(`${id}.${service.metadata.name}`));
 });
 
-test("the unsecured example clusters are reachable only from localhost, members and labeled clients", () => {
+test("the example clusters are reachable only from localhost, members and labeled clients", () => {
   const compose = parse(readExample("compose.yaml"), { merge: true });
-  const documents = parseAllDocuments(readExample("kubernetes.yaml")).map((each) => each.toJS());
-  const policy = documents.find(({ kind }) => kind === "NetworkPolicy");
-  const { template } = documents.find(({ kind }) => kind === "StatefulSet").spec;
+  const policy = manifestObject("NetworkPolicy");
+  const { template } = manifestObject("StatefulSet").spec;
   const [container] = template.spec.containers;
   const from = (labels: object): object => ({ from: [{ podSelector: { matchLabels: labels } }] });
 

@@ -7,10 +7,10 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { nextCommands } from "../../src/cli/commands/dev.ts";
 import { freeBase } from "../support/ports.ts";
 import {
+  type CliResult,
   commandLine,
   endAll,
   isAlive,
-  type CliResult,
   type RunningProcess,
   run,
   start,
@@ -104,7 +104,7 @@ describe("`holdfast dev` with one node", () => {
 
   /** Runs an `acquire` that is expected to fail. It leaves nothing behind, so it needs no child process. */
   function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
-    return run(["acquire", ...args], { ...options, isHere: true });
+    return run(["acquire", ...args], { ...options, inProcess: true });
   }
 
   afterAll(async () => {
@@ -329,10 +329,10 @@ describe("`holdfast dev` with one node", () => {
     await hold("kept", 3_600_000);
     const port = String(await freeBase());
 
-    const running = await run(["dev", "--data", dataPath, "--port", port, "--fresh"], { isHere: true });
+    const running = await run(["dev", "--data", dataPath, "--port", port, "--fresh"], { inProcess: true });
     shared?.child.kill("SIGINT");
     await shared?.ended;
-    const more = await run(["dev", "--data", dataPath, "--nodes", "3", "--port", port], { isHere: true });
+    const more = await run(["dev", "--data", dataPath, "--nodes", "3", "--port", port], { inProcess: true });
 
     expect(running).toMatchObject({
       code: 73,
@@ -431,53 +431,56 @@ describe("`holdfast dev` with three nodes", () => {
 const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
-test.skipIf(!hasScript)("`holdfast dev` reports quorum loss once, and the new leader when quorum is restored", async () => {
-  const line = `exec ${commandLine(["dev", "--data", data, "--port", String(base)])}`;
-  const dev = startFile("script", ["-qefc", line, "/dev/null"], { environment: { NO_COLOR: "1" } });
-  const type = (key: string) => dev.child.stdin?.write(key);
-  await dev.waitForOutput("stdout", /k kills the leader/);
+test.skipIf(!hasScript)(
+  "`holdfast dev` reports quorum loss once, and the new leader when quorum is restored",
+  async () => {
+    const line = `exec ${commandLine(["dev", "--data", data, "--port", String(base)])}`;
+    const dev = startFile("script", ["-qefc", line, "/dev/null"], { environment: { NO_COLOR: "1" } });
+    const type = (key: string) => dev.child.stdin?.write(key);
+    await dev.waitForOutput("stdout", /k kills the leader/);
 
-  type("k");
-  await dev.waitForOutput("stdout", /n\d leads/);
-  type("k");
-  await dev.waitForOutput("stdout", /no majority runs: no lock can be taken or kept; r starts again what is down/);
-  type("k");
-  await dev.waitForOutput("stdout", /nobody leads at this moment/);
-  type("r");
-  await dev.waitForOutput("stdout", /starting [^]*n\d leads/);
-  type("q");
+    type("k");
+    await dev.waitForOutput("stdout", /n\d leads/);
+    type("k");
+    await dev.waitForOutput(
+      "stdout",
+      /no majority runs: no lock can be taken or kept; r starts again what is down/,
+    );
+    type("k");
+    await dev.waitForOutput("stdout", /nobody leads at this moment/);
+    type("r");
+    await dev.waitForOutput("stdout", /starting [^]*n\d leads/);
+    type("q");
 
-  expect((await dev.ended).code).toBe(0);
-  expect(dev.stdout().match(/no majority/g)).toHaveLength(1);
-});
+    expect((await dev.ended).code).toBe(0);
+    expect(dev.stdout().match(/no majority/g)).toHaveLength(1);
+  },
+);
 
 describe("`holdfast dev` rejects", () => {
-  test.each([0, 2, 10, 12])(
-    "a port that is in use (base port + %d) and suggests --port",
-    async (offset) => {
-      const portOwner = createServer();
-      await new Promise<void>((resolve) => portOwner.listen(base + offset, "127.0.0.1", resolve));
+  test.each([0, 2, 10, 12])("a port that is in use (base port + %d) and suggests --port", async (offset) => {
+    const portOwner = createServer();
+    await new Promise<void>((resolve) => portOwner.listen(base + offset, "127.0.0.1", resolve));
 
-      const result = await run(["dev", "--data", data, "--port", String(base)], { isHere: true });
-      portOwner.close();
+    const result = await run(["dev", "--data", data, "--port", String(base)], { inProcess: true });
+    portOwner.close();
 
-      expect(result).toMatchObject({ code: 71, stdout: "" });
-      expect(result.stderr).toMatch(
-        new RegExp(
-          `port ${base + offset} is in use by another process\nChoose others with --port: .holdfast dev --port \\d+`,
-        ),
-      );
-      expect(existsSync(data)).toBe(false);
-    },
-  );
+    expect(result).toMatchObject({ code: 71, stdout: "" });
+    expect(result.stderr).toMatch(
+      new RegExp(
+        `port ${base + offset} is in use by another process\nChoose others with --port: .holdfast dev --port \\d+`,
+      ),
+    );
+    expect(existsSync(data)).toBe(false);
+  });
 
   test("a directory that it did not create, even with --fresh", async () => {
     mkdirSync(join(data, "n1"), { recursive: true });
     writeFileSync(join(data, "cluster.yaml"), "clusterName: mine\n");
 
     const [plain, fresh] = await Promise.all([
-      run(["dev", "--data", data, "--port", String(base)], { isHere: true }),
-      run(["dev", "--data", data, "--port", String(base), "--fresh"], { isHere: true }),
+      run(["dev", "--data", data, "--port", String(base)], { inProcess: true }),
+      run(["dev", "--data", data, "--port", String(base), "--fresh"], { inProcess: true }),
     ]);
 
     for (const result of [plain, fresh]) {

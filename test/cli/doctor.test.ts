@@ -36,13 +36,13 @@ import { openDataDirectory } from "../../src/server/storage/data-directory.ts";
 import { readIdentity, writeIdentity } from "../../src/server/storage/identity.ts";
 import { openSnapshotFiles } from "../../src/server/storage/snapshot-files.ts";
 import { startInProcessNode } from "../e2e/in-process-node.ts";
-import { boundaryOf, expected, bootstrapAt, hardState, mustWrite } from "../server/storage/log-builder.ts";
+import { bootstrapAt, boundaryOf, expected, hardState, mustWrite } from "../server/storage/log-builder.ts";
 import { freeBase } from "../support/ports.ts";
 import { shareOf } from "../support/scale.ts";
 import {
+  type CliResult,
   commandLine,
   endAll,
-  type CliResult,
   run,
   start,
   startFile,
@@ -312,7 +312,8 @@ describe("doctor", () => {
       unfinished: [],
     });
     const { store, anchor } = report;
-    if (store?.readable !== true || anchor?.readable !== true) throw new Error("the store and the anchor must be readable");
+    if (store?.readable !== true || anchor?.readable !== true)
+      throw new Error("the store and the anchor must be readable");
     expect(anchor.step).toBe(store.step);
     expect(store.first?.index).toBe(store.boundary.index + 1);
     expect(store.last?.index).toBe(store.boundary.index + store.entries);

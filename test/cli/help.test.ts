@@ -98,9 +98,7 @@ describe("command help", () => {
     expect(help).toContain("-o, --output <format>");
     expect(help).toContain("HOLDFAST_OUTPUT");
     expect(help).toMatch(/Examples:\n {2}# \S/);
-    expect(help).toContain(
-      `$ ${args === "holdfast" ? "holdfast " : args.split(" ").slice(0, 2).join(" ")}`,
-    );
+    expect(help).toContain(`$ ${args === "holdfast" ? "holdfast " : args.split(" ").slice(0, 2).join(" ")}`);
     for (const option of command.options) expect(option.description, option.flags).not.toBe("");
     for (const argument of command.registeredArguments)
       expect(argument.description, argument.name()).not.toBe("");
@@ -109,7 +107,9 @@ describe("command help", () => {
   test("lists --endpoint and --timeout with their defaults for every command that contacts a cluster", () => {
     const local =
       /^holdfast (dev|init|server|cert|doctor|recover|log dump|completion|config .*|cluster restore)$/;
-    const remoteCommands = tree.filter(([args, command]) => command.commands.length === 0 && !local.test(args));
+    const remoteCommands = tree.filter(
+      ([args, command]) => command.commands.length === 0 && !local.test(args),
+    );
 
     for (const [args, command] of remoteCommands) {
       const help = helpOf(command).replace(/\s+/g, " ");
@@ -137,7 +137,7 @@ test.each([
   ["cluster create", "init"],
   ["cluster rm", "cluster remove"],
 ])("`%s`, a name used by other tools, suggests `%s`", async (args, suggestion) => {
-  const { code, stderr } = await run(args.split(" "), { isHere: true });
+  const { code, stderr } = await run(args.split(" "), { inProcess: true });
 
   expect(code).toBe(64);
   expect(stderr).toContain(`\n(Did you mean ${suggestion}?)\n`);
@@ -227,7 +227,7 @@ describe("usage errors", () => {
     [["session"], /Usage: holdfast session/],
   ])("%j exits with 64 and an explanation, as text and as JSON", async (args, text) => {
     // These fail before starting anything, so they can run in-process.
-    const here = { isHere: true };
+    const here = { inProcess: true };
     const [plain, json] = await Promise.all([run(args, here), run(["-o", "json", ...args], here)]);
 
     expect(plain).toMatchObject({ code: 64, stdout: "" });
@@ -274,7 +274,10 @@ test("an empty environment variable is treated as unset", async () => {
 
   const result = await run(["release", "3f9a_1"], { environment: empty });
 
-  expect(result).toMatchObject({ code: 64, stderr: expect.stringMatching(/^holdfast: the session is missing/) });
+  expect(result).toMatchObject({
+    code: 64,
+    stderr: expect.stringMatching(/^holdfast: the session is missing/),
+  });
 });
 
 test("the launcher reports a missing build", () => {
@@ -305,7 +308,9 @@ test.each([
   const versions = `{ value: { ...process.versions, node: "${node}" } }`;
   writeFileSync(preload, `Object.defineProperty(process, "versions", ${versions});`);
 
-  const result = spawnSync(process.execPath, ["--require", preload, command, "--version"], { encoding: "utf8" });
+  const result = spawnSync(process.execPath, ["--require", preload, command, "--version"], {
+    encoding: "utf8",
+  });
   temporary.remove();
 
   const rejection = `holdfast: Node 20.19 or newer is needed, and this is ${node} (${process.execPath})\n`;

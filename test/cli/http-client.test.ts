@@ -10,7 +10,7 @@ import { type NoResponse } from "../../src/clients/typescript/request-failures.t
 import { createRequests } from "../../src/clients/typescript/requests.ts";
 import { authority, issued } from "../support/certificates.ts";
 import { run, until } from "./process.ts";
-import { createStub, unreachableOrigin, type Stub, type StubResponse } from "./stub.ts";
+import { createStub, type Stub, type StubResponse, unreachableOrigin } from "./stub.ts";
 
 const stubs: Stub[] = [];
 
@@ -50,7 +50,11 @@ describe("the CLI's HTTP client", () => {
 
     const response = await createHttpClient({ endpoints: [origin], timeoutMs: 5000 }).request(post);
 
-    expect(response).toEqual({ status: 409, text: '{ "code":  "claim-lost" }', body: { code: "claim-lost" } });
+    expect(response).toEqual({
+      status: 409,
+      text: '{ "code":  "claim-lost" }',
+      body: { code: "claim-lost" },
+    });
   });
 
   test("follows a 307 with the same method, path, body and session, then keeps using the leader", async () => {
@@ -101,7 +105,9 @@ describe("the CLI's HTTP client", () => {
       count === 1 ? { status: 307, headers: { location: `${dead}/` } } : success,
     );
 
-    const response = await createHttpClient({ endpoints: [follower.origin], timeoutMs: 20_000 }).request(post);
+    const response = await createHttpClient({ endpoints: [follower.origin], timeoutMs: 20_000 }).request(
+      post,
+    );
 
     expect(response.status).toBe(200);
     expect(follower.requests).toHaveLength(2);
@@ -344,7 +350,7 @@ describe("API errors in the CLI", () => {
     ["semaphore", "db", "`holdfast semaphore show db` shows it."],
     ["lock", "billing/close", "`holdfast show billing/close` shows it."],
     ["semaphore", "a; b", "`holdfast semaphore show NAME` shows it."],
-  ])("a kind-mismatch on the %s \"%s\" suggests the matching show command", (is, name, remedy) => {
+  ])('a kind-mismatch on the %s "%s" suggests the matching show command', (is, name, remedy) => {
     const body = { code: "kind-mismatch", detail: "Words.", name, is };
 
     expect(apiFailure({ status: 409, text: "", body }).failure.detail).toBe(`Words.\n${remedy}`);
@@ -410,7 +416,9 @@ test.each(["released", "session-closed"])(
     );
 
     expect(rejection).toBe(`not acquired\n  ${message}`);
-    expect(formatWaiting("backup", { position: 1, ...body })).toBe(`waiting for backup at place 1, ${message}`);
+    expect(formatWaiting("backup", { position: 1, ...body })).toBe(
+      `waiting for backup at place 1, ${message}`,
+    );
     expect(show?.stdout).toMatch(/^backup is closed for 57s more/);
     expect(show?.stdout).not.toContain("closed after");
     expect(tried).toMatchObject({ code: 75, stdout: `backup is ${message}, 1 waiting\n` });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import type { ClusterView, MembersChange, MemberView } from "../../src/api/types.ts";
 import { endAll, run, temporaryDirectory } from "./process.ts";
-import { createStub, unreachableOrigin, type Stub, type StubResponse } from "./stub.ts";
+import { createStub, type Stub, type StubResponse, unreachableOrigin } from "./stub.ts";
 
 const stubs: Stub[] = [];
 afterEach(async () => {
@@ -57,7 +57,8 @@ async function stubCluster(
 ): Promise<Stub> {
   const [pendingViews, pendingResponses] = [[...views], [...responses]];
   const stub = await createStub(({ method }) => {
-    if (method !== "GET") return (pendingResponses.length > 1 ? pendingResponses.shift() : pendingResponses[0]) as StubResponse;
+    if (method !== "GET")
+      return (pendingResponses.length > 1 ? pendingResponses.shift() : pendingResponses[0]) as StubResponse;
     return { status: 200, body: pendingViews.length > 1 ? pendingViews.shift() : pendingViews[0] };
   });
   stubs.push(stub);
@@ -147,7 +148,11 @@ describe("a membership change", () => {
     expect(code).toBe(0);
     expect(stdout).toContain("now:  3 members (n1, n2, n3), of which 2 must run: 1 may be down");
     expect(stdout).toContain("then: 4 members");
-    expect(JSON.parse(stub.requests.at(-1)?.body ?? "")).toEqual({ id: "n4", dryRun: true, configuration: 4 });
+    expect(JSON.parse(stub.requests.at(-1)?.body ?? "")).toEqual({
+      id: "n4",
+      dryRun: true,
+      configuration: 4,
+    });
   });
 
   test("with --no-wait exits as soon as the change has started", async () => {
@@ -191,11 +196,22 @@ describe("a membership change", () => {
       const two = "2 members (n1, n2), of which 2 must run: none may be down\n";
       const [n1, n2] = [member("n1"), member("n2")];
 
-      expect(await runAfterLostResponse({ now: [...three, n4] }, "add", "n4")).toEqual([0, `started: ${four}`]);
-      expect(await runAfterLostResponse({ now: [...three, member("n4")] }, "add", "n4")).toEqual([0, `done: ${four}`]);
-      expect(await runAfterLostResponse({ now: [n1, n2, leaving] }, "remove", "n3")).toEqual([0, `started: ${two}`]);
+      expect(await runAfterLostResponse({ now: [...three, n4] }, "add", "n4")).toEqual([
+        0,
+        `started: ${four}`,
+      ]);
+      expect(await runAfterLostResponse({ now: [...three, member("n4")] }, "add", "n4")).toEqual([
+        0,
+        `done: ${four}`,
+      ]);
+      expect(await runAfterLostResponse({ now: [n1, n2, leaving] }, "remove", "n3")).toEqual([
+        0,
+        `started: ${two}`,
+      ]);
       expect(await runAfterLostResponse({ now: [n1, n2] }, "remove", "n3")).toEqual([0, `done: ${two}`]);
-      expect((await runAfterLostResponse({ now: [n1, n2, leaving, n4] }, "replace", "n3", "--by", "n4"))[0]).toBe(0);
+      expect(
+        (await runAfterLostResponse({ now: [n1, n2, leaving, n4] }, "replace", "n3", "--by", "n4"))[0],
+      ).toBe(0);
     });
 
     test("fails if the current members differ, or if a match cannot be verified", async () => {
@@ -214,7 +230,9 @@ describe("a membership change", () => {
         const [code, text] = await runAfterLostResponse(scenario, ...args);
         expect([code, text.includes("have changed")], args.join(" ")).toEqual([1, true]);
       }
-      expect((await runAfterLostResponse({ before: withJoining, now: replaced }, "replace", "n3"))[0]).toBe(0);
+      expect((await runAfterLostResponse({ before: withJoining, now: replaced }, "replace", "n3"))[0]).toBe(
+        0,
+      );
     });
   });
 
@@ -253,11 +271,30 @@ describe("a membership change", () => {
     const requestChange = (...args: string[]) => cli(stub, ...args, "--no-wait");
 
     const reachable = await requestChange("add", "stub", "--peer", stubAddress, "--http", stubAddress);
-    const absent = await requestChange("replace", "n3", "--by", "stub", "--peer", unreachable, "--http", stubAddress);
-    const unchecked = await requestChange("add", "n4", "--peer", unreachable, "--http", unreachable, "--unchecked");
+    const absent = await requestChange(
+      "replace",
+      "n3",
+      "--by",
+      "stub",
+      "--peer",
+      unreachable,
+      "--http",
+      stubAddress,
+    );
+    const unchecked = await requestChange(
+      "add",
+      "n4",
+      "--peer",
+      unreachable,
+      "--http",
+      unreachable,
+      "--unchecked",
+    );
 
     expect([reachable.code, absent.code, unchecked.code]).toEqual([0, 69, 0]);
-    const requests = stub.requests.filter(({ method }) => method !== "GET").map(({ body }) => JSON.parse(body));
+    const requests = stub.requests
+      .filter(({ method }) => method !== "GET")
+      .map(({ body }) => JSON.parse(body));
     expect(requests).toEqual([
       { id: "stub", peer: stubAddress, http: stubAddress, configuration: 4 },
       { id: "n4", peer: unreachable, http: unreachable, configuration: 4 },

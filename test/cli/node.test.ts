@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { freeBase } from "../support/ports.ts";
 import {
+  type CliResult,
   endAll,
   isAlive,
-  type CliResult,
   run,
   start,
   temporaryDirectory,
@@ -41,7 +41,7 @@ function nodeArgs(
 
 /** Runs a start that is expected to fail, in-process. */
 function runExpectingFailure(args: readonly string[]): Promise<CliResult> {
-  return run(args, { isHere: true });
+  return run(args, { inProcess: true });
 }
 
 function expectFailure(result: CliResult, code: number, ...patterns: readonly RegExp[]): void {
@@ -120,7 +120,10 @@ describe("server", () => {
 
     writeClusterFile(temporary.path, base, "timing: { tikMs: 1, heartbeatMs: 1s }\n");
     server.child.kill("SIGHUP");
-    await server.waitForOutput("stderr", /"event":"reload-failed".*tikMs is not known[^\\]*; [^\\]*heartbeatMs/);
+    await server.waitForOutput(
+      "stderr",
+      /"event":"reload-failed".*tikMs is not known[^\\]*; [^\\]*heartbeatMs/,
+    );
     server.child.kill("SIGTERM");
     expect(await server.ended).toMatchObject({ code: 0 });
   });
@@ -172,7 +175,12 @@ describe("server", () => {
   });
 
   test("never creates a data directory itself", async () => {
-    expectFailure(await runExpectingFailure(nodeArgs("server")), 73, /there is no data directory/, /holdfast init/);
+    expectFailure(
+      await runExpectingFailure(nodeArgs("server")),
+      73,
+      /there is no data directory/,
+      /holdfast init/,
+    );
     expect(existsSync(data)).toBe(false);
   });
 

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { program } from "../support/root.ts";
-import { runInProcess, canRunInProcess } from "./in-process.ts";
+import { canRunInProcess, runInProcess } from "./in-process.ts";
 
 export interface CliResult {
   readonly code: number | null;
@@ -19,7 +19,7 @@ export interface RunOptions {
   readonly environment?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   /** Whether to run inside the test process. Defaults to true for commands that clean up after themselves. */
-  readonly isHere?: boolean | undefined;
+  readonly inProcess?: boolean | undefined;
 }
 
 /** A running process and its output so far. */
@@ -85,7 +85,9 @@ export function startFile(
           resolve(text[stream]);
         };
         listeners.add(check);
-        void ended.then((result) => reject(new Error(`exited without printing ${pattern}: ${JSON.stringify(result)}`)));
+        void ended.then((result) =>
+          reject(new Error(`exited without printing ${pattern}: ${JSON.stringify(result)}`)),
+        );
         check();
       }),
   };
@@ -104,7 +106,7 @@ function needsOwnProcess({ cwd, environment = {} }: RunOptions): boolean {
 
 /** Runs a command to completion with empty stdin, in its own process if it needs one. */
 export function run(args: readonly string[], options: RunOptions = {}): Promise<CliResult> {
-  if (options.isHere ?? (!needsOwnProcess(options) && canRunInProcess(args)))
+  if (options.inProcess ?? (!needsOwnProcess(options) && canRunInProcess(args)))
     return runInProcess(args, { ...inheritedEnvironment(), ...options.environment });
   const running = start(args, options);
   running.child.stdin?.end();

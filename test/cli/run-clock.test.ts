@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isOverByJump, formatClockJump, watchJumps } from "../../src/cli/run/supervise.ts";
+import { formatClockJump, isOverByJump, watchJumps } from "../../src/cli/run/supervise.ts";
 import { createElapsedClock } from "../../src/clients/typescript/elapsed-clock.ts";
 import { machineHost } from "../../src/clients/typescript/host.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";

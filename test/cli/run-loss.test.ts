@@ -3,8 +3,8 @@
  */
 import { existsSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
-import { commandLine, endAll, type CliResult, run, start, startFile, until } from "./process.ts";
-import { type StubRequest, createStub, type Stub, type StubResponse } from "./stub.ts";
+import { type CliResult, commandLine, endAll, run, start, startFile, until } from "./process.ts";
+import { createStub, type Stub, type StubRequest, type StubResponse } from "./stub.ts";
 
 let stub: Stub | undefined;
 
@@ -30,7 +30,10 @@ const held = {
 };
 
 type Handlers = Partial<
-  Record<"open" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve", (request: StubRequest) => StubResponse>
+  Record<
+    "open" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve",
+    (request: StubRequest) => StubResponse
+  >
 >;
 
 function kindOf({ method, url }: StubRequest): keyof Handlers | "cluster" {
@@ -70,7 +73,7 @@ function runToEnd(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
 ): Promise<CliResult> {
-  return run(args, { environment, isHere: true });
+  return run(args, { environment, inProcess: true });
 }
 
 function expectNothingRun({ stderr }: CliResult): void {
@@ -256,7 +259,12 @@ describe("a keepalive notice that the hold has ended", () => {
     const flags = ["--grace", "1h", "--lock-delay", "1h"];
     const script = `trap '' TERM; ${forever}`;
 
-    const { ran: result, lost } = await runUntilNotice({ notice: endOf("forced"), leaseMs: 1200, script, flags });
+    const { ran: result, lost } = await runUntilNotice({
+      notice: endOf("forced"),
+      leaseMs: 1200,
+      script,
+      flags,
+    });
 
     expect(result.code).toBe(90);
     expect(lost?.["killInMs"]).toBeLessThanOrEqual(1200);
@@ -537,7 +545,9 @@ test("a signal during the release does not abort it and leave the lock in lock-d
 });
 
 test("a keepalive is retried after an error that does not end the session", async () => {
-  const { requests } = await serve({ keep: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }) });
+  const { requests } = await serve({
+    keep: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }),
+  });
   const running = start(runArgs("-c", "read line; exit 3"));
   await until(() => requests.filter((one) => kindOf(one) === "keep").length > 2);
 

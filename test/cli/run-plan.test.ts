@@ -3,10 +3,10 @@ import { describe, expect, test } from "vitest";
 import {
   childExitCode,
   clipGrace,
+  exitCodeBeforeStart,
   killAtMs,
   maxHoldTimes,
   planRun,
-  exitCodeBeforeStart,
   spawnExitCode,
 } from "../../src/cli/run/plan.ts";
 import {
@@ -93,9 +93,12 @@ test.each([
   expect(parseSignal(text, endSignals)).toBe(signal);
 });
 
-test.each(["STOP", "CONT", "TREM", "", "0", "99"])("parseSignal rejects %j as a termination signal", (text) => {
-  expect(() => parseSignal(text, endSignals)).toThrow(/Write one of TERM, HUP/);
-});
+test.each(["STOP", "CONT", "TREM", "", "0", "99"])(
+  "parseSignal rejects %j as a termination signal",
+  (text) => {
+    expect(() => parseSignal(text, endSignals)).toThrow(/Write one of TERM, HUP/);
+  },
+);
 
 test("--ignore accepts HUP but not KILL", () => {
   expect(parseSignal("sighup", forwardedSignals)).toBe("HUP");
@@ -239,7 +242,7 @@ describe("a command's processes", () => {
   });
 
   test.each([
-    ["the kernel reports no such group", "nobody", [row(6, 1, 5)], true],
+    ["the kernel reports no such group", "no-process", [row(6, 1, 5)], true],
     ["one member is alive", "sent", [row(1, 0, 1), row(5, 1, 5, true), row(6, 1, 5)], false],
     ["all members are unreaped zombies", "sent", [row(1, 0, 1), row(5, 1, 5, true)], true],
     ["all members are zombies of another user", "refused", [row(1, 0, 1), row(5, 1, 5, true)], true],

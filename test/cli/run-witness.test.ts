@@ -22,18 +22,21 @@ it("the signal witness reports no signal if spawning it throws", async () => {
   temporary.remove();
 });
 
-it.runIf(process.platform === "linux")("the signal witness reports a signal that is pending but has not yet terminated it", async () => {
-  const witnessPid = () =>
-    (readProcesses() ?? []).find(({ ppid, pid }) => ppid === process.pid && programOf(pid) === "cat")?.pid ??
-    0;
-  const witness = startWitness();
-  await until(() => witnessPid() > 0);
-  const pid = witnessPid();
-  process.kill(pid, "SIGSTOP");
-  await until(() => readFileSync(`/proc/${pid}/stat`, "latin1").includes(") T "));
-  process.kill(pid, "SIGTERM");
+it.runIf(process.platform === "linux")(
+  "the signal witness reports a signal that is pending but has not yet terminated it",
+  async () => {
+    const witnessPid = () =>
+      (readProcesses() ?? []).find(({ ppid, pid }) => ppid === process.pid && programOf(pid) === "cat")
+        ?.pid ?? 0;
+    const witness = startWitness();
+    await until(() => witnessPid() > 0);
+    const pid = witnessPid();
+    process.kill(pid, "SIGSTOP");
+    await until(() => readFileSync(`/proc/${pid}/stat`, "latin1").includes(") T "));
+    process.kill(pid, "SIGTERM");
 
-  expect(await witness.hasGot([process.pid])).toBe(true);
-  process.kill(pid, "SIGCONT");
-  await witness.end();
-});
+    expect(await witness.hasGot([process.pid])).toBe(true);
+    process.kill(pid, "SIGCONT");
+    await witness.end();
+  },
+);

@@ -10,7 +10,7 @@ function lineOf(
   fields: Readonly<Record<string, unknown>>,
 ): string {
   let line = "";
-  createServerLog(format, (text) => (line += text))(level, "event", fields);
+  createServerLog(format, "n1", (text) => (line += text))(level, "stopped", fields);
   return line;
 }
 
@@ -21,8 +21,8 @@ describe.each(["text", "ndjson"] as const)("a log line in %s format", (format) =
     for (const fields of [{ text: long }, { name: long }, { names: [long, long] }]) {
       const line = lineOf(format, "warn", fields);
 
-      expect(line.length).toBeLessThan(2_000);
-      expect(line).toMatch(/begin.* characters left out .*end/);
+      expect(line.length).toBeLessThan(format === "ndjson" && "text" in fields ? 3_500 : 2_000);
+      expect(line).toMatch(/begin.* characters omitted .*end/);
     }
   });
 
@@ -35,10 +35,20 @@ describe.each(["text", "ndjson"] as const)("a log line in %s format", (format) =
   it("leaves short strings unchanged", () => {
     const line = lineOf(format, "info", { index: 3, names: ["a", "b"], none: undefined, text: "a word" });
 
-    expect(line.slice(line.indexOf("event"))).toBe(
+    expect(line.slice(line.indexOf("stopped"))).toBe(
       format === "text"
-        ? 'event index=3 names=["a","b"] a word\n'
-        : 'event":"event","index":3,"names":["a","b"],"text":"a word"}\n',
+        ? 'stopped index=3 names=["a","b"] a word\n'
+        : 'stopped","message":"a word","index":3,"names":["a","b"],"text":"a word"}\n',
     );
+  });
+});
+
+it("a JSON line without text of its own gets the event's description as its message", () => {
+  expect(JSON.parse(lineOf("ndjson", "info", {}))).toEqual({
+    time: expect.stringMatching(/^\d{4}-.*Z$/),
+    level: "info",
+    node: "n1",
+    event: "stopped",
+    message: "The node has shut down.",
   });
 });

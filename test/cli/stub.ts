@@ -22,14 +22,21 @@ export interface Stub {
   close(): Promise<void>;
 }
 
-export async function createStub(respond: (request: StubRequest, count: number) => StubResponse): Promise<Stub> {
+export async function createStub(
+  respond: (request: StubRequest, count: number) => StubResponse,
+): Promise<Stub> {
   const requests: StubRequest[] = [];
   const server = createServer((request, response) => void serve(request, response));
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     let body = "";
     for await (const chunk of request.setEncoding("utf8")) body += chunk;
     const { method = "", url = "", headers } = request;
-    const recorded: StubRequest = { method, url, body, session: headers["holdfast-session"] as string | undefined };
+    const recorded: StubRequest = {
+      method,
+      url,
+      body,
+      session: headers["holdfast-session"] as string | undefined,
+    };
     requests.push(recorded);
     const reply = respond(recorded, requests.length);
     if (reply === "silence") return;

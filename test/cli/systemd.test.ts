@@ -1,5 +1,5 @@
 /**
- * Checks the unit file in docs/systemd: systemd accepts it (if installed), and its exit codes match the
+ * Checks the unit file in docs/deploy/systemd: systemd accepts it (if installed), and its exit codes match the
  * server's.
  */
 import { spawnSync } from "node:child_process";
@@ -10,7 +10,7 @@ import { exitCodes } from "../../src/cli/exit-codes.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { temporaryDirectory } from "./process.ts";
 
-const text = readFileSync(new URL("../../docs/systemd/holdfast@.service", import.meta.url), "utf8");
+const text = readFileSync(new URL("../../docs/deploy/systemd/holdfast@.service", import.meta.url), "utf8");
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
 
 /** Parses a unit file into `Key=value` pairs by section. */
@@ -41,8 +41,8 @@ function verify(unit: string): { readonly status: number | null; readonly stderr
   return { status, stderr: ours.join("\n") };
 }
 
-describe("the systemd unit in docs/RUN.md", () => {
-  const page = readFileSync(new URL("../../docs/RUN.md", import.meta.url), "utf8");
+describe("the systemd unit in docs/reference/run.md", () => {
+  const page = readFileSync(new URL("../../docs/reference/run.md", import.meta.url), "utf8");
   const unit = /```ini\n(.*?)```/s.exec(page)?.[1] ?? "";
 
   test("sends the stop signal only to `holdfast run`, not to its command", () => {
@@ -57,7 +57,7 @@ describe("the systemd unit in docs/RUN.md", () => {
   });
 });
 
-describe("docs/systemd/holdfast@.service", () => {
+describe("docs/deploy/systemd/holdfast@.service", () => {
   const { Unit: unit = {}, Service: service = {}, Install: install = {}, ...others } = sectionsOf(text);
 
   test("has three sections and starts the server with valid options", () => {

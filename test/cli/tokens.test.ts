@@ -56,21 +56,24 @@ const puts = () => node.requests.filter(({ method }) => method === "PUT");
 it.each([
   ["of another token", "admin", /admin\.token holds the token admin, and not ci.*\n.*another file with --to/],
   ["of another cluster", undefined, /does not know.*\n.*another file with --to, or remove this one/],
-])("token set does not overwrite a file with the secret %s, and changes nothing", async (_, owner, message) => {
-  const file = join(folder, "admin.token");
-  writeFileSync(file, `${secret}\n`, { mode: 0o640 });
-  [token, bearer] = ["hft_new", owner];
+])(
+  "token set does not overwrite a file with the secret %s, and changes nothing",
+  async (_, owner, message) => {
+    const file = join(folder, "admin.token");
+    writeFileSync(file, `${secret}\n`, { mode: 0o640 });
+    [token, bearer] = ["hft_new", owner];
 
-  const rejected = await renew(file);
+    const rejected = await renew(file);
 
-  expect(rejected).toMatchObject({ code: 73, stdout: "" });
-  expect(rejected.stderr).toMatch(message);
-  expect([readFileSync(file, "utf8"), statSync(file).mode & 0o777, puts()]).toEqual([
-    `${secret}\n`,
-    0o640,
-    [],
-  ]);
-});
+    expect(rejected).toMatchObject({ code: 73, stdout: "" });
+    expect(rejected.stderr).toMatch(message);
+    expect([readFileSync(file, "utf8"), statSync(file).mode & 0o777, puts()]).toEqual([
+      `${secret}\n`,
+      0o640,
+      [],
+    ]);
+  },
+);
 
 it("token set overwrites a file that holds the same token's old secret", async () => {
   const file = join(folder, "ci.token");

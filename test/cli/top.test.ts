@@ -7,14 +7,14 @@ import {
   type Contended,
   increase,
   type NodeSample,
-  type TopSample,
   quantile,
   ScrapedMetrics,
+  type TopSample,
 } from "../../src/cli/top/collect.ts";
-import { cut, renderLines, renderJson } from "../../src/cli/top/draw.ts";
+import { cut, renderJson, renderLines } from "../../src/cli/top/draw.ts";
 import { validatePromql } from "../server/metrics/promql.ts";
 import { commandLine, endAll, isAlive, type RunningProcess, run, startFile, until } from "./process.ts";
-import { createStub, unreachableOrigin, type Stub, type StubResponse } from "./stub.ts";
+import { createStub, type Stub, type StubResponse, unreachableOrigin } from "./stub.ts";
 
 const stubs: Stub[] = [];
 
@@ -80,7 +80,9 @@ const scraped = [
 ].join("\n");
 
 /** Starts a stub cluster in which only the first node responds. `more` overrides the response for a path. */
-async function clusterStub(more: (path: string) => StubResponse | undefined = () => undefined): Promise<Stub> {
+async function clusterStub(
+  more: (path: string) => StubResponse | undefined = () => undefined,
+): Promise<Stub> {
   const stub = await createStub(({ url }) => {
     const [path = ""] = url.split("?");
     const response = more(path);
@@ -344,7 +346,12 @@ describe("rendering in `holdfast top`", () => {
     [20, 6],
     [1, 1],
   ])("fits a terminal of %i columns by %i rows", (width, height) => {
-    const lines = renderLines(picture, { width, height, failure: "no node answers\u0007", footer: "q quits" });
+    const lines = renderLines(picture, {
+      width,
+      height,
+      failure: "no node answers\u0007",
+      footer: "q quits",
+    });
 
     expect(lines.length).toBeLessThanOrEqual(height);
     expect(Math.max(...lines.map((line) => [...line].length))).toBeLessThanOrEqual(width);
@@ -352,7 +359,12 @@ describe("rendering in `holdfast top`", () => {
   });
 
   test("keeps the error line and the footer when the rest does not fit", () => {
-    const lines = renderLines(picture, { width: 80, height: 12, failure: "no node answers", footer: "q quits" });
+    const lines = renderLines(picture, {
+      width: 80,
+      height: 12,
+      failure: "no node answers",
+      footer: "q quits",
+    });
 
     expect(lines.slice(-2)).toEqual(["no node answers", "q quits"]);
     expect(lines).toContain("a second: grants 1235  proposals 0.25  reads 0  refusals 12");

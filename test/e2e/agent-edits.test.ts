@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { LockView } from "../../src/api/types.ts";
 import { startAgent } from "../cli/mcp/agent.ts";
-import { commandLine, type CliResult, start, startFile, temporaryDirectory } from "../cli/process.ts";
+import { type CliResult, commandLine, start, startFile, temporaryDirectory } from "../cli/process.ts";
 import { createStub, type StubResponse } from "../cli/stub.ts";
 import { Cluster, eventually, holdfast, pause } from "./cluster.ts";
 
@@ -20,7 +20,7 @@ const noAgent = { CLAUDE_CODE_SESSION_ID: "", CODEX_SESSION_ID: "", CODEX_THREAD
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ size: 1, isHere: true });
+  cluster = await Cluster.start({ size: 1, inProcess: true });
   const origin = join(directory.path, "origin.git");
   git(directory.path, "init", "--quiet", "--bare", origin);
   for (const folder of [shop, clone]) {
@@ -267,7 +267,8 @@ describe("an agent that uses both the hook and the MCP tools", () => {
       const event = { ...editOf("ann", shop, ""), agent_id: id, tool_name: "mcp__holdfast__take_lock" };
       return /`agent`: "(.*?)"/.exec((await runHook(shop, event)).stderr)?.[1];
     };
-    const editAs = (id: string, path: string) => runHook(shop, { ...editOf("ann", shop, path), agent_id: id });
+    const editAs = (id: string, path: string) =>
+      runHook(shop, { ...editOf("ann", shop, path), agent_id: id });
     const take = async (agent: unknown, path: string) =>
       (await tools.call("take_lock", { path, why: "x", agent })).fields["state"];
     const [one, two] = await Promise.all([nameOf("1"), nameOf("2"), edit("ann", shop, "a.ts")]);
@@ -284,7 +285,8 @@ describe("an agent that uses both the hook and the MCP tools", () => {
 
   it("does not need to lock a file that it has already edited", async () => {
     const tools = await startAgent({ name: "claude", folder: shop, endpoints: cluster.urls });
-    const callTool = (tool: string, path: string, agent: string) => tools.call(tool, { path, why: "x", agent });
+    const callTool = (tool: string, path: string, agent: string) =>
+      tools.call(tool, { path, why: "x", agent });
     await edit("ann", shop, join(shop, "src/a.ts"));
     await edit("ben", clone, join(clone, "src/b.ts"));
 
@@ -292,7 +294,9 @@ describe("an agent that uses both the hook and the MCP tools", () => {
       expect((await callTool(tool, "src/a.ts", "ann")).text).toMatch(
         /^src\/a\.ts is yours already, because you have edited/,
       );
-      expect((await callTool(tool, "src", "ann")).text).toMatch(/^src is NOT yours as a whole, .*: src\/a\.ts\. /);
+      expect((await callTool(tool, "src", "ann")).text).toMatch(
+        /^src is NOT yours as a whole, .*: src\/a\.ts\. /,
+      );
     }
     expect((await callTool("take_lock", "src/a.ts", "ben")).text).toMatch(
       /^- "agent ann of .+" has "src\/a\.ts"/m,
@@ -548,7 +552,7 @@ describe("an agent's edit locks", () => {
 
 describe("the edit hook with a three-node cluster", () => {
   it("keeps its locks when the leader is killed, and allows edits once quorum is lost", async () => {
-    const three = await Cluster.start({ isHere: true });
+    const three = await Cluster.start({ inProcess: true });
     const options = { endpoints: three.urls };
     const leader = await three.leaderToKill();
     await edit("ann", shop, join(shop, "src/a.ts"), options);

@@ -6,8 +6,8 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { readBackup } from "../../src/server/snapshots/backup-file.ts";
-import { bodyOf, Cluster, type ClusterNode, holdfast } from "./cluster.ts";
 import { ClientLoad } from "./client-load.ts";
+import { bodyOf, Cluster, type ClusterNode, holdfast } from "./cluster.ts";
 
 let old: Cluster;
 let file: string;
@@ -15,7 +15,7 @@ let file: string;
 let fence: number;
 
 beforeAll(async () => {
-  old = await Cluster.start({ isHere: true });
+  old = await Cluster.start({ inProcess: true });
   fence = await lock(await old.leader(), "the-holder-of-the-old-one", "orders");
   file = join(old.directory, "monday.backup");
 });
@@ -29,7 +29,12 @@ interface JsonResponse {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-async function request(node: ClusterNode, method: string, path: string, body?: object): Promise<JsonResponse> {
+async function request(
+  node: ClusterNode,
+  method: string,
+  path: string,
+  body?: object,
+): Promise<JsonResponse> {
   const response = await fetch(node.url + path, {
     method,
     headers: { "content-type": "application/json" },
@@ -68,7 +73,7 @@ it("a restored cluster keeps the backup's state, with a new cluster ID and highe
   // The old cluster is lost permanently.
   for (const node of old.nodes) await node.kill();
 
-  const fresh = await Cluster.create({ isHere: true, init: () => {} });
+  const fresh = await Cluster.create({ inProcess: true, init: () => {} });
   try {
     for (const node of fresh.nodes) {
       const args = [
@@ -156,7 +161,7 @@ it("`cluster restore` rejects a damaged, truncated, missing or unrelated file", 
 
 it("`recover` builds a backup from the surviving directories and reports which members are missing", async () => {
   const fresh = await Cluster.create({
-    isHere: true,
+    inProcess: true,
     edit: (yaml) => yaml.replaceAll(/^ +- \{ id: n[23],.*\n/gm, ""),
     init: () => {},
   });

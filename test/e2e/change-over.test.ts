@@ -85,7 +85,10 @@ it("securing a running cluster loses no lock and requires no client restart", as
     for (const node of cluster.nodes) {
       const isReloaded = async (): Promise<boolean> => node.stderr.split(" tls-renewed ").length > step;
       node.signal("SIGHUP");
-      await eventually(isReloaded, () => `${node.id} has not reloaded its certificates for rotation step ${step}`);
+      await eventually(
+        isReloaded,
+        () => `${node.id} has not reloaded its certificates for rotation step ${step}`,
+      );
     }
   }
   expect((await token("--new-secret")).code).toBe(0);

@@ -3,9 +3,9 @@
  * history checkers verify the responses that they received.
  */
 import { expect } from "vitest";
+import { ChaosApplication } from "../tools/chaos/application.ts";
 import { nowMs } from "../tools/chaos/clock.ts";
 import type { ApplicationSpec } from "../tools/chaos/messages.ts";
-import { ChaosApplication } from "../tools/chaos/application.ts";
 import { checkHistory } from "../tools/check/all.ts";
 import type { History } from "../tools/check/history.ts";
 import { Resource } from "../tools/check/resource.ts";

@@ -33,10 +33,10 @@ export interface NodeOptions {
    * Runs the node inside the test process, which is faster. Not for a node that is killed, paused, or exits
    * by itself. Defaults to false.
    */
-  readonly isHere?: boolean;
+  readonly inProcess?: boolean;
 }
 
-export interface StartOptions extends Pick<NodeOptions, "isHere"> {
+export interface StartOptions extends Pick<NodeOptions, "inProcess"> {
   readonly config?: string;
   readonly data?: string;
   /** Node.js options and script to run. Defaults to the built CLI. */
@@ -75,18 +75,26 @@ export class ClusterNode {
   readonly logPath: string;
   readonly #config: string;
   readonly #onText: (text: string) => void;
-  readonly #isHere: boolean;
+  readonly #inProcess: boolean;
   #running: RunningServer | undefined;
   #exit: Promise<Exit> = Promise.resolve({ code: null, signal: null });
   stderr = "";
 
   constructor(options: NodeOptions) {
-    const { id, url, directory, config, data = join(directory, id), onText = () => {}, isHere = false } = options;
+    const {
+      id,
+      url,
+      directory,
+      config,
+      data = join(directory, id),
+      onText = () => {},
+      inProcess = false,
+    } = options;
     this.id = id;
     this.url = url;
     this.#config = config;
     this.#onText = onText;
-    this.#isHere = isHere;
+    this.#inProcess = inProcess;
     this.dataPath = data;
     this.logPath = join(directory, `${id}.log`);
   }
@@ -121,7 +129,7 @@ export class ClusterNode {
   }
 
   start(options: StartOptions = {}): void {
-    const { config = this.#config, data = this.dataPath, isHere = this.#isHere } = options;
+    const { config = this.#config, data = this.dataPath, inProcess = this.#inProcess } = options;
     this.stderr = "";
     const log = createWriteStream(this.logPath, { flags: "a" });
     const onText = (text: string): void => {
@@ -130,7 +138,9 @@ export class ClusterNode {
       this.#onText(text);
     };
     const node = { config, id: this.id, data };
-    const running = isHere ? startInProcessNode(node, onText) : startNodeProcess(node, onText, options.program);
+    const running = inProcess
+      ? startInProcessNode(node, onText)
+      : startNodeProcess(node, onText, options.program);
     this.#running = running;
     this.#exit = running.exit.then((exit) => {
       if (this.#running === running) this.#running = undefined;
@@ -156,7 +166,7 @@ export class ClusterNode {
   }
 }
 
-export interface ClusterOptions extends Pick<NodeOptions, "isHere"> {
+export interface ClusterOptions extends Pick<NodeOptions, "inProcess"> {
   /** Number of members. One is enough if the test needs no failover. Defaults to 3. */
   readonly size?: 1 | 3;
   /** Parent of the cluster's directory. Defaults to the system's temporary directory. */
@@ -185,7 +195,7 @@ export class Cluster {
       parent = tmpdir(),
       edit = (yaml) => yaml,
       init = (node) => node.init(),
-      isHere,
+      inProcess,
     } = options;
     const directory = mkdtempSync(join(parent, "holdfast-e2e-"));
     const ports = await freePorts(6);
@@ -204,7 +214,7 @@ export class Cluster {
           url: `http://127.0.0.1:${ports[n - 1]}`,
           directory,
           config: configPath,
-          ...(isHere === undefined ? {} : { isHere }),
+          ...(inProcess === undefined ? {} : { inProcess }),
         }),
     );
     for (const node of nodes) await init(node);
@@ -262,7 +272,7 @@ export class Cluster {
   async leaderToKill(): Promise<ClusterNode> {
     const node = this.node("n1");
     await node.stop();
-    node.start({ isHere: false });
+    node.start({ inProcess: false });
     await this.ready(node);
     const moved = await holdfast(["cluster", "transfer-leadership", "--to", "n1"], this.urls);
     if (moved.code !== 0) throw new Error(moved.stderr);

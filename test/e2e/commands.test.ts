@@ -11,7 +11,7 @@ let cluster: Cluster;
 const tools = createTools(() => cluster);
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true });
+  cluster = await startShortCluster({ inProcess: true });
 });
 
 afterAll(() => cluster.destroy());
@@ -26,7 +26,7 @@ function holdfast(...args: readonly string[]): Promise<CliResult> {
 function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
   return run(["acquire", ...args], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") },
-    isHere: true,
+    inProcess: true,
   });
 }
 
@@ -56,8 +56,19 @@ describe("semaphore", () => {
     await holdfast("semaphore", "set", name, "--capacity", "3");
     const sessionId = await tools.session(60_000);
     const path = `/v1/semaphores/${name}:acquire`;
-    await tools.request("POST", path, { sessionId, claimId: `${name}-a`, permits: 2, metadata: { job: "7" } });
-    await tools.request("POST", path, { sessionId, permits: 2, waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });
+    await tools.request("POST", path, {
+      sessionId,
+      claimId: `${name}-a`,
+      permits: 2,
+      metadata: { job: "7" },
+    });
+    await tools.request("POST", path, {
+      sessionId,
+      permits: 2,
+      waitMs: 60_000,
+      pollMs: 0,
+      onDisconnect: "keep",
+    });
 
     const shown = await holdfast("semaphore", "show", name);
 

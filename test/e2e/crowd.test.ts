@@ -31,7 +31,10 @@ it("killing the leader disconnects only its own clients, and no client loses a l
 
   expect(statuses).toEqual(Array.from({ length: 20 }, () => 200));
   for (const { client, fence, claimId } of held)
-    expect((await client.request("GET", `/v1/claims/${claimId}`)).body).toMatchObject({ state: "held", fence });
+    expect((await client.request("GET", `/v1/claims/${claimId}`)).body).toMatchObject({
+      state: "held",
+      fence,
+    });
   for (const { client } of held) client.socket.terminate();
 });
 

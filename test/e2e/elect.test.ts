@@ -17,7 +17,7 @@ const tools = createTools(() => cluster);
 const { run, request, lock, name } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ size: 1, isHere: true });
+  cluster = await startShortCluster({ size: 1, inProcess: true });
 });
 
 afterEach(() => tools.clean());

@@ -1,4 +1,4 @@
-/** Runs the commands in docs/FAILURES.md and checks that they print what the page shows. */
+/** Runs the commands in docs/operations/troubleshooting.md and checks that they print what the page shows. */
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,12 +8,12 @@ import { type Cluster, eventually } from "./cluster.ts";
 import { startShortCluster } from "./run-harness.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const page = readFileSync(join(root, "docs/FAILURES.md"), "utf8");
+const page = readFileSync(join(root, "docs/operations/troubleshooting.md"), "utf8");
 let cluster: Cluster;
 let directory: ReturnType<typeof temporaryDirectory>;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
   directory = temporaryDirectory();
   const program = join(directory.path, "holdfast");
   writeFileSync(program, `#!/bin/sh\nexec '${process.execPath}' '${join(root, "bin/holdfast.js")}' "$@"\n`);
@@ -66,7 +66,7 @@ async function post(path: string, body: object): Promise<Readonly<Record<string,
 }
 
 it("`show` explains a wait-for chain four locks deep, as documented", async () => {
-  const { commands, prints } = transcript("A lock is stuck");
+  const { commands, prints } = transcript("Stuck lock");
   for (let i = 4; i > 0; i--) {
     const { sessionId } = await post("/v1/sessions", { label: `job${i}@host`, ttlMs: 60_000 });
     const claim = { sessionId, owner: "o", waitMs: 60_000, pollMs: 0 };
@@ -81,7 +81,7 @@ it("`show` explains a wait-for chain four locks deep, as documented", async () =
 });
 
 it("one of two deadlocked clients gets an error and the other proceeds, as documented", async () => {
-  const { commands, prints } = transcript("Two programs wait for each other");
+  const { commands, prints } = transcript("Deadlock");
   expect(commands).toHaveLength(2);
   const getLock = async (name: string): Promise<{ readonly state: string; readonly queueLength: number }> =>
     (await fetch(`${cluster.urls[0]}/v1/locks/${encodeURIComponent(name)}`)).json() as never;
@@ -104,6 +104,11 @@ it("one of two deadlocked clients gets an error and the other proceeds, as docum
   resume(1);
   const [succeeded, rejected] = await Promise.all(ended);
 
-  expect([succeeded?.code, succeeded?.stdout, rejected?.code, rejected?.stdout]).toEqual([0, "copied\n", 75, ""]);
+  expect([succeeded?.code, succeeded?.stdout, rejected?.code, rejected?.stdout]).toEqual([
+    0,
+    "copied\n",
+    75,
+    "",
+  ]);
   expect(normalize((rejected?.stderr ?? "").replaceAll("two/", "db/"))).toBe(prints);
 });

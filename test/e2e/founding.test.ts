@@ -11,7 +11,7 @@ import { Cluster, type ClusterNode, eventually, pause } from "./cluster.ts";
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.create({ isHere: true });
+  cluster = await Cluster.create({ inProcess: true });
 });
 
 afterAll(async () => {
@@ -99,7 +99,7 @@ it("a wiped initial member is rejected while another member is down, and no seco
   await b.stop();
   await withDataRestored(b, async () => {
     await wipe(b);
-    b.start({ isHere: false });
+    b.start({ inProcess: false });
     expect(await b.exit).toMatchObject({ code: 78 });
   });
 
@@ -191,7 +191,7 @@ it("a second node running on a copy of a live node's directory is rejected", asy
   const ports = await cluster.spareAddresses(2);
   writeFileSync(config, `${yaml}\nlisten: { http: ${ports[0]}, peer: ${ports[1]} }\n`);
   const twin = cluster.another(victim.id);
-  twin.start({ config, data: copy, isHere: true });
+  twin.start({ config, data: copy, inProcess: true });
 
   const exit = await twin.exit;
   expect([70, 78]).toContain(exit.code);

@@ -27,7 +27,11 @@ export function startInProcessNode(node: Node, onText: (text: string) => void): 
 }
 
 /** Resolves when the node has stopped, either on request or because it failed. */
-async function runNode(node: Node, stopped: Promise<undefined>, onText: (text: string) => void): Promise<Exit> {
+async function runNode(
+  node: Node,
+  stopped: Promise<undefined>,
+  onText: (text: string) => void,
+): Promise<Exit> {
   const { startServer } = await load<typeof import("../../src/server/server.ts")>("server/server.js");
   const { createServerLog } = await load<typeof import("../../src/cli/server-log.ts")>("cli/server-log.js");
   const { loadClusterFile } = await load<typeof import("../../src/server/config/cluster-file.ts")>(
@@ -37,7 +41,7 @@ async function runNode(node: Node, stopped: Promise<undefined>, onText: (text: s
   let server: Server | undefined;
   try {
     const { config } = loadClusterFile(node.config, { environment: {}, flags: new Map() });
-    const log = createServerLog("text", onText);
+    const log = createServerLog("text", node.id, onText);
     let fail: (failure: ServerFailure) => void = () => {};
     const failed = new Promise<ServerFailure>((resolve) => {
       fail = resolve;

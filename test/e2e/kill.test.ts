@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createPrng } from "../../src/base/prng.ts";
 import { scaled } from "../support/scale.ts";
-import { Cluster, type ClusterNode, eventually, pause } from "./cluster.ts";
 import { ClientLoad } from "./client-load.ts";
+import { Cluster, type ClusterNode, eventually, pause } from "./cluster.ts";
 
 const seed = Number(process.env["E2E_SEED"] ?? 1);
 const faultCount = scaled(20, 3);
@@ -79,7 +79,9 @@ it("held locks are recovered from snapshots and logs after all nodes are killed 
       const lock = `${name}-${i}`;
       return { op: "acquire", sessionId, claimId: lock, lock };
     });
-    const { results } = (await request("/v1/batch", { operations })) as { readonly results: readonly object[] };
+    const { results } = (await request("/v1/batch", { operations })) as {
+      readonly results: readonly object[];
+    };
     expect(results).toMatchObject(operations.map(() => ({ status: 200 })));
   };
   await request("/v1/sessions", { sessionId, ttlMs: 600_000 });
@@ -93,7 +95,7 @@ it("held locks are recovered from snapshots and logs after all nodes are killed 
   await acquireMany("behind", 10);
 
   await Promise.all(cluster.nodes.map((node) => node.kill()));
-  for (const node of cluster.nodes) node.start({ isHere: true });
+  for (const node of cluster.nodes) node.start({ inProcess: true });
 
   for (const lock of ["lock-0", "lock-199", "behind-9"])
     expect(await request(`/v1/locks/${lock}`)).toMatchObject({

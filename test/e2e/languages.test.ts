@@ -1,7 +1,8 @@
 /**
- * Runs the example programs in, or linked from, docs/LANGUAGES.md against a follower. Each is skipped if its
+ * Runs the example programs in, or linked from, docs/reference/other-languages.md against a follower. Each is skipped if its
  * language is not installed.
  */
+
 import { execFile, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
@@ -11,15 +12,16 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, type TestContext } from "vitest";
 import { until } from "../cli/process.ts";
-import { goEnvironment, createGoProject, goSkipReason } from "../clients/go/go.ts";
+import { createGoProject, goEnvironment, goSkipReason } from "../clients/go/go.ts";
+import { readManual } from "../support/manual.ts";
 import { root } from "../support/root.ts";
 import { Cluster } from "./cluster.ts";
 
-const page = readFileSync(join(root, "docs/LANGUAGES.md"), "utf8");
+const page = readManual("reference/python.md", "reference/go.md", "reference/other-languages.md");
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ isHere: true });
+  cluster = await Cluster.start({ inProcess: true });
 });
 
 afterAll(async () => {
@@ -37,7 +39,7 @@ async function send(method: string, url: string, body?: object): Promise<{ reado
 function programIn(language: string, file: string): string {
   const [, text] = new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``).exec(page) ?? [];
   if (text !== undefined) return text;
-  expect(page).toContain(`(examples/${file})`);
+  expect(page).toContain(`(../examples/${file})`);
   return readFileSync(join(root, "docs/examples", file), "utf8");
 }
 
@@ -91,7 +93,9 @@ it.for([
   let hasExited = false;
   ended.finally(() => (hasExited = true)).catch(() => undefined);
   // Wait for longer than one of the example's long polls.
-  await until(async () => hasExited || ((await send("GET", `${url}/v1/locks/nightly`)).waitedMs ?? 0) > 2_500);
+  await until(
+    async () => hasExited || ((await send("GET", `${url}/v1/locks/nightly`)).waitedMs ?? 0) > 2_500,
+  );
   await send("DELETE", `${url}/v1/sessions/${sessionId}`);
   const { stdout } = await ended;
   expect(stdout).toMatch(/^held.*fence\D+\d+/);

@@ -120,7 +120,9 @@ async function lostBeforeGranted(name: string, fault: HolderFault): Promise<numb
   const [over, { lock, atMs }] = await Promise.all([holder.nextEvent(), granted]);
   expect(over.event).toBe("over");
   expect(lock.fence).toBeGreaterThan(held.fence);
-  expect(atMs, "granted while the previous holder still considered its lease valid").toBeGreaterThan(over.untilMs);
+  expect(atMs, "granted while the previous holder still considered its lease valid").toBeGreaterThan(
+    over.untilMs,
+  );
   await lock.release();
   return atMs - over.untilMs;
 }
@@ -133,10 +135,7 @@ describe("a holder considers its lock lost before the next client is granted it"
       "its event loop is blocked for twice the TTL without a renewal thread",
       { blockMs: 2 * shortTtlMs, maxStallMs: 0 },
     ],
-    [
-      "its event loop is blocked for longer than maxStallMs",
-      { blockMs: 3 * shortTtlMs, maxStallMs: 500 },
-    ],
+    ["its event loop is blocked for longer than maxStallMs", { blockMs: 3 * shortTtlMs, maxStallMs: 500 }],
     [
       "its process is paused for twice the TTL",
       {
@@ -185,7 +184,7 @@ it("the renewal thread keeps a lock while the event loop is blocked for longer t
 });
 
 it("a client and a `holdfast run` keep their locks, and a waiter its position, when the leader is killed", async () => {
-  three = await startShortCluster({ isHere: true });
+  three = await startShortCluster({ inProcess: true });
   const { urls } = three;
   const one = createHoldfast({ endpoints: urls, ttlMs: 10_000 });
   const next = createHoldfast({ endpoints: urls, ttlMs: 60_000 });

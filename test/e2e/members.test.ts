@@ -13,8 +13,8 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import type { CliResult } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { scaled } from "../support/scale.ts";
-import { bodyOf, ClusterNode, eventually, holdfast, pause } from "./cluster.ts";
 import { ClientLoad, sessionsLost } from "./client-load.ts";
+import { bodyOf, ClusterNode, eventually, holdfast, pause } from "./cluster.ts";
 
 const seed = Number(process.env["E2E_SEED"] ?? 1);
 const seconds = Number(process.env["MEMBERS_SECONDS"] ?? scaled(10, 2));
@@ -57,11 +57,18 @@ afterAll(async () => {
 /** Initializes and starts a node with this ID in its own data directory. */
 async function startNode(
   id: string,
-  { joins = true, isHere = true, directory = id }: NodeChoice = {},
+  { joins = true, inProcess = true, directory = id }: NodeChoice = {},
 ): Promise<ClusterNode> {
   const config = join(workDirectory, joins ? "cluster.yaml" : "founder.yaml");
   const url = urls[names.indexOf(id)] as string;
-  const node = new ClusterNode({ id, url, directory: workDirectory, config, data: join(workDirectory, directory), isHere });
+  const node = new ClusterNode({
+    id,
+    url,
+    directory: workDirectory,
+    config,
+    data: join(workDirectory, directory),
+    inProcess,
+  });
   await node.init({ joins });
   node.start();
   nodes.set(directory, node);
@@ -70,7 +77,7 @@ async function startNode(
 
 interface NodeChoice {
   readonly joins?: boolean;
-  readonly isHere?: boolean;
+  readonly inProcess?: boolean;
   readonly directory?: string;
 }
 
@@ -87,7 +94,8 @@ async function change(...args: readonly string[]): Promise<CliResult> {
       running().map(({ url }) => url),
     );
     if (result.code === 0) return result;
-    if (!result.stderr.includes("waits to join")) throw new Error(`cluster ${args.join(" ")}: ${result.stderr}`);
+    if (!result.stderr.includes("waits to join"))
+      throw new Error(`cluster ${args.join(" ")}: ${result.stderr}`);
     await pause(200);
   }
 }
@@ -127,7 +135,14 @@ async function restoredFrom(file: string): Promise<number> {
     [],
   );
   expect(made.code, made.stderr).toBe(0);
-  const node = new ClusterNode({ id: "n1", url: restoredUrl, directory: workDirectory, config, data, isHere: true });
+  const node = new ClusterNode({
+    id: "n1",
+    url: restoredUrl,
+    directory: workDirectory,
+    config,
+    data,
+    inProcess: true,
+  });
   nodes.set("restored", node);
   node.start();
   await leaderName(() => [node]);
@@ -151,7 +166,7 @@ async function restoredFrom(file: string): Promise<number> {
 }
 
 it(`membership changes under load lose no acknowledged write (seed ${seed})`, async () => {
-  await startNode("n1", { joins: false, isHere: false });
+  await startNode("n1", { joins: false, inProcess: false });
   await leaderName();
   const clients = new ClientLoad({ urls, seed, count: scaled(6, 2) });
   const letClientsRun = async (): Promise<void> => {

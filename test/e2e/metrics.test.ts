@@ -9,7 +9,7 @@ import { Cluster, timeoutSignal } from "./cluster.ts";
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ isHere: true });
+  cluster = await Cluster.start({ inProcess: true });
 });
 
 afterAll(async () => {
@@ -77,7 +77,9 @@ it("all nodes count applied entries alike, and log replay after a restart is not
   expect(valueOf(leaderMetrics, "holdfast_claim_wait_seconds_count")).toBe(5);
   expect(valueOf(leaderMetrics, "holdfast_sessions_opened_total")).toBe(1);
   expect(valueOf(leaderMetrics, 'holdfast_http_problems_total{code="locked"}')).toBe(1);
-  expect(valueOf(leaderMetrics, 'holdfast_raft_proposal_seconds_count{result="applied"}')).toBeGreaterThanOrEqual(7);
+  expect(
+    valueOf(leaderMetrics, 'holdfast_raft_proposal_seconds_count{result="applied"}'),
+  ).toBeGreaterThanOrEqual(7);
 
   const follower = cluster.nodes.find(({ id }) => id !== leader.id);
   if (follower === undefined) throw new Error("no follower");

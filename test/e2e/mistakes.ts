@@ -54,10 +54,13 @@ export function mismatchesOf(
   const mismatches: string[] = [];
   const output = row.stream === "stdout" ? result.stdout : result.stderr;
   if (result.code !== row.code || result.signal !== null) {
-    mismatches.push(`exit code ${String(result.code)}, signal ${String(result.signal)} instead of ${row.code}`);
+    mismatches.push(
+      `exit code ${String(result.code)}, signal ${String(result.signal)} instead of ${row.code}`,
+    );
   }
   for (const part of ["wrong", "where", "remedy"] as const) {
-    if (row[part] === "" || !output.includes(row[part])) mismatches.push(`missing "${part}" fragment: ${row[part]}`);
+    if (row[part] === "" || !output.includes(row[part]))
+      mismatches.push(`missing "${part}" fragment: ${row[part]}`);
   }
   return [...mismatches, ...leakedInternalsOf(`${result.stdout}\n${result.stderr}`)];
 }

@@ -30,8 +30,8 @@ async function addressesOf(...ids: readonly string[]): Promise<readonly Address[
   return ids.map((id, i) => ({ id, peer: ports[2 * i] as number, http: ports[2 * i + 1] as number }));
 }
 
-/** Creates a node whose cluster file lists these members. See `NodeOptions` for `isHere`. */
-function nodeOf({ id, http }: Address, members: readonly Address[], isHere = true): ClusterNode {
+/** Creates a node whose cluster file lists these members. See `NodeOptions` for `inProcess`. */
+function nodeOf({ id, http }: Address, members: readonly Address[], inProcess = true): ClusterNode {
   const config = join(directory, `${id}-${http}.yaml`);
   const lines = members.map(
     (member) =>
@@ -39,7 +39,7 @@ function nodeOf({ id, http }: Address, members: readonly Address[], isHere = tru
   );
   const settings = `settings:\n  defaultTtlMs: ${ttlMs}\n`;
   writeFileSync(config, `clusterName: moved\nmembers:\n${lines.join("")}${settings}`);
-  return new ClusterNode({ id, url: `http://127.0.0.1:${http}`, directory, config, isHere });
+  return new ClusterNode({ id, url: `http://127.0.0.1:${http}`, directory, config, inProcess });
 }
 
 function start(node: ClusterNode): void {

@@ -1,5 +1,5 @@
 /**
- * Named holders: the `--as` option of `acquire`, `run` and `release` (SEMANTICS §9). Runs real processes
+ * Named holders: the `--as` option of `acquire`, `run` and `release` (Guarantees §9). Runs real processes
  * against a real cluster.
  */
 import { once } from "node:events";
@@ -16,7 +16,7 @@ const tools = createTools(() => cluster);
 const { run, lock, request, name } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 
 afterEach(() => tools.clean());
@@ -95,7 +95,13 @@ test("a named holder's jobs exit with 90 after a lost lock, until `release --as`
   const acknowledged = await command("release", "--as", holder);
   const result = await run([lockName, "--as", holder, "--", "echo", "ran"]).ended;
 
-  expect([rejected.code, rejected.stdout, acknowledged.code, result.code, result.stdout]).toEqual([90, "", 90, 0, "ran\n"]);
+  expect([rejected.code, rejected.stdout, acknowledged.code, result.code, result.stdout]).toEqual([
+    90,
+    "",
+    90,
+    0,
+    "ran\n",
+  ]);
   expect(eventOf(rejected, "failed")?.["text"]).toMatch(
     /has lost what it held \(session killed\), and others may have worked meanwhile\n.*release --as/,
   );

@@ -8,11 +8,11 @@ import { createServer as createHttpServer } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { endAll, type CliResult, run } from "../cli/process.ts";
+import { type CliResult, endAll, run } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { shareOf } from "../support/scale.ts";
 import { type Cluster, type ClusterNode, eventually } from "./cluster.ts";
-import { leakedInternalsOf, mismatchesOf, type Mistake, mistakes } from "./mistakes.ts";
+import { leakedInternalsOf, type Mistake, mismatchesOf, mistakes } from "./mistakes.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
@@ -21,7 +21,7 @@ const placeholders = new Map<string, string>();
 const foreignServers: Server[] = [];
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true });
+  cluster = await startShortCluster({ inProcess: true });
   await cluster.ready(node("n3"));
   writeClusterFiles();
   await startForeignServers();
@@ -96,27 +96,30 @@ describe("with quorum lost, the CLI", () => {
 
 function testAll(rows: readonly Mistake[]): void {
   const slow = new Set(shareOf(rows.filter(({ needsProcess }) => needsProcess)));
-  it.each(rows.map((row) => [row.mistake, row] as const))("explains the error for %s", async (_mistake, row) => {
-    const args = row.args.map(expand);
-    const text = execute(args, row);
-    // Two processes on the same data directory would conflict, so run them one after the other.
-    const isExclusive = /^(server|init|doctor|log|dev)$/.test(row.args[0] ?? "");
-    if (isExclusive) await text;
-    const runsJson = row.needsProcess !== true || slow.has(row);
-    const json = runsJson ? execute(["-o", "json", ...args], row) : undefined;
-    const [textResult, jsonResult] = await Promise.all([text, json]);
+  it.each(rows.map((row) => [row.mistake, row] as const))(
+    "explains the error for %s",
+    async (_mistake, row) => {
+      const args = row.args.map(expand);
+      const text = execute(args, row);
+      // Two processes on the same data directory would conflict, so run them one after the other.
+      const isExclusive = /^(server|init|doctor|log|dev)$/.test(row.args[0] ?? "");
+      if (isExclusive) await text;
+      const runsJson = row.needsProcess !== true || slow.has(row);
+      const json = runsJson ? execute(["-o", "json", ...args], row) : undefined;
+      const [textResult, jsonResult] = await Promise.all([text, json]);
 
-    const { wrong, where, remedy } = row;
-    const expected = { ...row, wrong: expand(wrong), where: expand(where), remedy: expand(remedy) };
-    expect(mismatchesOf(textResult, expected), JSON.stringify(textResult)).toEqual([]);
-    if (jsonResult !== undefined)
-      expect(jsonMismatchesOf(jsonResult, row), JSON.stringify(jsonResult)).toEqual([]);
-  });
+      const { wrong, where, remedy } = row;
+      const expected = { ...row, wrong: expand(wrong), where: expand(where), remedy: expand(remedy) };
+      expect(mismatchesOf(textResult, expected), JSON.stringify(textResult)).toEqual([]);
+      if (jsonResult !== undefined)
+        expect(jsonMismatchesOf(jsonResult, row), JSON.stringify(jsonResult)).toEqual([]);
+    },
+  );
 }
 
 function execute(args: readonly string[], row: Mistake): Promise<CliResult> {
   const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join(","), ...row.environment };
-  return run(args, { environment, isHere: row.needsProcess !== true });
+  return run(args, { environment, inProcess: row.needsProcess !== true });
 }
 
 /**

@@ -47,7 +47,7 @@ function npm(folder: string, ...args: readonly string[]): string {
 }
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
   directory = mkdtempSync(join(tmpdir(), "holdfast-package-"));
   const clone = join(directory, "clone");
   copyClone(clone);
@@ -154,7 +154,7 @@ it("the package contains its README's link targets, the Python and Go clients, a
 
   expect(linked.length).toBeGreaterThan(10);
   const clients = ["src/clients/python/holdfast.py", "src/clients/go/holdfast.go"];
-  const needed = [...linked, ...clients, "docs/systemd/holdfast@.service", "docs/cluster.schema.json"];
+  const needed = [...linked, ...clients, "docs/deploy/systemd/holdfast@.service", "docs/cluster.schema.json"];
   expect(needed.filter((path) => !existsSync(join(installed, path)))).toEqual([]);
 });
 
@@ -186,13 +186,23 @@ it("typesVersions maps every entry point for compilers that do not support `expo
   );
 });
 
-it("the installed package works as an ES module, with `require` and as a CLI", () => expectPackageRuns(project, process.execPath, cluster));
+it("the installed package works as an ES module, with `require` and as a CLI", () =>
+  expectPackageRuns(project, process.execPath, cluster));
 
 /** For a git dependency, npm runs only `prepare` in a fresh clone. */
 it.each([
-  ["builds it when it is installed as a git dependency", { hasCompiler: true, command: "install", isBuilt: true }],
-  ["skips the build after `npm ci`, leaving it to `npm start`", { hasCompiler: true, command: "ci", isBuilt: false }],
-  ["succeeds without building if no compiler is installed", { hasCompiler: false, command: "install", isBuilt: false }],
+  [
+    "builds it when it is installed as a git dependency",
+    { hasCompiler: true, command: "install", isBuilt: true },
+  ],
+  [
+    "skips the build after `npm ci`, leaving it to `npm start`",
+    { hasCompiler: true, command: "ci", isBuilt: false },
+  ],
+  [
+    "succeeds without building if no compiler is installed",
+    { hasCompiler: false, command: "install", isBuilt: false },
+  ],
 ])("a clone's prepare script %s", (_what, { hasCompiler, command, isBuilt }) => {
   const clone = mkdtempSync(join(directory, "clone-"));
   for (const name of ["package.json", "prepare.mjs", "build.mjs", "tsconfig.json", "tsconfig.build.json"])

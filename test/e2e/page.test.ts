@@ -23,9 +23,7 @@ function isExecutable(path: string): boolean {
 }
 
 if (program === undefined)
-  console.warn(
-    "Skipping the status page browser tests: run `apt-get install chromium`, or set CHROMIUM.",
-  );
+  console.warn("Skipping the status page browser tests: run `apt-get install chromium`, or set CHROMIUM.");
 
 let browser: Browser;
 
@@ -337,7 +335,8 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
         `${text.replace(/^(# )?security: .*$/m, "")}\nsecurity: { anonymous: none }\n`,
       );
       node.signal("SIGHUP");
-      const requiresToken = async (): Promise<boolean> => (await fetch(`${node.url}/v1/cluster`)).status === 401;
+      const requiresToken = async (): Promise<boolean> =>
+        (await fetch(`${node.url}/v1/cluster`)).status === 401;
       await eventually(requiresToken, () => `the cluster still allows anonymous access\n${node.stderr}`);
     });
 

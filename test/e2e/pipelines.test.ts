@@ -1,25 +1,34 @@
 /**
- * Runs "One lock for a whole pipeline" from docs/RECIPES.md as GitHub Actions, GitLab CI and Jenkins would.
+ * Runs "One lock for a whole pipeline" from docs/guides/ci-and-deploys.md as GitHub Actions, GitLab CI and Jenkins would.
  * Parses their configuration files and starts the commands with each system's order, variables and signals.
  * The cluster and the CLI are real.
  */
+
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { commandLine, endAll, type RunningProcess, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import {
+  commandLine,
+  endAll,
+  type RunningProcess,
+  startFile,
+  temporaryDirectory,
+  until,
+} from "../cli/process.ts";
+import { readManual } from "../support/manual.ts";
 import { root } from "../support/root.ts";
 import type { Cluster } from "./cluster.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 
-const page = readFileSync(join(root, "docs/RECIPES.md"), "utf8");
+const page = readManual("guides/ci-and-deploys.md", "guides/semaphores.md");
 let cluster: Cluster;
 let directory: ReturnType<typeof temporaryDirectory>;
 const { lock, hold, clean } = createTools(() => cluster);
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 afterAll(() => cluster.destroy());
 
@@ -66,7 +75,7 @@ type Result = "success" | "failed" | "canceled" | "skipped";
 /** Returns the contents of a file that the page links to or embeds. */
 function blockOf(file: string): string {
   const example = `examples/${file.replace(/^\.(?=\w+-)/, "")}`;
-  if (page.includes(`(${example})`)) return readFileSync(join(root, "docs", example), "utf8");
+  if (page.includes(`(../${example})`)) return readFileSync(join(root, "docs", example), "utf8");
   const [, text = ""] = page.split(`file: ${file}\n`);
   return text.slice(0, text.indexOf("```"));
 }
@@ -366,7 +375,7 @@ test("the documented manual command releases the lock of a GitLab pipeline cance
   pipeline.isCancelled = true;
   unmark("hold-1");
   await run;
-  const [, line = ""] = /Then type `([^`]+)`/.exec(page) ?? [];
+  const [, line = ""] = /Run\s+`(holdfast release --as URL)`/.exec(page) ?? [];
   const before = await isFree("deploy/prod");
   await pipeline.shell(line.replace("URL", pipeline.url));
 
@@ -387,7 +396,7 @@ test("`release --as` terminates a pipeline's command that is still running, rega
 test("all steps of a pipeline share one semaphore slot, and other jobs get a different one", async () => {
   const pipeline = new GitLab("1");
   const [, acquire = "", option = ""] =
-    /same phone if the first one says\s+`([^`]+)`, and the others add `([^`]+)`/.exec(page) ?? [];
+    /for a whole pipeline, start with\s+`([^`]+)`,\s+and\s+add\s+`([^`]+)`/.exec(page) ?? [];
   const run = (more: string): Promise<boolean> =>
     pipeline.shell(`holdfast run phones --slots 1 --capacity 5 ${more} -c 'echo $HOLDFAST_SLOT >> log'`, {
       PIPELINE: "1",

@@ -9,7 +9,7 @@ import { Cluster, eventually, timeoutSignal } from "./cluster.ts";
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ isHere: true });
+  cluster = await Cluster.start({ inProcess: true });
 });
 
 afterAll(async () => {
@@ -91,8 +91,8 @@ it("the README's curl commands acquire, show, renew and release a lock on every 
   }
 });
 
-it("the curl commands in docs/API.md succeed when run in order", async () => {
-  const text = readFileSync(new URL("../../docs/API.md", import.meta.url), "utf8");
+it("the curl commands in docs/reference/http-api.md succeed when run in order", async () => {
+  const text = readFileSync(new URL("../../docs/reference/http-api.md", import.meta.url), "utf8");
   const blocks = [...text.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
   // Skip the commands that need certificates.
   const lines = blocks.join("").replace(/^curl -K .*$/gm, "");
@@ -112,7 +112,7 @@ it.each([
     prints: ["backup", ...["fencing token: N", "query", "leading"].flatMap((line) => [line, line])],
   },
   {
-    page: "docs/RUN.md",
+    page: "docs/reference/run.md",
     commands: 8,
     prints: ["backup", "read", "migrate", "moved", "built", "held", "mine"].flatMap((word) => [word, word]),
   },

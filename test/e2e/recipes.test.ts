@@ -1,5 +1,5 @@
 /**
- * Runs docs/RECIPES.md verbatim. Its files are written to a directory with small stand-ins for the user's
+ * Runs docs/guides/ci-and-deploys.md verbatim. Its files are written to a directory with small stand-ins for the user's
  * programs (`./report`, `./worker`, …), and started on several simulated hosts against a real node.
  * `pipelines.test.ts` covers the CI recipes.
  */
@@ -20,7 +20,7 @@ let temporary: ReturnType<typeof temporaryDirectory>;
 const tools = createTools(() => cluster);
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
   temporary = temporaryDirectory();
 });
 
@@ -117,9 +117,9 @@ test("every recipe file has a name and is run either here or by `npm run clients
   ]);
 });
 
-test("the self-locking line in docs/MIGRATING.md takes the lock and preserves the script's arguments", async () => {
+test("the self-locking line in docs/guides/migrating.md takes the lock and preserves the script's arguments", async () => {
   const [line = ""] =
-    /^\[ .* exec holdfast run .*$/m.exec(readFileSync(join(root, "docs/MIGRATING.md"), "utf8")) ?? [];
+    /^\[ .* exec holdfast run .*$/m.exec(readFileSync(join(root, "docs/guides/migrating.md"), "utf8")) ?? [];
   const script = `set -u\n${line}\necho "$HOLDFAST_LOCK: $1, $2" > said\n`;
   const path = directory("own", { script, start: "exec ./script 'a b' c\n" });
 

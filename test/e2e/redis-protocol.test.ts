@@ -16,7 +16,7 @@ const { request, lock, hold, name } = tools;
 const sockets: Socket[] = [];
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 
 afterEach(() => {

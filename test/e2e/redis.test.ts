@@ -160,7 +160,9 @@ test("node-redis can lock through any node using RESP3", async () => {
   for (const url of cluster.urls) {
     const client = createClient({ url: url.replace("http:", "redis:") });
     await client.connect();
-    replies.push(await client.set("one", url, { condition: "NX", expiration: { type: "PX", value: 20_000 } }));
+    replies.push(
+      await client.set("one", url, { condition: "NX", expiration: { type: "PX", value: 20_000 } }),
+    );
     replies.push(await client.get("one"));
     await client.close();
   }

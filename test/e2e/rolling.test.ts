@@ -14,7 +14,7 @@ const ttlMs = 6_000;
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ isHere: true });
+  cluster = await Cluster.start({ inProcess: true });
 });
 
 afterAll(async () => {

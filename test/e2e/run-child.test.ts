@@ -14,12 +14,12 @@ import {
   eventNames,
   eventOf,
   eventsOf,
-  waitForExit,
-  waitForRunEvent,
   isRunning,
   pidsAfter,
   signal,
   startShortCluster,
+  waitForExit,
+  waitForRunEvent,
 } from "./run-harness.ts";
 
 let cluster: Cluster;
@@ -27,7 +27,7 @@ const tools = createTools(() => cluster);
 const { run, runShort, runInProcess, request, lock, hold, name } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 
 afterEach(() => tools.clean());

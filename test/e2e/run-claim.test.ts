@@ -3,17 +3,17 @@
  * processes against a real cluster. See `run-lost.test.ts` for lost claims.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { commandLine, type CliResult, start, until } from "../cli/process.ts";
+import { type CliResult, commandLine, start, until } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
 import {
   createTools,
   eventNames,
   eventOf,
   eventsOf,
-  waitForExit,
   isRunning,
   pidsAfter,
   startShortCluster,
+  waitForExit,
 } from "./run-harness.ts";
 
 let cluster: Cluster;
@@ -21,7 +21,7 @@ const tools = createTools(() => cluster);
 const { run, runShort, runInProcess, request, lock, hold, name } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 
 afterEach(() => tools.clean());

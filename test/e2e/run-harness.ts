@@ -4,13 +4,23 @@
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { endAll, type CliResult, type RunningProcess, type RunOptions, run, start, until } from "../cli/process.ts";
+import {
+  type CliResult,
+  endAll,
+  type RunningProcess,
+  type RunOptions,
+  run,
+  start,
+  until,
+} from "../cli/process.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 
 /** The minimum TTL of this cluster: eight election timeouts. */
 export const shortTtl = "2s";
 
-export function startShortCluster(options: Pick<ClusterOptions, "isHere" | "size"> = {}): Promise<Cluster> {
+export function startShortCluster(
+  options: Pick<ClusterOptions, "inProcess" | "size"> = {},
+): Promise<Cluster> {
   const edit = (yaml: string): string =>
     yaml
       .replace("tickMs: 50", "tickMs: 25")
@@ -87,7 +97,7 @@ export function createTools(cluster: () => Cluster): RunTools {
     session,
     run: (args, options) => start([...prefix, ...args], inCluster(options)),
     runShort: (args, options) => start([...prefix, "--ttl", shortTtl, ...args], inCluster(options)),
-    runInProcess: (args, options) => run([...prefix, ...args], { ...inCluster(options), isHere: true }),
+    runInProcess: (args, options) => run([...prefix, ...args], { ...inCluster(options), inProcess: true }),
     lock: async (name) => (await request("GET", `/v1/locks/${name}`)).body,
     hold: async (name) => {
       const sessionId = await session(60_000);

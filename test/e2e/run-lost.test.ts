@@ -9,12 +9,12 @@ import {
   createTools,
   eventNames,
   eventOf,
-  waitForExit,
-  waitForRunEvent,
   isRunning,
   pidsAfter,
   signal,
   startShortCluster,
+  waitForExit,
+  waitForRunEvent,
 } from "./run-harness.ts";
 
 let cluster: Cluster;

@@ -5,16 +5,16 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { commandLine, type CliResult, temporaryDirectory } from "../cli/process.ts";
+import { type CliResult, commandLine, temporaryDirectory } from "../cli/process.ts";
 import { type Cluster, holdfast } from "./cluster.ts";
-import { createTools, eventNames, eventOf, waitForRunEvent, startShortCluster } from "./run-harness.ts";
+import { createTools, eventNames, eventOf, startShortCluster, waitForRunEvent } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
 const { runInProcess, lock, name, request } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
@@ -76,22 +76,19 @@ test("a skipped run explains why even without a terminal, unless its --once key 
 test.each([
   ["--once", "v7", "v7", 0],
   ["--newer", "42", "41", 75],
-])(
-  "parallel steps of a named holder check, run and record %s serially",
-  async (flag, one, two, code) => {
-    const [migrate, as] = [name(), name()];
-    const first = tools.run([migrate, "--as", as, flag, one, "-c", "read line"]);
-    await waitForRunEvent(first, "started");
-    const second = tools.run([migrate, "--as", as, flag, two, "--", "true"]);
-    await waitForRunEvent(second, "waiting");
+])("parallel steps of a named holder check, run and record %s serially", async (flag, one, two, code) => {
+  const [migrate, as] = [name(), name()];
+  const first = tools.run([migrate, "--as", as, flag, one, "-c", "read line"]);
+  await waitForRunEvent(first, "started");
+  const second = tools.run([migrate, "--as", as, flag, two, "--", "true"]);
+  await waitForRunEvent(second, "waiting");
 
-    first.child.stdin?.end("\n");
+  first.child.stdin?.end("\n");
 
-    const ran = await second.ended;
-    expect([ran.code, wasStarted(ran)]).toEqual([code, false]);
-    expect(await lock(migrate)).toMatchObject({ note: one });
-  },
-);
+  const ran = await second.ended;
+  expect([ran.code, wasStarted(ran)]).toEqual([code, false]);
+  expect(await lock(migrate)).toMatchObject({ note: one });
+});
 
 test("a step whose --once guard is revoked exits with 90, and the named holder's next step runs the job", async () => {
   const [migrate, as] = [name(), name()];
@@ -127,7 +124,7 @@ test("a key or note that is not valid UTF-8 is rejected", async () => {
 });
 
 test("--once does not start the command at the claim limit, until an operator removes notes", async () => {
-  const small = await startShortCluster({ isHere: true, size: 1 });
+  const small = await startShortCluster({ inProcess: true, size: 1 });
   const cli = (...args: readonly string[]) => holdfast(args, small.urls);
   const { runInProcess: runOnSmall, request: requestOnSmall } = createTools(() => small);
   const send = (invoice: number) => runOnSmall([`invoice/${invoice}`, "--once", "sent", "--", "true"]);

@@ -2,14 +2,14 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type RunningProcess, run as runProgram } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
-import { createTools, eventNames, eventOf, waitForRunEvent, startShortCluster } from "./run-harness.ts";
+import { createTools, eventNames, eventOf, startShortCluster, waitForRunEvent } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
 const { run, runInProcess, name, request } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
@@ -85,7 +85,7 @@ test("a waiting step is shown the claim of a killed nested run, and can release 
   const step = run([db, "--as", as, "--", "true"]);
   await waitForRunEvent(step, "waiting");
 
-  const released = await runProgram(["release", claimId], { ...outer, isHere: true });
+  const released = await runProgram(["release", claimId], { ...outer, inProcess: true });
 
   expect(eventOf(step, "waiting")?.["text"]).toContain(claimId);
   expect([released.code, (await step.ended).code]).toEqual([0, 0]);
@@ -110,7 +110,10 @@ test("an enclosing run's shared hold does not cover an exclusive request, alone 
   const [a, b] = [name(), name()];
   const outer = await (await enter([a, "--also-shared", b])).inside();
 
-  const ran = [await runInProcess([b, "--", "true"], outer), await runInProcess([a, "--also", b, "--", "true"], outer)];
+  const ran = [
+    await runInProcess([b, "--", "true"], outer),
+    await runInProcess([a, "--also", b, "--", "true"], outer),
+  ];
 
   expect(ran.map((one) => [one.code, eventOf(one, "failed")?.["code"]])).toEqual([
     [75, "deadlock"],

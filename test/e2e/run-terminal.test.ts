@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type RunningProcess, startFile } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
-import { createTools, waitForExit, isRunning, pidsAfter, startShortCluster } from "./run-harness.ts";
+import { createTools, isRunning, pidsAfter, startShortCluster, waitForExit } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
@@ -18,7 +18,7 @@ const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
 });
 
 afterEach(() => tools.clean());

@@ -1,5 +1,5 @@
 /**
- * Runs the commands in docs/SECURITY.md verbatim: they secure a cluster and acquire a lock from each kind of
+ * Runs the commands in docs/operations/security.md verbatim: they secure a cluster and acquire a lock from each kind of
  * client.
  */
 import { execFile } from "node:child_process";
@@ -25,21 +25,24 @@ const guarded = `
   });
   await holdfast.close();`;
 
-it("the commands in docs/SECURITY.md create a secured cluster and acquire a lock in four ways", async () => {
+it("the commands in docs/operations/security.md create a secured cluster and acquire a lock in four ways", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-secure-"));
   const [http = 0, ...others] = await freePorts(6);
   const all = [http, ...others];
   const members = ["n1", "n2", "n3"].map(
     (id, i) => `  - { id: ${id}, http: 127.0.0.1:${all[i]}, peer: 127.0.0.1:${all[i + 3]} }`,
   );
-  writeFileSync(join(directory, "cluster.yaml"), ["clusterName: closed", "members:", ...members, ""].join("\n"));
+  writeFileSync(
+    join(directory, "cluster.yaml"),
+    ["clusterName: closed", "members:", ...members, ""].join("\n"),
+  );
   // Simulate `npm install`.
   mkdirSync(join(directory, "node_modules"));
   symlinkSync(root, join(directory, "node_modules/holdfast"));
   mkdirSync(join(directory, "bin"));
   const command = `#!/bin/sh\nexec "${process.execPath}" "${program}" "$@"\n`;
   writeFileSync(join(directory, "bin/holdfast"), command, { mode: 0o755 });
-  const page = readFileSync(join(root, "docs/SECURITY.md"), "utf8");
+  const page = readFileSync(join(root, "docs/operations/security.md"), "utf8");
   const [setup = "", usage = ""] = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block]) => block);
   const script = [
     'PATH="$PWD/bin:$PATH"',

@@ -10,7 +10,7 @@ import { bodyOf, Cluster, type ClusterNode, eventually } from "./cluster.ts";
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ isHere: true });
+  cluster = await Cluster.start({ inProcess: true });
 });
 
 afterAll(async () => {
@@ -179,7 +179,7 @@ it("a node falls back from a damaged snapshot to the previous one, and fails to 
 
   await victim.stop();
   for (const name of filesOf(victim)) damage(victim, name);
-  victim.start({ isHere: false });
+  victim.start({ inProcess: false });
   expect(await victim.exit).toEqual({ code: 70, signal: null });
   expect(victim.stderr).toMatch(/is damaged: the snapshot at \d+ is of no use: .*sum/);
   await expectHeld(["lock-0", "lock-99"]);

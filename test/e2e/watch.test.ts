@@ -61,7 +61,10 @@ describe("watched lock changes", () => {
     }
     const isComplete = async (): Promise<boolean> =>
       linesOf(command).length >= expected.length && received.length >= expected.length;
-    await eventually(isComplete, () => `received: ${received.join()}\n${command.stdout()}${command.stderr()}`);
+    await eventually(
+      isComplete,
+      () => `received: ${received.join()}\n${command.stdout()}${command.stderr()}`,
+    );
     stop.abort();
     await reading;
     command.child.kill("SIGINT");

@@ -1,5 +1,5 @@
 /**
- * Runs node-cron in several instances of a service, with the coordinator and the jobs from docs/RECIPES.md.
+ * Runs node-cron in several instances of a service, with the coordinator and the jobs from docs/guides/ci-and-deploys.md.
  */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -87,12 +87,6 @@ describe.skipIf(!canRun)("a cluster deployed from the manual", { timeout: 120_00
     }
   });
 
-  it("accepts the token header of the security page", async () => {
-    expect(JSON.parse(await follow(blocksOf("security.md"), []))).toMatchObject({
-      grants: [{ role: "acquire", names: "billing/" }],
-    });
-  });
-
   it("replaces a failed host", async () => {
     const [prepare = "", join4 = "", replace = ""] = blocksOf("membership.md");
     const [, install = ""] = blocksOf("deploy-three-hosts.md");

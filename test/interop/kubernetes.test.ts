@@ -9,7 +9,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { endAll, type Running, run, startFile, temporaryDirectory } from "../cli/process.ts";
+import { endAll, type RunningProcess, run, startFile, temporaryDirectory } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { program, root } from "../support/root.ts";
 import { find } from "./programs.ts";
@@ -82,7 +82,7 @@ const hasApiServer = (["helm", "etcd", "kube-apiserver", "kubectl"] as const).ev
 
 describe.skipIf(!hasApiServer)("with a Kubernetes API server", { timeout: 120_000 }, () => {
   const ids = ["holdfast-0", "holdfast-1", "holdfast-2"];
-  const pods = new Map<string, Running>();
+  const pods = new Map<string, RunningProcess>();
   let ports: readonly number[];
 
   beforeAll(async () => {
@@ -93,7 +93,7 @@ describe.skipIf(!hasApiServer)("with a Kubernetes API server", { timeout: 120_00
     writeFileSync(at("accounts.key"), privateKey.export({ type: "sec1", format: "pem" }));
     writeFileSync(at("tokens.csv"), "secret,test,1,system:masters\n");
     const etcd = `http://127.0.0.1:${client}`;
-    const start = (name: string, flags: Record<string, string>): Running =>
+    const start = (name: string, flags: Record<string, string>): RunningProcess =>
       startFile(
         name,
         Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),

@@ -1,12 +1,12 @@
 /**
  * Runs OpenTofu and Terraform against docs/bridges/opentofu.mjs, with the backend configuration from
- * docs/RECIPES.md.
+ * docs/guides/ci-and-deploys.md.
  */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { endAll, type CliResult, type RunningProcess, run, startFile, until } from "../cli/process.ts";
+import { type CliResult, endAll, type RunningProcess, run, startFile, until } from "../cli/process.ts";
 import { Cluster, statusOf } from "../e2e/cluster.ts";
 import { recipeFiles } from "../e2e/recipe-files.ts";
 import { freePorts } from "../support/ports.ts";

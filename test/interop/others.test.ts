@@ -2,6 +2,7 @@
  * Tests with the official Model Context Protocol client, a Python worker pool, pre-forking web servers and
  * logrotate.
  */
+
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { createHoldfast } from "../../src/index.ts";
 import { commandLine, endAll, startFile } from "../cli/process.ts";
 import { Cluster, eventually } from "../e2e/cluster.ts";
+import { readManual } from "../support/manual.ts";
 import { program, root } from "../support/root.ts";
 import { find } from "./programs.ts";
 
@@ -70,12 +72,17 @@ if __name__ == "__main__":
         print("free")
 `;
 
-it.skipIf(python === undefined)("Python multiprocessing workers take turns holding a lock and leave it free", async () => {
-  const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.urls.join() };
-  const { stdout } = await runFile(python as string, ["-c", pool, join(root, "src/clients/python")], { env });
+it.skipIf(python === undefined)(
+  "Python multiprocessing workers take turns holding a lock and leave it free",
+  async () => {
+    const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.urls.join() };
+    const { stdout } = await runFile(python as string, ["-c", pool, join(root, "src/clients/python")], {
+      env,
+    });
 
-  expect(stdout).toBe("free\n");
-});
+    expect(stdout).toBe("free\n");
+  },
+);
 
 /**
  * The workers are forked from a process that has already acquired a lock. The parent's session outlives a
@@ -153,7 +160,7 @@ it.skipIf(logrotate === undefined)(
   "the audit log recipe neither drops nor duplicates changes when logrotate rotates the file",
   async () => {
     const folder = mkdtempSync(join(cluster.directory, "audit-"));
-    const page = readFileSync(join(root, "docs/RECIPES.md"), "utf8");
+    const page = readManual("operations/monitoring.md");
     const [, recipe = ""] = /```sh\n(# file: audit\.sh\n[^]*?)```/.exec(page) ?? [];
     writeFileSync(join(folder, "audit.sh"), recipe);
     writeFileSync(join(folder, "holdfast"), `#!/bin/sh\nexec ${commandLine([])} "$@"\n`, { mode: 0o755 });

@@ -52,14 +52,17 @@ async function startNginx(serverBlock: (upstream: string) => string): Promise<st
   return url;
 }
 
-it.skipIf(nginx === undefined)("the client library and the status page work behind nginx with a bare proxy_pass", async () => {
-  const url = await startNginx((upstream) => `location / { proxy_pass ${upstream}; }`);
-  const holdfast = createHoldfast({ endpoints: url });
+it.skipIf(nginx === undefined)(
+  "the client library and the status page work behind nginx with a bare proxy_pass",
+  async () => {
+    const url = await startNginx((upstream) => `location / { proxy_pass ${upstream}; }`);
+    const holdfast = createHoldfast({ endpoints: url });
 
-  expect(await holdfast.withLock("clients/nginx", ({ fence }) => fence > 0)).toBe(true);
-  expect(await (await fetch(url)).text()).toContain("page/main.js");
-  await holdfast.close();
-});
+    expect(await holdfast.withLock("clients/nginx", ({ fence }) => fence > 0)).toBe(true);
+    expect(await (await fetch(url)).text()).toContain("page/main.js");
+    await holdfast.close();
+  },
+);
 
 it.skipIf(nginx === undefined)(
   "the status page and its assets load behind nginx with a path prefix and basic auth",
@@ -140,19 +143,21 @@ it.skipIf(traefik === undefined || python === undefined)(
   },
 );
 
-it.skipIf(haproxy === undefined)("nodes pass HAProxy's Redis health checks and serve Redis clients through it", async () => {
-  const ports = await freePorts(3);
-  const config = join(cluster.directory, "haproxy.cfg");
-  const servers = cluster.urls
-    .map((url, i) => `server n${i + 1} ${hostOf(url)} check inter 200 rise 1`)
-    .join("\n  ");
-  const lines = ["PING", "+PONG", "info\\ replication", "role:master", "QUIT", "+OK"];
-  const checks = lines.map((text, i) =>
-    i % 2 === 0 ? `tcp-check send ${text}\\r\\n` : `tcp-check expect string ${text}`,
-  );
-  writeFileSync(
-    config,
-    `defaults
+it.skipIf(haproxy === undefined)(
+  "nodes pass HAProxy's Redis health checks and serve Redis clients through it",
+  async () => {
+    const ports = await freePorts(3);
+    const config = join(cluster.directory, "haproxy.cfg");
+    const servers = cluster.urls
+      .map((url, i) => `server n${i + 1} ${hostOf(url)} check inter 200 rise 1`)
+      .join("\n  ");
+    const lines = ["PING", "+PONG", "info\\ replication", "role:master", "QUIT", "+OK"];
+    const checks = lines.map((text, i) =>
+      i % 2 === 0 ? `tcp-check send ${text}\\r\\n` : `tcp-check expect string ${text}`,
+    );
+    writeFileSync(
+      config,
+      `defaults
   mode tcp
   timeout connect 5s
   timeout client 1m
@@ -172,34 +177,35 @@ listen stats
   stats enable
   stats uri /
 `,
-  );
-  startFile(haproxy as string, ["-db", "-f", config]);
-  const stateOf = async (): Promise<readonly string[]> => {
-    const text = await fetch(`http://127.0.0.1:${ports[2]}/;csv`).then(
-      (response) => response.text(),
-      () => "",
     );
-    return text
-      .split("\n")
-      .filter((line) => /^(builtin|lines),n\d/.test(line))
-      .map((line) => line.split(",")[17] ?? "");
-  };
+    startFile(haproxy as string, ["-db", "-f", config]);
+    const stateOf = async (): Promise<readonly string[]> => {
+      const text = await fetch(`http://127.0.0.1:${ports[2]}/;csv`).then(
+        (response) => response.text(),
+        () => "",
+      );
+      return text
+        .split("\n")
+        .filter((line) => /^(builtin|lines),n\d/.test(line))
+        .map((line) => line.split(",")[17] ?? "");
+    };
 
-  await eventually(
-    async () => {
-      const states = await stateOf();
-      return states.length === 6 && states.every((state) => state === "UP");
-    },
-    () => "HAProxy reports nodes as down",
-  );
-  const client = new Redis(ports[1] as number, "127.0.0.1");
+    await eventually(
+      async () => {
+        const states = await stateOf();
+        return states.length === 6 && states.every((state) => state === "UP");
+      },
+      () => "HAProxy reports nodes as down",
+    );
+    const client = new Redis(ports[1] as number, "127.0.0.1");
 
-  expect(await client.set("clients/haproxy", "me", "PX", 10_000, "NX")).toBe("OK");
-  client.disconnect();
-});
+    expect(await client.set("clients/haproxy", "me", "PX", 10_000, "NX")).toBe("OK");
+    client.disconnect();
+  },
+);
 
 it.skipIf(promtool === undefined)("promtool accepts the metrics and the alerting rules", async () => {
-  const alerts = join(root, "docs/grafana/alerts.yaml");
+  const alerts = join(root, "docs/deploy/monitoring/alerts.yaml");
   const { stdout } = await runFile(promtool as string, ["check", "rules", alerts]);
   const metrics = await (await fetch(`${cluster.urls[0]}/metrics`)).text();
   const check = (): string => {
@@ -215,20 +221,16 @@ it.skipIf(promtool === undefined)("promtool accepts the metrics and the alerting
   };
 
   expect(stdout).toContain("SUCCESS");
-  // promtool objects to a `quantile` label on a gauge, but released dashboards depend on it.
-  const complaints = check()
-    .split("\n")
-    .filter((line) => line !== "" && !/quantile|event_loop/.test(line));
-  expect(complaints).toEqual([]);
+  expect(check()).toBe("");
 });
 
 it.skipIf(promtool === undefined)(
-  "promtool accepts the Prometheus configuration in docs/METRICS.md, including the TLS settings",
+  "promtool accepts the Prometheus configuration in docs/operations/monitoring.md, including the TLS settings",
   async () => {
-    const page = readFileSync(join(root, "docs/METRICS.md"), "utf8");
+    const page = readFileSync(join(root, "docs/operations/monitoring.md"), "utf8");
     const config = join(cluster.directory, "prometheus.yml");
     writeFileSync(config, [...page.matchAll(/```yaml\n([^]*?)```/g)].map(([, lines]) => lines).join(""));
-    copyFileSync(join(root, "docs/grafana/alerts.yaml"), join(cluster.directory, "alerts.yaml"));
+    copyFileSync(join(root, "docs/deploy/monitoring/alerts.yaml"), join(cluster.directory, "alerts.yaml"));
     for (const file of ["ca.crt", "monitor.token"]) writeFileSync(join(cluster.directory, file), "");
 
     const { stdout } = await runFile(promtool as string, ["check", "config", "--syntax-only", config]);

@@ -75,8 +75,11 @@ with sentinel.master_for("holdfast").lock("clients/py", timeout=10):
     print("held")
 `;
 
-it.skipIf(python === undefined)("redis-py acquires a lock on every node and through Sentinel discovery", async () => {
-  const { stdout } = await runFile(python as string, ["-c", program, ...ports.map(String)]);
+it.skipIf(python === undefined)(
+  "redis-py acquires a lock on every node and through Sentinel discovery",
+  async () => {
+    const { stdout } = await runFile(python as string, ["-c", program, ...ports.map(String)]);
 
-  expect(stdout).toBe("held\n");
-});
+    expect(stdout).toBe("held\n");
+  },
+);

@@ -9,7 +9,7 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeF
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { endAll, type CliResult, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { type CliResult, endAll, startFile, temporaryDirectory, until } from "../cli/process.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { copyClone, expectPackageRuns } from "../e2e/packed.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
@@ -19,7 +19,8 @@ import { root } from "../support/root.ts";
 const canRelease =
   process.platform === "linux" && Reflect.get(process.config.variables, "node_shared") !== true;
 const hasMicromamba = spawnSync("micromamba", ["--version"]).status === 0;
-if (!canRelease) console.warn("Skipping the release tests: they need the official Linux build of Node.js from nodejs.org.");
+if (!canRelease)
+  console.warn("Skipping the release tests: they need the official Linux build of Node.js from nodejs.org.");
 if (!hasMicromamba) console.warn("Skipping the tests with other Node.js versions: micromamba was not found.");
 
 /** Prints the intervals during which the process held the lock. */
@@ -44,7 +45,7 @@ describe.skipIf(!canRelease)("a release", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await startShortCluster({ isHere: true, size: 1 });
+    cluster = await startShortCluster({ inProcess: true, size: 1 });
     copyClone(join(temporary.path, "clone"));
     execFileSync("npm", ["run", "--silent", "release"], { cwd: join(temporary.path, "clone") });
     files = readdirSync(release);
@@ -134,7 +135,11 @@ describe.skipIf(!canRelease)("a release", () => {
    * Runs the README's first example unmodified (all runtimes support TypeScript), then checks mutual
    * exclusion between two processes.
    */
-  async function expectMutualExclusion(folder: string, runtime: string, args: readonly string[]): Promise<void> {
+  async function expectMutualExclusion(
+    folder: string,
+    runtime: string,
+    args: readonly string[],
+  ): Promise<void> {
     const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
     const start = (file: string): Promise<CliResult> =>
       startFile(runtime, [...args, file], { cwd: folder, environment }).ended;
@@ -174,7 +179,16 @@ describe.skipIf(!canRelease)("a release", () => {
     const known = environments.get(version);
     if (known !== undefined) return known;
     const directory = join(temporary.path, `node ${version}`);
-    execFileSync("micromamba", ["create", "-y", "-q", "-p", directory, "-c", "conda-forge", `nodejs=${version}`]);
+    execFileSync("micromamba", [
+      "create",
+      "-y",
+      "-q",
+      "-p",
+      directory,
+      "-c",
+      "conda-forge",
+      `nodejs=${version}`,
+    ]);
     const node = join(directory, "bin/node");
     environments.set(version, node);
     return node;

@@ -111,15 +111,18 @@ function hold(path: string): RunningProcess {
   return startFile(python as string, ["-c", holder, hosts, path]);
 }
 
-it.skipIf(!python || !hasZooKeeper)("kazoo's recipes behave the same with the bridge as with ZooKeeper", async () => {
-  const args = [python as string];
-  const hosts = bridges.map(({ address }) => address).join();
+it.skipIf(!python || !hasZooKeeper)(
+  "kazoo's recipes behave the same with the bridge as with ZooKeeper",
+  async () => {
+    const args = [python as string];
+    const hosts = bridges.map(({ address }) => address).join();
 
-  const bridged = await outputOf("kazoo-recipes.py", args, hosts);
+    const bridged = await outputOf("kazoo-recipes.py", args, hosts);
 
-  expect(bridged).toContain("Lock: 20 rounds, at most 1 inside");
-  expect(bridged).toBe(await outputOf("kazoo-recipes.py", args, await startZooKeeper()));
-});
+    expect(bridged).toContain("Lock: 20 rounds, at most 1 inside");
+    expect(bridged).toBe(await outputOf("kazoo-recipes.py", args, await startZooKeeper()));
+  },
+);
 
 it.skipIf(!hasCurator)("Curator's recipes behave the same with the bridge as with ZooKeeper", async () => {
   const args = ["java", "-cp", classPath];
@@ -131,32 +134,35 @@ it.skipIf(!hasCurator)("Curator's recipes behave the same with the bridge as wit
   expect(bridged).toBe(await outputOf("CuratorRecipes.java", args, await startZooKeeper()));
 });
 
-it.skipIf(!python)("a kazoo lock survives a restart of each ZooKeeper bridge, and a leader that hangs and then crashes", async () => {
-  const first = hold("/kept");
-  await first.waitForOutput("stdout", /held/);
-  const second = hold("/kept");
-  await second.waitForOutput("stdout", /CONNECTED/);
+it.skipIf(!python)(
+  "a kazoo lock survives a restart of each ZooKeeper bridge, and a leader that hangs and then crashes",
+  async () => {
+    const first = hold("/kept");
+    await first.waitForOutput("stdout", /held/);
+    const second = hold("/kept");
+    await second.waitForOutput("stdout", /CONNECTED/);
 
-  for (const [i, bridge] of [...bridges].entries()) {
-    bridge.child.kill("SIGKILL");
-    await bridge.ended;
-    bridges[i] = await startBridge(bridge.address);
-  }
-  const leader = await cluster.leaderToKill();
-  leader.signal("SIGSTOP");
-  first.child.stdin?.end("\n");
-  await second.waitForOutput("stdout", /held/);
-  await leader.kill();
-  leader.start();
-  await cluster.ready(leader);
-  second.child.stdin?.end("\n");
+    for (const [i, bridge] of [...bridges].entries()) {
+      bridge.child.kill("SIGKILL");
+      await bridge.ended;
+      bridges[i] = await startBridge(bridge.address);
+    }
+    const leader = await cluster.leaderToKill();
+    leader.signal("SIGSTOP");
+    first.child.stdin?.end("\n");
+    await second.waitForOutput("stdout", /held/);
+    await leader.kill();
+    leader.start();
+    await cluster.ready(leader);
+    second.child.stdin?.end("\n");
 
-  // kazoo reports a closed session as LOST. No session may have been lost before that.
-  expect((await first.ended).stdout).toMatch(/at the end: \['a holder', 'a holder'\] True\nLOST\n$/);
-  const { stdout } = await second.ended;
-  expect(stdout).toMatch(/at the end: \['a holder'\] True\nLOST\n$/);
-  expect(stdout.match(/LOST/g)).toHaveLength(1);
-});
+    // kazoo reports a closed session as LOST. No session may have been lost before that.
+    expect((await first.ended).stdout).toMatch(/at the end: \['a holder', 'a holder'\] True\nLOST\n$/);
+    const { stdout } = await second.ended;
+    expect(stdout).toMatch(/at the end: \['a holder'\] True\nLOST\n$/);
+    expect(stdout.match(/LOST/g)).toHaveLength(1);
+  },
+);
 
 it.skipIf(!python)("Holdfast clients and ZooKeeper clients exclude each other on the same lock", async () => {
   const ours = await holdfast.lock("shared/name");

@@ -1,6 +1,6 @@
 /**
  * Declares the allowed dependencies between layers and checks them against the actual imports. Pure layers
- * import nothing that could do I/O. docs/ARCHITECTURE.md describes each folder.
+ * import nothing that could do I/O. docs/internals/architecture.md describes each folder.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";

@@ -19,11 +19,18 @@ export const authority = createAuthority("test", tenDays);
 /** An unrelated CA with the same cluster name. */
 export const foreignCa = createAuthority("test", tenDays);
 
-export function issued(id: string, by: IssuedCertificate = authority, validity: Validity = tenDays): IssuedCertificate {
+export function issued(
+  id: string,
+  by: IssuedCertificate = authority,
+  validity: Validity = tenDays,
+): IssuedCertificate {
   return issueMember(by, { clusterName: "test", id, hosts: ["127.0.0.1", "localhost"] }, validity);
 }
 
-export function filesOf({ certificate, key }: IssuedCertificate, ca = authority.certificate): NodeCertificates {
+export function filesOf(
+  { certificate, key }: IssuedCertificate,
+  ca = authority.certificate,
+): NodeCertificates {
   const pair = { certificate, key, expiresAt: tenDays.to };
   return {
     ca,

@@ -21,7 +21,12 @@ mkdirSync(directory, { recursive: true });
 const started = Date.now();
 
 const simulation = runHalf("sim", ["--minutes", String(half), "--from", values.from]);
-const chaos = runHalf("chaos", ["--minutes", String(half), "--seed", String(Number(values.from) % 1_000_000)]);
+const chaos = runHalf("chaos", [
+  "--minutes",
+  String(half),
+  "--seed",
+  String(Number(values.from) % 1_000_000),
+]);
 const minutes = (Date.now() - started) / 60_000;
 const soak = {
   minutes: Math.round(minutes * 10) / 10,

@@ -25,7 +25,11 @@ export interface TestAgent {
   readonly pid: number;
   /** Log notifications received from the server. */
   readonly notifications: readonly string[];
-  call(tool: string, given?: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<AgentToolResult>;
+  call(
+    tool: string,
+    given?: Readonly<Record<string, unknown>>,
+    options?: CallOptions,
+  ): Promise<AgentToolResult>;
   take(path: string): Promise<AgentToolResult>;
   /** Closes the server's stdin, as real agents do. */
   close(): Promise<void>;

@@ -9,7 +9,7 @@ import { createHoldfast } from "../../../src/clients/typescript/holdfast.ts";
 import { Cluster, eventually, holdfast } from "../../e2e/cluster.ts";
 import { freePorts } from "../../support/ports.ts";
 import { commandLine, startFile, start as startProgram, temporaryDirectory } from "../process.ts";
-import { type TestAgent, type AgentToolResult, makeClone, startAgent } from "./agent.ts";
+import { type AgentToolResult, makeClone, startAgent, type TestAgent } from "./agent.ts";
 
 const directory = temporaryDirectory();
 const shop = makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git");
@@ -20,7 +20,7 @@ let ben: TestAgent;
 let cy: TestAgent;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ size: 1, isHere: true });
+  cluster = await Cluster.start({ size: 1, inProcess: true });
   // No lock-delay, so that tests do not wait longer than necessary for a killed agent's locks.
   await holdfast(["cluster", "settings", "set", "lockDelayMs", "0"], cluster.urls);
   const start = (name: string) => startAgent({ name, folder: shop, endpoints: cluster.urls });
@@ -205,7 +205,9 @@ describe("two conversations that share an MCP server and pass no agent name", ()
     expect(again.text).toMatch(/^You have src\/api\/routes\.ts already/);
     expect(released.text).toBe("src/api/routes.ts is given back.");
     expect(await call("take_lock", { ...routes, agent: "b" })).toMatchObject(isYours);
-    expect(await call("release_lock", { ...routes, agent: "b" })).toMatchObject({ fields: { state: "free" } });
+    expect(await call("release_lock", { ...routes, agent: "b" })).toMatchObject({
+      fields: { state: "free" },
+    });
   });
 
   it("keep their own queue positions", async () => {

@@ -1,4 +1,4 @@
-/** Checks the agent configurations in docs/AGENTS.md against the implementation. */
+/** Checks the agent configurations in docs/guides/coding-agents.md against the implementation. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -8,7 +8,7 @@ import { toolList } from "../../../src/cli/mcp/tools.ts";
 import { root } from "../../support/root.ts";
 import { run } from "../process.ts";
 
-const page = readFileSync(join(root, "docs/AGENTS.md"), "utf8");
+const page = readFileSync(join(root, "docs/guides/coding-agents.md"), "utf8");
 const tools = toolList().map(({ name }) => name);
 
 /** Returns the first JSON block below the heading. */
@@ -16,7 +16,7 @@ function jsonBelow(heading: string): string {
   return new RegExp(`^#+ ${heading}\\n[^]*?\`\`\`json\\n([^]*?)\`\`\``, "m").exec(page)?.[1] ?? "";
 }
 
-const servers = jsonBelow("Tools for folders and tasks");
+const servers = jsonBelow("MCP server");
 
 interface HookEntry {
   readonly matcher?: string;
@@ -121,7 +121,7 @@ it("the documented JSON configuration starts the MCP server", async () => {
   const { command, args, env } = mcpServers.holdfast;
 
   expect(command).toBe("holdfast");
-  expect(await run(args, { environment: env, isHere: false })).toMatchObject({ code: 0, stdout: "" });
+  expect(await run(args, { environment: env, inProcess: false })).toMatchObject({ code: 0, stdout: "" });
 });
 
 it("the documented `mcp add` commands pass HOLDFAST_ENDPOINTS to the server", () => {
@@ -133,7 +133,7 @@ it("the documented `mcp add` commands pass HOLDFAST_ENDPOINTS to the server", ()
 });
 
 it("the documented tool table lists every MCP tool, and the agent instructions mention no others", () => {
-  const [, table = ""] = /## Tools\n([^]*?)\n## /.exec(page) ?? [];
+  const [, table = ""] = /### Tools\n([^]*?)\n### /.exec(page) ?? [];
   const [, advice = ""] = /```md\n([^]*?)```/.exec(page) ?? [];
 
   expect([...table.matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name)).toEqual(tools);
@@ -141,11 +141,13 @@ it("the documented tool table lists every MCP tool, and the agent instructions m
 });
 
 it("the documented MCP versions match the supported ones", () => {
-  expect(page).toContain(`Versions of the protocol: ${negotiatedVersions.at(-1)} to ${perRequestVersions[0]}.`);
+  expect(page).toContain(
+    `Versions of the protocol: ${negotiatedVersions.at(-1)} to ${perRequestVersions[0]}.`,
+  );
 });
 
 it("the documented options exist in `holdfast mcp --help`", async () => {
-  const { stdout } = await run(["mcp", "--help"], { isHere: false });
+  const { stdout } = await run(["mcp", "--help"], { inProcess: false });
   const named = [...page.matchAll(/--(?:prefix|ttl|max-hold)\b/g)].map(([option]) => option);
 
   expect(named.length).toBeGreaterThan(2);

@@ -1,13 +1,15 @@
 /** Tests the lookup of other agents' locks against stubbed cluster responses. */
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { HolderLookup, type ClusterRead } from "../../../src/cli/mcp/holders.ts";
+import { type ClusterRead, HolderLookup } from "../../../src/cli/mcp/holders.ts";
 import { createResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
 import { temporaryDirectory } from "../process.ts";
 import { makeClone } from "./agent.ts";
 
 const directory = temporaryDirectory();
-const resources = createResourceResolver({ folder: makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git") });
+const resources = createResourceResolver({
+  folder: makeClone(join(directory.path, "shop"), "git@example.com:team/shop.git"),
+});
 const holdings = { agent: "", awaited: [], isOwnSession: () => false, isOwn: () => false };
 
 afterAll(() => directory.remove());
@@ -40,7 +42,7 @@ it("fails instead of reporting no holders if the token may not read the locks", 
     throw new Error("forbidden");
   };
 
-  await expect(new HolderLookup({ read: read as ClusterRead, resolver: resources, holdings }).ofFiles(["a"])).rejects.toThrow(
-    "forbidden",
-  );
+  await expect(
+    new HolderLookup({ read: read as ClusterRead, resolver: resources, holdings }).ofFiles(["a"]),
+  ).rejects.toThrow("forbidden");
 });

@@ -49,7 +49,7 @@ async function run(cluster: TestCluster, { holdfast, holdings }: Agent, one: Ste
   if (one.does === "expire") return cluster.expire(holdfast).catch(() => {});
   const cancel = new AbortController();
   const waits = one.does !== "take";
-  const request = { thing: resource, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
+  const request = { resource: resource, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
   const taking = holdings.take(request).catch(() => {});
   if (one.does === "cancel") {
     for (let turn = 0; turn < one.afterTurns; turn++) await new Promise(setImmediate);
@@ -69,7 +69,7 @@ function conflicts(agents: readonly Agent[]): readonly string[] {
   });
   return held.flatMap((one) =>
     held
-      .filter((other) => other.agent > one.agent && overlap(one.thing, other.thing))
+      .filter((other) => other.agent > one.agent && overlap(one.resource: thing, other.thing))
       .map((other) => `${one.agent} has ${one.thing.shown}, and ${other.agent} ${other.thing.shown}`),
   );
 }
@@ -78,10 +78,11 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
   const reported: string[] = [];
-  const lost = (losses: readonly LostHolding[]) => reported.push(...losses.map(({ resource: thing }) => thing.shown));
+  const lost = (losses: readonly LostHolding[]) =>
+    reported.push(...losses.map(({ resource: thing }) => thing.shown));
   const holdings = new Holdings(holdfast, { agent: "", lost });
   for (const path of ["a", "b"]) {
-    const request = { thing: resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
+    const request = { resource: resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
     await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
   }
 
@@ -98,14 +99,14 @@ it.each([
   ["max-hold", "you had it for longer than is allowed here"],
   ["partition", "the cluster could not be reached for too long"],
   ["expire", "the cluster did not hear from your program for too long"],
-] as const)("a lock lost through %s is reported with the reason \"%s\"", async (cause, text) => {
+] as const)('a lock lost through %s is reported with the reason "%s"', async (cause, text) => {
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
   const reported: string[] = [];
   const lost = (losses: readonly LostHolding[]) => reported.push(...losses.map(({ reason }) => reason));
   const limit = cause === "max-hold" ? { maxHoldMs: 20_000 } : {};
   const holdings = new Holdings(holdfast, { agent: "", lost, ...limit });
-  const request = { thing: resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
+  const request = { resource: resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
   await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
 
   if (cause === "partition") cluster.partition(holdfast);
@@ -132,7 +133,7 @@ it("no two agents hold overlapping paths, and nothing stays locked after all are
         }
         // Longer than the lease plus the lock-delay of any lost lock.
         await cluster.advance(60_000);
-        const request = { thing: resources.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
+        const request = { resource: resources.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
         const { holdings } = createAgent(cluster);
         const outcome = await cluster.until(
           holdings.take({ ...request, signal: new AbortController().signal }),

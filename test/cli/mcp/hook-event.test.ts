@@ -31,7 +31,11 @@ describe("an edit hook event", () => {
 *** End Patch`;
 
   it.each([
-    ["Claude Code", toolEvent("Edit", { file_path: "/shop/a", old_string: "x", new_string: "y" }), ["/shop/a"]],
+    [
+      "Claude Code",
+      toolEvent("Edit", { file_path: "/shop/a", old_string: "x", new_string: "y" }),
+      ["/shop/a"],
+    ],
     [
       "Claude Code",
       toolEvent("NotebookEdit", { notebook_path: "/shop/a.ipynb", new_source: "" }),

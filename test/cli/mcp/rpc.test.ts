@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { type RpcMethod, Rpc, RpcError } from "../../../src/cli/mcp/rpc.ts";
+import { Rpc, RpcError, type RpcMethod } from "../../../src/cli/mcp/rpc.ts";
 
 function createRpc() {
   const lines: unknown[] = [];

@@ -6,9 +6,9 @@ import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { ResourceResolver, createResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
+import { createResourceResolver, ResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
 import { resolveSshHost } from "../../../src/cli/mcp/remote-host.ts";
-import { repositoryNameOf, remoteName, repositoryRootOf } from "../../../src/cli/mcp/repository.ts";
+import { remoteName, repositoryNameOf, repositoryRootOf } from "../../../src/cli/mcp/repository.ts";
 import { temporaryDirectory } from "../process.ts";
 import { makeClone } from "./agent.ts";
 
@@ -30,9 +30,12 @@ describe("a repository's name", () => {
     expect(remoteName(url)).toBe("example.com/team/shop");
   });
 
-  it.each(["/srv/git/shop", "../shop", "file:///srv/git/shop", "C:\\git\\shop"])("is not derived from the local path %s", (url) => {
-    expect(remoteName(url)).toBeUndefined();
-  });
+  it.each(["/srv/git/shop", "../shop", "file:///srv/git/shop", "C:\\git\\shop"])(
+    "is not derived from the local path %s",
+    (url) => {
+      expect(remoteName(url)).toBeUndefined();
+    },
+  );
 
   it("is inherited from the source repository for a local clone", () => {
     const clone = makeClone(join(directory.path, "clone"), "../shop");
@@ -166,7 +169,9 @@ describe("a file's lock name", () => {
   it("cannot be resolved by a server that was started for a different repository", () => {
     const nested = makeClone(join(root, "vendor/lib"), "git@example.com:team/lib.git");
 
-    expect(() => from(directory.path).atPath(join(root, "src/new.ts"))).toThrow(`is in the repository ${root}`);
+    expect(() => from(directory.path).atPath(join(root, "src/new.ts"))).toThrow(
+      `is in the repository ${root}`,
+    );
     expect(() => from(nested).atPath("../../src/new.ts")).toThrow(`is in the repository ${root}`);
     expect(() => from(root).atPath("vendor/lib/new.ts")).toThrow(`is in the repository ${nested}`);
   });

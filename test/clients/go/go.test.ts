@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type RunningProcess, run, startFile } from "../../cli/process.ts";
 import { Cluster, holdfast } from "../../e2e/cluster.ts";
 import { root } from "../../support/root.ts";
-import { goEnvironment, createGoProject, goSkipReason } from "./go.ts";
+import { createGoProject, goEnvironment, goSkipReason } from "./go.ts";
 
 let cluster: Cluster;
 
@@ -16,7 +16,11 @@ function go(...args: readonly string[]): Promise<unknown> {
   return startFile("go", args, { environment: goEnvironment, cwd: join(cluster.directory, "go") }).ended;
 }
 
-function start(test: string, endpoint: string, environment: Readonly<Record<string, string>> = {}): RunningProcess {
+function start(
+  test: string,
+  endpoint: string,
+  environment: Readonly<Record<string, string>> = {},
+): RunningProcess {
   const args = ["-test.run", `^${test}`, "-test.v", "-test.timeout", "2m"];
   const all = { HOLDFAST_ENDPOINTS: endpoint, ...environment };
   return startFile(join(cluster.directory, "go/program"), args, { environment: all });

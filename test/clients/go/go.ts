@@ -21,10 +21,12 @@ export const goSkipReason = skipReasonOf(spawnSync("go", ["version"], { encoding
 function skipReasonOf(versionOutput: string): string | undefined {
   const [, version, minor] = /go(1\.(\d+)\S*)/.exec(versionOutput) ?? [];
   if (version === undefined) return "`go` is not on the PATH";
-  return Number(minor) < 21 ? `the \`go\` on the PATH is ${version}, but the client requires 1.21` : undefined;
+  return Number(minor) < 21
+    ? `the \`go\` on the PATH is ${version}, but the client requires 1.21`
+    : undefined;
 }
 
-/** Creates a Go module in `folder` that contains the client, as described in docs/LANGUAGES.md. */
+/** Creates a Go module in `folder` that contains the client, as described in docs/reference/other-languages.md. */
 export function createGoProject(folder: string): void {
   mkdirSync(join(folder, "holdfast"), { recursive: true });
   copyFileSync(join(root, "src/clients/go/holdfast.go"), join(folder, "holdfast/holdfast.go"));

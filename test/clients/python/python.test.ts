@@ -216,7 +216,8 @@ print(ended)`);
   it("retries while a proxy responds with 502", async () => {
     let requestCount = 0;
     const proxy = createServer((request, response) => {
-      if (requestCount++ < 3) return void response.writeHead(502, { "content-type": "text/html" }).end("<h1>502</h1>");
+      if (requestCount++ < 3)
+        return void response.writeHead(502, { "content-type": "text/html" }).end("<h1>502</h1>");
       response.writeHead(307, { location: `${cluster.urls[0]}${request.url}` }).end();
     });
     await once(proxy.listen(0, "127.0.0.1"), "listening");

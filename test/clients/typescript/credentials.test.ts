@@ -26,11 +26,14 @@ function tokenFile(text: string): void {
   vi.stubEnv("HOLDFAST_TOKEN_FILE", file);
 }
 
-it.each(["hft_a\n", "\uFEFFhft_a\r\n", "  hft_a  "])("a token file containing %j yields the token", (text) => {
-  tokenFile(text);
+it.each(["hft_a\n", "\uFEFFhft_a\r\n", "  hft_a  "])(
+  "a token file containing %j yields the token",
+  (text) => {
+    tokenFile(text);
 
-  expect(tokenFor(undefined)).toBe("hft_a");
-});
+    expect(tokenFor(undefined)).toBe("hft_a");
+  },
+);
 
 it.each(["", "hft_a\nhft_b\n", "h\0f\0t\0_\0", "-----BEGIN CERTIFICATE-----\nMII"])(
   "a token file containing %j is rejected at client creation, without printing its contents",

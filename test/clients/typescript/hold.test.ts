@@ -24,15 +24,18 @@ function holdUntil(untilMs: number, aheadMs = 0) {
   return { hold, renew: () => (renewedMs += 100) };
 }
 
-it.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("a hold is lost once remainingMs() reaches 0, even if renewed later (expiry at %s ms)", (ms) => {
-  const { hold, renew } = holdUntil(ms);
-  while (hold.remainingMs() > 0);
-  // The renewal thread may renew the session at any time.
-  renew();
+it.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
+  "a hold is lost once remainingMs() reaches 0, even if renewed later (expiry at %s ms)",
+  (ms) => {
+    const { hold, renew } = holdUntil(ms);
+    while (hold.remainingMs() > 0);
+    // The renewal thread may renew the session at any time.
+    renew();
 
-  expect(hold.signal.aborted).toBe(true);
-  expect(hold.signal.reason).toMatchObject({ reason: "lapsed", certain: false });
-});
+    expect(hold.signal.aborted).toBe(true);
+    expect(hold.signal.reason).toMatchObject({ reason: "lapsed", certain: false });
+  },
+);
 
 it("remainingMs() is correct for a lease that began long after the client was created", () => {
   expect(holdUntil(100, 1_000).hold.remainingMs()).toBeGreaterThan(90);

@@ -49,7 +49,7 @@ describe("the lease keeper", () => {
 
   test("reports jeopardy and then a lapse at the lease deadline if renewals get no response", async () => {
     const phases: Lease["phase"][] = [];
-    const { keeper } = keeperWith(async () => ({ kind: "unanswered" }), { leaseMs: 300 });
+    const { keeper } = keeperWith(async () => ({ kind: "no-response" }), { leaseMs: 300 });
 
     await keeper.keep(new AbortController().signal, ({ phase }) => phases.push(phase));
 

@@ -1,15 +1,15 @@
-/** Example and property tests for the state machine of client-side lease validity. SEMANTICS §1 rule 9. */
+/** Example and property tests for the state machine of client-side lease validity. Guarantees §1 rule 9. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { advanceElapsed, beginElapsed } from "../../../src/clients/typescript/elapsed.ts";
 import {
   beginLease,
+  claimStatusOf,
   isDue,
   isOver,
   type Lease,
   type LeaseGrant,
   type LeaseInput,
-  claimStatusOf,
   stepLease,
   wakeAtMs,
 } from "../../../src/clients/typescript/lease.ts";
@@ -28,10 +28,10 @@ function after(lease: Lease, ...inputs: readonly LeaseInput[]): Lease {
 }
 
 const sent = (nowMs: number): LeaseInput => ({ kind: "asked", nowMs });
-const timedOut = (nowMs: number): LeaseInput => ({ kind: "unanswered", nowMs });
+const timedOut = (nowMs: number): LeaseInput => ({ kind: "no-response", nowMs });
 const checked = (nowMs: number): LeaseInput => ({ kind: "checked", nowMs });
 const responded = (nowMs: number, overrides: Partial<LeaseGrant> = {}): LeaseInput => ({
-  kind: "answered",
+  kind: "responded",
   nowMs,
   grant: grant(overrides),
 });
@@ -145,8 +145,8 @@ describe("a lease", () => {
   });
 
   test("that lapsed reports the last renewal failure, ignoring failures before a successful renewal", () => {
-    const rejected = { kind: "unanswered", nowMs: 400, why: "No token like this is known here." } as const;
-    const silent = { kind: "unanswered", nowMs: 500 } as const;
+    const rejected = { kind: "no-response", nowMs: 400, why: "No token like this is known here." } as const;
+    const silent = { kind: "no-response", nowMs: 500 } as const;
     const lapsed = after(newLease(), sent(300), rejected, sent(450), silent, checked(900));
     const renewed = after(newLease(), sent(300), rejected, sent(450), responded(500), checked(9_000));
 
@@ -182,7 +182,13 @@ describe("a lease", () => {
 
   test("reports an ended claim with the deadline known before the notice, and keeps other claims valid", () => {
     const withEndedClaim = { ended: [{ claimId: "c", reason: "forced", revision: 8 }], revision: 9 };
-    const lease = after(newLease(), sent(300), responded(400, withEndedClaim), sent(600), responded(650, withEndedClaim));
+    const lease = after(
+      newLease(),
+      sent(300),
+      responded(400, withEndedClaim),
+      sent(600),
+      responded(650, withEndedClaim),
+    );
 
     expect(claimStatusOf(lease, "c")).toEqual({
       kind: "over",
@@ -292,11 +298,11 @@ function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? 
         }
         sentTrueMs = undefined;
         const ended = one.ends ? [{ claimId: "c", reason: "forced", revision: 1 }] : [];
-        step("answered", { grant: grant({ leaseMs: one.leaseMs, ended }) });
+        step("responded", { grant: grant({ leaseMs: one.leaseMs, ended }) });
         break;
       }
       case "fail":
-        step("unanswered");
+        step("no-response");
         break;
       case "gone":
         step("gone", { detail: "Gone." });

@@ -10,7 +10,11 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 const grant = { leaseMs: 14_000, ttlMs: 15_000, renewAfterMs: 5000, revision: 1, ended: [] };
-const granted: ClientHttpResponse = { status: 200, headers: { "holdfast-node": "n1" }, text: JSON.stringify(grant) };
+const granted: ClientHttpResponse = {
+  status: 200,
+  headers: { "holdfast-node": "n1" },
+  text: JSON.stringify(grant),
+};
 const endpoints = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"];
 
 /** Returns the phase of a 15 s lease after two minutes, given each node's response time. */

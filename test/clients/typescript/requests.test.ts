@@ -4,7 +4,7 @@ import { failureOf as failureOfRequest } from "../../../src/clients/typescript/c
 import { createConnectedHost } from "../../../src/clients/typescript/connection.ts";
 import { createHoldfastOn } from "../../../src/clients/typescript/holdfast.ts";
 import { type ClientHost, machineHost } from "../../../src/clients/typescript/host.ts";
-import type { ClientHttpResponse, ClientHttpRequest } from "../../../src/clients/typescript/http-types.ts";
+import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import { NoResponse } from "../../../src/clients/typescript/request-failures.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
 
@@ -66,7 +66,9 @@ describe("when every endpoint refuses connections", () => {
     const host = { ...machineHost, exchange: refuseConnection };
     const requests = createRequests({ endpoints: three, timeoutMs: 600_000, host });
 
-    const failed = Promise.all([1, 2].map(() => requests.request(listLocks).catch((error: unknown) => error)));
+    const failed = Promise.all(
+      [1, 2].map(() => requests.request(listLocks).catch((error: unknown) => error)),
+    );
     await vi.advanceTimersByTimeAsync(10_000);
 
     for (const error of await failed) expect(error).toMatchObject({ asked: three, isInDoubt: false });
@@ -210,7 +212,7 @@ it("an unconfigured client tries the three local nodes of `npm start`", async ()
 });
 
 it("the error for a leaderless cluster reports that a node responded", () => {
-  const failure = { kind: "answered", text: "No leader.", code: "no-leader", retryAfterMs: 1 } as const;
+  const failure = { kind: "responded", text: "No leader.", code: "no-leader", retryAfterMs: 1 } as const;
   const error = new NoResponse(failure, three.slice(0, 1), { isInDoubt: false, wasHeld: false });
 
   const { message } = failureOfRequest(error);
@@ -237,7 +239,8 @@ async function failureOf(codeOf: (attempts: number) => string | undefined): Prom
   const failed = requests.request({ method: "GET", path: "/v1/locks" }).catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(1500);
   const error = await failed;
-  if (!(error instanceof NoResponse)) throw new Error(`expected the request to get no response, but got: ${String(error)}`);
+  if (!(error instanceof NoResponse))
+    throw new Error(`expected the request to get no response, but got: ${String(error)}`);
   return error;
 }
 

@@ -11,24 +11,28 @@ import { type Used, use } from "./use.ts";
 const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
 const releases = folders.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 
-test.each(releases)("a data directory written by release %s yields the same backup, API responses and CLI output", async (release) => {
-  const folder = new URL(`${release}/`, import.meta.url);
-  const recorded = JSON.parse(readFileSync(new URL("used.json", folder), "utf8")) as Used;
+test.each(releases)(
+  "a data directory written by release %s yields the same backup, API responses and CLI output",
+  async (release) => {
+    const folder = new URL(`${release}/`, import.meta.url);
+    const recorded = JSON.parse(readFileSync(new URL("used.json", folder), "utf8")) as Used;
 
-  const current = await use(fileURLToPath(new URL("data", folder)), {
-    paths: Object.keys(recorded.answers),
-    // The first recording waits 200 ms, which on a busy machine can elapse before the wait is reported.
-    commands: recorded.commands.map(({ words }) => words.map((arg) => (arg === "200ms" ? "2s" : arg))),
-    ports: await freePorts(2),
-  });
+    const current = await use(fileURLToPath(new URL("data", folder)), {
+      paths: Object.keys(recorded.answers),
+      // The first recording waits 200 ms, which on a busy machine can elapse before the wait is reported.
+      commands: recorded.commands.map(({ words }) => words.map((arg) => (arg === "200ms" ? "2s" : arg))),
+      ports: await freePorts(2),
+    });
 
-  expect(current.backup).toEqual(recorded.backup);
-  expect(current.answers).toMatchObject(recorded.answers);
-  const lost = recorded.commands.flatMap(({ words, exitCode, fields }, index) => {
-    const output = current.commands[index];
-    const missing = fields.filter((field) => !output?.fields.includes(field));
-    const exitCodeChange = output?.exitCode === exitCode ? [] : [`exit code ${exitCode}, now ${output?.exitCode}`];
-    return [...exitCodeChange, ...missing].map((one) => `holdfast ${words.join(" ")}: ${one}`);
-  });
-  expect(lost).toEqual([]);
-});
+    expect(current.backup).toEqual(recorded.backup);
+    expect(current.answers).toMatchObject(recorded.answers);
+    const lost = recorded.commands.flatMap(({ words, exitCode, fields }, index) => {
+      const output = current.commands[index];
+      const missing = fields.filter((field) => !output?.fields.includes(field));
+      const exitCodeChange =
+        output?.exitCode === exitCode ? [] : [`exit code ${exitCode}, now ${output?.exitCode}`];
+      return [...exitCodeChange, ...missing].map((one) => `holdfast ${words.join(" ")}: ${one}`);
+    });
+    expect(lost).toEqual([]);
+  },
+);

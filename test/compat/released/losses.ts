@@ -13,7 +13,12 @@ export function lossesOf(old: Offer, now: Offer): Losses {
   const given: Comparison = { way: "given", old: old.schemas, now: now.schemas };
   return [
     ...each(old.commands, now.commands, commandLosses),
-    ...each(old.exitCodes, now.exitCodes, (before, after, name) => changed(name, before, after), "exit code "),
+    ...each(
+      old.exitCodes,
+      now.exitCodes,
+      (before, after, name) => changed(name, before, after),
+      "exit code ",
+    ),
     ...each(old.routes, now.routes, (before, after, name) => routeLosses(before, after, { name, given })),
     // A named schema that no longer exists has already been compared wherever it was referenced.
     ...Object.entries(old.schemas).flatMap(([name, before]) => {
@@ -58,8 +63,7 @@ function changed(what: string, before: unknown, after: unknown): Losses {
   return before === after ? [] : [`${what} changed from ${String(before)} to ${String(after)}`];
 }
 
-// ---- commands
-// ------------------------------------------------------------------------------------------------------
+// ---- commands ---------------------------------------------------------------------------------------------
 
 function commandLosses(old: OfferedCommand, now: OfferedCommand, commandName: string): Losses {
   const shown = Object.entries(old.options).filter(([, { hidden }]) => hidden !== true);
@@ -100,8 +104,7 @@ function optionLosses(old: OfferedOption, now: OfferedOption, name: string): Los
   ];
 }
 
-// ---- the API
-// -------------------------------------------------------------------------------------------------------
+// ---- the API ----------------------------------------------------------------------------------------------
 
 function routeLosses(
   old: OfferedRoute,
@@ -139,8 +142,7 @@ function fieldLosses(old: Field, now: Field, at: string): Losses {
   return [...required, ...schemaLosses(old.schema, now.schema, at, { way: "taken", old: {}, now: {} })];
 }
 
-// ---- schemas
-// -------------------------------------------------------------------------------------------------------
+// ---- schemas ----------------------------------------------------------------------------------------------
 
 interface Comparison {
   /** `taken` for requests, `given` for responses. */
@@ -156,7 +158,9 @@ function schemaLosses(old: Schema, now: Schema, at: string, by: Comparison): Los
   const [before, after] = [resolved(old, by.old), resolved(now, by.now)];
   if (before.oneOf === undefined && after.oneOf === undefined) return plainLosses(before, after, at, by);
   return (before.oneOf ?? [before]).flatMap((one, index) => {
-    const tries = (after.oneOf ?? [after]).map((other) => schemaLosses(one, other, `${at}, kind ${index + 1}`, by));
+    const tries = (after.oneOf ?? [after]).map((other) =>
+      schemaLosses(one, other, `${at}, kind ${index + 1}`, by),
+    );
     return tries.some((losses) => losses.length === 0) ? [] : (tries[index] ?? tries[0] ?? []);
   });
 }
@@ -221,7 +225,9 @@ function isPatternWithin({ pattern: narrow }: Schema, { pattern: wide }: Schema)
   if (narrow === undefined) return false;
   // The generator does not support lookaheads, so strip them and filter the samples afterwards.
   const strings = fc.stringMatching(new RegExp(narrow.replace(/\(\?![^()]*\)/g, "")));
-  const samples = fc.sample(strings, { numRuns: 200, seed: 1 }).filter((sample) => new RegExp(narrow).test(sample));
+  const samples = fc
+    .sample(strings, { numRuns: 200, seed: 1 })
+    .filter((sample) => new RegExp(narrow).test(sample));
   return samples.every((sample) => new RegExp(wide).test(sample));
 }
 

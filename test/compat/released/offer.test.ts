@@ -11,11 +11,14 @@ const current = offer();
 const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
 const releases = folders.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 
-test.each(releases)("the current build has no breaking changes from the public interface of release %s", (release) => {
-  const text = readFileSync(new URL(`${release}/offer.json`, import.meta.url), "utf8");
+test.each(releases)(
+  "the current build has no breaking changes from the public interface of release %s",
+  (release) => {
+    const text = readFileSync(new URL(`${release}/offer.json`, import.meta.url), "utf8");
 
-  expect(lossesOf(JSON.parse(text) as Offer, current)).toEqual([]);
-});
+    expect(lossesOf(JSON.parse(text) as Offer, current)).toEqual([]);
+  },
+);
 
 const acquire = "POST /v1/locks/{name}:acquire";
 const { "holdfast run": run, "holdfast release": release } = current.commands;
@@ -57,7 +60,11 @@ test.each<[path: readonly string[], value: unknown, loss: string]>([
   [[...responses, "423", "codes"], ["locked"], `${acquire}, 423: the code wait-timeout was removed`],
   [[...fields, "owner"], undefined, `${acquire}, body.owner was removed`],
   [[...fields, "mode", "enum"], ["exclusive"], `${acquire}, body.mode: shared was removed`],
-  [[...fields, "waitMs", "type"], "string", `the type of ${acquire}, body.waitMs changed from integer to string`],
+  [
+    [...fields, "waitMs", "type"],
+    "string",
+    `the type of ${acquire}, body.waitMs changed from integer to string`,
+  ],
   [[...fields, "owner", "maxLength"], 64, `maxLength of ${acquire}, body.owner changed from 128 to 64`],
   [[...body, "required"], ["owner"], `${acquire}, body.owner is now required`],
   [["schemas", "held", "properties", "fence"], undefined, "held.fence was removed"],

@@ -10,7 +10,7 @@ import { exitCodes } from "../../../src/cli/exit-codes.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { clusterFileSchema } from "../../../src/server/config/json-schema.ts";
 import { environmentName, fields } from "../../../src/server/config/schema.ts";
-import { metricCatalog, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalog.ts";
+import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 
 /** The subset of JSON Schema that requests, responses and the cluster file use. */
 export interface Schema {
@@ -117,8 +117,7 @@ export function offer(): Offer {
   };
 }
 
-// ---- commands
-// ------------------------------------------------------------------------------------------------------
+// ---- commands ---------------------------------------------------------------------------------------------
 
 function commandsOf(command: Command, fullName: string): readonly (readonly [string, OfferedCommand])[] {
   const help = command.createHelp();
@@ -135,7 +134,9 @@ function commandsOf(command: Command, fullName: string): readonly (readonly [str
   return [
     [fullName, own],
     ...[...subcommands].flatMap((child) =>
-      [child.name(), ...child.aliases()].flatMap((childName) => commandsOf(child, `${fullName} ${childName}`)),
+      [child.name(), ...child.aliases()].flatMap((childName) =>
+        commandsOf(child, `${fullName} ${childName}`),
+      ),
     ),
   ];
 }
@@ -152,8 +153,7 @@ function optionOf(option: Option): OfferedOption {
   };
 }
 
-// ---- the API
-// -------------------------------------------------------------------------------------------------------
+// ---- the API ----------------------------------------------------------------------------------------------
 
 function routeOf({ operationId, parameters, requestBody, responses }: Operation): OfferedRoute {
   const body = requestBody?.content["application/json"]?.schema;
@@ -189,8 +189,10 @@ function stripAnnotations(schema: object): Schema {
   const kept = Object.entries(schema).filter(([keyword]) => !annotations.has(keyword));
   return Object.fromEntries(
     kept.map(([keyword, value]) => {
-      if (keyword === "properties") return [keyword, mapValues(value as Record<string, object>, stripAnnotations)];
-      if (Array.isArray(value)) return [keyword, value.map((one) => (isObject(one) ? stripAnnotations(one) : one))];
+      if (keyword === "properties")
+        return [keyword, mapValues(value as Record<string, object>, stripAnnotations)];
+      if (Array.isArray(value))
+        return [keyword, value.map((one) => (isObject(one) ? stripAnnotations(one) : one))];
       return [keyword, isObject(value) ? stripAnnotations(value) : value];
     }),
   );

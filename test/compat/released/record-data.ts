@@ -70,7 +70,12 @@ function createNode(directory: string, number: number): ClusterNode {
     (one) => `  - { id: n${one}, peer: 127.0.0.1:${peerPort + one}, http: 127.0.0.1:${clientPort + one} }\n`,
   );
   writeFileSync(config, `clusterName: recorded\nmembers:\n${members.join("")}`);
-  return new ClusterNode({ id: `n${number}`, url: `http://127.0.0.1:${clientPort + number}`, directory, config });
+  return new ClusterNode({
+    id: `n${number}`,
+    url: `http://127.0.0.1:${clientPort + number}`,
+    directory,
+    config,
+  });
 }
 
 async function ready(node: ClusterNode, status = 200): Promise<void> {

@@ -48,8 +48,7 @@ function formatJson(value: object): string {
   return `{\n${parts.join(",\n")}\n}\n`;
 }
 
-// ---- types
-// ---------------------------------------------------------------------------------------------------------
+// ---- types ------------------------------------------------------------------------------------------------
 
 const entries = { holdfast: "index", "holdfast/fencing": "fencing", "holdfast/testing": "testing" };
 
@@ -92,8 +91,7 @@ function recordTypes(folder: string): string {
   ].join("\n");
 }
 
-// ---- requests and commands to run on the data
-// ----------------------------------------------------------------------
+// ---- requests and commands to run on the data -------------------------------------------------------------
 
 const paths = [
   "/v1/locks",

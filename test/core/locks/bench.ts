@@ -75,7 +75,11 @@ export class Bench {
   checksEach = true;
 
   /** By default, holds are packed almost immediately, so tests constantly exercise packing and unpacking. */
-  constructor(settings: Partial<Settings> = {}, isBootstrapped = true, table: TableOptions = { idleEntries: 2 }) {
+  constructor(
+    settings: Partial<Settings> = {},
+    isBootstrapped = true,
+    table: TableOptions = { idleEntries: 2 },
+  ) {
     this.state = createLockState(table);
     this.startTerm();
     if (isBootstrapped) {

@@ -1,5 +1,5 @@
 /**
- * SEMANTICS §1 rule 4: the sweep budget affects when an expiry is noticed, never an outcome. Before deciding
+ * Guarantees §1 rule 4: the sweep budget affects when an expiry is noticed, never an outcome. Before deciding
  * on a claim, the machine must process the expiries that affect it.
  */
 import { describe, expect, it } from "vitest";

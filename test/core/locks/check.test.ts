@@ -1,5 +1,5 @@
 /**
- * SEMANTICS §6: the status that a protected resource gets when it checks a grant. Any status but `current`
+ * Guarantees §6: the status that a protected resource gets when it checks a grant. Any status but `current`
  * means reject.
  */
 import { describe, expect, it } from "vitest";
@@ -15,7 +15,12 @@ function bench(): Bench {
 }
 
 /** Returns the grant of a claim, as its holder would present it. */
-function grantOf(b: Bench, claimId: string, mode: GrantIdentity["mode"] = "exclusive", name = "a"): GrantIdentity {
+function grantOf(
+  b: Bench,
+  claimId: string,
+  mode: GrantIdentity["mode"] = "exclusive",
+  name = "a",
+): GrantIdentity {
   const fence = b.claim(claimId).grant?.fence ?? 0;
   return { clusterId: "test", name, mode, fence, claimId };
 }

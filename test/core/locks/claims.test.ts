@@ -1,4 +1,4 @@
-/** SEMANTICS §3 and §4: claims, queues, lock-delay and idempotent IDs. One test per rule. */
+/** Guarantees §3 and §4: claims, queues, lock-delay and idempotent IDs. One test per rule. */
 import { describe, expect, it } from "vitest";
 import { Bench, firstFence } from "./bench.ts";
 
@@ -97,7 +97,11 @@ describe("acquire", () => {
     b.acquire("t", "e", { waitMs: 60_000 });
     b.advance(6_000);
 
-    expect([b.stateOf("c"), b.stateOf("d"), b.stateOf("e")]).toEqual(["held", "ended: session-expired", "waiting"]);
+    expect([b.stateOf("c"), b.stateOf("d"), b.stateOf("e")]).toEqual([
+      "held",
+      "ended: session-expired",
+      "waiting",
+    ]);
     b.release("s", "c");
     expect(b.stateOf("e")).toBe("held");
   });

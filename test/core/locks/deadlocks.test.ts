@@ -1,4 +1,4 @@
-/** SEMANTICS §3: a wait that could never be granted is rejected as a deadlock (I7). */
+/** Guarantees §3: a wait that could never be granted is rejected as a deadlock (I7). */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
@@ -61,7 +61,10 @@ it("upgrading a shared lock that two owners hold is rejected as a deadlock", () 
   for (const id of ["s", "t"]) b.acquire(id, `${id} reads`, { lock: "a", mode: "shared", owner: "x" });
   b.acquire("s", "s writes", { ...waits, lock: "a", owner: "x" });
 
-  expect(rejectionOf(b, "s writes")).toMatchObject({ reason: "deadlock", blockedBy: [{ claimId: "s reads" }] });
+  expect(rejectionOf(b, "s writes")).toMatchObject({
+    reason: "deadlock",
+    blockedBy: [{ claimId: "s reads" }],
+  });
 });
 
 it("a semaphore wait is not a deadlock while a holder of enough permits can still proceed", () => {
@@ -114,7 +117,7 @@ it("deadlock detection is off until the cluster version is raised", () => {
   expect(b.stateOf("b then a")).toBe("waiting");
 });
 
-// ---- property tests ----
+// ---- property tests ---------------------------------------------------------------------------------------
 
 type Step =
   | { readonly kind: "release"; readonly claim: number }

@@ -33,7 +33,8 @@ describe("an ended claim", () => {
             if (!remembered.has(claim.id)) continue;
             const original = ended.get(keyOf(claim));
             // A claim that ended on arrival was never waiting or held, so it produced no change.
-            if (original === undefined) expect(claim).toMatchObject({ grant: undefined, waitDeadline: undefined });
+            if (original === undefined)
+              expect(claim).toMatchObject({ grant: undefined, waitDeadline: undefined });
             else expect(fieldsOf(claim)).toStrictEqual(fieldsOf(original));
           }
         }

@@ -1,5 +1,5 @@
 /**
- * Which ended holds are remembered, for how long, and which limits they count toward. SEMANTICS §2 (`ended`),
+ * Which ended holds are remembered, for how long, and which limits they count toward. Guarantees §2 (`ended`),
  * §3, §10.
  */
 import { describe, expect, it } from "vitest";

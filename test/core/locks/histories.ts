@@ -194,9 +194,15 @@ export function play(
       case "acquire": {
         const id = `c${s.claim === 0 ? ++fresh : s.claim}`;
         const isNewest = bench.state.version >= severalVersion;
-        const outcome = bench.acquire(idOf(s.session), id, isNewest ? multiResourceOptionsOf(s) : optionsOf(s));
+        const outcome = bench.acquire(
+          idOf(s.session),
+          id,
+          isNewest ? multiResourceOptionsOf(s) : optionsOf(s),
+        );
         outcomes.push(
-          outcome.kind === "claim" ? `claim ${bench.stateOf(id)} ${formatRejection(outcome.claim)}` : outcome.kind,
+          outcome.kind === "claim"
+            ? `claim ${bench.stateOf(id)} ${formatRejection(outcome.claim)}`
+            : outcome.kind,
         );
         break;
       }

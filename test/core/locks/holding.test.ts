@@ -1,4 +1,4 @@
-/** SEMANTICS §2–§4: involuntary ends of holds, hand-back, max-hold, kill and owners. One test per rule. */
+/** Guarantees §2–§4: involuntary ends of holds, hand-back, max-hold, kill and owners. One test per rule. */
 import { describe, expect, it } from "vitest";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { Bench } from "./bench.ts";

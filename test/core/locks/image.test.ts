@@ -164,7 +164,9 @@ describe("a state image", () => {
       const limited = ({ terms }: ClaimImage) => ({ terms: { ...terms, maxHoldMs } });
       expect(restore(withClaim(limited)).heldCount).toBe(3);
       expect(() => restore(withClaim((claim) => ({ ...limited(claim), id: "c0" })))).toThrow(ImageError);
-      expect(() => restore(withClaim((claim) => ({ ...limited(claim), asked: sameLock })))).toThrow(ImageError);
+      expect(() => restore(withClaim((claim) => ({ ...limited(claim), asked: sameLock })))).toThrow(
+        ImageError,
+      );
     }
   });
 

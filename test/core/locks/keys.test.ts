@@ -115,11 +115,11 @@ describe("a Redis key", () => {
 
 describe("a change-keys command has no effect", () => {
   const cases: readonly (readonly [string, (bench: Bench) => void])[] = [
+    ["if one of the locks that it read has changed", (bench) => void bench.acquire("s", "c", { lock: "b" })],
     [
-      "if one of the locks that it read has changed",
-      (bench) => void bench.acquire("s", "c", { lock: "b" }),
+      "if one of its locks has since been acquired over HTTP",
+      (bench) => void bench.acquire("s", "c", { lock: "a" }),
     ],
-    ["if one of its locks has since been acquired over HTTP", (bench) => void bench.acquire("s", "c", { lock: "a" })],
   ];
   it.each(cases)("%s", (_, interfere) => {
     const bench = new Bench();

@@ -1,7 +1,7 @@
 /**
  * A naive reference model of the lock machine: plain lists, searched linearly every time, with no deadline
  * heap, counters, sweep budget or limits. Any disagreement with the real machine is a bug in one of them.
- * Shares no code with src/core/locks; written from SEMANTICS §1 (rules 4, 6), §2–§5.
+ * Shares no code with src/core/locks; written from Guarantees §1 (rules 4, 6), §2–§5.
  */
 
 import type { NoteOptions } from "./bench.ts";
@@ -159,7 +159,7 @@ export class Model {
     return outcome;
   }
 
-  // ---- deadlines ----
+  // ---- deadlines ------------------------------------------------------------------------------------------
 
   #firstDue(): (() => void) | undefined {
     const due: {
@@ -245,7 +245,7 @@ export class Model {
     }
   }
 
-  // ---- queues ----
+  // ---- queues ---------------------------------------------------------------------------------------------
 
   queue(name: string): readonly ModelClaim[] {
     return this.claims
@@ -337,7 +337,11 @@ export class Model {
   /** Returns the named holder's waiting claims that `hold` already covers. */
   #servedBy(hold: ModelClaim): readonly ModelClaim[] {
     return this.claims.filter(
-      (c) => c.session === hold.session && c.state === "waiting" && isSharedByNamedHolder(hold) && covers(hold, c.parts),
+      (c) =>
+        c.session === hold.session &&
+        c.state === "waiting" &&
+        isSharedByNamedHolder(hold) &&
+        covers(hold, c.parts),
     );
   }
 
@@ -349,7 +353,7 @@ export class Model {
     return free;
   }
 
-  // ---- commands: each returns the outcome expected from the machine ----
+  // ---- commands: each returns the outcome expected from the machine ---------------------------------------
 
   #live(id: string): ModelSession | string {
     const s = this.sessions.find((session) => session.id === id);
@@ -405,7 +409,8 @@ export class Model {
       s.seen = seen;
       // When a named holder's hold is revoked, one acknowledgment does not mean that all of its clients know.
       for (const end of s.unseen)
-        if (end.revision <= seen && !(isNamedHolder(s.id) && end.reason === "revoked")) this.#handBack(end.fence);
+        if (end.revision <= seen && !(isNamedHolder(s.id) && end.reason === "revoked"))
+          this.#handBack(end.fence);
       s.unseen = s.unseen.filter(({ revision }) => revision > seen);
     }
     this.#renew(s);
@@ -476,10 +481,15 @@ export class Model {
       return this.#retryOutcome(known);
     }
     const lost = this.claims.filter(({ id }) => s.unseen.some(({ claim }) => claim === id));
-    if (isNamedHolder(a.session) && lost.some((c) => a.resources.some(({ name }) => partOf(c, name) !== undefined)))
+    if (
+      isNamedHolder(a.session) &&
+      lost.some((c) => a.resources.some(({ name }) => partOf(c, name) !== undefined))
+    )
       return "claim-lost";
     if (isNamedHolder(a.session)) {
-      const namedHolds = this.claims.filter((c) => c.session === s && c.state === "held" && isSharedByNamedHolder(c));
+      const namedHolds = this.claims.filter(
+        (c) => c.session === s && c.state === "held" && isSharedByNamedHolder(c),
+      );
       const wanted = partsOf(a);
       const parts = wanted.map((part) => namedHolds.filter((c) => covers(c, [part])));
       const whole = parts[0]?.find((c) => covers(c, wanted));
@@ -593,7 +603,11 @@ export class Model {
         .join();
     if (claim.latest === undefined) return undefined;
     return this.claims.find(
-      (c) => c !== claim && c.state === "waiting" && c.latest === claim.latest && requestKeyOf(c) === requestKeyOf(claim),
+      (c) =>
+        c !== claim &&
+        c.state === "waiting" &&
+        c.latest === claim.latest &&
+        requestKeyOf(c) === requestKeyOf(claim),
     );
   }
 

@@ -1,5 +1,5 @@
 /**
- * SEMANTICS §7: claims on several resources. One test per rule. `model.test.ts` covers random cases against
+ * Guarantees §7: claims on several resources. One test per rule. `model.test.ts` covers random cases against
  * the naive model.
  */
 import { expect, it } from "vitest";
@@ -130,7 +130,11 @@ it("granting a multi-lock claim unblocks each of its queues, even if another que
   const b = bench();
   dueBeside(b);
 
-  expect([b.stateOf("both"), b.stateOf("next"), b.stateOf("due")]).toEqual(["held", "held", "ended: wait-timeout"]);
+  expect([b.stateOf("both"), b.stateOf("next"), b.stateOf("due")]).toEqual([
+    "held",
+    "held",
+    "ended: wait-timeout",
+  ]);
 });
 
 it("a grantable waiter left queued by version 5 survives a snapshot and is granted on upgrade", () => {

@@ -1,4 +1,4 @@
-/** SEMANTICS §9: sessions of named holders. `model.test.ts` covers random cases against the naive model. */
+/** Guarantees §9: sessions of named holders. `model.test.ts` covers random cases against the naive model. */
 import { expect, it } from "vitest";
 import type { Session } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
@@ -171,7 +171,9 @@ it("a named holder's multi-lock request that overlaps an existing hold gets alre
   b.acquire(name, "c", { lock: "b" });
   b.acquire(name, "both", { resources: [lock("x"), { ...lock("y"), mode: "shared" }] });
 
-  expect(b.acquire(name, "d", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject(alreadyHeld("c"));
+  expect(b.acquire(name, "d", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject(
+    alreadyHeld("c"),
+  );
   // The client would mistake a hold that has both names for the one it requested, so this is a deadlock
   // instead.
   expect(b.acquire(name, "e", { ...waits, resources: [lock("x"), lock("y")] })).toMatchObject({

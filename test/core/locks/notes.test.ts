@@ -1,4 +1,4 @@
-/** Lock notes (SEMANTICS §4). `model.test.ts` compares them with the naive model over random operations. */
+/** Lock notes (Guarantees §4). `model.test.ts` compares them with the naive model over random operations. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 

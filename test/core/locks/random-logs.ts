@@ -131,7 +131,9 @@ class RandomLog {
     const holds = this.#claims.filter((id) => claims.get(id)?.resources[0]?.mode === "exclusive");
     const claimId = holds.length > 0 && chance(0.8) ? pick(holds) : undefined;
     const of =
-      claimId === undefined ? this.#pickClaim() : { claimId, sessionId: claims.get(claimId)?.session.id ?? "" };
+      claimId === undefined
+        ? this.#pickClaim()
+        : { claimId, sessionId: claims.get(claimId)?.session.id ?? "" };
     const text = pick(["", "x", "a longer note"]);
     const seen = pick([undefined, revision, revision - 3]);
     const name = pick([undefined, undefined, ...names]);

@@ -57,7 +57,7 @@ it("all members that restore one backup reach the same state", () => {
   expect(one.revision).toBe(backedUp().state.revision + 2);
 });
 
-it("two restores of one backup never issue the same fencing token (SEMANTICS §6)", () => {
+it("two restores of one backup never issue the same fencing token (Guarantees §6)", () => {
   const restoredAt = (seconds: number): Bench["state"] => {
     const { state } = backedUp();
     prepareRestore(state);

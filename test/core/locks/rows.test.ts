@@ -1,7 +1,7 @@
 /** Packed rows exist to keep records out of the JavaScript object heap. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { type RowListEnds, emptyRowList, RowList, Rows } from "../../../src/core/locks/packed/rows.ts";
+import { emptyRowList, RowList, type RowListEnds, Rows } from "../../../src/core/locks/packed/rows.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";

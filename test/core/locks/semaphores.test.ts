@@ -1,4 +1,4 @@
-/** SEMANTICS §5: semaphores. One test per rule. */
+/** Guarantees §5: semaphores. One test per rule. */
 import { describe, expect, it } from "vitest";
 import type { Semaphore } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
@@ -140,7 +140,12 @@ describe("permits", () => {
     for (const [i, permits] of [2, 1, 2, 1].entries()) b.acquire("t", `w${i}`, { ...pool, permits });
     b.release("s", "c");
 
-    expect(["w0", "w1", "w2", "w3"].map((id) => b.stateOf(id))).toEqual(["held", "held", "waiting", "waiting"]);
+    expect(["w0", "w1", "w2", "w3"].map((id) => b.stateOf(id))).toEqual([
+      "held",
+      "held",
+      "waiting",
+      "waiting",
+    ]);
   });
 
   it("are freed when their session expires", () => {

@@ -1,5 +1,5 @@
 /**
- * SEMANTICS §1 and §2: cluster time, sessions, keepalives, grace periods and session ends. One test per rule.
+ * Guarantees §1 and §2: cluster time, sessions, keepalives, grace periods and session ends. One test per rule.
  */
 import { describe, expect, it } from "vitest";
 import { nextDeadline } from "../../../src/core/locks/expiry.ts";
@@ -144,7 +144,9 @@ describe("keepalives", () => {
     const { lastRenewal, expiresAt } = bench.session("s");
     bench.time += 1_000;
 
-    expect(bench.keepAlive("s", lastRenewal + 1)).toMatchObject({ items: [{ kind: "seen-ahead", lastRenewal }] });
+    expect(bench.keepAlive("s", lastRenewal + 1)).toMatchObject({
+      items: [{ kind: "seen-ahead", lastRenewal }],
+    });
     expect(bench.session("s").expiresAt).toBe(expiresAt);
   });
 });

@@ -1,4 +1,4 @@
-/** SEMANTICS §4: shared mode and its lock-delay. One test per rule. */
+/** Guarantees §4: shared mode and its lock-delay. One test per rule. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 

@@ -1,4 +1,4 @@
-/** SEMANTICS §10: per-token quotas, available from lock machine version 4. */
+/** Guarantees §10: per-token quotas, available from lock machine version 4. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 

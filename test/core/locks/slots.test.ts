@@ -1,4 +1,4 @@
-/** SEMANTICS §5: numbered permits (slots). `model.test.ts` covers random cases against the naive model. */
+/** Guarantees §5: numbered permits (slots). `model.test.ts` covers random cases against the naive model. */
 import { expect, it } from "vitest";
 import { FreeSlots } from "../../../src/core/locks/free-slots.ts";
 import { Bench } from "./bench.ts";

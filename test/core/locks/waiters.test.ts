@@ -40,7 +40,8 @@ const entries = {
     b.acquire("t", "new", { ...hour, resources: wanted, owner: "x" }),
   "a multi-lock try-lock": (b, wanted) => b.acquire("t", "new", { resources: wanted }),
   "acquiring one of the shared locks": (b) => b.acquire("t", "new", { lock: "shared 3", mode: "shared" }),
-  "waiting for one of the shared locks exclusively": (b) => b.acquire("t", "new", { ...hour, lock: "shared 3" }),
+  "waiting for one of the shared locks exclusively": (b) =>
+    b.acquire("t", "new", { ...hour, lock: "shared 3" }),
   "releasing the shared locks": (b) => b.release("t", "reader"),
   "a release that grants the oldest waiter": (b) => b.release("t", "holder"),
   "canceling a wait in the middle of the queue": (b) => b.release("s", "w9"),

@@ -20,7 +20,7 @@ function names({ state }: Bench): readonly string[] {
 const claim = (state: string) => ({ kind: "claim", claim: { state } });
 
 it.each(["nightly ", " nightly", "\u00a0nightly\u3000", "\ufeffnightly"])(
-  "the name %j refers to the lock \"nightly\"",
+  'the name %j refers to the lock "nightly"',
   (name) => {
     const b = bench();
     expect(b.acquire("one", "c", { lock: name })).toMatchObject(claim("held"));
@@ -38,11 +38,14 @@ it("whitespace is also trimmed around path segments and in semaphore names", () 
   expect(b.acquire("two", "f", { semaphore: "pool " })).toMatchObject(claim("ended"));
 });
 
-it.each([" ", "a/ /b", " _x", "a/.. "])("the name %j is not trimmed, because the result would be invalid", (name) => {
-  const b = bench();
-  b.acquire("one", "c", { lock: name });
-  expect(names(b)).toEqual([name]);
-});
+it.each([" ", "a/ /b", " _x", "a/.. "])(
+  "the name %j is not trimmed, because the result would be invalid",
+  (name) => {
+    const b = bench();
+    b.acquire("one", "c", { lock: name });
+    expect(names(b)).toEqual([name]);
+  },
+);
 
 it("an untrimmed lock name from an earlier version stays in effect while the lock is held", () => {
   const b = new Bench({ lockDelayMs: 0 });

@@ -6,8 +6,8 @@ import {
   createConfiguration,
   decodeConfiguration,
   encodeConfiguration,
-  isReplica,
   isQuorum,
+  isReplica,
   isVoter,
   isVoterToStay,
   jointOf,
@@ -29,7 +29,11 @@ const configuration: fc.Arbitrary<Configuration> = fc
   .tuple(half, half, fc.constantFrom("rest", "target", "joint"))
   .map(([voters, others, kind]) => {
     const rest = createConfiguration(voters);
-    return kind === "rest" ? rest : kind === "target" ? withTargetVoters(rest, others) : jointOf(rest, others);
+    return kind === "rest"
+      ? rest
+      : kind === "target"
+        ? withTargetVoters(rest, others)
+        : jointOf(rest, others);
   });
 
 /** Yields every subset of `all`. */
@@ -145,10 +149,16 @@ describe("configuration encoding", () => {
     ["an address for a non-member", { ...named, addresses: { "b@1": { peer: "h:1", http: "h:2" } } }],
     ["an incomplete address", { ...named, addresses: { "a@1": { peer: "h:1" } } }],
     ["an address that is a number", { ...named, addresses: { "a@1": { peer: "h:1", http: 2 } } }],
-    ["an address that is too long", { ...named, addresses: { "a@1": { peer: "h:1", http: "h".repeat(301) } } }],
+    [
+      "an address that is too long",
+      { ...named, addresses: { "a@1": { peer: "h:1", http: "h".repeat(301) } } },
+    ],
     ["addresses given as an array", { ...named, addresses: [] }],
     ["unsorted members", { voters: ["b@1", "a@1"], outgoing: [], wished: [] }],
-    ["a target configuration inside a joint configuration", { voters: ["a@1"], outgoing: ["b@1"], wished: ["c@1"] }],
+    [
+      "a target configuration inside a joint configuration",
+      { voters: ["a@1"], outgoing: ["b@1"], wished: ["c@1"] },
+    ],
     [
       "too many voters",
       { voters: Array.from({ length: votersMax + 1 }, (_, i) => `n${i}`), outgoing: [], wished: [] },

@@ -48,7 +48,10 @@ const stable = (...voters: readonly string[]): Configuration => ({ voters, outgo
 describe("a membership change", () => {
   it("that adds a member replicates the log to it and then promotes it automatically", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
-    expect(changeMembers(group, "n1", ["n1", "n2", "n3", "n4"])).toMatchObject({ kind: "accepted", index: 2 });
+    expect(changeMembers(group, "n1", ["n1", "n2", "n3", "n4"])).toMatchObject({
+      kind: "accepted",
+      index: 2,
+    });
     group.settle();
     group.run(4);
     for (const id of ["n1", "n2", "n3", "n4"])
@@ -826,13 +829,10 @@ describe("membership changes with dead learners, full logs and slow members", ()
     });
   });
 
-  it.each([[[""]], [["x".repeat(257)]]])(
-    "a change with an invalid member ID does not throw",
-    (wished) => {
-      const group = groupWithLeader({ size: 3 });
-      expect(() => changeMembers(group, "n1", ["n1", ...wished])).not.toThrow();
-    },
-  );
+  it.each([[[""]], [["x".repeat(257)]]])("a change with an invalid member ID does not throw", (wished) => {
+    const group = groupWithLeader({ size: 3 });
+    expect(() => changeMembers(group, "n1", ["n1", ...wished])).not.toThrow();
+  });
 });
 
 describe("under random membership changes, crashes, partitions and slow disks", () => {
@@ -911,7 +911,10 @@ describe("under random membership changes, crashes, partitions and slow disks", 
     group.run(3);
     expect(last.kind).toBe("accepted");
     const { configuration } = group.raft(leader as string).status();
-    expect(configuration.configuration, `the configuration did not settle, seed ${seed}`).toMatchObject({ outgoing: [], wished: [] });
+    expect(configuration.configuration, `the configuration did not settle, seed ${seed}`).toMatchObject({
+      outgoing: [],
+      wished: [],
+    });
     const { voters } = configuration.configuration;
     expect(voters).toContain(leader);
     for (const voter of voters) {

@@ -635,7 +635,7 @@ describe("log compaction", () => {
   });
 });
 
-// ---- random schedules ----
+// ---- random schedules -------------------------------------------------------------------------------------
 
 /** Runs a group on a random schedule and compares what all members apply, by index and chain hash. */
 class Chaos {

@@ -77,7 +77,10 @@ describe.skipIf(!hasRedis)("compared with redis-server 7", () => {
       const replies: string[] = [];
       for (const command of sequenceOf(seed, sequenceLength)) {
         const theirs = comparable(await send(command));
-        expect([...command, comparable(encodeReply(execute(space, command), 2))]).toEqual([...command, theirs]);
+        expect([...command, comparable(encodeReply(execute(space, command), 2))]).toEqual([
+          ...command,
+          theirs,
+        ]);
         replies.push(theirs);
       }
       if (recordedSeeds.includes(seed)) recorded[seed] = replies;

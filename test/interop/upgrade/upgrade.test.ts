@@ -18,9 +18,9 @@ import { readRecording, releases } from "../../compat/recording.ts";
 import { Cluster, type ClusterNode, eventually } from "../../e2e/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
 import { Api } from "./api.ts";
+import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
 import { moveLeadership, readSnapshot, restartBehindLog, takeSnapshot, versionOf } from "./nodes.ts";
 import { expectSharedJobs } from "./shared-jobs.ts";
-import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
 import { Workload } from "./workload.ts";
 
 const seed = Number(process.env["FC_SEED"] ?? 1);

@@ -9,8 +9,8 @@ import { type ErrorCode, errorCodes, errorEntry } from "../../../src/api/errors.
 import { codesOf } from "../../../src/api/route-responses.ts";
 import { root } from "../../support/root.ts";
 
-it("docs/ARCHITECTURE.md shows every error code of an acquire with its HTTP status", () => {
-  const diagram = readFileSync(join(root, "docs/ARCHITECTURE.md"), "utf8").split("```")[3] ?? "";
+it("docs/internals/architecture.md shows every error code of an acquire with its HTTP status", () => {
+  const diagram = readFileSync(join(root, "docs/internals/architecture.md"), "utf8").split("```")[3] ?? "";
   const shown = new Set<string>();
   let status = 0;
   for (const [, number, word = ""] of diagram.matchAll(/(?:(\d{3}) )?\b([a-z]+(?:-[a-z]+)*)\b/g)) {
@@ -24,9 +24,11 @@ it("docs/ARCHITECTURE.md shows every error code of an acquire with its HTTP stat
   expect([...shown].sort()).toEqual([...expected].sort());
 });
 
-it("the code map in docs/ARCHITECTURE.md lists only files that exist", () => {
+it("the code map in docs/internals/architecture.md lists only files that exist", () => {
   const rows = [
-    ...readFileSync(join(root, "docs/ARCHITECTURE.md"), "utf8").matchAll(/^\| `([^`]+)` \|.*\| (`.*`) \|$/gm),
+    ...readFileSync(join(root, "docs/internals/architecture.md"), "utf8").matchAll(
+      /^\| `([^`]+)` \|.*\| (`.*`) \|$/gm,
+    ),
   ];
   const paths = rows.flatMap(([, folder, files = ""]) =>
     files.split(", ").map((file) => `src/${folder}/${file.slice(1, -1)}`),

@@ -1,5 +1,5 @@
 /**
- * Checks that docs/BENCHMARKS.md, the sizing table in docs/OPERATIONS.md and the figures in the README match
+ * Checks that docs/reference/benchmarks.md, the sizing table in docs/operations/sizing.md and the figures in the README match
  * the committed result files.
  */
 import { readFileSync } from "node:fs";
@@ -15,13 +15,19 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 it("the benchmark pages and chart match what `npm run bench -- --docs` generates from the results", () => {
   const files = benchmarkFiles(root);
 
-  expect([...files.keys()]).toEqual(["docs/BENCHMARKS.md", "docs/OPERATIONS.md", "docs/bench/latest.svg"]);
+  expect([...files.keys()]).toEqual([
+    "docs/reference/benchmarks.md",
+    "docs/operations/sizing.md",
+    "docs/pictures/latest.svg",
+  ]);
   for (const [file, text] of files) expect(readFileSync(join(root, file), "utf8"), file).toBe(text);
 });
 
-it("the sizing table in docs/OPERATIONS.md has a row for each kind of load", () => {
+it("the sizing table in docs/operations/sizing.md has a row for each kind of load", () => {
   const [, table = ""] =
-    /<!-- size -->\n([^]*)<!-- \/size -->/.exec(readFileSync(join(root, "docs/OPERATIONS.md"), "utf8")) ?? [];
+    /<!-- size -->\n([^]*)<!-- \/size -->/.exec(
+      readFileSync(join(root, "docs/operations/sizing.md"), "utf8"),
+    ) ?? [];
 
   expect(table.match(/`--only W\d/g)).toEqual([
     "`--only W1",

@@ -1,24 +1,25 @@
 /**
  * Comments, test titles and transcripts cite rules and faults by number. Checks that each number is defined:
- * sections, rules and invariants in docs/SEMANTICS.md, fault codes in test/FAULTS.md, paper sections in
- * docs/PAPERS.md, and checker rules in test/tools/check and test/tools/sim/recorder.ts.
+ * sections, rules and invariants in docs/concepts/guarantees.md, fault codes in test/FAULTS.md, paper sections in
+ * docs/internals/raft-and-chubby.md, and checker rules in test/tools/check and test/tools/sim/recorder.ts.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, it } from "vitest";
+import { manualPages } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
 import { checkers } from "../../tools/check/all.ts";
 
-const semantics = readFileSync(join(root, "docs/SEMANTICS.md"), "utf8");
+const guarantees = readFileSync(join(root, "docs/concepts/guarantees.md"), "utf8");
 const faultsPage = readFileSync(join(root, "test/FAULTS.md"), "utf8");
 const recorder = readFileSync(join(root, "test/tools/sim/recorder.ts"), "utf8");
-const papers = readFileSync(join(root, "docs/PAPERS.md"), "utf8");
+const papers = readFileSync(join(root, "docs/internals/raft-and-chubby.md"), "utf8");
 
 const followed = allIn(papers, /§([\d.]*\d)/g);
-const headings = allIn(semantics, /^#+ (?:\d+\. )?(.+)$/gm);
-const sections = allIn(semantics, /^## (\d+)\. /gm);
-const rules = allIn(semantics.split(/^## /m)[1] ?? "", /^(\d+)\. /gm);
-const invariants = allIn(semantics, /^\| (I\d+) \|/gm);
+const headings = allIn(guarantees, /^#+ (?:\d+\. )?(.+)$/gm);
+const sections = allIn(guarantees, /^## (\d+)\. /gm);
+const rules = allIn(guarantees.split(/^## /m)[1] ?? "", /^(\d+)\. /gm);
+const invariants = allIn(guarantees, /^\| (I\d+) \|/gm);
 const faults = allIn(faultsPage, /^\| ([A-Z]\d+) \|/gm);
 const checkerRules = new Set([
   ...checkers.flatMap(({ rules: own }) => own),
@@ -30,11 +31,11 @@ function allIn(page: string, pattern: RegExp): ReadonlySet<string> {
 }
 
 /**
- * Matches, in order: a source; a SEMANTICS heading; `§3`, `§3–5`; `rule 2`, `rules 4, 7 and 9`; `I8`, `E1`,
+ * Matches, in order: a source; a Guarantees heading; `§3`, `§3–5`; `rule 2`, `rules 4, 7 and 9`; `I8`, `E1`,
  * `L9-never-early`. A letter and number after `%` is a URL escape, not a citation.
  */
 const pattern =
-  /\b(SEMANTICS|Raft|RaftPaper|Chubby|RFC \d+)\b(?:,? "([^"]+)")?|§([\d.]*\d)(?:–(\d+))?|\b[Rr]ules? (\d+(?:(?:, | and |–)\d+)*)|(?<![\w%-])([EILSMRDPT]\d{1,2})(-[a-z-]+)?\b/g;
+  /\b(Guarantees|Raft|RaftPaper|Chubby|RFC \d+)\b(?:,? "([^"]+)")?|§([\d.]*\d)(?:–(\d+))?|\b[Rr]ules? (\d+(?:(?:, | and |–)\d+)*)|(?<![\w%-])([EILSMRDPT]\d{1,2})(-[a-z-]+)?\b/g;
 
 interface Citation {
   readonly line: number;
@@ -55,11 +56,11 @@ function citationsIn(path: string, text: string): readonly Citation[] {
       ([cited, named, heading, section, sectionTo, rule, code, name]): readonly Citation[] => {
         const found = (isFound: boolean): readonly Citation[] => [{ line: index + 1, text: cited, isFound }];
         if (named !== undefined) source = named;
-        if (heading !== undefined) return named === "SEMANTICS" ? found(headings.has(heading)) : [];
+        if (heading !== undefined) return named === "Guarantees" ? found(headings.has(heading)) : [];
         if (section !== undefined) {
           if (source === undefined) return found(false);
           if (source === "Raft" || source === "Chubby") return found(isFollowed(section));
-          if (source !== "SEMANTICS") return [];
+          if (source !== "Guarantees") return [];
           return found(sections.has(section) && sections.has(sectionTo ?? section));
         }
         // The Raft papers have their own numbered rules.
@@ -73,7 +74,7 @@ function citationsIn(path: string, text: string): readonly Citation[] {
   });
 }
 
-/** Returns true if docs/PAPERS.md mentions this section, one of its subsections, or its parent chapter. */
+/** Returns true if docs/internals/raft-and-chubby.md mentions this section, one of its subsections, or its parent chapter. */
 function isFollowed(section: string): boolean {
   return [...followed].some(
     (one) => `${one}.`.startsWith(`${section}.`) || `${section}.`.startsWith(`${one}.`),
@@ -122,10 +123,10 @@ it("every cited section, rule, invariant and fault code is defined in the docs",
 
 it.each([
   ["a section", "an unknown section", "§99"],
-  ["a range with an unknown end", "// SEMANTICS §3–99", "§3–99"],
+  ["a range with an unknown end", "// Guarantees §3–99", "§3–99"],
   ["a section without a source", "// It waits (§3).", "§3"],
   ["a section of a paper", "an unknown paper section", "§3.99"],
-  ["a heading", "an unknown heading", 'SEMANTICS, "Faith"'],
+  ["a heading", "an unknown heading", 'Guarantees, "Faith"'],
   ["one of two rules", "an unknown rule in a list", "rules 4 and 99"],
   ["an invariant", "an unknown invariant", "I99"],
   ["a fault code", "an unknown fault code", "E99"],
@@ -136,10 +137,10 @@ it.each([
   expect(unresolved).toEqual([{ line: 1, text: cited, isFound: false }]);
 });
 
-const pages = ["README.md", ...allFiles("docs").filter((path) => path.endsWith(".md"))];
+const pages = [...manualPages, "CHANGELOG.md", ".github/SECURITY.md"];
 
 it("every repository path mentioned in the docs exists", () => {
-  const missing = pages.flatMap((page) =>
+  const missing = manualPages.flatMap((page) =>
     [...readFileSync(join(root, page), "utf8").matchAll(/`((?:src|test|docs|bin)\/[\w./-]+)`/g)]
       .filter(([, path = ""]) => !existsSync(join(root, path)))
       .map(([, path]) => `${page}: ${path}`),
@@ -160,4 +161,26 @@ it("every link in the docs resolves to an existing page and heading", () => {
   );
 
   expect(broken).toEqual([]);
+});
+
+it("every page that a message, comment or deployment file names exists, with its heading", () => {
+  const files = [...allFiles("src"), ...allFiles("docs"), "cluster.example.yaml"].filter((path) =>
+    /\.(ts|mjs|py|go|yaml|json|service)$/.test(path),
+  );
+  const links = files.flatMap((file) =>
+    Array.from(readFileSync(join(root, file), "utf8").matchAll(/(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)),
+  );
+  const broken = links.filter(
+    ([, page = "", anchor]) => !existsSync(join(root, page)) || (anchor && !anchorsOf(page).has(anchor)),
+  );
+
+  expect(links.length).toBeGreaterThan(50);
+  expect(broken.map(([link]) => link)).toEqual([]);
+});
+
+it("the index links to every page", () => {
+  const index = readFileSync(join(root, "docs/README.md"), "utf8");
+  const pagesBelow = manualPages.filter((page) => /^docs\/\w+\/[\w-]+\.md$/.test(page));
+
+  expect(pagesBelow.filter((page) => !index.includes(`(${page.slice("docs/".length)})`))).toEqual([]);
 });

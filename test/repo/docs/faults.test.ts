@@ -53,7 +53,7 @@ it("recorder.ts documents every rule that the simulator can report as violated",
     ([, rule = ""]) => rule,
   );
   const [explained = ""] =
-    /\/\*\*\n \* A promise was broken\.[^]*?\*\//.exec(
+    /\/\*\*\n \* A guarantee was violated\.[^]*?\*\//.exec(
       readFileSync(join(root, "test/tools/sim/recorder.ts"), "utf8"),
     ) ?? [];
 

@@ -1,5 +1,5 @@
 /**
- * Checks that every Holdfast name that docs/MIGRATING.md offers as a replacement for another lock library's
+ * Checks that every Holdfast name that docs/guides/migrating.md offers as a replacement for another lock library's
  * API exists.
  */
 import { readFileSync } from "node:fs";
@@ -20,7 +20,7 @@ const run = ["commands/locks.declare", "options", "program"]
  * Holdfast's, and column 3, if present, is the Python client's.
  */
 function codeIn(column: number): readonly string[] {
-  const rows = read("docs/MIGRATING.md").matchAll(/^\| .* \| .* \|$/gm);
+  const rows = read("docs/guides/migrating.md").matchAll(/^\| .* \| .* \|$/gm);
   return Array.from(rows, ([row]) => row.split("|")[column] ?? "")
     .flatMap((cell) => [...cell.matchAll(/`([^`]+)`/g)])
     .map(([, text]) => text ?? "");
@@ -35,22 +35,22 @@ const names = code.flatMap((text) => [
   ...(text.match(/^[a-z]+Ms$|^\w+Error$/) ?? []),
 ]);
 
-test("the tables in docs/MIGRATING.md yield flags and API names to check", () => {
+test("the tables in docs/guides/migrating.md yield flags and API names to check", () => {
   expect([flags.length > 4, names.length > 25]).toEqual([true, true]);
 });
 
-test.each([...new Set(flags)])("%s in docs/MIGRATING.md is an option of `holdfast run`", (flag) => {
+test.each([...new Set(flags)])("%s in docs/guides/migrating.md is an option of `holdfast run`", (flag) => {
   expect(run).toMatch(new RegExp(`[" ]${flag}[" ]`));
 });
 
-test.each([...new Set(names)])("%s in docs/MIGRATING.md exists in the TypeScript client", (name) => {
+test.each([...new Set(names)])("%s in docs/guides/migrating.md exists in the TypeScript client", (name) => {
   expect(library).toMatch(new RegExp(`\\b${name}\\b`));
 });
 
 const python = codeIn(3).flatMap((text) => [...text.matchAll(/\b(?:holdfast|lock)\.(\w+)|\b(\w+)=/g)]);
 
 test.each([...new Set(python.map(([, member, option]) => member ?? option ?? ""))])(
-  "%s in docs/MIGRATING.md exists in the Python client",
+  "%s in docs/guides/migrating.md exists in the Python client",
   (name) => {
     expect(read("src/clients/python/holdfast.py")).toMatch(new RegExp(`def ${name}\\(|[(, ]${name}=`));
   },

@@ -1,15 +1,13 @@
 /** Checks for documentation defects that no other test covers. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { manualPages } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
 
 const read = (name: string): string => readFileSync(join(root, name), "utf8");
-const pages = readdirSync(join(root, "docs")).flatMap((name) =>
-  name.endsWith(".md") ? [`docs/${name}`] : [],
-);
 
-it.each(["README.md", "CHANGELOG.md", ...pages])(
+it.each(["CHANGELOG.md", ...manualPages])(
   "every table in %s has a header row, so none is split by a blank line",
   (page) => {
     const text = read(page).replace(/^```[^]*?^```/gm, "");

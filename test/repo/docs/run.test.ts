@@ -1,4 +1,4 @@
-/** Checks that the event table in docs/RUN.md lists exactly the events that `holdfast run` emits. */
+/** Checks that the event table in docs/reference/run.md lists exactly the events that `holdfast run` emits. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -10,12 +10,12 @@ const sources = [
   ...readdirSync(join(root, folder)).map((name) => join(folder, name)),
   "src/cli/commands/run.ts",
 ].map(read);
-const [, table = ""] = read("docs/RUN.md").split("## Events of `--json`\n");
+const [, table = ""] = read("docs/reference/run.md").split("## Events of `--json`\n");
 const events = [...table.matchAll(/^\| (`[^|]+) \|/gm)].flatMap(([, cell = ""]) =>
   [...cell.matchAll(/`([a-z-]+)`/g)].map(([, name]) => name),
 );
 
-it("docs/RUN.md lists every event that `holdfast run` emits", () => {
+it("docs/reference/run.md lists every event that `holdfast run` emits", () => {
   const reported = sources.flatMap((text) =>
     [...text.matchAll(/\.(?:tell|warn|note)\(\s*"([a-z-]+)"/g)].map(([, name]) => name),
   );

@@ -2,16 +2,13 @@
  * Shell examples must be safe to paste. Interactive zsh, the default shell on macOS, does not treat `#` as
  * the start of a comment.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { manualPages } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
 
-const pages = ["README.md", ...readdirSync(join(root, "docs")).map((name) => `docs/${name}`)].filter((name) =>
-  name.endsWith(".md"),
-);
-
-it.each(pages)("shell examples in %s have no trailing comments, and no quotes in comments", (page) => {
+it.each(manualPages)("shell examples in %s have no trailing comments, and no quotes in comments", (page) => {
   const text = readFileSync(join(root, page), "utf8");
   const blocks = [...text.matchAll(/^```sh\n([\s\S]*?)^```/gm)].map(([, block = ""]) => block);
   const lines = blocks.filter((block) => !block.startsWith("# file:")).flatMap((block) => block.split("\n"));

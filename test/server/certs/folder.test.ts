@@ -135,12 +135,15 @@ describe("cluster certificates", () => {
     expect(readFileSync(file("n2/admin.hash"), "utf8")).not.toBe(before);
   });
 
-  it.skipIf(process.platform === "win32")("store keys and tokens in files that only the owner can access", () => {
-    renewCertificates(folder, members, { now });
+  it.skipIf(process.platform === "win32")(
+    "store keys and tokens in files that only the owner can access",
+    () => {
+      renewCertificates(folder, members, { now });
 
-    for (const name of ["ca.key", "admin.token", "curl", "n1/node.key"])
-      expect([name, statSync(file(name)).mode & 0o077]).toEqual([name, 0]);
-  });
+      for (const name of ["ca.key", "admin.token", "curl", "n1/node.key"])
+        expect([name, statSync(file(name)).mode & 0o077]).toEqual([name, 0]);
+    },
+  );
 
   it("are not reissued under a new CA when ca.key is missing", () => {
     renewCertificates(folder, members, { now });
@@ -191,7 +194,11 @@ describe("errors for an invalid certificate directory", () => {
       () => writeFileSync(file("n1/ca.crt"), "hello"),
       /ca\.crt has no certificate in PEM/,
     ],
-    ["a key file without a private key", () => writeFileSync(file("n1/node.key"), "hello"), /node\.key is no private key/],
+    [
+      "a key file without a private key",
+      () => writeFileSync(file("n1/node.key"), "hello"),
+      /node\.key is no private key/,
+    ],
     [
       "a world-readable key",
       () => chmodSync(file("n1/node.key"), 0o644),

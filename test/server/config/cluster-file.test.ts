@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { defaultSettings, settingNames } from "../../../src/core/locks/settings.ts";
 import { hostNamesOf, isHostOrAlias } from "../../../src/server/config/address.ts";
-import { parseClusterFile, decodeConfigFile } from "../../../src/server/config/cluster-file.ts";
+import { decodeConfigFile, parseClusterFile } from "../../../src/server/config/cluster-file.ts";
 import { ConfigError, formatProblem } from "../../../src/server/config/problems.ts";
 import { environmentName, fields, fileSettingNames } from "../../../src/server/config/schema.ts";
 import { defaultNode, defaultTiming } from "../../../src/server/config/types.ts";
@@ -47,20 +47,25 @@ test.each([
   ["after spaces", "    peer", "  \tpeer", ["4:1"]],
   ["inside a section", "  tickMs", "\ttickMs", ["7:1"]],
   ["on every line", /^ +/gm, "\t", ["3:1", "4:1", "5:1", "7:1", "8:1"]],
-] as const)("reports a tab %s in a cluster file, without follow-on errors", (_, original, replacement, positions) => {
-  const expected = positions.map((position) => `c.yaml:${position}: tabs are not allowed as indentation: write spaces`);
-  const text = lines.replace(original, replacement);
+] as const)(
+  "reports a tab %s in a cluster file, without follow-on errors",
+  (_, original, replacement, positions) => {
+    const expected = positions.map(
+      (position) => `c.yaml:${position}: tabs are not allowed as indentation: write spaces`,
+    );
+    const text = lines.replace(original, replacement);
 
-  expect(problemsOf(lines)).toEqual([]);
-  expect(problemsOf(text)).toEqual(expected);
-  // Errors that do not result from the tabs are still reported.
-  const flags = { "timing.tickMs": "soon" };
-  expect(problemsOf(`clusterName: d\n${text}`, { flags })).toEqual([
-    expect.stringMatching(/^c\.yaml:2:1: map keys must be unique/),
-    ...expected.map((line) => line.replace(/\d+/, (at) => String(Number(at) + 1))),
-    expect.stringMatching(/^flag --set timing\.tickMs/),
-  ]);
-});
+    expect(problemsOf(lines)).toEqual([]);
+    expect(problemsOf(text)).toEqual(expected);
+    // Errors that do not result from the tabs are still reported.
+    const flags = { "timing.tickMs": "soon" };
+    expect(problemsOf(`clusterName: d\n${text}`, { flags })).toEqual([
+      expect.stringMatching(/^c\.yaml:2:1: map keys must be unique/),
+      ...expected.map((line) => line.replace(/\d+/, (at) => String(Number(at) + 1))),
+      expect.stringMatching(/^flag --set timing\.tickMs/),
+    ]);
+  },
+);
 
 describe("a valid cluster file", () => {
   test("gets the default for every omitted key", () => {
@@ -230,7 +235,7 @@ describe("cluster file errors give the position, the problem and the fix", () =>
       [/^c\.yaml:5:\d+: timing\.tickMs has no value: write one or remove the key$/],
     ],
     [
-      "\"yes\" instead of true",
+      '"yes" instead of true',
       `${base}security: { open: yes }\n`,
       [/^c\.yaml:4:19: security\.open must be true or false, is the text "yes"/],
     ],
@@ -254,7 +259,11 @@ describe("cluster file errors give the position, the problem and the fix", () =>
       "clusterName: c\nmembers: { id: n1 }\n",
       [/^c\.yaml:2:10: members must be a list, is a map: begin each item/],
     ],
-    ["an empty member list", "clusterName: c\nmembers: []\n", [/^c\.yaml:2:10: members must be 1 to 15, are 0/]],
+    [
+      "an empty member list",
+      "clusterName: c\nmembers: []\n",
+      [/^c\.yaml:2:10: members must be 1 to 15, are 0/],
+    ],
     [
       "a member without its addresses",
       "clusterName: c\nmembers:\n  - id: n1\n",
@@ -348,7 +357,11 @@ describe("cluster file errors give the position, the problem and the fix", () =>
     ],
     ["two YAML documents", `${base}---\nx: 1\n`, [/^c\.yaml:\d+:\d+: .*correct the YAML here$/]],
     ["invalid YAML", "clusterName: [c\n", [/^c\.yaml:\d+:\d+: .*: correct the YAML here$/]],
-    ["an unknown YAML tag", `${base}timing: { tickMs: !secret 50 }\n`, [/^c\.yaml:4:19: .*tag.*correct the YAML/i]],
+    [
+      "an unknown YAML tag",
+      `${base}timing: { tickMs: !secret 50 }\n`,
+      [/^c\.yaml:4:19: .*tag.*correct the YAML/i],
+    ],
   ];
 
   test.each(cases)("%s", (_name, text, problems) => {

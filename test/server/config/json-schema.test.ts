@@ -31,7 +31,8 @@ function validate(value: unknown, rules: Schema, at = ""): readonly string[] {
     return [`${at} range`];
   if (typeof value === "string" && rules.pattern !== undefined && !new RegExp(rules.pattern).test(value))
     return [`${at} pattern`];
-  if (Array.isArray(value)) return value.flatMap((item, i) => validate(item, rules.items ?? {}, `${at}[${i}]`));
+  if (Array.isArray(value))
+    return value.flatMap((item, i) => validate(item, rules.items ?? {}, `${at}[${i}]`));
   if (type !== "object") return [];
   const entries = Object.entries(value as object);
   const missing = (rules.required ?? []).filter((key) => !(key in (value as object)));

@@ -1,5 +1,5 @@
 /**
- * Tests that the dashboard and alerts in docs/grafana query only published metrics, have descriptions, and
+ * Tests that the dashboard and alerts in docs/deploy/monitoring query only published metrics, have descriptions, and
  * link to existing pages.
  */
 import { existsSync, readFileSync } from "node:fs";
@@ -39,10 +39,7 @@ describe("the PromQL checker", () => {
       ['holdfast_http_problems_total{code="grumpy"}', "grumpy is not a known error code"],
       ["guess(holdfast_claims)", "guess is not a known function"],
       ["max(holdfast_claims", "unbalanced parentheses"],
-      [
-        "sum(rate(holdfast_claims_granted_total[5m]))",
-        "every node counts the same events: use max, not sum",
-      ],
+      ["sum(rate(holdfast_claims_granted_total[5m]))", "every node counts the same events: use max, not sum"],
       ["1 + 1", "the expression uses no Holdfast metric"],
     ] as const)
       expect(validatePromql(expr), expr).toContain(error);
@@ -63,8 +60,8 @@ interface Panel {
   }[];
 }
 
-describe("docs/grafana/holdfast.json", () => {
-  const dashboard = JSON.parse(readFile("docs/grafana/holdfast.json")) as {
+describe("docs/deploy/monitoring/holdfast.json", () => {
+  const dashboard = JSON.parse(readFile("docs/deploy/monitoring/holdfast.json")) as {
     readonly id: null;
     readonly uid?: string;
     readonly schemaVersion: number;
@@ -132,8 +129,8 @@ function anchorsOf(page: string): readonly string[] {
   );
 }
 
-describe("docs/grafana/alerts.yaml", () => {
-  const file = parse(readFile("docs/grafana/alerts.yaml")) as {
+describe("docs/deploy/monitoring/alerts.yaml", () => {
+  const file = parse(readFile("docs/deploy/monitoring/alerts.yaml")) as {
     readonly groups: readonly { readonly rules: readonly Rule[] }[];
   };
   const rules = file.groups.flatMap((group) => group.rules);
@@ -155,8 +152,8 @@ describe("docs/grafana/alerts.yaml", () => {
     });
   }
 
-  it("has the rules that docs/METRICS.md lists", () => {
-    const listed = [...readFile("docs/METRICS.md").matchAll(/^\| `(Holdfast\w+)` \|/gm)].map(
+  it("has the rules that docs/operations/monitoring.md lists", () => {
+    const listed = [...readFile("docs/operations/monitoring.md").matchAll(/^\| `(Holdfast\w+)` \|/gm)].map(
       ([, name]) => name,
     );
 

@@ -1,12 +1,9 @@
 /** Tests that the catalog, the docs page and the published metrics agree, and that the values are correct. */
 
-import { readFileSync, writeFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
-import { metricCatalog, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalog.ts";
+import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 import { createMetrics, type Gauges, type Metrics } from "../../../src/server/metrics/metrics.ts";
 import { memberOf } from "../frontend/http/harness.ts";
-
-const page = new URL("../../../docs/METRICS.md", import.meta.url);
 
 const open: Metrics[] = [];
 afterEach(() => {
@@ -92,23 +89,6 @@ describe("the metrics catalog", () => {
       expect(buckets !== undefined, name).toBe(kind === "histogram");
       for (const label of labels) expect(label).toMatch(/^[a-z]+$/);
     }
-  });
-
-  it("matches the list at the end of docs/METRICS.md", () => {
-    const names = entries.map(([name, { labels = [] }]) => {
-      const named = labels.length === 0 ? "" : `{${labels.join(",")}}`;
-      return `${metricPrefix}${name}${named}\n`;
-    });
-    const list = /(## All of them\n[^]*?\n```text\n)([^]*?)```\n$/;
-    if (process.env["UPDATE"] === "1") {
-      const text = readFileSync(page, "utf8");
-      writeFileSync(
-        page,
-        text.replace(list, (_, before: string) => `${before}${names.join("")}\`\`\`\n`),
-      );
-    }
-
-    expect(list.exec(readFileSync(page, "utf8"))?.[2]).toBe(names.join(""));
   });
 
   it("contains every metric that the docs page mentions", () => {

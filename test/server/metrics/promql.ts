@@ -3,7 +3,7 @@
  * words against the functions that we use. It is not a parser, so a syntactically invalid query may pass.
  */
 import { errorCodes } from "../../../src/api/errors.ts";
-import { metricCatalog, type MetricEntry, metricPrefix } from "../../../src/server/metrics/catalog.ts";
+import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 
 /** Labels that Prometheus adds to every scraped series. */
 const scrapeLabels = ["job", "instance"];

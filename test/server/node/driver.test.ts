@@ -71,7 +71,9 @@ describe("proposal batching", () => {
     fixture.pass(200);
     fixture.resumeDisk();
 
-    const times = fixture.applied.filter(({ kind }) => kind === "open-session").map(({ entry }) => entry.time);
+    const times = fixture.applied
+      .filter(({ kind }) => kind === "open-session")
+      .map(({ entry }) => entry.time);
     const [first = 0, second = 0] = times;
     expect(times).toEqual([first, second, second, second]);
     expect(second - first).toBeGreaterThanOrEqual(200);
@@ -595,7 +597,8 @@ describe("a connected but silent member", () => {
     knownVersion: 1,
     revision: 0,
   });
-  const states = ({ node }: DriverFixture): readonly string[] => node.status().members.map(({ state }) => state);
+  const states = ({ node }: DriverFixture): readonly string[] =>
+    node.status().members.map(({ state }) => state);
 
   it("is reported down by the leader after several seconds without a heartbeat response", () => {
     const fixture = new DriverFixture(three).winElection();
@@ -702,7 +705,8 @@ describe("a long log", () => {
     const configuration = { index: 0, configuration: createConfiguration(three.founders) };
     const now = (step: () => void): void => step();
     const folder = new MemoryFolder();
-    const source = (from: number, deliver: (some: readonly Entry[]) => void): void => deliver(log.slice(from - 1));
+    const source = (from: number, deliver: (some: readonly Entry[]) => void): void =>
+      deliver(log.slice(from - 1));
     makeSnapshot(
       folder.open({ later: now }),
       { base: 0, header: { clusterId: "lone", configuration, last } },
@@ -949,7 +953,13 @@ describe("driver limits", () => {
     fixture.isDiskSlow = true;
     const session = { kind: "open-session", sessionRef: "", ttlMs: 60_000, lockDelayMs: undefined } as const;
     const openWith = (sessionId: string, length: number) =>
-      fixture.propose({ ...session, sessionId, sessionRef: sessionId, label: "x".repeat(length), metadata: [] });
+      fixture.propose({
+        ...session,
+        sessionId,
+        sessionRef: sessionId,
+        label: "x".repeat(length),
+        metadata: [],
+      });
 
     const first = openWith("s", 600);
     const second = openWith("t", 600);
@@ -1058,7 +1068,10 @@ describe("driver limits", () => {
   });
 
   it("a burst beyond the uncommitted-entry or per-turn limit is appended in chunks", () => {
-    const fixture = new DriverFixture({ queuedProposals: 10_000, raft: { uncommittedEntriesMax: 50 } }).lead();
+    const fixture = new DriverFixture({
+      queuedProposals: 10_000,
+      raft: { uncommittedEntriesMax: 50 },
+    }).lead();
     fixture.contend(60_000);
     const boxes = Array.from({ length: 5_000 }, (_, i) =>
       fixture.propose({ kind: "cancel", claimId: `none-${i}`, fence: undefined }),
@@ -1076,7 +1089,12 @@ describe("driver limits", () => {
       const files = folder.open({ later: (step) => steps.push(step) });
       const steps: (() => void)[] = [];
       const initialMembers = ["n1@1", "n2@1", "n3@1"];
-      const fixture = new DriverFixture({ founders: initialMembers, snapshotFiles: files, snapshotEveryBytes: 800, logBytes: 100_000 });
+      const fixture = new DriverFixture({
+        founders: initialMembers,
+        snapshotFiles: files,
+        snapshotEveryBytes: 800,
+        logBytes: 100_000,
+      });
       fixture.winElection();
       fixture.logBytes = logBytes;
       fixture.open("s", 60_000);

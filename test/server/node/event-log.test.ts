@@ -56,7 +56,9 @@ describe("the event log", () => {
     const recorder = new LogRecorder();
     const campaign = { kind: "campaign", phase: "pre-vote", term: 3, reason: "timeout" } as const;
     recorder.quietMs = 1_200.4;
-    expect(recorder.of(campaign)).toEqual([["info", "campaign", { term: 3, reason: "timeout", quietMs: 1_200 }]]);
+    expect(recorder.of(campaign)).toEqual([
+      ["info", "campaign", { term: 3, reason: "timeout", quietMs: 1_200 }],
+    ]);
     recorder.nowMs += 800;
     recorder.quietMs += 800;
     expect(recorder.of(campaign)).toEqual([]);

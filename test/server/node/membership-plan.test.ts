@@ -4,10 +4,10 @@ import type { Configuration } from "../../../src/core/raft/types.ts";
 import type { MembershipRequest } from "../../../src/server/node/contract.ts";
 import {
   type MembersPlanning,
-  resolveMember,
   phaseOf,
   planMembers,
   quorumSummaryOf,
+  resolveMember,
 } from "../../../src/server/node/membership-plan.ts";
 import type { Joiner } from "../../../src/server/transport/contract.ts";
 
@@ -34,8 +34,18 @@ const targetOf = (planning: MembersPlanning): readonly string[] | string =>
 describe("membership change planning", () => {
   it.each<[string, MembershipRequest, readonly string[], readonly string[] | string]>([
     ["adds a node that is waiting to join", { kind: "add", name: "n4" }, ["n4@b"], [...three, "n4@b"]],
-    ["rejects adding a node that is not waiting to join", { kind: "add", name: "n4" }, ["n5@b"], "not-waiting"],
-    ["rejects adding a name that two waiting nodes share", { kind: "add", name: "n4" }, ["n4@b", "n4@c"], "ambiguous"],
+    [
+      "rejects adding a node that is not waiting to join",
+      { kind: "add", name: "n4" },
+      ["n5@b"],
+      "not-waiting",
+    ],
+    [
+      "rejects adding a name that two waiting nodes share",
+      { kind: "add", name: "n4" },
+      ["n4@b", "n4@c"],
+      "ambiguous",
+    ],
     [
       "adds one of two same-named nodes by incarnation",
       { kind: "add", name: "n4", incarnation: "c" },
@@ -49,12 +59,32 @@ describe("membership change planning", () => {
       "not-waiting",
     ],
     ["treats adding an existing member as done", { kind: "add", name: "n2" }, [], "done"],
-    ["rejects adding a wiped member alongside its old incarnation", { kind: "add", name: "n2" }, ["n2@b"], "name-taken"],
+    [
+      "rejects adding a wiped member alongside its old incarnation",
+      { kind: "add", name: "n2" },
+      ["n2@b"],
+      "name-taken",
+    ],
     ["removes a member", { kind: "remove", name: "n2" }, [], ["n1@a", "n3@a"]],
     ["rejects removing a non-member", { kind: "remove", name: "n9" }, [], "unknown"],
-    ["replaces a wiped member with its new incarnation", { kind: "replace", name: "n2" }, ["n2@b"], ["n1@a", "n3@a", "n2@b"]],
-    ["replaces a member with another node", { kind: "replace", name: "n2", by: "n4" }, ["n4@b"], ["n1@a", "n3@a", "n4@b"]],
-    ["rejects a replacement that has another member's name", { kind: "replace", name: "n2", by: "n3" }, ["n3@b"], "name-taken"],
+    [
+      "replaces a wiped member with its new incarnation",
+      { kind: "replace", name: "n2" },
+      ["n2@b"],
+      ["n1@a", "n3@a", "n2@b"],
+    ],
+    [
+      "replaces a member with another node",
+      { kind: "replace", name: "n2", by: "n4" },
+      ["n4@b"],
+      ["n1@a", "n3@a", "n4@b"],
+    ],
+    [
+      "rejects a replacement that has another member's name",
+      { kind: "replace", name: "n2", by: "n3" },
+      ["n3@b"],
+      "name-taken",
+    ],
     ["rejects a replacement that is not waiting to join", { kind: "replace", name: "n2" }, [], "not-waiting"],
     ["rejects replacing a non-member", { kind: "replace", name: "n9" }, ["n9@b"], "unknown"],
   ])("%s", (_name, request, joiners, expected) => {
@@ -68,7 +98,9 @@ describe("membership change planning", () => {
     expect(advertised).toMatchObject({
       plan: { addresses: { ...addresses, "n4@b": { peer: "n4:1", http: "n4:2" } } },
     });
-    expect(overridden).toMatchObject({ plan: { addresses: { ...addresses, "n4@b": { peer: "x:1", http: "x:2" } } } });
+    expect(overridden).toMatchObject({
+      plan: { addresses: { ...addresses, "n4@b": { peer: "x:1", http: "x:2" } } },
+    });
   });
 
   it("changes an existing member's addresses idempotently", () => {
@@ -80,7 +112,10 @@ describe("membership change planning", () => {
   });
 
   it("extends or reverts a change in progress", () => {
-    const inProgress = withTargetVoters(stable, [...three, "n4@b"], { ...addresses, "n4@b": { peer: "h:1", http: "h:2" } });
+    const inProgress = withTargetVoters(stable, [...three, "n4@b"], {
+      ...addresses,
+      "n4@b": { peer: "h:1", http: "h:2" },
+    });
 
     expect(targetOf(plan({ kind: "add", name: "n5" }, ["n4@b", "n5@b"], inProgress))).toEqual([
       ...three,

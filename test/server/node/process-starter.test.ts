@@ -5,7 +5,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { ProcessStarter, type ProcessExit } from "../../../src/server/snapshots/process-starter.ts";
+import { type ProcessExit, ProcessStarter } from "../../../src/server/snapshots/process-starter.ts";
 import { isAlive, temporaryDirectory, until } from "../../cli/process.ts";
 
 /** Reports its PID, echoes messages, and exits on request or when the parent disconnects. */
@@ -44,7 +44,10 @@ interface Watched {
 function run(starter: ProcessStarter): Watched {
   const messages: ChildMessage[] = [];
   const ends: ProcessExit[] = [];
-  starter.run({ onMessage: (message) => messages.push(message as ChildMessage), ended: (end) => ends.push(end) });
+  starter.run({
+    onMessage: (message) => messages.push(message as ChildMessage),
+    ended: (end) => ends.push(end),
+  });
   const pid = async (): Promise<number> => {
     await until(() => messages.length > 0);
     return messages[0]?.pid ?? 0;

@@ -1,5 +1,9 @@
 import { expect, it } from "vitest";
-import { type Presence, unreachableAfterMs, ReachabilityLog } from "../../../src/server/node/reachability-log.ts";
+import {
+  type Presence,
+  ReachabilityLog,
+  unreachableAfterMs,
+} from "../../../src/server/node/reachability-log.ts";
 
 /**
  * Returns a function that holds a cluster state for `ms`, checking once per second, and returns the lines

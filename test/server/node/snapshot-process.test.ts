@@ -39,8 +39,8 @@ it("lowering the snapshot process's priority is skipped if not permitted or if t
   expect(priorityChanges(undefined, 0)).toEqual([]);
 });
 
-function starterOf(run: () => void): { run: () => void; tell: () => void; stop: () => Promise<void> } {
-  return { run, tell: () => undefined, stop: async () => undefined };
+function starterOf(run: () => void): { run: () => void; send: () => void; stop: () => Promise<void> } {
+  return { run, send: () => undefined, stop: async () => undefined };
 }
 
 const last = { index: 1, term: 1, time: 0, chain: 0 };

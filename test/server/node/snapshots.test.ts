@@ -22,8 +22,8 @@ import { loadStart, type StartLoad } from "../../../src/server/node/snapshot-loa
 import {
   createInlineMaker,
   type EntrySource,
-  type SnapshotJobResult,
   makeSnapshot,
+  type SnapshotJobResult,
   type SnapshotMaker,
 } from "../../../src/server/node/snapshot-maker.ts";
 import {

@@ -11,9 +11,9 @@ import { encodeStart, entryKey, startKey } from "../../../src/server/storage/rec
 import { openDatabase } from "../../../src/server/storage/store-check.ts";
 import { scaled } from "../../support/scale.ts";
 import {
+  bootstrapAt,
   boundaryOf,
   entriesAfter,
-  bootstrapAt,
   hardState,
   mustWrite,
   reopenAt,
@@ -94,9 +94,7 @@ describe("a store that compacted 32 MiB of log", () => {
 
     await vi.waitUntil(isSmall, { timeout: 30_000 });
     expect(peak).toBeLessThan(256 * mebibyte);
-    process.stdout.write(
-      `store, ${32 * rounds} MiB written: peak size ${Math.round(peak / mebibyte)} MiB\n`,
-    );
+    process.stdout.write(`store, ${32 * rounds} MiB written: peak size ${Math.round(peak / mebibyte)} MiB\n`);
     await storage.close();
     const again = await reopenAt(path);
     expect(again.restored.boundary).toEqual(boundaryOf(end));

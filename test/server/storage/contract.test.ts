@@ -18,9 +18,9 @@ import { openDatabase, readStore } from "../../../src/server/storage/store-check
 import { createStoreReader } from "../../../src/server/storage/store-reader.ts";
 import { type StorageHarness, storageContract } from "./contract.ts";
 import {
+  bootstrapAt,
   boundaryOf,
   entriesAfter,
-  bootstrapAt,
   hardState,
   mustWrite,
   reopenAt,

@@ -34,10 +34,10 @@ import { openDataDirectory } from "../../../src/server/storage/data-directory.ts
 import { writeIdentity } from "../../../src/server/storage/identity.ts";
 import { shareOf } from "../../support/scale.ts";
 import {
+  bootstrapParamsOf,
   boundaryOf,
   entriesAfter,
   expected,
-  bootstrapParamsOf,
   hardState,
   mustWrite,
   reopenAt,

@@ -28,18 +28,18 @@ import { entryKey } from "../../../src/server/storage/records.ts";
 import { openSnapshotFiles } from "../../../src/server/storage/snapshot-files.ts";
 import { openDatabase } from "../../../src/server/storage/store-check.ts";
 import {
+  bootstrapAt,
+  bootstrapParamsOf,
   clusterId,
   entriesAfter,
   expected,
-  bootstrapAt,
-  bootstrapParamsOf,
   hardState,
   mustWrite,
-  withFormat,
   plain,
   reopenAt,
   type TemporaryDirectory,
   temporaryDirectory,
+  withFormat,
 } from "./log-builder.ts";
 
 let temporary: TemporaryDirectory;

@@ -9,7 +9,13 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { present } from "../../../src/base/assert.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import { scaled } from "../../support/scale.ts";
-import { expected, bootstrapAt, reopenAt, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import {
+  bootstrapAt,
+  expected,
+  reopenAt,
+  type TemporaryDirectory,
+  temporaryDirectory,
+} from "./log-builder.ts";
 
 const script = join(import.meta.dirname, "fault-child.mjs");
 let temporary: TemporaryDirectory;

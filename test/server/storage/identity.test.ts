@@ -11,7 +11,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "../../../src/server/storage/identity.ts";
-import { withFormat, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory, withFormat } from "./log-builder.ts";
 
 const fresh: Identity = {
   format: 1,

@@ -41,34 +41,37 @@ function copyOf(name: string, from = recorded): string {
   return path;
 }
 
-test.each([213, 162])("a recorded initial member's directory starts from its snapshot at %i", async (from) => {
-  const path = copyOf("n1");
-  const identity = readFileSync(join(path, identityFileName), "utf8");
-  const opened = await openDataDirectory({ path, expect: { clusterName: "recorded", name: "n1" } });
-  if (opened.kind !== "founded") throw new Error("expected a bootstrapped directory");
-  const { storage, snapshotsPath } = opened;
-  const files = openSnapshotFiles(snapshotsPath);
-  const { restored } = storage;
-  const stored = from === 213 ? restored : { ...restored, snapshot: restored.boundary };
-  const load = await new Promise<StartLoad>((done) => loadStart(files, stored, { clusterId }, done));
-  if (load.kind !== "loaded") throw new Error(JSON.stringify(load));
-  const { state, snapshot } = load.start;
-  for (const { index, time, kind, data } of restored.entries)
-    if (index > state.revision)
-      apply(state, { index, time, command: kind === "command" ? decodeCommand(data) : undefined });
-  await files.close();
-  await storage.close();
+test.each([213, 162])(
+  "a recorded initial member's directory starts from its snapshot at %i",
+  async (from) => {
+    const path = copyOf("n1");
+    const identity = readFileSync(join(path, identityFileName), "utf8");
+    const opened = await openDataDirectory({ path, expect: { clusterName: "recorded", name: "n1" } });
+    if (opened.kind !== "founded") throw new Error("expected a bootstrapped directory");
+    const { storage, snapshotsPath } = opened;
+    const files = openSnapshotFiles(snapshotsPath);
+    const { restored } = storage;
+    const stored = from === 213 ? restored : { ...restored, snapshot: restored.boundary };
+    const load = await new Promise<StartLoad>((done) => loadStart(files, stored, { clusterId }, done));
+    if (load.kind !== "loaded") throw new Error(JSON.stringify(load));
+    const { state, snapshot } = load.start;
+    for (const { index, time, kind, data } of restored.entries)
+      if (index > state.revision)
+        apply(state, { index, time, command: kind === "command" ? decodeCommand(data) : undefined });
+    await files.close();
+    await storage.close();
 
-  checkLockState(state);
-  expect(snapshot?.index).toBe(from);
-  expect(restored).toMatchObject({ hardState: { currentTerm: 1, votedFor: n1 }, step: 217 });
-  expect(stateHashByName(state)).toBe(hash);
-  expect(state).toMatchObject({ clusterId, revision: 213, heldCount: 201, waitingCount: 1 });
-  expect(state.settings?.lockDelayMs).toBe(700);
-  expect(state.resources.get("gpu")).toMatchObject({ capacity: 3 });
-  // Opening must not rewrite the identity file.
-  expect(readFileSync(join(path, identityFileName), "utf8")).toBe(identity);
-});
+    checkLockState(state);
+    expect(snapshot?.index).toBe(from);
+    expect(restored).toMatchObject({ hardState: { currentTerm: 1, votedFor: n1 }, step: 217 });
+    expect(stateHashByName(state)).toBe(hash);
+    expect(state).toMatchObject({ clusterId, revision: 213, heldCount: 201, waitingCount: 1 });
+    expect(state.settings?.lockDelayMs).toBe(700);
+    expect(state.resources.get("gpu")).toMatchObject({ capacity: 3 });
+    // Opening must not rewrite the identity file.
+    expect(readFileSync(join(path, identityFileName), "utf8")).toBe(identity);
+  },
+);
 
 test("the recorded log and snapshot contain the membership history", async () => {
   const opened = await openDataDirectory({

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { initDataDirectory, openDataDirectory } from "../../../src/server/storage/data-directory.ts";
 import { readIdentity, writeIdentity } from "../../../src/server/storage/identity.ts";
 import { joinIfLate, recordLate } from "../../../src/server/storage/rejoin.ts";
-import { expected, bootstrapAt, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { bootstrapAt, expected, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
 
 let temporary: TemporaryDirectory;
 let path: string;

@@ -11,7 +11,11 @@ import { SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { createConfiguration } from "../../../src/core/raft/configuration.ts";
-import { readWhole, SnapshotReader, type SnapshotReadResult } from "../../../src/server/node/snapshot-reader.ts";
+import {
+  readWhole,
+  SnapshotReader,
+  type SnapshotReadResult,
+} from "../../../src/server/node/snapshot-reader.ts";
 import type { ReadDone } from "../../../src/server/storage/contract.ts";
 import { openSnapshotFiles } from "../../../src/server/storage/snapshot-files.ts";
 import { Bench } from "../../core/locks/bench.ts";

@@ -17,9 +17,9 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { openDataDirectory, rejectionFileName } from "../../../src/server/storage/data-directory.ts";
 import { asDirectoryError, DamageError, rereadOnDamage } from "../../../src/server/storage/failure.ts";
 import {
+  bootstrapAt,
   entriesAfter,
   expected,
-  bootstrapAt,
   hardState,
   mustWrite,
   reopenAt,

@@ -1,19 +1,19 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Identity } from "../../../src/base/identity.ts";
-import { checkHello } from "../../../src/server/transport/checks.ts";
 import {
+  type BootstrapDecision,
+  bootstrapDigest,
   clusterIdOf,
   decideBootstrap,
   decideJoining,
-  type BootstrapDecision,
-  bootstrapDigest,
   type MemberAddress,
 } from "../../../src/server/transport/bootstrap-decision.ts";
+import { checkHello } from "../../../src/server/transport/checks.ts";
 import type { Hello } from "../../../src/server/transport/hello.ts";
 import {
-  clusterIdA,
   bootstrappedIdentity,
+  clusterIdA,
   helloOf as helloFrom,
   incarnationOf,
   joiningIdentity,

@@ -10,12 +10,16 @@ import {
   type KnownMembers,
 } from "../../../src/server/transport/hello.ts";
 import { MemberMemory } from "../../../src/server/transport/memory.ts";
-import { decodeRejection, encodeRejection, createRejection } from "../../../src/server/transport/rejection.ts";
+import {
+  createRejection,
+  decodeRejection,
+  encodeRejection,
+} from "../../../src/server/transport/rejection.ts";
 import { RejectionPolicy } from "../../../src/server/transport/rejection-policy.ts";
 import { scaled } from "../../support/scale.ts";
 import {
-  clusterIdA,
   bootstrappedIdentity,
+  clusterIdA,
   helloOf,
   incarnationOf,
   joinedIdentity,
@@ -60,9 +64,19 @@ describe("HELLO validation", () => {
     ["a member of this cluster", bootstrapped(), atBootstrapped, "accept"],
     ["two new initial members", fresh(), atNew, "accept"],
     ["a bootstrapped member that dials a new node", bootstrapped(), atNew, "accept"],
-    ["a peer that speaks only a newer protocol", bootstrapped({ protocolMin: 4, protocolMax: 5 }), atBootstrapped, "protocol"],
+    [
+      "a peer that speaks only a newer protocol",
+      bootstrapped({ protocolMin: 4, protocolMax: 5 }),
+      atBootstrapped,
+      "protocol",
+    ],
     ["a wider protocol range", bootstrapped({ protocolMax: 4 }), atBootstrapped, "accept"],
-    ["a build too old for the lock machine version", bootstrapped(), { ...atBootstrapped, version: 2 }, "outgrown"],
+    [
+      "a build too old for the lock machine version",
+      bootstrapped(),
+      { ...atBootstrapped, version: 2 },
+      "outgrown",
+    ],
     [
       "a build that supports the lock machine version",
       bootstrapped({ knownVersion: 3 }),
@@ -77,7 +91,12 @@ describe("HELLO validation", () => {
     ],
     ["another cluster name", bootstrapped({ clusterName: "other" }), atBootstrapped, "wrong-name"],
     ["a HELLO addressed to another member", bootstrapped({ target: "n3" }), atBootstrapped, "wrong-target"],
-    ["a HELLO addressed to this incarnation", bootstrapped({ target: `n1@${incarnationOf("n1")}` }), atBootstrapped, "accept"],
+    [
+      "a HELLO addressed to this incarnation",
+      bootstrapped({ target: `n1@${incarnationOf("n1")}` }),
+      atBootstrapped,
+      "accept",
+    ],
     [
       "a HELLO addressed to another incarnation of this name",
       bootstrapped({ target: `n1@${incarnationOf("n1", "b")}` }),
@@ -97,9 +116,24 @@ describe("HELLO validation", () => {
       atLater("n1"),
       "removed",
     ],
-    ["a different digest when both nodes are new", fresh({ digest: "2".repeat(64) }), atNew, "wrong-founders"],
-    ["a different digest when one node is bootstrapped", bootstrapped({ digest: "2".repeat(64) }), atNew, "accept"],
-    ["a different digest when both nodes are bootstrapped", bootstrapped({ digest: "2".repeat(64) }), atBootstrapped, "accept"],
+    [
+      "a different digest when both nodes are new",
+      fresh({ digest: "2".repeat(64) }),
+      atNew,
+      "wrong-founders",
+    ],
+    [
+      "a different digest when one node is bootstrapped",
+      bootstrapped({ digest: "2".repeat(64) }),
+      atNew,
+      "accept",
+    ],
+    [
+      "a different digest when both nodes are bootstrapped",
+      bootstrapped({ digest: "2".repeat(64) }),
+      atBootstrapped,
+      "accept",
+    ],
     ["an initial member that crashed mid-bootstrap", fresh(), atBootstrapped, "adopt"],
     ["a wiped initial member", fresh({}, "b"), atBootstrapped, "reinitialised"],
     ["a node waiting to join", helloOf(joiningIdentity("n4")), atBootstrapped, "adopt"],
@@ -119,7 +153,12 @@ describe("HELLO validation", () => {
       atLater("n1"),
       "accept",
     ],
-    ["a member that joined at the known configuration's index", helloOf(joinedIdentity("n4", three, 8)), atLater("n1"), "accept"],
+    [
+      "a member that joined at the known configuration's index",
+      helloOf(joinedIdentity("n4", three, 8)),
+      atLater("n1"),
+      "accept",
+    ],
     [
       "a member that joined earlier and was removed",
       helloOf(joinedIdentity("n4", three, 7)),
@@ -145,10 +184,25 @@ describe("HELLO validation", () => {
       atBootstrapped,
       "not-a-member",
     ],
-    ["an unknown incarnation of this cluster", bootstrapped({ incarnation: "b".repeat(32) }), atBootstrapped, "accept"],
+    [
+      "an unknown incarnation of this cluster",
+      bootstrapped({ incarnation: "b".repeat(32) }),
+      atBootstrapped,
+      "accept",
+    ],
     ["an unknown name of this cluster", bootstrapped({ name: "n9" }), atBootstrapped, "accept"],
-    ["another boot ID that has not been probed yet", bootstrapped(), { ...atBootstrapped, otherBoot: "unknown" }, "probe"],
-    ["another boot ID that is still alive", bootstrapped(), { ...atBootstrapped, otherBoot: "alive" }, "duplicate-member"],
+    [
+      "another boot ID that has not been probed yet",
+      bootstrapped(),
+      { ...atBootstrapped, otherBoot: "unknown" },
+      "probe",
+    ],
+    [
+      "another boot ID that is still alive",
+      bootstrapped(),
+      { ...atBootstrapped, otherBoot: "alive" },
+      "duplicate-member",
+    ],
     [
       "this node's own incarnation",
       bootstrapped({ name: "n1", incarnation: incarnationOf("n1") }),
@@ -157,7 +211,12 @@ describe("HELLO validation", () => {
     ],
     ["a lower step than before", bootstrapped(), { ...atBootstrapped, stepFloor: 6 }, "rolled-back"],
     ["the same step as before", bootstrapped(), { ...atBootstrapped, stepFloor: 5 }, "accept"],
-    ["a copy of the data directory from before bootstrap", fresh({ step: 9 }), { ...atBootstrapped, stepFloor: 1 }, "rolled-back"],
+    [
+      "a copy of the data directory from before bootstrap",
+      fresh({ step: 9 }),
+      { ...atBootstrapped, stepFloor: 1 },
+      "rolled-back",
+    ],
   ])("gives the expected verdict for %s", (_name, hello, context, expected) => {
     expect(outcome(checkHello(hello, context))).toBe(expected);
   });
@@ -421,7 +480,9 @@ describe("a peer's rejection", () => {
 
     expect(weight.classify({ ...alone, from: "n2", isMember: false })).toBe("final");
     expect(weight.classify({ ...alone, from: "n2", code: "rolled-back", knowsLeader: true })).toBe("final");
-    expect(weight.classify({ ...alone, from: "n2", code: "duplicate-member", knowsLeader: true })).toBe("final");
+    expect(weight.classify({ ...alone, from: "n2", code: "duplicate-member", knowsLeader: true })).toBe(
+      "final",
+    );
   });
 
   it("is only a warning if it was meant for another incarnation at this address", () => {

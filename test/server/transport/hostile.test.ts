@@ -5,8 +5,8 @@ import { encodeFrame, framePayloadBytesMax } from "../../../src/core/codec/frame
 import { bootstrapDigest, type MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import {
-  closeAll,
   bootstrappedIdentity,
+  closeAll,
   freeAddresses,
   heartbeat,
   helloOf,

@@ -12,9 +12,9 @@ import { initDataDirectory, openDataDirectory } from "../../../src/server/storag
 import { delayLookup, restoreLookup } from "../../support/slow-dns.ts";
 import { hardState, mustWrite, type TemporaryDirectory, temporaryDirectory } from "../storage/log-builder.ts";
 import {
+  bootstrappedIdentity,
   closeAll,
   clusterIdA,
-  bootstrappedIdentity,
   freeAddresses,
   incarnationOf,
   isConnected,
@@ -56,7 +56,10 @@ listen: { http: "late.example:${http}" }
 security: { open: true }
 `,
   );
-  const peer = await startMember({ ...bootstrappedIdentity("n1", ["n1"]), founders: initialMembers }, members.slice(0, 2));
+  const peer = await startMember(
+    { ...bootstrappedIdentity("n1", ["n1"]), founders: initialMembers },
+    members.slice(0, 2),
+  );
   const failures: ServerFailure[] = [];
   const start = (): Promise<Server> => {
     const { config } = loadClusterFile(file, { environment: {}, flags: new Map() });

@@ -2,20 +2,20 @@ import { connect, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { afterEach, describe, expect, it } from "vitest";
 import { createFrameDecoder, encodeFrame } from "../../../src/core/codec/frame.ts";
-import type { TransportMembers } from "../../../src/server/transport/contract.ts";
 import {
-  type ClusterEnrollment,
   bootstrapDigest,
+  type ClusterEnrollment,
   type MemberAddress,
 } from "../../../src/server/transport/bootstrap-decision.ts";
+import type { TransportMembers } from "../../../src/server/transport/contract.ts";
 import { encodeHello, type Hello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
 import { createTcpTransport, ListenError } from "../../../src/server/transport/tcp-transport.ts";
 import { delayLookup, restoreLookup } from "../../support/slow-dns.ts";
 import {
+  bootstrappedIdentity,
   closeAll,
   clusterIdA,
-  bootstrappedIdentity,
   freeAddresses,
   heartbeat,
   helloOf,
@@ -501,11 +501,20 @@ describe("membership changes over TCP", () => {
     n4: `n4@${incarnationOf("n4", "b")}`,
   };
   const membersAt = (index: number, ...members: string[]): TransportMembers => ({
-    members: members.map((id) => ({ id, places: [] })),
+    members: members.map((id) => ({ id, addresses: [] })),
     committed: { index, ids: members },
   });
-  const joined = (member: TestMember, { clusterId, roster: initialMembers, since }: ClusterEnrollment): void =>
-    member.transport.enterCluster({ ...joiningIdentity("n4"), state: "joined", clusterId, founders: initialMembers, since });
+  const joined = (
+    member: TestMember,
+    { clusterId, roster: initialMembers, since }: ClusterEnrollment,
+  ): void =>
+    member.transport.enterCluster({
+      ...joiningIdentity("n4"),
+      state: "joined",
+      clusterId,
+      founders: initialMembers,
+      since,
+    });
 
   it("a joiner is listed while it waits, binds when it is added, and then exchanges messages", async () => {
     const members = await freeAddresses(all);
@@ -574,7 +583,13 @@ describe("membership changes over TCP", () => {
     const { clusterId, roster: initialMembers, since } = await n4.transport.foundation();
     await n4.transport.close();
 
-    const identity = { ...joiningIdentity("n4"), state: "joined", clusterId, founders: initialMembers, since } as const;
+    const identity = {
+      ...joiningIdentity("n4"),
+      state: "joined",
+      clusterId,
+      founders: initialMembers,
+      since,
+    } as const;
     await startMember(identity, members, { bootId: "second" });
 
     await until(() => isConnected(n1, "n4"));

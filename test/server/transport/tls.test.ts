@@ -12,10 +12,10 @@ import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
 import { defaultLimits, type TcpTransportOptions } from "../../../src/server/transport/options.ts";
 import { decodeRejection } from "../../../src/server/transport/rejection.ts";
-import { authority, dayMs, Files, filesOf, issued, foreignCa, tenDays } from "../../support/certificates.ts";
+import { authority, dayMs, Files, filesOf, foreignCa, issued, tenDays } from "../../support/certificates.ts";
 import {
-  closeAll,
   bootstrappedIdentity,
+  closeAll,
   freeAddresses,
   helloOf,
   startMember,
@@ -44,7 +44,11 @@ const isConnected = ({ transport }: TestMember): boolean =>
   transport.peers().some(({ connected }) => connected);
 
 /** Returns the rejection that a client with this certificate receives. */
-async function rejectionFor(address: MemberAddress, options: ConnectionOptions, name = "n2"): Promise<string> {
+async function rejectionFor(
+  address: MemberAddress,
+  options: ConnectionOptions,
+  name = "n2",
+): Promise<string> {
   const { host, port } = address;
   const socket = connect({
     host,
@@ -154,7 +158,11 @@ describe("a member that requires TLS rejects", () => {
       issueMember(authority, { clusterName: "other", id: "n2", hosts: [] }, tenDays),
       /^certificate: its certificate is of the cluster other/,
     ],
-    "a peer that claims to be n3 with n2's certificate": [issued("n2"), /^certificate: n3 shows the certificate of n2/, "n3"],
+    "a peer that claims to be n3 with n2's certificate": [
+      issued("n2"),
+      /^certificate: n3 shows the certificate of n2/,
+      "n3",
+    ],
   } as const;
 
   it.each(Object.entries(wrong))("%s", async (_what, [shown, expected, name]) => {

@@ -95,7 +95,9 @@ export function readBesideRow(
   if (typeof pairsPerSecond !== "number" || !(pairsPerSecond > 0))
     throw new Error(`the response has no valid pairsPerSecond: ${JSON.stringify(response).slice(0, 300)}`);
   const numbers = ["serverCpuMicrosPerPair", "clientCpuMicrosPerPair", "peakRssBytes", "otherCores"] as const;
-  const optional = numbers.flatMap((key) => (typeof response[key] === "number" ? [[key, response[key]]] : []));
+  const optional = numbers.flatMap((key) =>
+    typeof response[key] === "number" ? [[key, response[key]]] : [],
+  );
   const latencies = (["acquireMs", "pairMs", "handOffMs"] as const).flatMap((key) => {
     const { p50, p99, max } = (response[key] ?? {}) as Record<string, unknown>;
     const isComplete = [p50, p99, max].every((value) => typeof value === "number");

@@ -1,5 +1,5 @@
 /**
- * Renders the chart at the top of docs/BENCHMARKS.md: the throughput of other systems relative to Holdfast's.
+ * Renders the chart at the top of docs/reference/benchmarks.md: the throughput of other systems relative to Holdfast's.
  * Pure.
  */
 import type { BenchResult } from "./result.ts";

@@ -84,7 +84,9 @@ export class BenchCluster {
     void node.exit.then(({ code, signal }) => {
       if (this.#mayExit.has(node)) return;
       const cause = signal ?? `exit code ${code}`;
-      this.#fail(new Error(`node ${node.id} exited unexpectedly (${cause}); last log lines:\n${node.stderr}`));
+      this.#fail(
+        new Error(`node ${node.id} exited unexpectedly (${cause}); last log lines:\n${node.stderr}`),
+      );
     });
   }
 

@@ -6,7 +6,7 @@
 import type { BesideWindows } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";
-import { figuresOf, libraryUrl, formatWindow } from "./pairs-runs.ts";
+import { figuresOf, formatWindow, libraryUrl } from "./pairs-runs.ts";
 import type { Progress, Step } from "./progress.ts";
 import type { ContendedRow, ContendedWorkload } from "./result.ts";
 import type { Connections, ContendedSpec } from "./spec.ts";

@@ -1,6 +1,6 @@
 /**
  * Generates the documentation that contains measurements, solely from the result files in
- * test/tools/bench/results: docs/BENCHMARKS.md, its charts, and the sizing table in docs/OPERATIONS.md.
+ * test/tools/bench/results: docs/reference/benchmarks.md, its charts, and the sizing table in docs/operations/sizing.md.
  * test/repo/docs/benchmarks.test.ts checks that the committed files are up to date.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -32,16 +32,16 @@ function resultsIn(root: string): readonly NamedResult[] {
 /** Returns the contents of each generated file, keyed by its path relative to `root`. */
 export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
   const results = resultsIn(root);
-  const operations = readFileSync(join(root, "docs/OPERATIONS.md"), "utf8");
+  const operations = readFileSync(join(root, "docs/operations/sizing.md"), "utf8");
   const marked = /(<!-- size -->\n)[^]*(<!-- \/size -->)/;
   const charts = results.flatMap(({ name, result }) => {
     const chart = chartOf(result);
     return chart === undefined ? [] : [[`docs/${chartPathOf(name)}`, chart] as const];
   });
   return new Map([
-    ["docs/BENCHMARKS.md", benchmarksPage(results)],
+    ["docs/reference/benchmarks.md", benchmarksPage(results)],
     [
-      "docs/OPERATIONS.md",
+      "docs/operations/sizing.md",
       operations.replace(
         marked,
         (_, before: string, after: string) => `${before}${sizeTable(results)}\n${after}`,
@@ -52,7 +52,7 @@ export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
 }
 
 function chartPathOf(name: string): string {
-  return `bench/${name.replace(/json$/, "svg")}`;
+  return `pictures/${name.replace(/json$/, "svg")}`;
 }
 
 function benchmarksPage(results: readonly NamedResult[]): string {
@@ -65,6 +65,7 @@ function benchmarksPage(results: readonly NamedResult[]): string {
   const parts = [
     "# Benchmarks",
     ...comparisons,
+    ...results.flatMap(({ name, result }) => (name === "latest.json" ? formatLatency(result) : [])),
     ...results.flatMap(({ result }) => formatFailover(result)),
     ...results.flatMap(({ name, result }) => formatCrowds(name, result)),
     method,
@@ -76,7 +77,11 @@ function benchmarksPage(results: readonly NamedResult[]): string {
  * Omits rows that an earlier run already reported, because figures from different runs are not comparable.
  * Returns nothing if the run measured no other system.
  */
-function formatComparison(name: string, result: BenchResult, reported: ReadonlySet<string>): readonly string[] {
+function formatComparison(
+  name: string,
+  result: BenchResult,
+  reported: ReadonlySet<string>,
+): readonly string[] {
   const summary = summaryOf(result, reported);
   if (summary === undefined) return [];
   const { machine, beside, disk, date } = result;
@@ -84,11 +89,11 @@ function formatComparison(name: string, result: BenchResult, reported: ReadonlyS
   const systems = beside.map(
     ({ name: system, version, description }) => `- ${system} ${version}: ${description}`,
   );
-  const chart = `![Throughput relative to Holdfast](${chartPathOf(name)})`;
+  const chart = `![Throughput relative to Holdfast](../${chartPathOf(name)})`;
   return [
     isFirst
       ? "## Throughput\n\nA three-node Holdfast cluster compared with other systems, measured in alternating windows. The value in parentheses is Holdfast's\nthroughput as a multiple of the other system's."
-      : "A separate run measures applications that use Holdfast through [Redis clients](REDIS.md):",
+      : "A separate run measures applications that use Holdfast through [Redis clients](redis.md):",
     ...(isFirst && chartOf(result) !== undefined ? [chart] : []),
     summary,
     systems.join("\n"),
@@ -98,12 +103,32 @@ function formatComparison(name: string, result: BenchResult, reported: ReadonlyS
           `Servers and clients shared ${machine.cores} cores (${machine.cpu}) and ${machine.memoryGiB} GiB of memory, on Node ${machine.node}. Median fdatasync latency was ${figure(disk.p50, 2)} ms.`,
         ]
       : []),
-    ...(result.isQuick ? ["This was a `--quick` run, which is only a smoke test. Do not draw conclusions from it."] : []),
+    ...(result.isQuick
+      ? ["This was a `--quick` run, which is only a smoke test. Do not draw conclusions from it."]
+      : []),
   ];
 }
 
 function commitOf({ commit = "an unknown commit", isDirty }: BenchResult): string {
   return `${commit.slice(0, 12)}${isDirty ? " with uncommitted changes" : ""}`;
+}
+
+/** Returns nothing if the run did not measure uncontended locks over HTTP. */
+function formatLatency({ windows }: BenchResult): readonly string[] {
+  const overHttp = windows.filter(({ via }) => via === "net");
+  const rows = [...new Set(overHttp.map(({ clients }) => clients))].map((count) => {
+    const own = overHttp.filter(({ clients }) => clients === count);
+    const percentiles = (["p50", "p99"] as const).map((key) =>
+      median(own.map(({ acquireMs }) => acquireMs[key])),
+    );
+    return [figure(count), ...percentiles.map((ms) => figure(ms, 1))];
+  });
+  if (rows.length === 0) return [];
+  return [
+    "## Latency",
+    "Time to acquire an uncontended lock over HTTP in the first run above, in milliseconds. Each client sends requests back to back.",
+    markdownTable(["clients", "p50", "p99"], rows),
+  ];
 }
 
 /** Returns nothing if the run did not measure failover. */
@@ -112,7 +137,7 @@ function formatFailover({ failovers }: BenchResult): readonly string[] {
   const rows = failovers.map(({ fault, repetitions }) => {
     const times = repetitions.map(({ nobodyMs: outageMs }) => outageMs);
     return [
-fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
+      fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
       ...[median(times), Math.min(...times), Math.max(...times)].map((value) => figure(value)),
       String(times.length),
     ];
@@ -120,7 +145,7 @@ fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
   return [
     "## Failover",
     "Time during which no client can acquire a lock after the leader fails, in milliseconds:",
-markdownTable(["leader", "median", "min", "max", "runs"], rows),
+    markdownTable(["leader", "median", "min", "max", "runs"], rows),
     "When the leader's process is killed, its host refuses connections, so the followers start an election immediately. When it hangs, they wait\nfor the election timeout.",
   ];
 }
@@ -177,7 +202,7 @@ npm run bench
 npm run bench -- --help
 \`\`\`
 
-See [OPERATIONS.md](OPERATIONS.md#size) for memory, disk and CPU usage.`;
+See [Sizing](../operations/sizing.md) for memory, disk and CPU usage.`;
 
 /**
  * Returns the sizing table for operators. Each row comes from the first result that includes its workload.
@@ -187,7 +212,9 @@ function sizeTable(results: readonly NamedResult[]): string {
   const rows = [pairsSize, idleSize, crowdSize, watchSize, millionSize, yearsSize].flatMap((row) =>
     all.flatMap(row).slice(0, 1),
   );
-  return ["| Load | Resource usage | Reproduce with `npm run bench --` |", "|---|---|---|", ...rows].join("\n");
+  return ["| Load | Resource usage | Reproduce with `npm run bench --` |", "|---|---|---|", ...rows].join(
+    "\n",
+  );
 }
 
 const mib = (bytes: number) => `${figure(bytes / 2 ** 20)} MiB`;

@@ -42,7 +42,7 @@ export function checkout(root: string): Pick<BenchResult, "version" | "commit" |
   const changed = git(root, ["status", "--porcelain", "--untracked-files=no"]) ?? "";
   const isDirty = changed
     .split("\n")
-    .some((line) => line !== "" && !/ docs\/(bench\/|BENCHMARKS\.md)/.test(line));
+    .some((line) => line !== "" && !/ docs\/(pictures\/|reference\/benchmarks\.md)/.test(line));
   return { version, commit, isDirty };
 }
 

@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, it, vi } from "vitest";
 import { createMetrics } from "../../../src/server/metrics/metrics.ts";
-import { resetEventLoopDelay, parseMaxEventLoopDelay } from "./event-loop-delay.ts";
+import { parseMaxEventLoopDelay, resetEventLoopDelay } from "./event-loop-delay.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -18,7 +18,8 @@ function node() {
   nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   const metrics = createMetrics({ version: "1.2.3", readGauges: () => undefined });
-  const scrape = async (): Promise<number> => Math.round(parseMaxEventLoopDelay(await metrics.text()) ?? Number.NaN);
+  const scrape = async (): Promise<number> =>
+    Math.round(parseMaxEventLoopDelay(await metrics.text()) ?? Number.NaN);
   /** Simulates an event loop pause of `lateMs`. */
   const turn = (lateMs: number): void => metrics.noteTick({ lateMs, isLate: false });
   /**
@@ -33,16 +34,19 @@ function node() {
   return { ask: scrape, turn, windowOf, close: () => metrics.close() };
 }
 
-it.each([0, 1, 20, 40, 100])("a benchmark window ignores an earlier event loop pause if metrics were scraped %i s before the pause", async (secondsBefore) => {
-  const { ask: scrape, turn, windowOf, close } = node();
-  await wait(100_000);
-  await scrape();
-  await wait(secondsBefore * 1_000);
-  turn(1500);
+it.each([0, 1, 20, 40, 100])(
+  "a benchmark window ignores an earlier event loop pause if metrics were scraped %i s before the pause",
+  async (secondsBefore) => {
+    const { ask: scrape, turn, windowOf, close } = node();
+    await wait(100_000);
+    await scrape();
+    await wait(secondsBefore * 1_000);
+    turn(1500);
 
-  expect(await windowOf(200)).toBeCloseTo(200);
-  close();
-});
+    expect(await windowOf(200)).toBeCloseTo(200);
+    close();
+  },
+);
 
 it("a benchmark window ignores an earlier event loop pause if metrics were scraped again after the pause", async () => {
   const { ask: scrape, turn, windowOf, close } = node();
@@ -56,24 +60,30 @@ it("a benchmark window ignores an earlier event loop pause if metrics were scrap
   close();
 });
 
-it.each([5, 29, 32, 60])("consecutive benchmark windows of %i s each report their own longest event loop pause", async (seconds) => {
-  const { windowOf, close } = node();
-  const found: number[] = [];
-  for (const longest of [1500, 200, 900, 100]) found.push(await windowOf(longest, seconds));
+it.each([5, 29, 32, 60])(
+  "consecutive benchmark windows of %i s each report their own longest event loop pause",
+  async (seconds) => {
+    const { windowOf, close } = node();
+    const found: number[] = [];
+    for (const longest of [1500, 200, 900, 100]) found.push(await windowOf(longest, seconds));
 
-  expect(found.map((ms) => Math.round(ms))).toEqual([1_500, 200, 900, 100]);
-  close();
-});
+    expect(found.map((ms) => Math.round(ms))).toEqual([1_500, 200, 900, 100]);
+    close();
+  },
+);
 
-it.each([1, 20, 40, 100])("an event loop pause in a %i s gap between two benchmark windows counts toward neither", async (seconds) => {
-  const { turn, windowOf, close } = node();
-  const found: number[] = [];
-  for (const longest of [200, 100]) {
-    turn(1500);
-    await wait(seconds * 1_000);
-    found.push(await windowOf(longest));
-  }
+it.each([1, 20, 40, 100])(
+  "an event loop pause in a %i s gap between two benchmark windows counts toward neither",
+  async (seconds) => {
+    const { turn, windowOf, close } = node();
+    const found: number[] = [];
+    for (const longest of [200, 100]) {
+      turn(1500);
+      await wait(seconds * 1_000);
+      found.push(await windowOf(longest));
+    }
 
-  expect(found.map((ms) => Math.round(ms))).toEqual([200, 100]);
-  close();
-});
+    expect(found.map((ms) => Math.round(ms))).toEqual([200, 100]);
+    close();
+  },
+);

@@ -1,5 +1,5 @@
 /**
- * Reads a node's maximum event loop delay from its metrics (`docs/METRICS.md`). The metric covers the current
+ * Reads a node's maximum event loop delay from its metrics (`docs/operations/monitoring.md`). The metric covers the current
  * window, which began at an earlier scrape, and the previous window.
  */
 import { pause } from "./spec.ts";

@@ -74,11 +74,14 @@ function readHead(head: string): { readonly status: number; readonly length: num
   if (!isStatusLine) throw new ResponseError(`invalid status line: ${JSON.stringify(head.slice(0, 40))}`);
   const length = lengthPattern.exec(head)?.[1];
   if (length !== undefined) {
-    if (Number(length) > bodyBytesMax) throw new ResponseError(`the response body is too large: ${length} bytes`);
+    if (Number(length) > bodyBytesMax)
+      throw new ResponseError(`the response body is too large: ${length} bytes`);
     return { status, length: Number(length) };
   }
   if (status === 204 || status === 304) return { status, length: 0 };
-  throw new ResponseError(chunkedPattern.test(head) ? "chunked responses are not supported" : "the response has no Content-Length");
+  throw new ResponseError(
+    chunkedPattern.test(head) ? "chunked responses are not supported" : "the response has no Content-Length",
+  );
 }
 
 /** Detects garbage from its first bytes, without waiting for it to exceed the size limit. */

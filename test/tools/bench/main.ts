@@ -10,6 +10,7 @@ import { type BesideSystem, besideResults, startBeside } from "./beside.ts";
 import { contendedSteps, runContendedWindows } from "./contended-runs.ts";
 import { crowdSteps, runCrowds, runCrowdsBeside } from "./crowd-runs.ts";
 import { benchmarkFiles } from "./docs.ts";
+import { checkout, machine, measureDisk } from "./environment.ts";
 import { failoverSteps, runFailovers } from "./failover-runs.ts";
 import { idleSteps, runIdleWindows } from "./idle-runs.ts";
 import { millionSteps, runMillion } from "./million-runs.ts";
@@ -18,7 +19,6 @@ import { breakdownStep, libraryUrl, pairsSteps, runBreakdown, runPairsWindows } 
 import { CleanUps } from "./processes.ts";
 import { Progress } from "./progress.ts";
 import { type BenchResult, type BesideRow, type ContendedRow, resultFormat } from "./result.ts";
-import { checkout, machine, measureDisk } from "./environment.ts";
 import { sectionsOf } from "./tables.ts";
 import { runWatchWindows, watchSteps } from "./watch-runs.ts";
 import { runYears, yearsSteps } from "./years-runs.ts";

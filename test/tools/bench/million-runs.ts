@@ -8,11 +8,11 @@
 import type { ClusterNode } from "../../e2e/cluster.ts";
 import { batchOf, openSessions, Poster } from "./batches.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
+import { delayResetSeconds, parseMaxEventLoopDelay, resetEventLoopDelay } from "./event-loop-delay.ts";
 import { type LoadRun, runLoad } from "./load-run.ts";
 import type { Progress, Step } from "./progress.ts";
 import type { MillionResult, MillionRound, MillionWindow } from "./result.ts";
 import type { PairsSpec } from "./spec.ts";
-import { delayResetSeconds, resetEventLoopDelay, parseMaxEventLoopDelay } from "./event-loop-delay.ts";
 
 export interface MillionPlan {
   readonly locks: number;
@@ -154,7 +154,11 @@ async function fill(poster: Poster, sessionIds: readonly string[], locks: number
  * Acquires and releases locks until the log of `node` has `entriesBehind` entries after its snapshot, but no
  * more.
  */
-async function appendEntries(poster: Poster, sessionIds: readonly string[], node: ClusterNode): Promise<void> {
+async function appendEntries(
+  poster: Poster,
+  sessionIds: readonly string[],
+  node: ClusterNode,
+): Promise<void> {
   const pairs = Math.floor((entriesBehind - (await entriesBehindSnapshot(node))) / 2);
   const claim = (i: number) => ({ sessionId: sessionIds[i % sessions], claimId: `brief-${i}` });
   await inBatches(Math.max(0, pairs), async (from, to) => {
@@ -191,7 +195,8 @@ async function takeSnapshot(node: ClusterNode): Promise<MillionRound["snapshot"]
   const began = performance.now();
   const response = await fetch(`http://${node.endpoint}/v1/cluster:snapshot`, { method: "POST" });
   const text = await response.text();
-  if (!response.ok) throw new Error(`the snapshot request returned ${response.status}: ${text.slice(0, 600)}`);
+  if (!response.ok)
+    throw new Error(`the snapshot request returned ${response.status}: ${text.slice(0, 600)}`);
   return { ms: performance.now() - began, bytes: (JSON.parse(text) as { bytes: number }).bytes };
 }
 

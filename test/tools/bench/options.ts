@@ -63,12 +63,12 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --operations N        operations in W6 (default 10000000; with --quick 1000000)
   --sessions N          sessions in W7 and W8, one file descriptor each (default 6000; with --quick 1000)
   --tls                 use TLS for the clients in W8
-  --out FILE            result file (default test/.artifacts/bench-result.json); docs/BENCHMARKS.md is generated from
+  --out FILE            result file (default test/.artifacts/bench-result.json); docs/reference/benchmarks.md is generated from
                         the files in test/tools/bench/results
   --data DIR            parent of the data directories, which selects the disk under test (default: temporary directory)
   --beside NAME=COMMAND measure another system in the same run, in alternating windows; repeatable, see below
   --json                print the result as JSON instead of tables
-  --docs                only regenerate docs/BENCHMARKS.md and the sizing table in docs/OPERATIONS.md from
+  --docs                only regenerate docs/reference/benchmarks.md and the sizing table in docs/operations/sizing.md from
                         test/tools/bench/results/*.json
 
 All nodes listen on free ports of 127.0.0.1. Ctrl-C stops all processes and removes their files.

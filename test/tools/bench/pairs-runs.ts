@@ -35,7 +35,10 @@ export const libraryUrl = pathToFileURL(join(root, "lib/index.js")).href;
 export function pairsSteps(plan: PairsPlan, beside: readonly string[]): readonly Step[] {
   const windowSeconds = (plan.warmupMs + plan.windowMs) / 1_000 + 1;
   return plan.clients.flatMap((clients) => [
-    { title: `W1a, ${clients} clients: starting and warming up the cluster`, seconds: 3 + plan.warmupMs / 1_000 },
+    {
+      title: `W1a, ${clients} clients: starting and warming up the cluster`,
+      seconds: 3 + plan.warmupMs / 1_000,
+    },
     ...Array.from({ length: plan.rounds }, (_, round) => [
       { title: `W1a, ${clients} clients, window ${round + 1} of ${plan.rounds}`, seconds: windowSeconds },
       ...beside.map((name) => ({
@@ -72,7 +75,9 @@ export async function runPairsWindows(
         const { warmupMs, windowMs } = plan;
         const other = await system.measure({ workload: "W1a", clients, warmupMs, windowMs }, round);
         rows.push(other);
-        progress.note(`${formatWindow(other)}; ratio ${(row.pairsPerSecond / other.pairsPerSecond).toFixed(2)}`);
+        progress.note(
+          `${formatWindow(other)}; ratio ${(row.pairsPerSecond / other.pairsPerSecond).toFixed(2)}`,
+        );
       }
     }
     // The other transports run last, because they write enough to trigger snapshots during later windows.

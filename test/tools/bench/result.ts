@@ -1,5 +1,5 @@
 /**
- * The JSON result file of one benchmark run, which is the only input to docs/BENCHMARKS.md. An absent field
+ * The JSON result file of one benchmark run, which is the only input to docs/reference/benchmarks.md. An absent field
  * was not measured or is unavailable on that system. A "pair" is one acquire-release cycle.
  */
 import type { Connections, ContendedResult, PairsResult, Via } from "./spec.ts";

@@ -38,7 +38,8 @@ export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const upper = sorted[sorted.length >> 1];
   const lower = sorted[(sorted.length - 1) >> 1];
-  if (upper === undefined || lower === undefined) throw new RangeError("cannot compute the median of no values");
+  if (upper === undefined || lower === undefined)
+    throw new RangeError("cannot compute the median of no values");
   return (upper + lower) / 2;
 }
 

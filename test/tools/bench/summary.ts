@@ -1,5 +1,5 @@
 /**
- * Summarizes a result. The first table in docs/BENCHMARKS.md has a row per usage pattern and a column per
+ * Summarizes a result. The first table in docs/reference/benchmarks.md has a row per usage pattern and a column per
  * system in the run, and the README quotes the headline figures. Pure.
  */
 import type { BenchResult, BesideResult, BesideRow } from "./result.ts";

@@ -1,5 +1,5 @@
 /**
- * Formats a result as tables, for both the terminal and docs/BENCHMARKS.md. Pure. Rounds values, and shows
+ * Formats a result as tables, for both the terminal and docs/reference/benchmarks.md. Pure. Rounds values, and shows
  * "–" for those that were not measured.
  */
 import { idleBucket } from "./profile.ts";
@@ -149,7 +149,15 @@ function contendedSections(
   const isLock = workload === "W2";
   const header = isLock
     ? ["hand-offs/s", "hand-off p50 ms", "p99", "longest wait ms", "grants per client, min", "max"]
-    : ["cycles/s", "acquire p50 ms", "p99", "cycle p50 ms", "p99", "longest wait ms", "max concurrent holders"];
+    : [
+        "cycles/s",
+        "acquire p50 ms",
+        "p99",
+        "cycle p50 ms",
+        "p99",
+        "longest wait ms",
+        "max concurrent holders",
+      ];
   const cells = (row: ContendedFigures) =>
     isLock
       ? [...latency(row.handOffMs), figure(row.longestWaitMs), figure(row.grantsMin), figure(row.grantsMax)]
@@ -266,7 +274,7 @@ function failoverSection({ failovers, isQuick }: BenchResult): Section {
         "max",
       ],
       failovers.map(({ fault, clients, repetitions }) => [
-fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
+        fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
         String(repetitions.length),
         String(clients),
         ...spread(repetitions.map(({ nobodyMs: outageMs }) => outageMs)),
@@ -373,13 +381,7 @@ function yearsSection(years: YearsResult): Section {
     command: `npm run bench -- --only W6 --operations ${operations}`,
     text: `Took ${figure(seconds)} s and ${figure(years.snapshots)} snapshots. The size bound is three times the largest snapshot plus 256 MiB.`,
     table: markdownTable(
-      [
-        "operations/s, first 10%",
-        "last 10%",
-        "peak data directory MiB",
-        "bound",
-        "largest snapshot",
-      ],
+      ["operations/s, first 10%", "last 10%", "peak data directory MiB", "bound", "largest snapshot"],
       [
         [
           figure(firstPerSecond),
@@ -406,7 +408,14 @@ function crowdSection(crowds: readonly CrowdResult[], isQuick: boolean): Section
 export function crowdTable(crowds: readonly CrowdResult[]): string {
   const seconds = (ms: number | undefined) => figure(ms === undefined ? undefined : ms / 1_000, 1);
   return markdownTable(
-["connected to", "leader CPU (%)", "disconnected", "50% recovered (s)", "all recovered (s)", "locks lost"],
+    [
+      "connected to",
+      "leader CPU (%)",
+      "disconnected",
+      "50% recovered (s)",
+      "all recovered (s)",
+      "locks lost",
+    ],
     crowds.map(({ system, at, busy, leader, cutOff, halfBackMs, lastBackMs, lost }) => [
       `${system === undefined ? "" : `${system}, `}${at}${busy === 0 ? "" : `; ${busy} CPU-bound processes`}`,
       figure(leader === undefined ? undefined : 100 * leader.cores),

@@ -22,7 +22,7 @@ export function yearsSteps({ operations }: YearsPlan): readonly Step[] {
   return [{ title: `W6, ${operations} operations on one node`, seconds: operations / 12_000 }];
 }
 
-/** Returns the size bound for the log and its snapshots. See docs/OPERATIONS.md. */
+/** Returns the size bound for the log and its snapshots. See docs/operations/sizing.md. */
 export function boundOf(snapshotBytes: number): number {
   return 3 * snapshotBytes + 256 * 2 ** 20;
 }
@@ -78,9 +78,7 @@ export async function runYears(
       done += 500;
       while (done >= marks.length * tenth) {
         marks.push(hostClockMs());
-        progress.note(
-          `${done} operations; peak data directory size ${(peakBytes / 2 ** 20).toFixed(0)} MiB`,
-        );
+        progress.note(`${done} operations; peak data directory size ${(peakBytes / 2 ** 20).toFixed(0)} MiB`);
       }
     }
   };

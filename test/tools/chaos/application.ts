@@ -4,7 +4,13 @@
  * killed mid-operation.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import { HoldfastError, type Lock, type LockOptions, RefusedError, type Resource } from "../../../src/index.ts";
+import {
+  HoldfastError,
+  type Lock,
+  type LockOptions,
+  RefusedError,
+  type Resource,
+} from "../../../src/index.ts";
 import type { ClaimTarget } from "../check/history.ts";
 import { nowMs, pause } from "./clock.ts";
 import { type ClientOptions, RecordedClient } from "./recorded-client.ts";
@@ -59,7 +65,9 @@ export class ChaosApplication {
   async #fail(error: unknown): Promise<void> {
     // The cluster must never reject a request from these applications.
     if (!(error instanceof HoldfastError) || error instanceof RefusedError)
-      this.#o.reportViolation(`${this.#o.name} got an unexpected error: ${error instanceof Error ? error.stack : String(error)}`);
+      this.#o.reportViolation(
+        `${this.#o.name} got an unexpected error: ${error instanceof Error ? error.stack : String(error)}`,
+      );
     await pause(20);
   }
 

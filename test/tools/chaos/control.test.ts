@@ -38,6 +38,14 @@ it("a fenced resource accepts shared uses in any order, but rejects a stale use 
   const isAccepted = (mode: "exclusive" | "shared", fence: number) =>
     resource.use({ client: "c", name: "n", mode, fence }, undefined) !== undefined;
 
-  expect([isAccepted("shared", 7), isAccepted("shared", 6), isAccepted("exclusive", 6)]).toEqual([true, true, false]);
-  expect([isAccepted("exclusive", 8), isAccepted("shared", 7), isAccepted("shared", 9)]).toEqual([true, false, true]);
+  expect([isAccepted("shared", 7), isAccepted("shared", 6), isAccepted("exclusive", 6)]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  expect([isAccepted("exclusive", 8), isAccepted("shared", 7), isAccepted("shared", 9)]).toEqual([
+    true,
+    false,
+    true,
+  ]);
 });

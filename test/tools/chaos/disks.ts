@@ -46,7 +46,9 @@ export function probeDisks(): DiskCapabilities {
     return { mount: { missing: undefined }, cut: { missing: undefined } };
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    return disk === undefined ? unsupported(reason) : { mount: { missing: undefined }, cut: { missing: reason } };
+    return disk === undefined
+      ? unsupported(reason)
+      : { mount: { missing: undefined }, cut: { missing: reason } };
   } finally {
     disk?.unmount();
     rmSync(directory, { recursive: true, force: true });

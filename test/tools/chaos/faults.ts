@@ -1,6 +1,6 @@
 /**
  * Injects one planned fault: selects the victims, applies the fault, checks the expected behavior, and heals
- * it. docs/FAILURES.md specifies the expected behavior. Affects only the members that it is given.
+ * it. docs/operations/troubleshooting.md specifies the expected behavior. Affects only the members that it is given.
  */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -114,7 +114,8 @@ async function applyFault(
       return installed(`${victimIds} killed, restarted after ${fault.holdMs} ms`);
     case "terminate": {
       const ended = await Promise.all(victims.map((one) => one.terminate()));
-      if (ended.includes(false)) context.reportViolation(`at least one of ${victimIds} did not exit within 10 s of SIGTERM`);
+      if (ended.includes(false))
+        context.reportViolation(`at least one of ${victimIds} did not exit within 10 s of SIGTERM`);
       await pause(fault.holdMs);
       for (const one of victims) one.start();
       return installed(`${victimIds} terminated, restarted after ${fault.holdMs} ms`);
@@ -349,7 +350,11 @@ async function expectStartupFailure(
 /**
  * Shuts the node down cleanly first, so that the corruption cannot be mistaken for a torn write from a crash.
  */
-async function flip(fault: PlannedFault, member: Member, { reportViolation }: FaultContext): Promise<Injection> {
+async function flip(
+  fault: PlannedFault,
+  member: Member,
+  { reportViolation }: FaultContext,
+): Promise<Injection> {
   const { dataPath } = member.node;
   const kept = `${dataPath}.kept`;
   await member.terminate();
@@ -424,7 +429,9 @@ async function fillDisk(member: Member, { members, reportViolation }: FaultConte
   if (exit.code !== 70)
     reportViolation(`${member.id} exited with ${formatExit(exit)} when its disk was full; expected 70`);
   member.start();
-  return installed(`the disk of ${member.id} was filled; the node exited with ${formatExit(exit)} and was restarted`);
+  return installed(
+    `the disk of ${member.id} was filled; the node exited with ${formatExit(exit)} and was restarted`,
+  );
 }
 
 async function cutPower(fault: PlannedFault, victims: readonly Member[]): Promise<Injection> {

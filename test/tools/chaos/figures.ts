@@ -43,7 +43,8 @@ export function figuresOf(
   const { leaderHits, quiet, windows, recoveryMs, tookMs } = known;
   const responseTimes = operations.flatMap(({ answeredAt }) => answeredAt ?? []).sort((a, b) => a - b);
   const within = ({ from, to }: FaultWindow) => responseTimes.filter((at) => at >= from && at < to).length;
-  const lengthOf = (of: readonly FaultWindow[]) => of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;
+  const lengthOf = (of: readonly FaultWindow[]) =>
+    of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;
   const safe = windows.filter(({ isQuorumSafe }) => isQuorumSafe);
   const completedWithQuorum = safe.reduce((sum, window) => sum + within(window), 0);
   const first = windows[0]?.from ?? quiet.from;

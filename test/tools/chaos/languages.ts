@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { goEnvironment, createGoProject, goSkipReason } from "../../clients/go/go.ts";
+import { createGoProject, goEnvironment, goSkipReason } from "../../clients/go/go.ts";
 import { hasPython } from "../../clients/python/python-program.ts";
 import { root } from "../../support/root.ts";
 import type { LeaseInterval } from "../check/history.ts";

@@ -14,6 +14,8 @@ describe("the chaos test's classification of a node exit", () => {
 
   it("is unexpected if the node was not corrupted or the exit code is not a storage error", () => {
     expect(classifyExit(storageError, { isExpected: false, isDamaged: false })).toBe("unexpected");
-    expect(classifyExit({ code: 1, signal: null }, { isExpected: false, isDamaged: true })).toBe("unexpected");
+    expect(classifyExit({ code: 1, signal: null }, { isExpected: false, isDamaged: true })).toBe(
+      "unexpected",
+    );
   });
 });

@@ -12,7 +12,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import { bodyOf, ClusterNode, type Exit, statusOf } from "../../e2e/cluster.ts";
 import { pause } from "./clock.ts";
 import { Disk, unmountStale } from "./disks.ts";
-import { Network, type MemberPorts } from "./network.ts";
+import { type MemberPorts, Network } from "./network.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface MembersOptions {
@@ -76,14 +76,21 @@ export class Member {
     this.#timeline.add(this.id, `started as process ${this.node.pid}`);
     void this.node.exit.then((exit) => {
       this.#setUp(false);
-      const end = classifyExit(exit, { isExpected: this.#expected?.(exit) === true, isDamaged: this.isDamaged });
+      const end = classifyExit(exit, {
+        isExpected: this.#expected?.(exit) === true,
+        isDamaged: this.isDamaged,
+      });
       if (end === "damage-noticed") this.outBecause = "its directory was corrupted";
       this.#timeline.add(
         this.id,
         `exited: ${formatExit(exit)}${end === "unexpected" ? " (unexpected)" : ""}`,
       );
       if (end !== "unexpected") return;
-      this.#unexpected.push({ id: this.id, exit, logTail: this.node.stderr.split("\n").slice(-12).join("\n") });
+      this.#unexpected.push({
+        id: this.id,
+        exit,
+        logTail: this.node.stderr.split("\n").slice(-12).join("\n"),
+      });
     });
   }
 
@@ -224,7 +231,11 @@ export class Members {
     await this.leader();
   }
 
-  #write(self: MemberPorts, addresses: readonly MemberPorts[], peerOf: (directory: MemberPorts) => string): void {
+  #write(
+    self: MemberPorts,
+    addresses: readonly MemberPorts[],
+    peerOf: (directory: MemberPorts) => string,
+  ): void {
     const file = {
       clusterName: "chaos",
       members: addresses.map((directory) => ({
@@ -344,7 +355,10 @@ function tryMount(path: string, timeline: Timeline): Disk | undefined {
   try {
     return Disk.mount(path);
   } catch (error) {
-    timeline.add("chaos", `cannot mount a disk at ${path}: ${error instanceof Error ? error.message : String(error)}`);
+    timeline.add(
+      "chaos",
+      `cannot mount a disk at ${path}: ${error instanceof Error ? error.message : String(error)}`,
+    );
     return undefined;
   }
 }

@@ -45,7 +45,12 @@ export type ToWorkload =
 export type FromWorkload =
   | { readonly kind: "ready" }
   /** A call to `Resource.use`. */
-  | { readonly kind: "use"; readonly id: number; readonly grip: FencedAccess; readonly read: number | undefined }
+  | {
+      readonly kind: "use";
+      readonly id: number;
+      readonly grip: FencedAccess;
+      readonly read: number | undefined;
+    }
   /** The number of operations completed so far, sent twice per second. */
   | { readonly kind: "count"; readonly completed: number }
   /** The client holds the lock with a valid lease, and pauses itself right after sending this message. */

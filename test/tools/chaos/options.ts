@@ -46,7 +46,12 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     isHelp: values.help,
     seed: parseInteger("--seed", values.seed, 0, 2 ** 31),
     nodes: values.nodes === undefined ? [3, 5] : [parseNodes(values.nodes)],
-    faults: parseInteger("--faults", values.faults ?? (values.minutes === undefined ? "34" : "120"), 1, 100_000),
+    faults: parseInteger(
+      "--faults",
+      values.faults ?? (values.minutes === undefined ? "34" : "120"),
+      1,
+      100_000,
+    ),
     kinds: values.kinds === undefined ? faultKinds : values.kinds.split(",").map(parseKind),
     minutes: values.minutes === undefined ? undefined : parseInteger("--minutes", values.minutes, 1, 10_000),
     isKept: values.keep,
@@ -83,7 +88,8 @@ function parseNodes(text: string): number {
 
 function parseKind(text: string): FaultKind {
   const found = faultKinds.find((one) => one === text.trim());
-  if (found === undefined) throw new UsageError(`--kinds must be one of ${faultKinds.join(", ")}, not ${text}`);
+  if (found === undefined)
+    throw new UsageError(`--kinds must be one of ${faultKinds.join(", ")}, not ${text}`);
   return found;
 }
 

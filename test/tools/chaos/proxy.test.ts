@@ -218,7 +218,11 @@ it("resetting the chaos proxy closes both ends of a connection with ECONNRESET",
 
 it("cutting the link from one member to another blocks that direction on both their connections, and no other", async () => {
   const [a, b, c] = await Promise.all([listening(), listening(), listening()]);
-  const portsOf = (id: string, { port }: { readonly port: number }) => ({ id, peerPort: port, httpPort: port });
+  const portsOf = (id: string, { port }: { readonly port: number }) => ({
+    id,
+    peerPort: port,
+    httpPort: port,
+  });
   const network = await Network.open([portsOf("a", a), portsOf("b", b), portsOf("c", c)]);
   open.push(() => network.close());
   // The dialer sends its name, so that its connection can be identified among the accepted ones.

@@ -206,7 +206,8 @@ class Pair {
     if (this.isOver) return;
     const { up, down } = this.#options;
     const valve = side === this.#near ? up : down;
-    const canPropagate = valve.flow.passes === "all" && !this.#pipes.some((pipe) => pipe.isFrom(side) && pipe.isBusy);
+    const canPropagate =
+      valve.flow.passes === "all" && !this.#pipes.some((pipe) => pipe.isFrom(side) && pipe.isBusy);
     if (canPropagate || this.#far === undefined) return this.reset();
     this.#isBroken = true;
     const pipe = this.#pipes.find((one) => one.isFrom(side));

@@ -6,14 +6,14 @@ import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
 import { createConnectedHost } from "../../../src/clients/typescript/connection.ts";
 import { createHoldfastOn, type Holdfast } from "../../../src/clients/typescript/holdfast.ts";
 import { type ClientHost, machineHost } from "../../../src/clients/typescript/host.ts";
-import type { ClientHttpResponse, ClientHttpRequest } from "../../../src/clients/typescript/http-types.ts";
+import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import { NoResponse } from "../../../src/clients/typescript/request-failures.ts";
 import { createRequests, type Requests } from "../../../src/clients/typescript/requests.ts";
 import type { Lock } from "../../../src/index.ts";
-import type { HistoryResponse } from "../check/responses.ts";
 import { ExchangeHistory } from "../check/exchange-history.ts";
 import type { ClaimTarget } from "../check/history.ts";
 import type { FencedAccess } from "../check/resource.ts";
+import type { HistoryResponse } from "../check/responses.ts";
 import type { HistoryWriter } from "../check/writer.ts";
 import { nowMs } from "./clock.ts";
 import type { ApplicationSpec } from "./messages.ts";
@@ -114,7 +114,15 @@ export class RecordedClient {
       const { claimId, fence } = lock;
       const sessionId = this.#exchanges.sessionOf(claimId);
       for (const asked of resources)
-        this.#o.history.addLeaseInterval({ client: this.#o.name, sessionId, claimId, asked, fence, from, to });
+        this.#o.history.addLeaseInterval({
+          client: this.#o.name,
+          sessionId,
+          claimId,
+          asked,
+          fence,
+          from,
+          to,
+        });
     };
     const isHeld = (): boolean => {
       const now = nowMs();
@@ -133,7 +141,11 @@ export class RecordedClient {
    * Reads the resource with the lock's fencing token, or writes the value derived from `read`. Returns
    * undefined if the resource rejects the token.
    */
-  use({ fence }: Lock, resource: Pick<FencedAccess, "name" | "mode">, read?: number): Promise<number | undefined> {
+  use(
+    { fence }: Lock,
+    resource: Pick<FencedAccess, "name" | "mode">,
+    read?: number,
+  ): Promise<number | undefined> {
     return this.#o.use({ ...resource, fence, client: this.#o.name }, read);
   }
 
@@ -146,5 +158,9 @@ export class RecordedClient {
 }
 
 function toRecordedResponse({ status, headers, body, ...response }: ClientHttpResponse): HistoryResponse {
-  return { status, headers: headers as HistoryResponse["headers"], body: body ?? JSON.parse(response.text || "{}") };
+  return {
+    status,
+    headers: headers as HistoryResponse["headers"],
+    body: body ?? JSON.parse(response.text || "{}"),
+  };
 }

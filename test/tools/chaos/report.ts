@@ -81,7 +81,9 @@ export function formatTimeline({ timeline, history, done, checks, findings }: Ru
   return [
     ...checks.map(({ name, isKept, detail }) => `${isKept ? "ok" : "FAILED"}: ${name}: ${detail}`),
     formatFindings(history, findings),
-    ...done.map(({ fault, injection }) => `fault ${fault.index} ${fault.kind}: ${formatInjection(injection)}`),
+    ...done.map(
+      ({ fault, injection }) => `fault ${fault.index} ${fault.kind}: ${formatInjection(injection)}`,
+    ),
     "",
     formatEvents([...timeline.events, ...operations, ...holds, ...uses]),
   ].join("\n");
@@ -104,6 +106,10 @@ function eventsOf(operation: Operation): readonly TimelineEvent[] {
   if (answeredAt === undefined) return [{ ...sent, text: `${sent.text} (no response)` }];
   return [
     sent,
-    { at: answeredAt, who: client, text: `#${id} response at revision ${revision}: ${JSON.stringify(answer)}` },
+    {
+      at: answeredAt,
+      who: client,
+      text: `#${id} response at revision ${revision}: ${JSON.stringify(answer)}`,
+    },
   ];
 }

@@ -11,8 +11,8 @@ import { fencedRule } from "../check/fenced.ts";
 import type { Finding, Healthy, History } from "../check/history.ts";
 import { nowMs, pause } from "./clock.ts";
 import type { DiskCapabilities } from "./disks.ts";
-import { injectFault, type FaultContext, type Injection } from "./faults.ts";
-import { type Figures, figuresOf, type FaultWindow } from "./figures.ts";
+import { type FaultContext, type Injection, injectFault } from "./faults.ts";
+import { type FaultWindow, type Figures, figuresOf } from "./figures.ts";
 import { Languages } from "./languages.ts";
 import { formatExit, Members, timing, ttlMs } from "./members.ts";
 import type { WorkloadSpec } from "./messages.ts";
@@ -81,7 +81,7 @@ const warmUpMs = 1_500;
 /** On a busy machine, the fault-free window is extended until enough operations have completed. */
 const quietWindowMs = 4_000;
 const quietWindowMsMax = 6 * quietWindowMs;
-/** An abandoned session may outlive its last renewal by almost three TTLs (SEMANTICS §1 rules 5 and 6). */
+/** An abandoned session may outlive its last renewal by almost three TTLs (Guarantees §1 rules 5 and 6). */
 const aftermathMs = 3 * ttlMs + 4_000;
 
 /** Rejects if the run could not be completed. */
@@ -198,7 +198,11 @@ class Run {
       open.staleAccepted === true && seen.length > 0,
       `${open.reason}; ${seen[0]?.detail ?? "not detected"}`,
     );
-    this.#check("control: with fencing, a stale write is rejected", guarded.staleAccepted === false, guarded.reason);
+    this.#check(
+      "control: with fencing, a stale write is rejected",
+      guarded.staleAccepted === false,
+      guarded.reason,
+    );
     this.#report(`control: unguarded, ${open.reason}; guarded, ${guarded.reason}`);
   }
 
@@ -360,7 +364,11 @@ class Run {
     );
     const clientViolations = reports.flatMap(({ complaints }) => complaints);
     for (const text of clientViolations) this.#timeline.add("clients", text);
-    this.#check("responses conform to the API", clientViolations.length === 0, clientViolations.slice(0, 5).join("; ") || "all");
+    this.#check(
+      "responses conform to the API",
+      clientViolations.length === 0,
+      clientViolations.slice(0, 5).join("; ") || "all",
+    );
     const { unexpected } = members;
     const exits = unexpected.map(({ id, exit }) => `${id}: ${formatExit(exit)}`);
     this.#check("no member exits unexpectedly", exits.length === 0, exits.join("; ") || "all");

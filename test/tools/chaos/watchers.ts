@@ -68,6 +68,7 @@ export function findDiscrepancy([one, other]: readonly [WatcherLog, WatcherLog])
   if (late >= 0) return `${a[late]?.text} came after ${a[late - 1]?.text}`;
   if (new Set(a.map(({ text }) => text)).size < a.length) return "a change was delivered twice";
   const at = a.findIndex(({ text }, i) => text !== b[i]?.text);
-  if (at >= 0) return `the first watcher received ${a[at]?.text}, the second ${b[at]?.text ?? "nothing more"}`;
+  if (at >= 0)
+    return `the first watcher received ${a[at]?.text}, the second ${b[at]?.text ?? "nothing more"}`;
   return b.length > a.length ? `only the second watcher received ${b[a.length]?.text}` : undefined;
 }

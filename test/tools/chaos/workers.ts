@@ -61,7 +61,11 @@ class Worker {
    * Waits for the next message of one of these kinds, and about `name` if given. Returns undefined on
    * timeout.
    */
-  next<K extends Kind>(kinds: readonly K[], limitMs: number, name?: string): Promise<MessageOf<K> | undefined> {
+  next<K extends Kind>(
+    kinds: readonly K[],
+    limitMs: number,
+    name?: string,
+  ): Promise<MessageOf<K> | undefined> {
     return new Promise((resolve) => {
       const end = (message: MessageOf<K> | undefined) => {
         clearTimeout(timer);
@@ -143,7 +147,8 @@ export class Workers {
     try {
       const began = sleeper.next(["asleep", "slept"], 25_000, name);
       sleeper.send({ kind: "sleep", name, client: `sleeper${number}` });
-      if ((await began)?.kind !== "asleep") return { staleAccepted: undefined, reason: "the client did not acquire the lock" };
+      if ((await began)?.kind !== "asleep")
+        return { staleAccepted: undefined, reason: "the client did not acquire the lock" };
       const since = nowMs();
       timeline.add("clients", `the holder of ${name} is paused`);
       const rivalled = this.#rival.next(["rivalled"], 30_000, name);
@@ -156,7 +161,8 @@ export class Workers {
       const slept = await woken;
       if (rival?.fence === undefined)
         return { staleAccepted: undefined, reason: "no other client acquired the lock during the pause" };
-      if (slept?.outcome.kind !== "wrote") return { staleAccepted: undefined, reason: "the client did not resume" };
+      if (slept?.outcome.kind !== "wrote")
+        return { staleAccepted: undefined, reason: "the client did not resume" };
       const { accepted, wasValidAfter } = slept.outcome;
       const reason = wasValidAfter
         ? "the client still considered its lock valid"

@@ -5,10 +5,10 @@
  */
 import type { FencedAccess } from "../check/resource.ts";
 import { HistoryWriter } from "../check/writer.ts";
+import { ChaosApplication } from "./application.ts";
 import { nowMs, pause } from "./clock.ts";
 import type { FromWorkload, ToWorkload, WorkloadSpec } from "./messages.ts";
 import { writeLate, writeMeanwhile } from "./paused-writer.ts";
-import { ChaosApplication } from "./application.ts";
 import type { ClientOptions } from "./recorded-client.ts";
 
 const history = new HistoryWriter(nowMs);

@@ -1,7 +1,13 @@
 /** The list of history checkers and the names of their rules. */
-import { splitMultiLockClaims } from "./split-claims.ts";
+
 import { beliefRule, checkBelief } from "./belief.ts";
-import { checkExactlyOnce, oneEndRule, oneFenceRule, sameClaimRule, canceledHoldRule } from "./exactly-once.ts";
+import {
+  canceledHoldRule,
+  checkExactlyOnce,
+  oneEndRule,
+  oneFenceRule,
+  sameClaimRule,
+} from "./exactly-once.ts";
 import { checkExpiry, earlyRule, lateRule } from "./expiry.ts";
 import { checkFenced, fencedRule, lostUpdateRule } from "./fenced.ts";
 import { checkFifo, fifoRule } from "./fifo.ts";
@@ -10,6 +16,7 @@ import { budgetRule, checkLinearizability, linearizabilityRule } from "./lineari
 import { checkNotes, noteRule } from "./notes.ts";
 import { checkOnce, numberRule, rerunRule, skipRule } from "./once.ts";
 import { checkPermits, overReleaseRule, permitsRule } from "./permits.ts";
+import { splitMultiLockClaims } from "./split-claims.ts";
 import { causeRule, checkTruth, codeRule, delayRule, goneRule, lostRule } from "./truth.ts";
 import { checkUnattended, unattendedRule } from "./unattended.ts";
 import {
@@ -18,8 +25,8 @@ import {
   deadSessionRule,
   exclusionRule,
   fenceRule,
-  readRule,
   orderRule,
+  readRule,
   rejectionRule,
 } from "./witness.ts";
 

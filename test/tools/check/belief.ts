@@ -1,10 +1,11 @@
 /**
- * Checks client-side lease validity (SEMANTICS §11 I10): no two clients consider conflicting holds valid at
+ * Checks client-side lease validity (Guarantees §11 I10): no two clients consider conflicting holds valid at
  * the same time, and the permits they consider held never exceed the capacity. Checks the recorded intervals,
  * not how a client computed them.
  */
-import { historyIndexOf, groupBy, isConflict } from "./history-index.ts";
-import type { LeaseInterval, Checker, Finding, History } from "./history.ts";
+
+import type { Checker, Finding, History, LeaseInterval } from "./history.ts";
+import { groupBy, historyIndexOf, isConflict } from "./history-index.ts";
 
 export const beliefRule = "I10-belief";
 
@@ -26,7 +27,8 @@ function checkName(history: History, name: string, intervals: readonly LeaseInte
     // Two threads that are notified of the same claim share one hold.
     const others = active.filter(({ claimId }) => claimId !== interval.claimId);
     for (const other of others) {
-      if (isConflict(other.asked, interval.asked)) findings.push(finding(name, [other, interval], "conflicting modes"));
+      if (isConflict(other.asked, interval.asked))
+        findings.push(finding(name, [other, interval], "conflicting modes"));
     }
     const permitHolders = distinct([...others, interval]).filter(({ asked }) => asked.mode === "permits");
     const permits = permitHolders.reduce((sum, one) => sum + permitsAt(history, one, interval.from), 0);
@@ -53,5 +55,9 @@ function finding(name: string, intervals: readonly LeaseInterval[], problem: str
   const holders = intervals.map(
     ({ client, claimId, fence, from, to }) => `${client} holds ${claimId} (fence ${fence}) ${from}…${to}`,
   );
-  return { rule: beliefRule, detail: `overlapping leases on ${name}, ${problem}: ${holders.join("; ")}`, operations: [] };
+  return {
+    rule: beliefRule,
+    detail: `overlapping leases on ${name}, ${problem}: ${holders.join("; ")}`,
+    operations: [],
+  };
 }

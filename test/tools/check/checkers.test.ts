@@ -4,10 +4,10 @@ import { latestExpiryMs } from "./expiry.ts";
 import { formatFindings, formatOperation } from "./format.ts";
 import type {
   Acquire,
-  LeaseInterval,
+  GetResourceOperation,
   History,
   KeepAlive,
-  GetResourceOperation,
+  LeaseInterval,
   Open,
   Operation,
   Release,
@@ -137,7 +137,12 @@ describe("history checkers", () => {
   });
 
   it("report a holder that is listed after its release, both by revision and by time", () => {
-    const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), release(3, "a", 3), getLock(4, 3, ["a-1"])]);
+    const history = historyOf([
+      open(1, "a", 1),
+      acquire(2, "a", 2),
+      release(3, "a", 3),
+      getLock(4, 3, ["a-1"]),
+    ]);
 
     expect(rulesOf(history)).toStrictEqual([
       "I4-one-end",
@@ -157,7 +162,15 @@ describe("history checkers", () => {
 
   it("do not treat adjacent lease intervals as overlapping", () => {
     const asked = { name: "lock", mode: "exclusive", permits: 1 } as const;
-    const first: LeaseInterval = { client: "a", sessionId: "a", claimId: "a-1", asked, fence: 1, from: 0, to: 10 };
+    const first: LeaseInterval = {
+      client: "a",
+      sessionId: "a",
+      claimId: "a-1",
+      asked,
+      fence: 1,
+      from: 0,
+      to: 10,
+    };
     const second: LeaseInterval = {
       client: "b",
       sessionId: "b",
@@ -254,7 +267,12 @@ describe("history checkers on multi-lock claims", () => {
     // The second resource of `a` is granted to `b` while `a` still holds it.
     const [first, second, third, , fifth] = valid as [Open, Open, Acquire, Release, Acquire];
     const { answer } = third;
-    const seen = { ...commonFields(6, "observer", 6), kind: "look-claim", claimId: "a-1", answer } as Operation;
+    const seen = {
+      ...commonFields(6, "observer", 6),
+      kind: "look-claim",
+      claimId: "a-1",
+      answer,
+    } as Operation;
     const broken = [first, second, third, fifth, seen];
 
     expect(checkHistory(historyOf(valid))).toEqual([]);

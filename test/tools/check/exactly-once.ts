@@ -1,12 +1,13 @@
 /**
- * Checks that a claim ID identifies exactly one claim (SEMANTICS §3, I9, I4). All responses about a claim
+ * Checks that a claim ID identifies exactly one claim (Guarantees §3, I9, I4). All responses about a claim
  * agree on its fencing token, end revision and end reason. An ended claim never becomes live again, and a
  * claim reported as held is never canceled. Each fencing token belongs to one claim. Conflicts between claims
  * are not checked here.
  */
-import { originalClaimId } from "./split-claims.ts";
-import { type ClaimHistory, historyIndexOf, isDecided, type ClaimObservation } from "./history-index.ts";
+
 import type { Checker, Finding } from "./history.ts";
+import { type ClaimHistory, type ClaimObservation, historyIndexOf, isDecided } from "./history-index.ts";
+import { originalClaimId } from "./split-claims.ts";
 
 export const sameClaimRule = "I9-same-claim";
 export const oneEndRule = "I4-one-end";
@@ -58,7 +59,9 @@ function heldButRejected(claim: ClaimHistory, ended: readonly ClaimObservation[]
   const never = ended.find(({ reason }) => reason === "refused" || reason === "wait-timeout");
   const held = claim.observations.find(({ wasHeld }) => wasHeld);
   if (never === undefined || held === undefined) return [];
-  return [finding(claim, sameClaimRule, `ended as ${never.reason} but was also reported as held`, [never, held])];
+  return [
+    finding(claim, sameClaimRule, `ended as ${never.reason} but was also reported as held`, [never, held]),
+  ];
 }
 
 /**
@@ -89,7 +92,9 @@ function stateRegressions(claim: ClaimHistory): readonly Finding[] {
           (before.exactRevision !== undefined && (exactRevision ?? -1) >= before.exactRevision)),
     );
     if (after === undefined) continue;
-    return [finding(claim, oneEndRule, `was ${before.as} but later reported as ${after.as}`, [before, after])];
+    return [
+      finding(claim, oneEndRule, `was ${before.as} but later reported as ${after.as}`, [before, after]),
+    ];
   }
   return [];
 }
@@ -136,7 +141,12 @@ function sharedFences(claims: readonly ClaimHistory[]): readonly Finding[] {
   return findings;
 }
 
-function finding(claim: ClaimHistory, rule: string, what: string, observations: readonly ClaimObservation[]): Finding {
+function finding(
+  claim: ClaimHistory,
+  rule: string,
+  what: string,
+  observations: readonly ClaimObservation[],
+): Finding {
   return {
     rule,
     detail: `${claim.claimId} (${claim.asked?.name ?? "nothing"}) ${what}`,

@@ -5,22 +5,22 @@
 
 import { parseSequencer } from "../../../src/api/sequencer.ts";
 import type { HeldClaimView } from "../../../src/api/types.ts";
+import type { ClaimTarget, Operation, SessionEndedResult } from "./history.ts";
 import {
+  type HistoryResponse,
+  isUndecided,
   parseAcquireResponse,
   parseCheckResponse,
   parseCloseResponse,
-  isUndecided,
-  parseKeepAliveResponse,
-  parseKillResponse,
   parseGetClaimResponse,
   parseGetResourceResponse,
+  parseKeepAliveResponse,
+  parseKillResponse,
   parseOpenResponse,
   parseReleaseResponse,
   revisionOf,
-  type HistoryResponse,
 } from "./responses.ts";
-import type { ClaimTarget, SessionEndedResult, Operation } from "./history.ts";
-import type { PendingOperation, HistoryWriter } from "./writer.ts";
+import type { HistoryWriter, PendingOperation } from "./writer.ts";
 
 type Body = Readonly<Record<string, unknown>>;
 type ResponseHandler = (response: HistoryResponse) => void;
@@ -120,10 +120,15 @@ export class ExchangeHistory {
         });
       }
       case "DELETE sessions/id":
-        return this.#call(`close ${id}`, { kind: "close", client, sessionId: id }, parseCloseResponse, (result) => {
-          if (result.kind === "gone") this.#handleSessionEnd(id, result);
-          this.#sessions.delete(id);
-        });
+        return this.#call(
+          `close ${id}`,
+          { kind: "close", client, sessionId: id },
+          parseCloseResponse,
+          (result) => {
+            if (result.kind === "gone") this.#handleSessionEnd(id, result);
+            this.#sessions.delete(id);
+          },
+        );
       case "POST sessions/idkill":
         return this.#call(`kill ${id}`, { kind: "kill", client, sessionRef: id }, parseKillResponse);
       case "POST claims": {
@@ -165,7 +170,11 @@ export class ExchangeHistory {
       case "POST sequencerscheck": {
         const [text = ""] = body["sequencers"] as readonly string[];
         const { claimId = "", name = "", fence = 0 } = parseSequencer(text) ?? {};
-        return this.#call(`check ${text}`, { kind: "check", client, claimId, name, fence }, parseCheckResponse);
+        return this.#call(
+          `check ${text}`,
+          { kind: "check", client, claimId, name, fence },
+          parseCheckResponse,
+        );
       }
       default:
         return undefined;

@@ -1,12 +1,13 @@
 /**
- * Checks that sessions expire neither early nor late (SEMANTICS §1 rules 2, 5 and 6, §2). Early: an expiry is
+ * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). Early: an expiry is
  * reported before the last acknowledged renewal can have run out on any clock. Late: an abandoned session
  * still appears as a holder, waiter or blocker after the cluster has been healthy for longer than any grace
  * period. Sessions that may still be renewed, and periods in which the cluster was not continuously healthy,
  * are not checked for lateness.
  */
-import { type ClaimHistory, earliestExpiry, historyIndexOf, type SessionHistory } from "./history-index.ts";
+
 import type { Acquire, Checker, Finding, History, Operation } from "./history.ts";
+import { type ClaimHistory, earliestExpiry, historyIndexOf, type SessionHistory } from "./history-index.ts";
 
 export const earlyRule = "L9-never-early";
 export const lateRule = "L10-never-late";
@@ -131,7 +132,11 @@ function isFirstAcquire(history: History, { claimId, id }: Acquire): boolean {
   return historyIndexOf(history).claims.get(claimId)?.acquires[0]?.id === id;
 }
 
-function lateFinding({ claimId, sessionId }: ClaimHistory, bound: number, { id, sentAt }: Operation): Finding {
+function lateFinding(
+  { claimId, sessionId }: ClaimHistory,
+  bound: number,
+  { id, sentAt }: Operation,
+): Finding {
   const detail = `${claimId} of ${sessionId} is live in a response to a request sent at ${sentAt}, but its session must have expired by ${bound}`;
   return { rule: lateRule, detail, operations: [id] };
 }

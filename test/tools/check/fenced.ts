@@ -1,11 +1,12 @@
 /**
- * Checks the fenced resource (SEMANTICS §6, I11): regardless of client state, the resource accepted no stale
+ * Checks the fenced resource (Guarantees §6, I11): regardless of client state, the resource accepted no stale
  * fencing token, and no accepted write overwrote an update that it had not read. Checks the resource's own
  * log, in order. Permit holders are unordered, so their accesses are ignored. A rejection is never a
  * violation.
  */
-import { groupBy } from "./history-index.ts";
+
 import type { Checker, Finding, Use } from "./history.ts";
+import { groupBy } from "./history-index.ts";
 
 export const fencedRule = "I11-fenced";
 export const lostUpdateRule = "I11-lost-update";

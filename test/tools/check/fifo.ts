@@ -1,10 +1,11 @@
 /**
- * Checks FIFO order as clients observe it (SEMANTICS §3 no barging, §4, §5; I6): a claim reported as waiting
+ * Checks FIFO order as clients observe it (Guarantees §3 no barging, §4, §5; I6): a claim reported as waiting
  * before another claim was sent must be granted first. Does not order claims whose requests overlapped, or
  * two shared claims, which are granted in one batch.
  */
-import { type ClaimHistory, earliestEnd, endOf, historyIndexOf, firstSent } from "./history-index.ts";
+
 import type { Checker, Finding, History, Mode } from "./history.ts";
+import { type ClaimHistory, earliestEnd, endOf, firstSent, historyIndexOf } from "./history-index.ts";
 import { wasNeverHeld } from "./intervals.ts";
 
 export const fifoRule = "I6-fifo";
@@ -38,7 +39,8 @@ function checkName(history: History, claims: readonly ClaimHistory[]): readonly 
         ? granted.find((other) => isOvertakenWithoutGrant(history, waiter, { queuedAt, other }))
         : earliestAfter(queuedAt, mode);
     if (overtaker === undefined || overtaker.claim === waiter) continue;
-    if (waiter.fence === undefined || overtaker.fence < waiter.fence) findings.push(finding(waiter, overtaker));
+    if (waiter.fence === undefined || overtaker.fence < waiter.fence)
+      findings.push(finding(waiter, overtaker));
   }
   return findings;
 }

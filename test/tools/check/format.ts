@@ -23,7 +23,8 @@ export function excerpt({ operations }: History, finding: Finding): string {
   const shown = new Set<number>();
   ordered.forEach(({ id }, i) => {
     if (!named.has(id)) return;
-    for (let j = Math.max(0, i - contextLines); j <= Math.min(ordered.length - 1, i + contextLines); j++) shown.add(j);
+    for (let j = Math.max(0, i - contextLines); j <= Math.min(ordered.length - 1, i + contextLines); j++)
+      shown.add(j);
   });
   return ordered
     .flatMap((operation, i) =>
@@ -40,8 +41,7 @@ export function formatOperation(operation: Operation): string {
   return `#${id} ${client} ${sentAt.toFixed(3)}…${until} ${kind} ${JSON.stringify(request)} -> ${response}`;
 }
 
-// ---- files
-// ---------------------------------------------------------------------------------------------------------
+// ---- files ------------------------------------------------------------------------------------------------
 
 const lists = [
   "operations",

@@ -3,8 +3,8 @@
  * responses, retry, disconnect, pause and crash. There is no cluster, and no code is shared with the
  * checkers.
  */
-import type { Acquire, ClaimTarget, LeaseInterval, History, Mode, Operation, Use } from "./history.ts";
-import { type OperationResponse, type Bug, lockDelayMs, Service, ttlMs } from "./service.ts";
+import type { Acquire, ClaimTarget, History, LeaseInterval, Mode, Operation, Use } from "./history.ts";
+import { type Bug, lockDelayMs, type OperationResponse, Service, ttlMs } from "./service.ts";
 
 export interface HistoryRecipe {
   readonly seed: number;
@@ -179,9 +179,13 @@ class World {
     if (!this.#isClosing || !this.#service.isIdle) this.#schedule(200 + this.#int(800), () => this.#tick());
   }
 
-  // ---- requests ----
+  // ---- requests -------------------------------------------------------------------------------------------
 
-  #send(client: string, input: OperationInput, done: (response: OperationResponse | undefined) => void = () => undefined): Request {
+  #send(
+    client: string,
+    input: OperationInput,
+    done: (response: OperationResponse | undefined) => void = () => undefined,
+  ): Request {
     const common = {
       id: ++this.#lastId,
       client,
@@ -273,7 +277,7 @@ class World {
     }
   }
 
-  // ---- client behavior ----
+  // ---- client behavior ------------------------------------------------------------------------------------
 
   #begin(client: string): void {
     if (this.#isClosing) return;
@@ -473,7 +477,7 @@ class World {
     this.#schedule(this.#int(1_000), () => this.#begin(client));
   }
 
-  /** Checks the fencing token and accesses the resource atomically (SEMANTICS §6). */
+  /** Checks the fencing token and accesses the resource atomically (Guarantees §6). */
   #use(client: string, { asked, fence }: Holding): void {
     if (asked.mode === "permits") return;
     const { name, mode } = asked;

@@ -1,20 +1,20 @@
 /**
  * Indexes a history by claim, by session, and by the highest revision known at each time. All checkers use
- * this index. It infers only what SEMANTICS guarantees to an external observer, and reports no findings
+ * this index. It infers only what Guarantees guarantees to an external observer, and reports no findings
  * itself.
  */
 import type {
   Acquire,
   ClaimTarget,
   Close,
-  SessionEndedResult,
   History,
   KeepAlive,
   Kill,
+  ObservedClaim,
   Open,
   Operation,
   Release,
-  ObservedClaim,
+  SessionEndedResult,
   Shrink,
 } from "./history.ts";
 
@@ -104,7 +104,7 @@ export function historyIndexOf(history: History): HistoryIndex {
   return index;
 }
 
-/** Error codes that result from an applied entry or a linearizable read (SEMANTICS §1 rule 1). */
+/** Error codes that result from an applied entry or a linearizable read (Guarantees §1 rule 1). */
 const decided: ReadonlySet<string> = new Set([
   "session-conflict",
   "claim-conflict",
@@ -131,7 +131,7 @@ export function isConflict(a: ClaimTarget, b: ClaimTarget): boolean {
 }
 
 /**
- * End reasons that start a lock-delay, because the holder may not know that it lost the lock (SEMANTICS §4).
+ * End reasons that start a lock-delay, because the holder may not know that it lost the lock (Guarantees §4).
  */
 export const uncleanReasons: ReadonlySet<string> = new Set([
   "session-expired",
@@ -215,7 +215,7 @@ export function groupBy<T>(all: readonly T[], keyOf: (one: T) => string): Readon
   return groups;
 }
 
-// ---- building the index ----
+// ---- building the index -----------------------------------------------------------------------------------
 
 interface Draft {
   readonly acquires: Acquire[];
@@ -309,12 +309,17 @@ function observationsIn(operation: Operation): readonly Seen[] {
       if (result === undefined || result.kind === "gone" || result.kind === "denied") return [];
       const { reason, claimRevision } = result;
       const wasHeld = result.kind === "lost" || reason === "released";
-      return [[operation.claimId, { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld }]];
+      return [
+        [operation.claimId, { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld }],
+      ];
     }
     case "keepalive":
       if (operation.answer?.kind !== "renewed") return [];
       return operation.answer.ended.map(({ claimId, reason, revision: claimRevision }): Seen => {
-        return [claimId, { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld: true }];
+        return [
+          claimId,
+          { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld: true },
+        ];
       });
     case "look-name":
       if (operation.answer?.kind !== "shown") return [];
@@ -400,7 +405,9 @@ function collectSessions(operations: readonly Operation[]): Map<string, SessionH
   const kills = operations.filter((operation) => operation.kind === "kill");
   const bySessionId = new Map<string, SessionHistory>();
   for (const [sessionId, own] of sessions) {
-    const possibleKills = kills.filter(({ sessionRef }) => (owners.get(sessionRef) ?? sessionId) === sessionId);
+    const possibleKills = kills.filter(
+      ({ sessionRef }) => (owners.get(sessionRef) ?? sessionId) === sessionId,
+    );
     // The response to a kill of an unknown ref implies nothing about this session.
     const known = possibleKills.filter(({ sessionRef }) => owners.has(sessionRef));
     bySessionId.set(sessionId, sessionHistory(sessionId, own, possibleKills, known));

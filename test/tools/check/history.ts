@@ -87,14 +87,22 @@ export interface KeepAlive extends OperationBase {
 export interface Close extends OperationBase {
   readonly kind: "close";
   readonly sessionId: string;
-  readonly answer: { readonly kind: "closed"; readonly endRevision: number } | SessionEndedResult | Denied | undefined;
+  readonly answer:
+    | { readonly kind: "closed"; readonly endRevision: number }
+    | SessionEndedResult
+    | Denied
+    | undefined;
 }
 
 /** An operator or another client kills a session. */
 export interface Kill extends OperationBase {
   readonly kind: "kill";
   readonly sessionRef: string;
-  readonly answer: { readonly kind: "killed"; readonly endRevision: number } | SessionEndedResult | Denied | undefined;
+  readonly answer:
+    | { readonly kind: "killed"; readonly endRevision: number }
+    | SessionEndedResult
+    | Denied
+    | undefined;
 }
 
 /** The state of a claim in a response. */
@@ -228,7 +236,7 @@ export type Operation =
   | Check;
 
 /**
- * The interval in which a client considered a hold valid (SEMANTICS, "Belief"). `to` is exclusive, and
+ * The interval in which a client considered a hold valid (Guarantees, "Lease validity"). `to` is exclusive, and
  * infinite if the hold was still valid when the run ended.
  */
 export interface LeaseInterval {

@@ -2,8 +2,14 @@
  * Represents holds as revision intervals, as far as responses prove them: from the grant to the known end, or
  * to the last revision at which the hold is known to be live. Computes lower and upper bounds only.
  */
-import { type ClaimHistory, historyIndexOf, type SessionHistory, type ClaimObservation } from "./history-index.ts";
+
 import type { History, KeepAlive, Shrink } from "./history.ts";
+import {
+  type ClaimHistory,
+  type ClaimObservation,
+  historyIndexOf,
+  type SessionHistory,
+} from "./history-index.ts";
 
 export interface Interval {
   readonly claim: ClaimHistory;
@@ -159,7 +165,11 @@ function lastWaiting(observations: readonly ClaimObservation[]): number {
  * that ended other than by the session's own request. If it omits this hold and no release was sent, the hold
  * was live at the renewal's revision, which is higher than any revision returned before the renewal was sent.
  */
-function provenByRenewals(history: History, claim: ClaimHistory, { keepAlives, closes }: SessionHistory): number {
+function provenByRenewals(
+  history: History,
+  claim: ClaimHistory,
+  { keepAlives, closes }: SessionHistory,
+): number {
   const index = historyIndexOf(history);
   const heldAt = Math.min(
     ...claim.observations.map(({ as, operation }) =>

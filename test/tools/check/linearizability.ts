@@ -3,10 +3,18 @@
  * cannot hide a violation. Each operation becomes a step between its request and its response, and
  * `search.ts` searches for a valid order. Ends that no client requests (expiry, max-hold, kills, disconnects)
  * are separate steps, bounded by their earliest possible time and the first response that reports them
- * (SEMANTICS §1 rules 2 and 9, §2, §3).
+ * (Guarantees §1 rules 2 and 9, §2, §3).
  */
-import { type ClaimHistory, earliestEnd, endOf, historyIndexOf, firstSent, blockingHolders } from "./history-index.ts";
-import type { Acquire, ClaimTarget, Checker, Finding, History, Operation } from "./history.ts";
+
+import type { Acquire, Checker, ClaimTarget, Finding, History, Operation } from "./history.ts";
+import {
+  blockingHolders,
+  type ClaimHistory,
+  earliestEnd,
+  endOf,
+  firstSent,
+  historyIndexOf,
+} from "./history-index.ts";
 import { wasNeverHeld } from "./intervals.ts";
 import { type LinearizationResult, type Step, search } from "./search.ts";
 
@@ -84,7 +92,12 @@ function claimSteps(history: History, claim: ClaimHistory): readonly Derived[] {
   const sessionEndedAt = sessionEndedBy(history, claim);
   const observedEnd = endOf(claim);
   const endBound = Math.min(sessionEndedAt, ...endedBy(claim));
-  const end: Step = { kind: "end", claimId, from: earliestEnd(history, claim, observedEnd?.reason), to: endBound };
+  const end: Step = {
+    kind: "end",
+    claimId,
+    from: earliestEnd(history, claim, observedEnd?.reason),
+    to: endBound,
+  };
   const ends: Derived = [end, observedEnd === undefined ? acquires.slice(0, 1) : [observedEnd.operation]];
   const held = observations.filter(({ wasHeld }) => wasHeld);
   if (held.length > 0) {
@@ -118,7 +131,9 @@ function mayHaveHappened({ acquires }: ClaimHistory): boolean {
 }
 
 function endedBy({ observations }: ClaimHistory): readonly number[] {
-  return observations.flatMap(({ as, operation }) => (as === "ended" ? [operation.answeredAt ?? Infinity] : []));
+  return observations.flatMap(({ as, operation }) =>
+    as === "ended" ? [operation.answeredAt ?? Infinity] : [],
+  );
 }
 
 /** Returns when the claim's session was first reported as ended, which also ends the claim. */

@@ -4,18 +4,18 @@
  */
 
 import { latestExpiryMs } from "./expiry.ts";
-import { type ClaimHistory, earliestEnd, endOf, historyIndexOf } from "./history-index.ts";
 import type {
   Acquire,
   ClaimTarget,
-  LeaseInterval,
-  History,
   GetClaimOperation,
   GetResourceOperation,
-  Operation,
+  History,
+  LeaseInterval,
   ObservedClaim,
+  Operation,
   Use,
 } from "./history.ts";
+import { type ClaimHistory, earliestEnd, endOf, historyIndexOf } from "./history-index.ts";
 import { noteRule } from "./notes.ts";
 import { rerunRule } from "./once.ts";
 import { latestCancelMs, unattendedRule } from "./unattended.ts";
@@ -53,7 +53,12 @@ export const mutations: readonly Mutation[] = [
   { name: "a stale response", rules: ["witness-order"], soleDetector: "witness", mutate: stale },
   { name: "a rejection for a free lock", rules: ["witness-refusal"], mutate: rejectFreeLock },
   { name: "more permits granted than requested", rules: ["I2-over-release"], mutate: addPermit },
-  { name: "a shrink that keeps too many permits", rules: ["I2-over-release"], soleDetector: "permits", mutate: growByShrink },
+  {
+    name: "a shrink that keeps too many permits",
+    rules: ["I2-over-release"],
+    soleDetector: "permits",
+    mutate: growByShrink,
+  },
   { name: "an overtaken waiter", rules: ["I6-fifo"], soleDetector: "fifo", mutate: overtake },
   {
     name: "a claim that is granted twice",
@@ -62,17 +67,51 @@ export const mutations: readonly Mutation[] = [
     mutate: grantTwice,
   },
   { name: "an ended claim that is held again", rules: ["I4-one-end"], mutate: revive },
-  { name: "a claim with two end reasons", rules: ["I4-one-end"], soleDetector: "exactly-once", mutate: endTwice },
-  { name: "a client-side lease that lasts too long", rules: ["I10-belief"], soleDetector: "belief", mutate: extendLease },
+  {
+    name: "a claim with two end reasons",
+    rules: ["I4-one-end"],
+    soleDetector: "exactly-once",
+    mutate: endTwice,
+  },
+  {
+    name: "a client-side lease that lasts too long",
+    rules: ["I10-belief"],
+    soleDetector: "belief",
+    mutate: extendLease,
+  },
   { name: "an accepted stale write", rules: ["I11-fenced"], soleDetector: "fenced", mutate: acceptStale },
   { name: "a lost update", rules: ["I11-lost-update"], soleDetector: "fenced", mutate: loseUpdate },
   { name: "a lost note", rules: [noteRule], soleDetector: "notes", mutate: loseNote },
   { name: "a recorded job that runs again", rules: [rerunRule], soleDetector: "once", mutate: rerunJob },
-  { name: "a session that expires early", rules: ["L9-never-early"], soleDetector: "expiry", mutate: expireEarly },
-  { name: "an abandoned session that keeps its lock", rules: ["L10-never-late"], soleDetector: "expiry", mutate: holdForever },
-  { name: "an unpolled waiter that stays queued", rules: [unattendedRule], soleDetector: "unattended", mutate: waitForever },
-  { name: "a hold canceled after it was reported", rules: ["L12-given-back-unheard"], mutate: cancelReportedHold },
-  { name: "a session renewed after it ended", rules: ["truth-gone"], soleDetector: "truth", mutate: liveAgain },
+  {
+    name: "a session that expires early",
+    rules: ["L9-never-early"],
+    soleDetector: "expiry",
+    mutate: expireEarly,
+  },
+  {
+    name: "an abandoned session that keeps its lock",
+    rules: ["L10-never-late"],
+    soleDetector: "expiry",
+    mutate: holdForever,
+  },
+  {
+    name: "an unpolled waiter that stays queued",
+    rules: [unattendedRule],
+    soleDetector: "unattended",
+    mutate: waitForever,
+  },
+  {
+    name: "a hold canceled after it was reported",
+    rules: ["L12-given-back-unheard"],
+    mutate: cancelReportedHold,
+  },
+  {
+    name: "a session renewed after it ended",
+    rules: ["truth-gone"],
+    soleDetector: "truth",
+    mutate: liveAgain,
+  },
   { name: "a known session reported as unknown", rules: ["truth-gone"], mutate: forget },
   { name: "a grant to an ended session", rules: ["I5-dead-session"], mutate: grantToDead },
   { name: "a grant during lock-delay", rules: ["I8-lock-delay"], mutate: skipDelay },
@@ -81,7 +120,7 @@ export const mutations: readonly Mutation[] = [
   { name: "a claim that ends without a cause", rules: ["truth-cause"], mutate: endWithoutCause },
 ];
 
-// ---- helpers ----
+// ---- helpers ----------------------------------------------------------------------------------------------
 
 function pick<T>(all: readonly T[], random: () => number): T | undefined {
   return all[Math.floor(random() * all.length)];
@@ -185,8 +224,7 @@ function acquireOf(asked: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquir
   };
 }
 
-// ---- fences and holds
-// ----------------------------------------------------------------------------------------------
+// ---- fences and holds -------------------------------------------------------------------------------------
 
 function duplicateFence(history: History, random: () => number): History | undefined {
   const [a, b] = [pick(heldAcquires(history), random), pick(heldAcquires(history), random)];
@@ -260,10 +298,15 @@ function takeOver(history: History, random: () => number): History | undefined {
   );
 }
 
-function resourceReads(history: History): readonly (GetResourceOperation & { readonly answer: { readonly kind: "shown" } })[] {
+function resourceReads(
+  history: History,
+): readonly (GetResourceOperation & { readonly answer: { readonly kind: "shown" } })[] {
   return history.operations.filter(
-    (one): one is GetResourceOperation & { readonly answer: Extract<GetResourceOperation["answer"], { kind: "shown" }> } =>
-      one.kind === "look-name" && one.answer?.kind === "shown",
+    (
+      one,
+    ): one is GetResourceOperation & {
+      readonly answer: Extract<GetResourceOperation["answer"], { kind: "shown" }>;
+    } => one.kind === "look-name" && one.answer?.kind === "shown",
   );
 }
 
@@ -277,7 +320,10 @@ function showReleased(history: History, random: () => number): History | undefin
         return reason === "released" && (operation.answeredAt ?? Infinity) < read.sentAt;
       });
       return (
-        fence !== undefined && hasEnded && read.answer?.kind === "shown" && !read.answer.queue.includes(claimId)
+        fence !== undefined &&
+        hasEnded &&
+        read.answer?.kind === "shown" &&
+        !read.answer.queue.includes(claimId)
       );
     });
   if (claim?.fence === undefined) return undefined;
@@ -333,8 +379,7 @@ function rejectFreeLock(history: History): History | undefined {
   );
 }
 
-// ---- permits
-// -------------------------------------------------------------------------------------------------------
+// ---- permits ----------------------------------------------------------------------------------------------
 
 function addPermit(history: History, random: () => number): History | undefined {
   const acquire = pick(
@@ -352,8 +397,7 @@ function growByShrink(history: History, random: () => number): History | undefin
   return replaced(history, { ...shrink, answer: { ...shrink.answer, permits: shrink.answer.permits + 1 } });
 }
 
-// ---- order and identity
-// --------------------------------------------------------------------------------------------
+// ---- order and identity -----------------------------------------------------------------------------------
 
 /** Rewrites a later grant so that it was already queued before the earlier one was requested. */
 function overtake(history: History, random: () => number): History | undefined {
@@ -434,7 +478,7 @@ function endTwice(history: History, random: () => number): History | undefined {
   return added(history, read);
 }
 
-// ---- lease intervals and resource accesses ----
+// ---- lease intervals and resource accesses ----------------------------------------------------------------
 
 function extendLease(history: History, random: () => number): History | undefined {
   const { beliefs } = history;
@@ -503,8 +547,7 @@ function withUse(history: History, use: Use, changed: Use): History {
   return { ...history, uses: history.uses.map((one) => (one === use ? changed : one)) };
 }
 
-// ---- sessions
-// ------------------------------------------------------------------------------------------------------
+// ---- sessions ---------------------------------------------------------------------------------------------
 
 function expireEarly(history: History, random: () => number): History | undefined {
   const renewals = [...historyIndexOf(history).sessions.values()].flatMap((session) => session.renewals);
@@ -602,7 +645,9 @@ function liveAgain(history: History, random: () => number): History | undefined 
 
 function forget(history: History, random: () => number): History | undefined {
   const { revision, time } = highest(history);
-  const sessions = [...historyIndexOf(history).sessions.values()].filter(({ renewals }) => renewals.length > 0);
+  const sessions = [...historyIndexOf(history).sessions.values()].filter(
+    ({ renewals }) => renewals.length > 0,
+  );
   const session = pick(sessions, random);
   if (session === undefined) return undefined;
   return added(history, {
@@ -653,7 +698,7 @@ function skipDelay(history: History, random: () => number): History | undefined 
   return added(history, acquireOf(claim.asked, { sentAt: time, answeredAt: time + 5, answer }));
 }
 
-// ---- responses ----
+// ---- responses --------------------------------------------------------------------------------------------
 
 function fail(history: History): History | undefined {
   const { time } = highest(history);

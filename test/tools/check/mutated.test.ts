@@ -79,7 +79,11 @@ describe("history checkers on mutated histories", () => {
 
   it("each detect at least one mutation that no other checker detects", () => {
     expect(mutations.length * wanted).toBeGreaterThan(scaled(1_000));
-    const soleDetectors = new Set(mutations.flatMap(({ soleDetector }) => (soleDetector === undefined ? [] : [soleDetector])));
-    expect(checkers.map((checker) => checker.name).filter((name) => !soleDetectors.has(name))).toStrictEqual([]);
+    const soleDetectors = new Set(
+      mutations.flatMap(({ soleDetector }) => (soleDetector === undefined ? [] : [soleDetector])),
+    );
+    expect(checkers.map((checker) => checker.name).filter((name) => !soleDetectors.has(name))).toStrictEqual(
+      [],
+    );
   });
 });

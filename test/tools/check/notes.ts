@@ -1,10 +1,11 @@
 /**
- * Checks lock notes (SEMANTICS §4): each grant returns the last note written by an earlier holder, so no note
+ * Checks lock notes (Guarantees §4): each grant returns the last note written by an earlier holder, so no note
  * is lost and none is written after its hold has ended. If the outcome of a write is unknown, both values are
  * allowed until a grant reveals one.
  */
-import { groupBy } from "./history-index.ts";
+
 import type { Checker, Finding, NoteRecord } from "./history.ts";
+import { groupBy } from "./history-index.ts";
 
 export const noteRule = "notes";
 

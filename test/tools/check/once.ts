@@ -1,11 +1,12 @@
 /**
- * Checks run-once jobs (RUN.md, "Run a job once"): a recorded key never runs again, the recorded number never
+ * Checks run-once jobs (docs/reference/run.md, "Run a job once"): a recorded key never runs again, the recorded number never
  * decreases, and only a job that has succeeded is skipped. Work whose caller got no confirmation may run
  * again. Assumes that no lock sees more keys than it remembers, and that each lock is used either for keys or
  * for numbers.
  */
-import { groupBy } from "./history-index.ts";
+
 import type { Checker, Finding, JobCall } from "./history.ts";
+import { groupBy } from "./history-index.ts";
 
 export const rerunRule = "once-rerun";
 export const numberRule = "once-number-fell";

@@ -1,10 +1,11 @@
 /**
- * Checks semaphores (SEMANTICS §5, I2): held permits never exceed the capacity at any revision, no claim
+ * Checks semaphores (Guarantees §5, I2): held permits never exceed the capacity at any revision, no claim
  * holds more than it requested or regains permits, and released permits never reappear. Counts only what
  * responses prove.
  */
-import { type ClaimHistory, historyIndexOf, type ClaimObservation } from "./history-index.ts";
-import type { Checker, Finding, History, GetResourceOperation } from "./history.ts";
+
+import type { Checker, Finding, GetResourceOperation, History } from "./history.ts";
+import { type ClaimHistory, type ClaimObservation, historyIndexOf } from "./history-index.ts";
 import { type Interval, intervalsOf, isHeldAt, keptAt } from "./intervals.ts";
 
 export const permitsRule = "I2-permits";
@@ -52,7 +53,10 @@ function idsOf({ acquires }: ClaimHistory): readonly number[] {
   return acquires.slice(0, 1).map(({ id }) => id);
 }
 
-function shownSum({ capacities }: History, { id, name, answer, revision }: GetResourceOperation): readonly Finding[] {
+function shownSum(
+  { capacities }: History,
+  { id, name, answer, revision }: GetResourceOperation,
+): readonly Finding[] {
   const capacity = capacities.get(name);
   if (capacity === undefined || answer?.kind !== "shown") return [];
   const findings: Finding[] = [];

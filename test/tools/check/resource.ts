@@ -1,6 +1,6 @@
 /**
  * The resource that the locks protect: one read-modify-write counter per name. With fencing, it keeps the two
- * high-water marks of SEMANTICS §6 and rejects older tokens. Without fencing, it accepts everything, like
+ * high-water marks of Guarantees §6 and rejects older tokens. Without fencing, it accepts everything, like
  * most real resources. It sees only fencing tokens, not sessions or leases.
  */
 import type { Mode, Use } from "./history.ts";
@@ -66,7 +66,11 @@ export class Resource {
    * Atomically transfers `amount` from the first counter to the second, given the values read earlier.
    * Returns false if the transfer was rejected.
    */
-  move(accesses: readonly [FencedAccess, FencedAccess], read: readonly [number, number], amount: number): boolean {
+  move(
+    accesses: readonly [FencedAccess, FencedAccess],
+    read: readonly [number, number],
+    amount: number,
+  ): boolean {
     const accepted = accesses.every((access) => this.#isNewEnough(access));
     const changes = [-amount, amount] as const;
     for (const [i, access] of accesses.entries()) {

@@ -7,14 +7,14 @@ import type {
   Check,
   Close,
   Denied,
-  SessionEndedResult,
-  KeepAlive,
-  Kill,
   GetClaimOperation,
   GetResourceOperation,
+  KeepAlive,
+  Kill,
+  ObservedClaim,
   Open,
   Release,
-  ObservedClaim,
+  SessionEndedResult,
   Shrink,
 } from "./history.ts";
 
@@ -122,15 +122,22 @@ export function parseReleaseResponse(response: HistoryResponse): Exclude<Release
 export function parseShrinkResponse(response: HistoryResponse): Exclude<Shrink["answer"], undefined> {
   const { status, body } = response;
   if (status === 200) return parseObservedClaim(body);
-  if (body["code"] === "claim-ended" || body["code"] === "claim-lost") return parseObservedClaim(body["claim"] as Body);
+  if (body["code"] === "claim-ended" || body["code"] === "claim-lost")
+    return parseObservedClaim(body["claim"] as Body);
   return parseSessionEnd(response) ?? parseDenied(response);
 }
 
-export function parseGetClaimResponse(response: HistoryResponse): Exclude<GetClaimOperation["answer"], undefined> {
-  return response.status === 200 || response.status === 202 ? parseObservedClaim(response.body) : parseDenied(response);
+export function parseGetClaimResponse(
+  response: HistoryResponse,
+): Exclude<GetClaimOperation["answer"], undefined> {
+  return response.status === 200 || response.status === 202
+    ? parseObservedClaim(response.body)
+    : parseDenied(response);
 }
 
-export function parseGetResourceResponse(response: HistoryResponse): Exclude<GetResourceOperation["answer"], undefined> {
+export function parseGetResourceResponse(
+  response: HistoryResponse,
+): Exclude<GetResourceOperation["answer"], undefined> {
   const { status, body } = response;
   if (status !== 200) return parseDenied(response);
   type Holders = readonly { readonly claimId: string; readonly fence: number; readonly permits?: number }[];

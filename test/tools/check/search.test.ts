@@ -9,7 +9,7 @@ type Grant = Extract<Step, { kind: "grant" }>;
 const capacity = 3;
 const budget = { capacity, workMax: 100_000 };
 
-// ---- brute-force reference implementation ----
+// ---- brute-force reference implementation -----------------------------------------------------------------
 
 interface State {
   readonly holders: readonly Grant[];
@@ -99,8 +99,7 @@ function hasCapacity(holders: readonly Grant[], mode: Mode, permits: number): bo
   return holders.every(({ want }) => mode === "shared" && want.mode === "shared");
 }
 
-// ---- random cases
-// --------------------------------------------------------------------------------------------------
+// ---- random cases -----------------------------------------------------------------------------------------
 
 /** Generates the steps of a valid run with random time ranges, and then may corrupt some of them. */
 function createCase(seed: number): readonly Step[] {
@@ -197,8 +196,7 @@ function corrupted(steps: readonly Step[], int: (below: number) => number): read
   return consistent(changed);
 }
 
-// ---- a hard case
-// ---------------------------------------------------------------------------------------------------
+// ---- a hard case ------------------------------------------------------------------------------------------
 
 /**
  * Builds a case like the aftermath of an outage: single-permit holders whose ends are all pending, unobserved

@@ -6,8 +6,8 @@
  * budget counts as a failure.
  */
 import { unreachable } from "../../../src/base/assert.ts";
-import { groupBy } from "./history-index.ts";
 import type { Mode } from "./history.ts";
+import { groupBy } from "./history-index.ts";
 
 export interface StepDemand {
   readonly mode: Mode;

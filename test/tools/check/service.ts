@@ -7,7 +7,13 @@ import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import type { Claim, Session } from "../../../src/core/locks/records.ts";
 import { Bench } from "../../core/locks/bench.ts";
-import type { Acquire, SessionEndedResult, GetResourceOperation, Operation, ObservedClaim } from "./history.ts";
+import type {
+  Acquire,
+  GetResourceOperation,
+  ObservedClaim,
+  Operation,
+  SessionEndedResult,
+} from "./history.ts";
 
 export type Bug =
   | "readers do not exclude writers"
@@ -74,7 +80,8 @@ export class Service {
   cancel(claimId: string, now: number): void {
     this.#machine.time = now;
     const claim = this.#claim(claimId);
-    if (claim !== undefined && !this.#reported.has(claimId)) this.#machine.cancel(claim.id, claim.grant?.fence);
+    if (claim !== undefined && !this.#reported.has(claimId))
+      this.#machine.cancel(claim.id, claim.grant?.fence);
   }
 
   handle(operation: Operation, now: number): OperationResponse {
@@ -155,7 +162,8 @@ export class Service {
     const response = this.#toResponse(this.#machine.acquire(sessionId, this.#idOf(claimId), terms));
     if (this.#bug === "waiters are granted in LIFO order" && response.kind === "waiting") {
       const queue = Array.from(this.#machine.state.resources.get(wanted.name)?.queue ?? []);
-      for (const other of queue) if (clientClaimIdOf(other) !== claimId) this.#resubmit(other, other.session.id);
+      for (const other of queue)
+        if (clientClaimIdOf(other) !== claimId) this.#resubmit(other, other.session.id);
     }
     return response;
   }

@@ -24,7 +24,9 @@ export function splitMultiLockClaims(history: History): History {
   if (multiLockClaims.size === 0) return history;
   /** Returns the ID of the claim's part for the given resource. */
   const idFor = (claimId: string, name: string): string =>
-    multiLockClaims.has(claimId) && multiLockClaims.get(claimId)?.[0]?.name !== name ? `${claimId}@${name}` : claimId;
+    multiLockClaims.has(claimId) && multiLockClaims.get(claimId)?.[0]?.name !== name
+      ? `${claimId}@${name}`
+      : claimId;
   const idsOf = (claimId: string): readonly string[] =>
     multiLockClaims.get(claimId)?.map(({ name }) => idFor(claimId, name)) ?? [claimId];
   return {

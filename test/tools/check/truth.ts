@@ -1,18 +1,19 @@
 /**
- * Detects responses that are never valid (SEMANTICS §1 rule 1, §2, §3, §4): a live session reported as ended,
+ * Detects responses that are never valid (Guarantees §1 rule 1, §2, §3, §4): a live session reported as ended,
  * an end without a cause, an impossible error code, or a grant during lock-delay (I8). Uses only timestamps
  * and requests, never revisions.
  */
+
+import type { Acquire, Checker, Finding, History, Operation, Release } from "./history.ts";
 import {
   type ClaimHistory,
   earliestEnd,
   endOf,
-  historyIndexOf,
   firstSent,
+  historyIndexOf,
   isConflict,
   type SessionHistory,
 } from "./history-index.ts";
-import type { Acquire, Checker, Finding, History, Operation, Release } from "./history.ts";
 
 export const goneRule = "truth-gone";
 export const causeRule = "truth-cause";
@@ -34,12 +35,11 @@ export const checkTruth: Checker = (history) => {
 };
 
 /**
- * The minimum time for which an ended session is remembered, in milliseconds of cluster time (SEMANTICS §2).
+ * The minimum time for which an ended session is remembered, in milliseconds of cluster time (Guarantees §2).
  */
 const tombstoneMs = 3_600_000;
 
-// ---- sessions
-// ------------------------------------------------------------------------------------------------------
+// ---- sessions ---------------------------------------------------------------------------------------------
 
 /** Detects a session that was reported as ended and then as live in response to a later request. */
 function resurrections({ drift }: History, session: SessionHistory): readonly Finding[] {
@@ -84,8 +84,7 @@ function forgotten({ drift }: History, session: SessionHistory): readonly Findin
   });
 }
 
-// ---- claims
-// --------------------------------------------------------------------------------------------------------
+// ---- claims -----------------------------------------------------------------------------------------------
 
 /** Cluster time has millisecond resolution, so a measured duration may exceed the true one by this much. */
 const clusterResolutionMs = 1;
@@ -123,7 +122,8 @@ function releases(claim: ClaimHistory): readonly Finding[] {
   const wasHeld = claim.observations.some(({ as, fence }) => as === "held" || fence !== undefined);
   return claim.releases.flatMap((release): readonly Finding[] => {
     const { answer } = release;
-    if (answer?.kind === "lost" && !lostReasons.has(answer.reason)) return [wrongReleaseResult(release, answer.reason)];
+    if (answer?.kind === "lost" && !lostReasons.has(answer.reason))
+      return [wrongReleaseResult(release, answer.reason)];
     if (answer?.kind === "ended" && wasHeld && lostReasons.has(answer.reason))
       return [wrongReleaseResult(release, answer.reason)];
     return [];
@@ -135,8 +135,7 @@ function wrongReleaseResult({ id, claimId, answer }: Release, reason: string): F
   return { rule: lostRule, detail, operations: [id] };
 }
 
-// ---- codes
-// ---------------------------------------------------------------------------------------------------------
+// ---- codes ------------------------------------------------------------------------------------------------
 
 const knownCodes = new Set([
   "not-leader",
@@ -167,7 +166,7 @@ const knownCodes = new Set([
   "shutting-down",
 ]);
 
-/** The minimum number of ended claims that the server remembers per session (SEMANTICS §3). */
+/** The minimum number of ended claims that the server remembers per session (Guarantees §3). */
 const rememberedClaims = 1_000;
 
 function codes(history: History, operation: Operation): readonly Finding[] {
@@ -215,7 +214,9 @@ function whyImpossibleForAcquire(history: History, acquire: Acquire, code: strin
           ? undefined
           : "the owner has no other claim to wait for";
     case "exceeds-capacity":
-      return capacity !== undefined && asked.permits <= capacity ? `the request for ${asked.permits} permits fits the capacity` : undefined;
+      return capacity !== undefined && asked.permits <= capacity
+        ? `the request for ${asked.permits} permits fits the capacity`
+        : undefined;
     case "capacity-conflict":
       return acquire.capacity === undefined || acquire.capacity === capacity
         ? "the request does not specify a different capacity"
@@ -251,8 +252,7 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
   );
 }
 
-// ---- lock-delay
-// ----------------------------------------------------------------------------------------------------
+// ---- lock-delay -------------------------------------------------------------------------------------------
 
 /**
  * After an unclean end, no conflicting claim may be granted during the lock-delay. Compares the earliest

@@ -1,12 +1,19 @@
 /**
  * The main checker: linearizability by revision. Every response includes its log index, so the log order is a
  * candidate linearization that only needs verifying. It must agree with real time, and all responses must
- * agree on one state per resource and revision (SEMANTICS §1 rule 1, §3–§6, I1, I2, I3, I5). A wrong revision
+ * agree on one state per resource and revision (Guarantees §1 rule 1, §3–§6, I1, I2, I3, I5). A wrong revision
  * violates one of the two, so the server need not be trusted. Responses without a meaningful revision are
  * ignored.
  */
-import { type ClaimHistory, historyIndexOf, isConflict, isDecided, type ClaimObservation } from "./history-index.ts";
-import type { Acquire, Checker, Finding, History, GetResourceOperation, Operation } from "./history.ts";
+
+import type { Acquire, Checker, Finding, GetResourceOperation, History, Operation } from "./history.ts";
+import {
+  type ClaimHistory,
+  type ClaimObservation,
+  historyIndexOf,
+  isConflict,
+  isDecided,
+} from "./history-index.ts";
 import { type Interval, intervalsIn, intervalsOf, isHeldAt, keptAt, mayBeHeldWithin } from "./intervals.ts";
 
 export const orderRule = "witness-order";
@@ -30,8 +37,7 @@ export const checkWitness: Checker = (history) => {
   ];
 };
 
-// ---- real time
-// -----------------------------------------------------------------------------------------------------
+// ---- real time --------------------------------------------------------------------------------------------
 
 /** Checks that no response has a lower revision than one received before its request was sent. */
 function realTime(history: History): readonly Finding[] {
@@ -78,8 +84,7 @@ function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): 
   return findings;
 }
 
-// ---- one claim
-// -----------------------------------------------------------------------------------------------------
+// ---- one claim --------------------------------------------------------------------------------------------
 
 /**
  * Checks that a claim is held only between its grant and its end, and is not granted after its session has
@@ -112,13 +117,17 @@ function contradictions(history: History, interval: Interval): readonly Finding[
 }
 
 /** Checks that a read reports the claim's state at exactly the read's revision. */
-function stateMismatch(interval: Interval, { as, exactRevision, claimRevision }: ClaimObservation): string | undefined {
+function stateMismatch(
+  interval: Interval,
+  { as, exactRevision, claimRevision }: ClaimObservation,
+): string | undefined {
   if (exactRevision === undefined) return undefined;
   const { grantFrom, grantTo, endTo } = interval;
   if (as === "held" && exactRevision < grantFrom) return `is reported as held at ${exactRevision}`;
   if (as === "waiting" && exactRevision >= Math.min(grantTo, endTo))
     return `is reported as waiting at ${exactRevision}`;
-  if (as === "ended" && exactRevision < (claimRevision ?? 0)) return `is reported as ended at ${exactRevision}`;
+  if (as === "ended" && exactRevision < (claimRevision ?? 0))
+    return `is reported as ended at ${exactRevision}`;
   if (as === "ended" && isHeldAt(interval, exactRevision)) return `is reported as ended at ${exactRevision}`;
   return undefined;
 }
@@ -127,7 +136,7 @@ function idsOf({ acquires }: ClaimHistory): readonly number[] {
   return acquires.slice(0, 1).map(({ id }) => id);
 }
 
-// ---- fencing tokens ----
+// ---- fencing tokens ---------------------------------------------------------------------------------------
 
 /** Checks that a later grant has a higher fencing token, across all resources (I3). */
 function fences(intervals: readonly Interval[]): readonly Finding[] {
@@ -156,7 +165,7 @@ function fences(intervals: readonly Interval[]): readonly Finding[] {
   return findings;
 }
 
-// ---- one resource ----
+// ---- one resource -----------------------------------------------------------------------------------------
 
 /**
  * Checks that no two conflicting holds exist at one revision (I1). Checking at each grant suffices. See
@@ -187,8 +196,7 @@ function overlaps(history: History, name: string): readonly Finding[] {
   return findings;
 }
 
-// ---- reads
-// ---------------------------------------------------------------------------------------------------------
+// ---- reads ------------------------------------------------------------------------------------------------
 
 function reads(history: History, operation: Operation): readonly Finding[] {
   const { revision, answer } = operation;
@@ -213,7 +221,11 @@ function reads(history: History, operation: Operation): readonly Finding[] {
 }
 
 /** Checks that a read lists every claim that must be held at its revision, and none that cannot be. */
-function checkResourceRead(history: History, read: GetResourceOperation, revision: number): readonly Finding[] {
+function checkResourceRead(
+  history: History,
+  read: GetResourceOperation,
+  revision: number,
+): readonly Finding[] {
   const { answer, name, id } = read;
   if (answer?.kind !== "shown") return [];
   const problems: string[] = [];
@@ -241,7 +253,8 @@ function checkResourceRead(history: History, read: GetResourceOperation, revisio
       problems.push(`lists the waiter ${claimId}, which was never requested`);
   }
   const modes = answer.holders.map(({ claimId }) => claims.get(claimId)?.asked?.mode);
-  if (modes.length > 1 && modes.includes("exclusive")) problems.push("lists an exclusive holder together with other holders");
+  if (modes.length > 1 && modes.includes("exclusive"))
+    problems.push("lists an exclusive holder together with other holders");
   const isFree = answer.state === "free" || answer.state === "delayed";
   if (!history.capacities.has(name) && isFree !== (answer.holders.length === 0)) {
     problems.push(`is ${answer.state} with ${answer.holders.length} holders`);
@@ -253,7 +266,7 @@ function checkResourceRead(history: History, read: GetResourceOperation, revisio
   }));
 }
 
-// ---- rejections ----
+// ---- rejections -------------------------------------------------------------------------------------------
 
 /**
  * Checks that a rejected try-lock can have been blocked at some revision at which it can have been applied.

@@ -1,17 +1,19 @@
 /** Records clients' requests, responses and lease intervals in the history format. Performs no checks. */
 import type {
   Abandoned,
-  LeaseInterval,
   Healthy,
   History,
   JobCall,
+  LeaseInterval,
   NoteRecord,
   Operation,
   UnpolledClaim,
   Use,
 } from "./history.ts";
 
-type OperationFields<T> = T extends Operation ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer"> : never;
+type OperationFields<T> = T extends Operation
+  ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer">
+  : never;
 
 /** An abandoned waiting claim, which is polled only incidentally by reads that cover it. */
 export interface UnpolledClaimHandle {

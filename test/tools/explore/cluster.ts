@@ -7,10 +7,18 @@ import { chainOf, chainStart, emptyBoundary } from "../../../src/core/raft/chain
 import { createConfiguration, noMembers } from "../../../src/core/raft/configuration.ts";
 import type { Entry, MemberId, Message, Term } from "../../../src/core/raft/types.ts";
 import { boot, copy, type Disk, type Member, raftOf } from "./core.ts";
-import { canWait, type Input, inputsOf, type InputVariant, inputVariantsOf, type Post, stickToLeader } from "./inputs.ts";
-import { type KnownMember, Members, type Step } from "./member.ts";
+import {
+  canWait,
+  type Input,
+  type InputVariant,
+  inputsOf,
+  inputVariantsOf,
+  type Post,
+  stickToLeader,
+} from "./inputs.ts";
 import { InvariantStates } from "./invariants.ts";
-import { RemainingBudgets, Queues } from "./queues.ts";
+import { type KnownMember, Members, type Step } from "./member.ts";
+import { Queues, RemainingBudgets } from "./queues.ts";
 import { type Budget, costs, type Scope } from "./scope.ts";
 
 export type Row = Int32Array;
@@ -69,7 +77,7 @@ export class Cluster {
     return this.scope.ids.map((_, who) => this.#knownAt(row, who).member);
   }
 
-  // ---- successors ----
+  // ---- successors -----------------------------------------------------------------------------------------
 
   successors(row: Row, visit: Visit, withText = false): void {
     const next = new Int32Array(this.width);
@@ -87,7 +95,11 @@ export class Cluster {
     }
     if (step.effects !== undefined) {
       const diskOf = (id: MemberId): Disk => this.#knownAt(next, this.scope.ids.indexOf(id)).member.disk;
-      const invariantState = this.#invariantStates.after(next[this.#invariantStateAt] as number, step.effects, diskOf);
+      const invariantState = this.#invariantStates.after(
+        next[this.#invariantStateAt] as number,
+        step.effects,
+        diskOf,
+      );
       if (typeof invariantState === "string") return visit(next, invariantState, text);
       next[this.#invariantStateAt] = invariantState;
     }
@@ -106,7 +118,11 @@ export class Cluster {
         const { event, cost, detail } = input;
         if (cost !== undefined && left[cost] === 0) continue;
         for (const variant of this.#variants) {
-          if (variant.isSticky || (variant.isHeld && canWait[event] === undefined) || !isAffordable(variant, left))
+          if (
+            variant.isSticky ||
+            (variant.isHeld && canWait[event] === undefined) ||
+            !isAffordable(variant, left)
+          )
             continue;
           if (variant.cost === "slow" && known.member.job !== undefined && event !== "write") continue;
           const key = `${event}${detail && ` ${detail}`}${variant.text}`;
@@ -222,7 +238,7 @@ export class Cluster {
     return step;
   }
 
-  // ---- symmetry reduction ----
+  // ---- symmetry reduction ---------------------------------------------------------------------------------
 
   #allPermutations(): readonly Permutation[] {
     const { ids } = this.scope;
@@ -263,7 +279,7 @@ export class Cluster {
     return best;
   }
 
-  // ---- initial state ----
+  // ---- initial state --------------------------------------------------------------------------------------
 
   first(): Row {
     const row = this.#bootstrap();

@@ -51,7 +51,13 @@ it("the real driver takes the Raft core's output at the points that the explorer
     faultyMs: 20_000,
   };
   const faults: readonly FaultKind[] = ["crash", "transfer"];
-  const frequentFaults = { everyMs: 200, wishEveryMs: 500, downMaxMs: 9_000, snapshotEveryBytes: 3_000, faults };
+  const frequentFaults = {
+    everyMs: 200,
+    wishEveryMs: 500,
+    downMaxMs: 9_000,
+    snapshotEveryBytes: 3_000,
+    faults,
+  };
   const [seen, late] = [new Set<string>(), new Set<string>()];
   for (let seed = 1; seen.size < calls.length && seed <= 50; seed++) {
     const world = new World(seed, { ...planOf(seed), ...size, ...frequentFaults }, false);

@@ -9,7 +9,7 @@ import { root } from "../../support/root.ts";
 import { applyMutant } from "../sim/mutants.ts";
 import { Cluster, type Row } from "./cluster.ts";
 import { scopeOf } from "./scope.ts";
-import { nightlyScopes, seededRaftBugs, defaultScopes } from "./scopes.ts";
+import { defaultScopes, nightlyScopes, seededRaftBugs } from "./scopes.ts";
 import { search } from "./search.ts";
 
 it.each([

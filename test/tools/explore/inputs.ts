@@ -150,7 +150,8 @@ export function inputsOf(
   { ids, initialMembers, targetConfigurations }: Scope,
 ): readonly Input[] {
   const inputs: Input[] = [];
-  const enable = (event: EventName, cost?: Cost, detail = ""): void => void inputs.push({ event, cost, detail });
+  const enable = (event: EventName, cost?: Cost, detail = ""): void =>
+    void inputs.push({ event, cost, detail });
   if (isGone) return inputs;
   if (isHeld) enable("output");
   if (job !== undefined) enable("write");
@@ -171,7 +172,8 @@ export function inputsOf(
     // (src/server/node/membership-plan.ts).
     const mayBeNamed = (one: MemberId): boolean =>
       !initialMembers.includes(one) || isReplica(state.configuration, one);
-    for (const target of targetConfigurations) if (target.every(mayBeNamed)) enable("change", "changes", target.join("+"));
+    for (const target of targetConfigurations)
+      if (target.every(mayBeNamed)) enable("change", "changes", target.join("+"));
     if (state.leading.transfer !== undefined || state.leading.departing.size > 0) enable("giveUp");
   }
   const compacted: LogIndex = (state.snapshot ?? state.log.boundary).index;

@@ -13,7 +13,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { copyWithBug } from "../sim/patched.ts";
 import { scopeOf } from "./scope.ts";
-import { nightlyScopes, type SeededRaftBug, seededRaftBugs, defaultScopes } from "./scopes.ts";
+import { defaultScopes, nightlyScopes, type SeededRaftBug, seededRaftBugs } from "./scopes.ts";
 import { type ExplorationResult, search } from "./search.ts";
 
 const outDir = "test/.artifacts/explore";
@@ -77,10 +77,16 @@ function formatTrace(trace: readonly string[]): string {
  * Formats a trace as a transcript. Running `npx vitest run test/core/raft/transcript.test.ts` with `UPDATE=1`
  * adds the output of the unmodified core.
  */
-function transcriptOf({ name, scope }: SeededRaftBug, { what, way }: NonNullable<ExplorationResult["fault"]>): string {
-  return [`# Trace that exposes a seeded bug, replayed on the correct core: ${name}.`, `# ${what}`, `explore ${scope}`, ...way].join(
-    "\n",
-  );
+function transcriptOf(
+  { name, scope }: SeededRaftBug,
+  { what, way }: NonNullable<ExplorationResult["fault"]>,
+): string {
+  return [
+    `# Trace that exposes a seeded bug, replayed on the correct core: ${name}.`,
+    `# ${what}`,
+    `explore ${scope}`,
+    ...way,
+  ].join("\n");
 }
 
 async function exploreAll(tasks: readonly Task[]): Promise<void> {
@@ -105,7 +111,9 @@ if (flags.has("--json")) {
 } else if (flags.has("--fault")) {
   const fault = seededRaftBugs.find(({ name }) => name === rest);
   if (fault === undefined)
-    throw new Error(`unknown seeded bug "${rest}", expected one of: ${seededRaftBugs.map(({ name }) => name).join("; ")}`);
+    throw new Error(
+      `unknown seeded bug "${rest}", expected one of: ${seededRaftBugs.map(({ name }) => name).join("; ")}`,
+    );
   const { fault: violation } = await find({ scope: fault.scope, fault });
   if (violation === undefined) throw new Error(`${fault.name}: the explorer did not find this bug`);
   if (flags.has("--transcript")) console.log(transcriptOf(fault, violation));

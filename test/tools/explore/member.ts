@@ -6,7 +6,15 @@ import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";
 import type { Configuration, LogIndex, Message, Term } from "../../../src/core/raft/types.ts";
 import { durabilityViolationOf } from "../../core/raft/promises.ts";
-import { copy, entriesIn, type Member, raftOf, type SnapshotConfigurations, normalizeMember, serializeMember } from "./core.ts";
+import {
+  copy,
+  entriesIn,
+  type Member,
+  normalizeMember,
+  raftOf,
+  type SnapshotConfigurations,
+  serializeMember,
+} from "./core.ts";
 import { events, type Input, type InputVariant, type Post } from "./inputs.ts";
 import { Numbering } from "./numbering.ts";
 import type { Scope } from "./scope.ts";
@@ -117,7 +125,9 @@ export function processOutput(member: Member, post: Post): void {
   if (output.fetch !== undefined) member.fetch = output.fetch.last;
   for (const { readId, index } of output.reads)
     if (index < readId)
-      throw new Error(`a read was confirmed at index ${index}, but index ${readId} was committed before it was requested`);
+      throw new Error(
+        `a read was confirmed at index ${index}, but index ${readId} was committed before it was requested`,
+      );
   member.isGone = raft.isRemoved;
 }
 

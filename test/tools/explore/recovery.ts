@@ -4,7 +4,7 @@
  * leader.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import { isJoint, isReplica, isQuorum } from "../../../src/core/raft/configuration.ts";
+import { isJoint, isQuorum, isReplica } from "../../../src/core/raft/configuration.ts";
 import { isUpToDate, lastIndex, lastTerm } from "../../../src/core/raft/log.ts";
 import type { MemberId, Message } from "../../../src/core/raft/types.ts";
 import type { Cluster, Row } from "./cluster.ts";

@@ -96,7 +96,10 @@ function longer(numbers: Int32Array): Int32Array {
   return grown;
 }
 
-export function search(scope: Scope, { statesMax = 30e6, recoveries = 50 }: SearchOptions = {}): ExplorationResult {
+export function search(
+  scope: Scope,
+  { statesMax = 30e6, recoveries = 50 }: SearchOptions = {},
+): ExplorationResult {
   const cluster = new Cluster(scope);
   const rows = new Rows(cluster.width);
   const first = cluster.first();

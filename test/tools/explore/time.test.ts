@@ -48,7 +48,9 @@ function withoutAges(member: Member, prng: Prng): number {
 function explored(member: number, take: ApplyEvent): Result {
   const step = members.run(member, take, { isHeld: false, isQuick: false });
   if (step.violation !== undefined) throw new Error(step.violation);
-  const posts = step.posts.map(({ to, message }) => formatMessage(scope.ids[to], members.messages.at(message)));
+  const posts = step.posts.map(({ to, message }) =>
+    formatMessage(scope.ids[to], members.messages.at(message)),
+  );
   return [step.next, posts];
 }
 
@@ -94,7 +96,10 @@ function arrival(from: MemberId, message: Message): TimedEvent {
 /**
  * Runs three members for a while. Returns all events, and those whose result the explorer does not predict.
  */
-function runCluster(seed: number): { readonly happened: readonly string[]; readonly unknown: readonly string[] } {
+function runCluster(seed: number): {
+  readonly happened: readonly string[];
+  readonly unknown: readonly string[];
+} {
   const random = createPrng(seed, "time");
   const [happened, unknown] = [[] as string[], [] as string[]];
   const loss = random.next() / 4;

@@ -11,10 +11,10 @@ import { ExchangeHistory, type SentRequest } from "../check/exchange-history.ts"
 import type { ClaimTarget } from "../check/history.ts";
 import type { FencedAccess } from "../check/resource.ts";
 import type { ClientOptions } from "./client.ts";
+import type { Observer } from "./client-host.ts";
 import { LibraryProcess } from "./library-process.ts";
 import { urlOf } from "./member.ts";
-import type { Observer } from "./client-host.ts";
-import { type LeaseHolder, type Holding, Violation } from "./recorder.ts";
+import { type Holding, type LeaseHolder, Violation } from "./recorder.ts";
 
 interface Held extends ClaimTarget {
   readonly lock: Lock;
@@ -50,7 +50,7 @@ export class SimApplication extends LibraryProcess implements LeaseHolder {
     return [...this.#held].map(({ lock }) => lock.claimId);
   }
 
-  // ---- lease validity ----
+  // ---- lease validity -------------------------------------------------------------------------------------
 
   holdings(name: string): readonly Holding[] {
     return [...this.#held].filter((held) => held.name === name && isStillHeld(held));
@@ -92,8 +92,7 @@ export class SimApplication extends LibraryProcess implements LeaseHolder {
     }
   }
 
-  // ---- the process
-  // ---------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   protected override async main(): Promise<void> {
     const { ttlMs, lockDelayMs, threads, members, name } = this.#o;
@@ -121,7 +120,7 @@ export class SimApplication extends LibraryProcess implements LeaseHolder {
   /** Does nothing: this workload has no reads. */
   becomeReadHeavy(): void {}
 
-  // ---- the workload ----
+  // ---- the workload ---------------------------------------------------------------------------------------
 
   get #isRushing(): boolean {
     return this.#o.scheduler.now < this.#o.rushUntil;

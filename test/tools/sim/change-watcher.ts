@@ -91,7 +91,8 @@ export class ChangeWatcher {
         "changes",
         `the change feed from revision ${since} to ${revision} returned the wrong changes: ${reported.join() || "none"}`,
       );
-    if (revision < this.#since) throw new Violation("changes", `the change feed went back from revision ${this.#since} to ${revision}`);
+    if (revision < this.#since)
+      throw new Violation("changes", `the change feed went back from revision ${this.#since} to ${revision}`);
     if (reported.length > 0) recorder.count("changes told");
     if (forgotten) recorder.count("changes forgotten");
     this.#since = revision;

@@ -3,9 +3,9 @@
  * process.
  */
 import type { ClientHost } from "../../../src/clients/typescript/host.ts";
-import type { ClientHttpResponse, ClientHttpRequest } from "../../../src/clients/typescript/http-types.ts";
-import type { HistoryResponse } from "../check/responses.ts";
+import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import type { SentRequest } from "../check/exchange-history.ts";
+import type { HistoryResponse } from "../check/responses.ts";
 import type { ClientOptions } from "./client.ts";
 import { type SimMember, urlOf } from "./member.ts";
 import type { ClientProcess } from "./process.ts";
@@ -121,7 +121,11 @@ export class SimClientHost implements ClientHost {
           if (pathname !== "/v1/cluster") recorder.responded(response);
           arrive(() => {
             onResponse(response);
-            resolve({ status: response.status, headers: response.headers, text: JSON.stringify(response.body) });
+            resolve({
+              status: response.status,
+              headers: response.headers,
+              text: JSON.stringify(response.body),
+            });
           });
         });
         if (close === undefined) fail("ECONNREFUSED", false);

@@ -4,7 +4,7 @@
  * to the caller.
  */
 import type { Prng } from "../../../src/base/prng.ts";
-import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
+import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import type { ClientProcess, Wait } from "./process.ts";
 import type { Recorder } from "./recorder.ts";
@@ -131,7 +131,8 @@ export class ClientHttp {
 
   #noteLeader(response: SimHttpResponse | undefined, member: SimMember): void {
     if (response === undefined || response.status === 503) this.#leader = undefined;
-    else if (response.status === 307) this.#leader = response.headers["holdfast-leader"]?.replace("http://", "");
+    else if (response.status === 307)
+      this.#leader = response.headers["holdfast-leader"]?.replace("http://", "");
     else this.#leader = member.name;
   }
 

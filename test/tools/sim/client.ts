@@ -1,7 +1,7 @@
 /**
  * A simulated client. It opens one session after another, keeps each alive with the real lease state machine
  * (`src/clients/typescript/lease.ts`), and runs threads that acquire, work and release through the real
- * request handlers. As SEMANTICS specifies, it considers a hold valid from the response until its own
+ * request handlers. As Guarantees specifies, it considers a hold valid from the response until its own
  * deadline, measured from the request's *send* time. It can crash, pause, disconnect and be partitioned, and
  * its clocks can drift and jump. All its requests and responses are recorded in the history.
  */
@@ -17,28 +17,28 @@ import {
   stepLease,
   wakeAtMs,
 } from "../../../src/clients/typescript/lease.ts";
+import type { ClaimTarget } from "../check/history.ts";
+import type { FencedAccess, Resource } from "../check/resource.ts";
 import {
+  isUndecided,
   parseAcquireResponse,
   parseCheckResponse,
   parseCloseResponse,
-  isUndecided,
-  parseKeepAliveResponse,
-  parseKillResponse,
   parseGetClaimResponse,
   parseGetResourceResponse,
+  parseKeepAliveResponse,
+  parseKillResponse,
   parseOpenResponse,
   parseReleaseResponse,
-  revisionOf,
   parseShrinkResponse,
+  revisionOf,
 } from "../check/responses.ts";
-import type { ClaimTarget } from "../check/history.ts";
-import type { FencedAccess, Resource } from "../check/resource.ts";
-import type { PendingOperation, HistoryWriter, UnpolledClaimHandle } from "../check/writer.ts";
+import type { HistoryWriter, PendingOperation, UnpolledClaimHandle } from "../check/writer.ts";
 import { ClientHttp, post } from "./client-http.ts";
-import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
+import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
-import type { LeaseHolder, Holding, Recorder } from "./recorder.ts";
+import type { Holding, LeaseHolder, Recorder } from "./recorder.ts";
 import { Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { SimToken, TokenModel } from "./token-model.ts";
@@ -192,7 +192,7 @@ export class SimClient implements LeaseHolder {
     return this.#session?.holds.map(({ wanted }) => wanted.claimId) ?? [];
   }
 
-  // ---- lease validity ----
+  // ---- lease validity -------------------------------------------------------------------------------------
 
   /** Reads both clocks, which a client must do at least once per second. */
   #now(): number {
@@ -259,15 +259,22 @@ export class SimClient implements LeaseHolder {
     const to = Math.max(hold.validAt, trueNow - lateMs / this.#process.fastestRate);
     const { claimId } = wanted;
     for (const target of resourcesOf(wanted))
-      this.#o.history.addLeaseInterval({ client: this.name, sessionId: session.id, claimId, asked: target, fence, from, to });
+      this.#o.history.addLeaseInterval({
+        client: this.name,
+        sessionId: session.id,
+        claimId,
+        asked: target,
+        fence,
+        from,
+        to,
+      });
   }
 
   #endAllHolds({ holds }: Session): void {
     for (let hold = holds[0]; hold !== undefined; hold = holds[0]) this.#endHold(hold);
   }
 
-  // ---- the process
-  // ---------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   start(): void {
     this.#process.after(this.#o.random.next() * 200, () => this.#process.spawn(this.#live()));
@@ -336,7 +343,7 @@ export class SimClient implements LeaseHolder {
     this.#isStopping = true;
   }
 
-  // ---- requests ----
+  // ---- requests -------------------------------------------------------------------------------------------
 
   /**
    * Retries the request until it gets a definitive response. Returns undefined if `shouldStop` returns true
@@ -371,8 +378,7 @@ export class SimClient implements LeaseHolder {
     this.#pending.delete(label);
   }
 
-  // ---- sessions
-  // ------------------------------------------------------------------------------------------------------
+  // ---- sessions -------------------------------------------------------------------------------------------
 
   *#live(): Routine {
     while (!this.#isStopping) {
@@ -461,7 +467,7 @@ export class SimClient implements LeaseHolder {
         this.#http.attempt(sent, Math.min(attemptMs, lease.validUntilMs - lease.nowMs + 1)),
       );
       if (response === undefined || isUndecided(response)) {
-        this.#step(session, { kind: "unanswered", nowMs: this.#now() });
+        this.#step(session, { kind: "no-response", nowMs: this.#now() });
         continue;
       }
       call.complete(parseKeepAliveResponse(response), revisionOf(response));
@@ -480,7 +486,7 @@ export class SimClient implements LeaseHolder {
     }
     if (result.kind === "denied") throw new Violation("renewals-are-taken", result.code);
     const grant = grantOf(response);
-    this.#step(session, { kind: "answered", nowMs: this.#now(), grant });
+    this.#step(session, { kind: "responded", nowMs: this.#now(), grant });
     if (grant.ended.length === 0) return;
     // Use the lease state machine's view of ended holds, as real clients do.
     const ended = new Set(session.lease.ended.map(({ claimId }) => claimId));
@@ -523,8 +529,7 @@ export class SimClient implements LeaseHolder {
     if (result.kind === "gone") recorder.sessionEndReported(session.ref, result.reason === "unknown");
   }
 
-  // ---- threads
-  // -------------------------------------------------------------------------------------------------------
+  // ---- threads --------------------------------------------------------------------------------------------
 
   *#thread(session: Session, thread: number): Routine {
     const { random, thinkMs } = this.#o;
@@ -862,7 +867,8 @@ export class SimClient implements LeaseHolder {
     const sent = this.#acquireRequest(session, wanted);
     const response = yield* this.#sendWithRetry(sent, () => !this.#isTrusted(session));
     const result = response === undefined ? undefined : fromBatch(sent, response);
-    if (result !== undefined && !isUndecided(result)) call.complete(parseAcquireResponse(result), revisionOf(result));
+    if (result !== undefined && !isUndecided(result))
+      call.complete(parseAcquireResponse(result), revisionOf(result));
   }
 
   /** Resends the acquire and disconnects before the response, which must not cancel the hold. */
@@ -916,7 +922,7 @@ export class SimClient implements LeaseHolder {
     if (result.kind === "gone") recorder.sessionEndReported(session.ref, result.reason === "unknown");
   }
 
-  // ---- reads and operator actions ----
+  // ---- reads and operator actions -------------------------------------------------------------------------
 
   /**
    * Performs a linearizable read, which must reflect every response returned before it started
@@ -962,7 +968,8 @@ export class SimClient implements LeaseHolder {
     if (response === undefined) return;
     const checked = parseCheckResponse(response);
     // A token without read access to the resource gets the status `unknown`.
-    if (checked.kind === "checked" && checked.status === "unknown" && this.#o.tokenModel !== undefined) return;
+    if (checked.kind === "checked" && checked.status === "unknown" && this.#o.tokenModel !== undefined)
+      return;
     call.complete(checked, revisionOf(response));
   }
 

@@ -22,12 +22,12 @@ import {
 import { DamageError } from "../../../src/server/storage/failure.ts";
 import { scanLevelLog } from "../../../src/server/storage/level-log.ts";
 import {
+  bootstrapKey,
   decodeHead,
   decodeKey,
   decodeStart,
   encodeBootstrapRecord,
   encodeHead,
-  bootstrapKey,
   headKey,
   startKey,
 } from "../../../src/server/storage/records.ts";
@@ -176,8 +176,7 @@ export class SimDisk {
     this.#ends.push(this.#log.length);
   }
 
-  // ---- faults
-  // ------------------------------------------------------------------------------------------------------
+  // ---- faults ---------------------------------------------------------------------------------------------
 
   /** Simulates a crash, which may leave any part of the unsynced data. */
   crash(): CrashEffect {
@@ -225,7 +224,7 @@ export class SimDisk {
 
   /**
    * Flips one bit on a stopped member's disk, within the data that the anchor covers. Writes from the last 20
-   * ms could be lost undetected, as docs/FAILURES.md explains. Returns false if there is nothing to flip.
+   * ms could be lost undetected, as docs/operations/troubleshooting.md explains. Returns false if there is nothing to flip.
    */
   rot(): boolean {
     const { random } = this.#o;
@@ -292,8 +291,7 @@ export class SimDisk {
     this.#durable = { ...emptyLog(), hardState: this.#durable.hardState };
   }
 
-  // ---- recovery
-  // ----------------------------------------------------------------------------------------------------
+  // ---- recovery -------------------------------------------------------------------------------------------
 
   /** Rebuilds the durable state from the bytes, as a start would. Returns false if the log is damaged. */
   #recover(): boolean {
@@ -396,7 +394,7 @@ export class SimDisk {
     return openAnchor(this.#anchor.slice(), device).state;
   }
 
-  // ---- devices used by the storage protocol ----
+  // ---- devices used by the storage protocol ---------------------------------------------------------------
 
   /** Runs `completion` after the disk's latency, unless the process has restarted since. */
   #later(boot: number, run: Run, completion: () => void, random = this.#o.random): void {

@@ -3,12 +3,12 @@
  * random stream. Omitting one (`without`) leaves the others unchanged, so a failing run can be shrunk.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
+import type { SimApplication } from "./application.ts";
 import type { SimClient } from "./client.ts";
 import type { JobRunner } from "./job-runner.ts";
 import type { SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import type { FaultKind, Plan } from "./plan.ts";
-import type { SimApplication } from "./application.ts";
 import type { Recorder } from "./recorder.ts";
 import type { RedisClient } from "./redis-client.ts";
 import type { Scheduler } from "./scheduler.ts";

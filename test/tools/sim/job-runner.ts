@@ -9,9 +9,9 @@ import { isUnsupported } from "../../../src/clients/typescript/notes.ts";
 import type { JobCall } from "../check/history.ts";
 import type { JobLog } from "../check/writer.ts";
 import type { ClientOptions } from "./client.ts";
+import type { Observer } from "./client-host.ts";
 import { LibraryProcess, type LibraryProcessOptions } from "./library-process.ts";
 import { urlOf } from "./member.ts";
-import type { Observer } from "./client-host.ts";
 import { Violation } from "./recorder.ts";
 
 export interface JobRunnerOptions

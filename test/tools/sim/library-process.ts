@@ -3,9 +3,9 @@
  * supply the workload.
  */
 import type { ClientOptions } from "./client.ts";
+import { type HostOptions, type Observer, SimClientHost } from "./client-host.ts";
 import type { SimMember } from "./member.ts";
 import { ClientProcess } from "./process.ts";
-import { type HostOptions, type Observer, SimClientHost } from "./client-host.ts";
 
 export type LibraryProcessOptions = HostOptions & Pick<ClientOptions, "rates">;
 

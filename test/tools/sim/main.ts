@@ -10,7 +10,16 @@ import { isMainThread, parentPort, Worker, workerData } from "node:worker_thread
 import { present } from "../../../src/base/assert.ts";
 import { changingPlanOf, type Plan, planOf } from "./plan.ts";
 import { shrink } from "./shrink.ts";
-import { add, addRun, reconfigurationEvents, neverIn, noTotals, perSecond, coverageGaps, type Totals } from "./totals.ts";
+import {
+  add,
+  addRun,
+  coverageGaps,
+  neverIn,
+  noTotals,
+  perSecond,
+  reconfigurationEvents,
+  type Totals,
+} from "./totals.ts";
 import { type RunResult, run } from "./world.ts";
 
 interface Share {
@@ -112,7 +121,10 @@ async function showFirst(
   untilMs: number | undefined,
 ): Promise<number> {
   for (let seed = from; seed < from + count; seed++) {
-    const { violation, isBrokenOff, simulatedMs } = await run(seed, { plan: forced(overrides, seed), untilMs });
+    const { violation, isBrokenOff, simulatedMs } = await run(seed, {
+      plan: forced(overrides, seed),
+      untilMs,
+    });
     if (violation === undefined) continue;
     const atMs = isBrokenOff ? simulatedMs : undefined;
     process.stdout.write(`${JSON.stringify({ seed, rule: violation.rule, atMs })}\n`);
@@ -208,7 +220,9 @@ function runInWorker(share: Share, note: (totals: Totals) => void): Promise<void
 /** Returns the coverage and throughput minimums that these runs missed. */
 function missed(totals: Totals, isChanging: boolean): readonly string[] {
   if (totals.seeds < 100) return [];
-  return isChanging ? neverIn(totals, reconfigurationEvents) : coverageGaps(totals, { withSeldom: totals.seeds >= 1_000 });
+  return isChanging
+    ? neverIn(totals, reconfigurationEvents)
+    : coverageGaps(totals, { withSeldom: totals.seeds >= 1_000 });
 }
 
 function report(

@@ -163,8 +163,7 @@ export class SimMember {
     return this.#isPaused;
   }
 
-  // ---- the process
-  // -------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   start(): void {
     const { recorder, disk } = this.#o;
@@ -261,7 +260,10 @@ export class SimMember {
         },
         removed: () => this.#leave(),
         diverged: (index) => {
-          throw new Violation("I12-state-hash", `${this.name} reports that its state diverged at index ${index}`);
+          throw new Violation(
+            "I12-state-hash",
+            `${this.name} reports that its state diverged at index ${index}`,
+          );
         },
         storageFailed: (error) => this.#end(`exits 70: ${error.message}`),
       },
@@ -381,8 +383,7 @@ export class SimMember {
     this.#tickMissed = false;
   }
 
-  // ---- HTTP
-  // --------------------------------------------------------------------------------------------------------
+  // ---- HTTP -----------------------------------------------------------------------------------------------
 
   #httpContext(boot: number): HttpContext {
     const { scheduler, seed, id, allMembers } = this.#o;
@@ -445,7 +446,10 @@ export class SimMember {
   }
 
   /** Handles a request as a WebSocket frame. */
-  #handleFrame(sent: HttpRequestSent, respond: (response: SimHttpResponse) => void): (() => void) | undefined {
+  #handleFrame(
+    sent: HttpRequestSent,
+    respond: (response: SimHttpResponse) => void,
+  ): (() => void) | undefined {
     const http = this.#http;
     if (this.#driver === undefined || http === undefined) return this.#handle(sent, respond);
     const id = `${this.name}-${this.#boot}-${++this.#requests}`;
@@ -454,7 +458,9 @@ export class SimMember {
       nowMs: () => 0,
       afterTurn: (run) => run(),
       send(text) {
-        const { status, location, body } = JSON.parse(text) as SimHttpResponse & { readonly location?: string };
+        const { status, location, body } = JSON.parse(text) as SimHttpResponse & {
+          readonly location?: string;
+        };
         if (status === queuedStatus) return;
         // The recorder needs the headers that HTTP would send.
         const leader = location?.replace(path, "");
@@ -488,8 +494,7 @@ export class SimMember {
     );
   }
 
-  // ---- Redis
-  // -------------------------------------------------------------------------------------------------------
+  // ---- Redis ----------------------------------------------------------------------------------------------
 
   #redisSurroundings(boot: number): RedisConnectionHost {
     const { scheduler } = this.#o;

@@ -59,7 +59,9 @@ export class MembershipChanger {
   }
 
   #choose(leader: SimMember, { voters }: Configuration, random: Prng): readonly string[] {
-    const eligible = this.#world.members.flatMap(({ id, isGone }) => (isGone || this.#removed.has(id) ? [] : [id]));
+    const eligible = this.#world.members.flatMap(({ id, isGone }) =>
+      isGone || this.#removed.has(id) ? [] : [id],
+    );
     const others = eligible.filter((id) => !voters.includes(id));
     const without = (left: string): readonly string[] => voters.filter((id) => id !== left);
     const added = others.length === 0 ? [] : [random.pick(others)];

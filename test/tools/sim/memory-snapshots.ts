@@ -6,8 +6,8 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { LogIndex } from "../../../src/core/raft/types.ts";
 import type {
-  FileDone,
   FileChunk,
+  FileDone,
   ReadDone,
   SnapshotFiles,
   UnfinishedFile,

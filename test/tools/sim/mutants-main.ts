@@ -119,8 +119,7 @@ async function mapConcurrently<T, R>(
   return results;
 }
 
-// ---- one mutant
-// ----------------------------------------------------------------------------------------------------
+// ---- one mutant -------------------------------------------------------------------------------------------
 
 /** Builds the mutant and calls `find` to get the seed that kills it. */
 async function testMutant(
@@ -162,7 +161,10 @@ async function judge(mutant: Mutant, found: Found): Promise<Omit<Verdict, "mutan
     return { kill, failure: `the unmodified code also violates ${baselineKill.rule} with seed ${seed}` };
   const { killedBy } = mutant;
   const isExpected = killedBy.includes(rule);
-  return { kill, failure: isExpected ? undefined : `seed ${seed} violates ${rule}, expected ${killedBy.join(" or ")}` };
+  return {
+    kill,
+    failure: isExpected ? undefined : `seed ${seed} violates ${rule}, expected ${killedBy.join(" or ")}`,
+  };
 }
 
 /** Compiles a patched copy of the sources. Returns the path of its simulator. */
@@ -178,8 +180,7 @@ async function build(mutant: Mutant): Promise<string> {
   return join(copy, "test/.artifacts/sim/test/tools/sim/main.js");
 }
 
-// ---- running
-// -------------------------------------------------------------------------------------------------------
+// ---- running ----------------------------------------------------------------------------------------------
 
 function runBaseline(plan: Mutant["plan"], { seed, atMs }: Found): Promise<Found | undefined> {
   const key = `${seed} ${atMs} ${JSON.stringify(plan)}`;
@@ -245,7 +246,7 @@ function runNode(
   });
 }
 
-// ---- results ----
+// ---- results ----------------------------------------------------------------------------------------------
 
 /** Writes the seeds in list order. Mutants that were not searched keep their seed, and survivors get none. */
 function save(recorded: Kills, verdicts: readonly Verdict[]): void {

@@ -292,7 +292,7 @@ export const mutants: readonly Mutant[] = [
     changes: [["return capacity - held - cooling;", "return capacity - held - 0 * cooling;"]],
     killedBy: ["I8-lock-delay", "I10-belief", "lock-invariants"],
   },
-  // ---- Raft ----
+  // ---- Raft -----------------------------------------------------------------------------------------------
   {
     name: "a vote is sent before it is persisted",
     file: "src/core/raft/state.ts",
@@ -534,7 +534,7 @@ export const mutants: readonly Mutant[] = [
       ttlMs: 1_600,
     },
   },
-  // ---- storage ----
+  // ---- storage --------------------------------------------------------------------------------------------
   {
     name: "a failed storage commit is reported as successful",
     file: "src/server/storage/durable-steps.ts",
@@ -619,7 +619,7 @@ export const mutants: readonly Mutant[] = [
     ],
     killedBy: ["restart-finds-all"],
   },
-  // ---- snapshots ----
+  // ---- snapshots ------------------------------------------------------------------------------------------
   {
     name: "a snapshot is used before it is durable",
     file: "src/server/node/snapshot-maker.ts",
@@ -719,7 +719,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["restart-finds-all", "acknowledged-means-durable", "no-crash"],
     plan: { faults: ["crash"], snapshotEveryBytes: 2_000 },
   },
-  // ---- the driver ----
+  // ---- the driver -----------------------------------------------------------------------------------------
   {
     name: "a keepalive is acknowledged on arrival instead of on apply",
     file: "src/server/node/leader-term.ts",
@@ -822,7 +822,7 @@ export const mutants: readonly Mutant[] = [
     changes: [["this.#noteHeard(claim.id);", "this.#gone.delete(claim.id);"]],
     killedBy: ["L12-given-back-unheard", "I10-belief", "truth-cause", "L5-linearizability"],
   },
-  // ---- the lock machine ----
+  // ---- the lock machine -----------------------------------------------------------------------------------
   {
     name: "a claim past its deadline is still granted",
     file: "src/core/locks/grants.ts",
@@ -1023,7 +1023,7 @@ export const mutants: readonly Mutant[] = [
     ],
     killedBy: ["truth-cause", "I6-fifo"],
   },
-  // ---- HTTP ----
+  // ---- HTTP -----------------------------------------------------------------------------------------------
   {
     name: "a read is served from stale local state",
     file: "src/server/frontend/handlers/exchange.ts",
@@ -1077,7 +1077,7 @@ export const mutants: readonly Mutant[] = [
       "I9-same-claim",
     ],
   },
-  // ---- the client ----
+  // ---- the client -----------------------------------------------------------------------------------------
   {
     name: "a client considers its lease valid for the whole TTL",
     file: "src/clients/typescript/lease.ts",
@@ -1153,7 +1153,7 @@ export const mutants: readonly Mutant[] = [
     ],
     killedBy: ["leader-stays"],
   },
-  // ---- membership ----
+  // ---- membership -----------------------------------------------------------------------------------------
   {
     name: "the halves of a joint configuration are counted as one",
     file: "src/core/raft/configuration.ts",
@@ -1251,7 +1251,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["rights-are-kept"],
     plan: withTokens,
   },
-  // ---- Redis clients ----
+  // ---- Redis clients --------------------------------------------------------------------------------------
   {
     name: "a Redis client gets its reply before the entry is durable",
     file: "src/server/frontend/redis/keys.ts",
@@ -1290,7 +1290,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I10-expiry-too-early"],
     plan: withRedis,
   },
-  // ---- multi-lock claims ----
+  // ---- multi-lock claims ----------------------------------------------------------------------------------
   {
     name: "a multi-lock claim is granted when its first resource is free",
     file: "src/core/locks/resources.ts",

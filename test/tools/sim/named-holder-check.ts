@@ -1,5 +1,5 @@
 /**
- * Checks the rules for named holders after each entry (SEMANTICS §9). Works from the claims' requests, not
+ * Checks the rules for named holders after each entry (Guarantees §9). Works from the claims' requests, not
  * from the lock machine's owner index.
  */
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
@@ -28,7 +28,10 @@ export class NamedHolderCheck {
     this.#since ??= state.revision;
     this.#checkTtls(state);
     if (outcome.kind === "already-waiting" && isNamedHolderClaim(outcome.claim))
-      throw new Violation("names-side-by-side", `a process of a named holder was rejected because ${outcome.claim.id} is waiting`);
+      throw new Violation(
+        "names-side-by-side",
+        `a process of a named holder was rejected because ${outcome.claim.id} is waiting`,
+      );
     for (const { claim } of state.changes) {
       if (!isNamedHolderClaim(claim)) continue;
       checkCovered(state, claim);
@@ -78,7 +81,10 @@ function checkCovered(state: LockState, { id, asked, session, end, enqueuedRevis
   for (const hold of state.resources.get(asked[0]?.name ?? "")?.holders ?? []) {
     const isOlder = (hold.grant?.revision ?? Infinity) < state.revision;
     if (isOlder && hold.session.id === session.id && isShared(hold) && covers(hold, asked))
-      throw new Violation("names-have", `${id} requests resources that its named holder already holds through ${hold.id}`);
+      throw new Violation(
+        "names-have",
+        `${id} requests resources that its named holder already holds through ${hold.id}`,
+      );
   }
 }
 
@@ -88,7 +94,10 @@ function checkServed(state: LockState, hold: Claim): void {
   for (const { name } of hold.asked)
     for (const waiting of state.resources.get(name)?.queue ?? [])
       if (waiting.session.id === hold.session.id && covers(hold, waiting.asked))
-        throw new Violation("names-have", `${waiting.id} waits for resources that its named holder already holds through ${hold.id}`);
+        throw new Violation(
+          "names-have",
+          `${waiting.id} waits for resources that its named holder already holds through ${hold.id}`,
+        );
 }
 
 function isAllFree(state: LockState, { asked }: Claim): boolean {

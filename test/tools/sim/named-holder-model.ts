@@ -1,6 +1,6 @@
 /**
  * Tracks what a named holder holds, according to the responses that a pipeline's steps received. What one
- * step acquires, the others hold too (SEMANTICS §9).
+ * step acquires, the others hold too (Guarantees §9).
  */
 import { type Holding, type Recorder, Violation } from "./recorder.ts";
 

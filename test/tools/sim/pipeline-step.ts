@@ -6,9 +6,9 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { isUndecided, revisionOf } from "../check/responses.ts";
 import { ClientHttp, post } from "./client-http.ts";
-import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
-import type { StepResource, NamedHolderModel, StepHold } from "./named-holder-model.ts";
+import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
 import type { NamedHolderCheck } from "./named-holder-check.ts";
+import type { NamedHolderModel, StepHold, StepResource } from "./named-holder-model.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
 import { type Recorder, Violation } from "./recorder.ts";
@@ -92,7 +92,7 @@ export class PipelineStep {
     this.#http = new ClientHttp({ ...options, process: this.process });
   }
 
-  // ---- lease validity ----
+  // ---- lease validity -------------------------------------------------------------------------------------
 
   get isTrusted(): boolean {
     return this.#now() < this.#leaseUntilMs;
@@ -127,8 +127,7 @@ export class PipelineStep {
     this.#events.died();
   }
 
-  // ---- requests
-  // ------------------------------------------------------------------------------------------------------
+  // ---- requests -------------------------------------------------------------------------------------------
 
   *#sendWithRetry(sent: HttpRequestSent): Routine<SimHttpResponse> {
     for (;;) {
@@ -152,7 +151,10 @@ export class PipelineStep {
     // The response may also be 409 until all members support named holders.
     if (opened.status !== 200 && opened.status !== 201) return false;
     if ((revisionOf(opened) ?? 0) > names.since && Number(opened.body["ttlMs"]) < ttlMs)
-      throw new Violation("names-ttl", `${name} requested a TTL of ${ttlMs} ms but got ${opened.body["ttlMs"]} ms`);
+      throw new Violation(
+        "names-ttl",
+        `${name} requested a TTL of ${ttlMs} ms but got ${opened.body["ttlMs"]} ms`,
+      );
     this.#events.opened(String(opened.body["sessionRef"]));
     this.#noteLease(opened, sentAtMs);
     return true;
@@ -237,8 +239,7 @@ export class PipelineStep {
     if (status === 200) recorder.count("revoked");
   }
 
-  // ---- work
-  // ----------------------------------------------------------------------------------------------------------
+  // ---- work -----------------------------------------------------------------------------------------------
 
   *work(): Routine {
     const { random, recorder, name } = this.#o;
@@ -377,7 +378,10 @@ export class PipelineStep {
     );
     const isOwn = owner !== undefined && resources.every(({ mode }) => mode === "permits");
     if (isOwn && owner !== run)
-      throw new Violation("names-apart", `${claimId} belongs to ${owner}, but another step was referred to it`);
+      throw new Violation(
+        "names-apart",
+        `${claimId} belongs to ${owner}, but another step was referred to it`,
+      );
     return { claimId, fence, resources, untilMs: sentAtMs + maxHoldLeftMs, isOwn };
   }
 }

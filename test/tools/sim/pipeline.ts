@@ -1,5 +1,5 @@
 /**
- * A simulated pipeline: one named holder shared by steps on separate machines (SEMANTICS §9). The steps run
+ * A simulated pipeline: one named holder shared by steps on separate machines (Guarantees §9). The steps run
  * concurrently, and the last one to finish closes the named holder's session.
  */
 import { namedSessionId } from "../../../src/clients/typescript/named-session.ts";
@@ -7,7 +7,7 @@ import type { SimMember } from "./member.ts";
 import { NamedHolderModel, type StepHold } from "./named-holder-model.ts";
 import { PipelineStep, type StepOptions } from "./pipeline-step.ts";
 import type { Routine } from "./process.ts";
-import type { LeaseHolder, Holding } from "./recorder.ts";
+import type { Holding, LeaseHolder } from "./recorder.ts";
 
 export interface PipelineOptions extends Omit<StepOptions, "sessionId" | "known"> {
   /** One clock rate per step. */
@@ -59,7 +59,7 @@ export class Pipeline implements LeaseHolder {
     return this.#isClosed ? [] : ["the end of a pipeline"];
   }
 
-  // ---- lease validity ----
+  // ---- lease validity -------------------------------------------------------------------------------------
 
   /** All steps are one holder, so a claim shared by several steps counts once. */
   holdings(name: string): readonly Holding[] {
@@ -82,8 +82,7 @@ export class Pipeline implements LeaseHolder {
     for (const { name } of hold.resources) recorder.holdBegan(this, name);
   }
 
-  // ---- the process
-  // ---------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   start(): void {
     for (const step of this.#steps) this.#startSoon(step);

@@ -252,7 +252,9 @@ export function changingPlanOf(seed: number): Partial<Plan> {
 function snapshotsOf(seed: number): Pick<Plan, "snapshotEveryBytes" | "snapshotPartBytes" | "logBytes"> {
   const random = createPrng(seed, "snapshots");
   const takesSnapshots = random.chance(0.35);
-  const snapshotEveryBytes = takesSnapshots ? random.between(random.chance(0.15) ? 600 : 2_500, 12_000) : 1 << 28;
+  const snapshotEveryBytes = takesSnapshots
+    ? random.between(random.chance(0.15) ? 600 : 2_500, 12_000)
+    : 1 << 28;
   const snapshotPartBytes = random.pick([100, 1_000, 1_000, 1 << 16]);
   // A log limit below four snapshot intervals causes more frequent snapshots, and a small log occasionally
   // fills up.

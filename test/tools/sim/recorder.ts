@@ -28,7 +28,7 @@ import { checkIndexes } from "./index-check.ts";
 import type { SimHttpResponse, SimMember } from "./member.ts";
 
 /**
- * A promise was broken. The rules are listed below. `I1` to `I12` are the invariants of SEMANTICS §11.
+ * A guarantee was violated. The rules are listed below. `I1` to `I12` are the invariants of Guarantees §11.
  *
  * - `one-leader-per-term`, `one-vote-per-term`: tracked outside the members.
  * - `durable-before-sent`: a member sends no message before the state that it depends on is on disk.
@@ -213,8 +213,7 @@ export class Recorder {
     return this.#hasher.digest();
   }
 
-  // ---- Raft
-  // ----------------------------------------------------------------------------------------------------------
+  // ---- Raft -----------------------------------------------------------------------------------------------
 
   sent(member: SimMember, to: string, message: PeerMessage): void {
     if (message.kind === "vote-response" && message.granted) this.#vote(member.id, message.term, to);
@@ -258,7 +257,10 @@ export class Recorder {
     const shown = this.#shown.get(message.term)?.get(matchIndex);
     const written = member.disk.chainAt(matchIndex);
     if (shown !== undefined && written !== undefined && shown !== written)
-      throw new Violation("durable-before-sent", `${member.name} acknowledged index ${matchIndex} but has a different entry on disk`);
+      throw new Violation(
+        "durable-before-sent",
+        `${member.name} acknowledged index ${matchIndex} but has a different entry on disk`,
+      );
   }
 
   traced(member: SimMember, event: NodeEvent): void {
@@ -289,14 +291,17 @@ export class Recorder {
       this.count("leader elected");
       const before = this.#leaderOf.get(term);
       if (before !== undefined && before !== member.id) {
-        throw new Violation("one-leader-per-term", `${before} and ${member.id} are both leaders of term ${term}`);
+        throw new Violation(
+          "one-leader-per-term",
+          `${before} and ${member.id} are both leaders of term ${term}`,
+        );
       }
       this.#leaderOf.set(term, member.id);
     }
     if (role !== "leader" && role !== "follower") this.count("campaign");
     if (role === "follower" && reason.includes("check-quorum")) this.count("check-quorum step-down");
-    if (reason.includes("no member")) this.count("leader removed");
-    if (reason.includes("disk hangs")) this.count("hung disk step-down");
+    if (reason.includes("removed from")) this.count("leader removed");
+    if (reason.includes("disk stalled")) this.count("hung disk step-down");
   }
 
   #noteSnapshots(member: SimMember, event: NodeEvent): void {
@@ -340,18 +345,23 @@ export class Recorder {
 
   #checkSnapshot(name: string, { index, chain }: LogBoundary): void {
     if (this.#canon[index - 1]?.chain !== chain)
-      throw new Violation("one-entry-per-index", `${name} has a snapshot of a different log at index ${index}`);
+      throw new Violation(
+        "one-entry-per-index",
+        `${name} has a snapshot of a different log at index ${index}`,
+      );
   }
 
   /**
    * Reports a leader that has not reached a quorum for `ms`. Check-quorum takes two base election timeouts.
    */
   leadsWithoutQuorum(member: SimMember, ms: number): void {
-    throw new Violation("check-quorum", `${member.name} is still the leader ${ms} ms after losing its quorum`);
+    throw new Violation(
+      "check-quorum",
+      `${member.name} is still the leader ${ms} ms after losing its quorum`,
+    );
   }
 
-  // ---- processes and disks
-  // -------------------------------------------------------------------------------------------
+  // ---- processes and disks --------------------------------------------------------------------------------
 
   crashed(_member: SimMember, left: CrashEffect): void {
     this.count("crash");
@@ -369,12 +379,14 @@ export class Recorder {
   opened(member: SimMember, stored: StoredState): void {
     const { entries, hardState } = stored;
     if (!member.disk.isExpected(stored))
-      throw new Violation("restart-finds-all", `${member.name} recovered a state that differs from its durable state`);
+      throw new Violation(
+        "restart-finds-all",
+        `${member.name} recovered a state that differs from its durable state`,
+      );
     this.note(member.name, `opens entries=${entries.length} term=${hardState.currentTerm}`);
   }
 
-  // ---- entries
-  // -------------------------------------------------------------------------------------------------------
+  // ---- entries --------------------------------------------------------------------------------------------
 
   applied(member: SimMember, entry: Entry, outcome: Outcome): void {
     const { driver } = member;
@@ -391,7 +403,10 @@ export class Recorder {
     const hash = isWhole ? stateHash(state) : undefined;
     if (known !== undefined) {
       if (known.chain !== entry.chain || known.term !== entry.term) {
-        throw new Violation("one-entry-per-index", `${member.name} committed a different entry at index ${entry.index}`);
+        throw new Violation(
+          "one-entry-per-index",
+          `${member.name} committed a different entry at index ${entry.index}`,
+        );
       }
       const isSame = hash === undefined || known.hash === undefined || known.hash === hash;
       if (!isSame || known.outcome !== outcomeSummary) {
@@ -506,7 +521,10 @@ export class Recorder {
     this.count("redis lease over");
     for (const client of this.#o.leaseHolders())
       if (client.trusts(key))
-        throw new Violation("I10-expiry-too-early", `the lease of ${key} expired while ${client.name} still considered it valid`);
+        throw new Violation(
+          "I10-expiry-too-early",
+          `the lease of ${key} expired while ${client.name} still considered it valid`,
+        );
   }
 
   /**
@@ -551,7 +569,7 @@ export class Recorder {
         const latest = Math.max(until, this.#mayHaveMoved(session, end.revision) ? session.expiresAt : 0);
         const isNamedHolder = end.reason === "revoked" && session.id.startsWith("as.");
         const handBack = isByOthers
-          ? { until, latest, sessionId: session.id, revision: end.revision, isOfName: isNamedHolder }
+          ? { until, latest, sessionId: session.id, revision: end.revision, isNamedHolder }
           : undefined;
         // Only a single-resource claim can be shrunk.
         const left = claim.asked.length === 1 ? permits : permitsAsked(claimed);
@@ -577,7 +595,10 @@ export class Recorder {
       if (end?.reason !== "expired") continue;
       for (const client of this.#o.leaseHolders()) {
         if (client.trusts(ref))
-          throw new Violation("I10-expiry-too-early", `session ${ref} expired while ${client.name} still considered it valid`);
+          throw new Violation(
+            "I10-expiry-too-early",
+            `session ${ref} expired while ${client.name} still considered it valid`,
+          );
       }
     }
     for (const session of state.sessions.values()) {
@@ -606,7 +627,8 @@ export class Recorder {
       return;
     this.count("superseded");
     const by = state.claims.get(newer.claimId);
-    const isSame = by !== undefined && by.terms.latest === claim.terms.latest && requestKeyOf(by) === requestKeyOf(claim);
+    const isSame =
+      by !== undefined && by.terms.latest === claim.terms.latest && requestKeyOf(by) === requestKeyOf(claim);
     if (!isSame || ageOf(by) <= ageOf(claim))
       throw new Violation(
         "latest-only",
@@ -632,11 +654,17 @@ export class Recorder {
         throw new Violation("I6-fifo", `${claim.id} overtook ${waiter.id} on ${name}`);
     }
     // IDs of the form <ref>_<n> are idempotent forever, and others only while they are remembered
-    // (SEMANTICS §3).
+    // (Guarantees §3).
     if (this.#finished.has(claim.id) && claim.id.startsWith(`${claim.session.ref}_`))
-      throw new Violation("no-ghost-grants", `${claim.id} was granted after its request got a final response`);
+      throw new Violation(
+        "no-ghost-grants",
+        `${claim.id} was granted after its request got a final response`,
+      );
     if (claim.session.end !== undefined || claim.session.expiresAt <= state.now)
-      throw new Violation("I5-dead-session", `${claim.id} was granted to a session that has ended or is due to expire`);
+      throw new Violation(
+        "I5-dead-session",
+        `${claim.id} was granted to a session that has ended or is due to expire`,
+      );
     if (claim.enqueuedRevision < state.revision && (claim.waitDeadline ?? Infinity) <= state.now)
       throw new Violation("I5-dead-session", `${claim.id} was granted after its wait deadline`);
     this.#checkBarriers(state, name, want, claim);
@@ -656,27 +684,38 @@ export class Recorder {
     const slots = slotsOf(claim).get(name);
     if (slots === undefined) return;
     this.count("numbers given");
-    const closed = this.#activeBarriers(state, name).filter((each) => this.#isBarrierUp(state, each, "until"));
+    const closed = this.#activeBarriers(state, name).filter((each) =>
+      this.#isBarrierUp(state, each, "until"),
+    );
     const others = [...holders].flatMap((other) => (other === claim ? [] : (slotsOf(other).get(name) ?? [])));
     const taken = [...others, ...closed.flatMap((each) => each.slots)];
     const { permits } = wantOf(claim, resource);
     if (slots.length !== permits || slots.some((slot) => taken.includes(slot) || slot >= this.#o.capacity))
-      throw new Violation("I13-slots", `${claim.id} got slots ${slots} of ${name}, but slots ${taken} are taken`);
+      throw new Violation(
+        "I13-slots",
+        `${claim.id} got slots ${slots} of ${name}, but slots ${taken} are taken`,
+      );
   }
 
   /** Checks I8 using only how earlier holds ended. */
   #checkBarriers(state: LockState, name: string, { mode }: Holding, claim: Claim): void {
-    const closed = this.#activeBarriers(state, name).filter((each) => this.#isBarrierUp(state, each, "until"));
+    const closed = this.#activeBarriers(state, name).filter((each) =>
+      this.#isBarrierUp(state, each, "until"),
+    );
     const isBlocked = closed.some(
       (each) => each.mode === "exclusive" || (each.mode === "shared" && mode === "exclusive"),
     );
-    if (isBlocked) throw new Violation("I8-lock-delay", `${claim.id} was granted ${name} during a lock-delay`);
+    if (isBlocked)
+      throw new Violation("I8-lock-delay", `${claim.id} was granted ${name} during a lock-delay`);
     const cooling = permitsOf(closed);
     const resource = state.resources.get(name);
     if (mode !== "permits" || resource === undefined) return;
     const held = permitsOf(Array.from(resource.holders, (holder) => wantOf(holder, resource)));
     if (held + cooling > this.#o.capacity)
-      throw new Violation("I8-lock-delay", `${claim.id} was granted permits of ${name} that are still cooling`);
+      throw new Violation(
+        "I8-lock-delay",
+        `${claim.id} was granted permits of ${name} that are still cooling`,
+      );
   }
 
   /** Returns true if the barrier must still be up (`until`) or may still be up (`latest`). */
@@ -741,10 +780,13 @@ export class Recorder {
       if (want.mode !== "shared" || wantOf(ahead, resource).mode !== "shared") return false;
     }
     const holding = Array.from(resource.holders, (holder) => wantOf(holder, resource));
-    return !isOverCommitted([...holding, ...this.#activeBarriers(state, resource.name), want], this.#o.capacity);
+    return !isOverCommitted(
+      [...holding, ...this.#activeBarriers(state, resource.name), want],
+      this.#o.capacity,
+    );
   }
 
-  // ---- responses and client-side leases ----
+  // ---- responses and client-side leases -------------------------------------------------------------------
 
   get acknowledgedUpTo(): number {
     return this.#acknowledgedUpTo;
@@ -780,7 +822,10 @@ export class Recorder {
   readShows(revision: number, floor: number): void {
     this.count("read");
     if (revision < floor)
-      throw new Violation("R10-stale-read", `a read returned revision ${revision} after ${floor} was acknowledged`);
+      throw new Violation(
+        "R10-stale-read",
+        `a read returned revision ${revision} after ${floor} was acknowledged`,
+      );
   }
 
   /** Checks that a session reported to its client as ended is not live. */
@@ -788,7 +833,10 @@ export class Recorder {
     this.count("told gone");
     if (this.#live.has(sessionRef)) {
       const status = isUnknown ? "unknown" : "ended";
-      throw new Violation("terminal-answers-are-true", `the live session ${sessionRef} was reported as ${status}`);
+      throw new Violation(
+        "terminal-answers-are-true",
+        `the live session ${sessionRef} was reported as ${status}`,
+      );
     }
   }
 
@@ -797,7 +845,8 @@ export class Recorder {
    */
   keyGrantReported(id: string, fence?: number): KeyHold {
     const key = this.keys.get(id);
-    if (key === undefined) throw new Violation("acknowledged-means-durable", `no committed entry granted ${id}`);
+    if (key === undefined)
+      throw new Violation("acknowledged-means-durable", `no committed entry granted ${id}`);
     if (fence !== undefined && fence !== key.fence)
       throw new Violation("I3-fences", `${id} has fence ${key.fence}, but its client received ${fence}`);
     return key;
@@ -810,7 +859,10 @@ export class Recorder {
     if (!isOverCommitted(together, this.#o.capacity)) return;
     const others = all.filter(({ other, held }) => other !== client && held.length > 0);
     const who = others.map(({ other }) => other.name).join(" and ");
-    throw new Violation("I10-belief", `${client.name} and ${who} consider conflicting holds on ${name} valid`);
+    throw new Violation(
+      "I10-belief",
+      `${client.name} and ${who} consider conflicting holds on ${name} valid`,
+    );
   }
 }
 

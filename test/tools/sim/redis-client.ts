@@ -11,7 +11,7 @@ import type { HistoryWriter } from "../check/writer.ts";
 import type { SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
-import { type LeaseHolder, type Holding, keyId, type Recorder, Violation } from "./recorder.ts";
+import { type Holding, keyId, type LeaseHolder, type Recorder, Violation } from "./recorder.ts";
 import { SimRedisConnection } from "./redis-connection.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -109,7 +109,7 @@ export class RedisClient implements LeaseHolder {
     return this.#isWorking ? ["a Redis reply"] : [];
   }
 
-  // ---- lease validity ----
+  // ---- lease validity -------------------------------------------------------------------------------------
 
   #now(): number {
     return this.#process.sample().monotonicMs;
@@ -162,11 +162,13 @@ export class RedisClient implements LeaseHolder {
   /** Checks that a hold reported as ended is past its client-side lease. */
   #checkLeaseEnded({ names, value, untilMs }: Hold): void {
     if (this.#now() < untilMs)
-      throw new Violation("I10-expiry-too-early", `${this.name} was notified that ${names} ${value} ended while its lease was still valid`);
+      throw new Violation(
+        "I10-expiry-too-early",
+        `${this.name} was notified that ${names} ${value} ended while its lease was still valid`,
+      );
   }
 
-  // ---- the process
-  // ---------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   start(): void {
     this.#process.after(this.#o.random.next() * 200, () => this.#process.spawn(this.#live()));
@@ -190,8 +192,7 @@ export class RedisClient implements LeaseHolder {
     this.#isStopping = true;
   }
 
-  // ---- work
-  // ----------------------------------------------------------------------------------------------------------
+  // ---- work -----------------------------------------------------------------------------------------------
 
   *#live(): Routine {
     const { random, thinkMs } = this.#o;
@@ -289,7 +290,8 @@ export class RedisClient implements LeaseHolder {
   #checkFences(hold: Hold, fenceReplies: readonly string[]): void {
     for (const [i, reply] of fenceReplies.entries()) {
       if (!reply.startsWith(":")) this.#checkLeaseEnded(hold);
-      else this.#o.recorder.keyGrantReported(keyId(hold.names[i] as string, hold.value), Number(reply.slice(1)));
+      else
+        this.#o.recorder.keyGrantReported(keyId(hold.names[i] as string, hold.value), Number(reply.slice(1)));
     }
   }
 

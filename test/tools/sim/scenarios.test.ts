@@ -34,7 +34,13 @@ describe("tokens", () => {
     );
     scene.until(() => others.some(({ driver }) => driver?.isServing), 10_000);
     const next = others.find(({ driver }) => driver?.isServing) as SimMember;
-    const send = (member: SimMember, method: string, target: string, token: string, body?: object): PendingResponse => {
+    const send = (
+      member: SimMember,
+      method: string,
+      target: string,
+      token: string,
+      body?: object,
+    ): PendingResponse => {
       const pending: PendingResponse = { response: undefined };
       const headers = { "holdfast-token": token };
       member.request({ method, target, headers, body }, (response) => {

@@ -5,7 +5,7 @@
 import { createPrng } from "../../../src/base/prng.ts";
 import { isUndecided } from "../check/responses.ts";
 import { ClientHttp, post } from "./client-http.ts";
-import type { SimHttpResponse, HttpRequestSent, SimMember } from "./member.ts";
+import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
 import type { Plan } from "./plan.ts";
 import { ClientProcess } from "./process.ts";
 import { World } from "./world.ts";

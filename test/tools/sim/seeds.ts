@@ -3,7 +3,7 @@
  * `npm run sim` for large batches.
  */
 import { expect, it } from "vitest";
-import { addRun, noTotals, perSecond, coverageGaps } from "./totals.ts";
+import { addRun, coverageGaps, noTotals, perSecond } from "./totals.ts";
 import { run } from "./world.ts";
 
 /** `SIM_SEED_BASE` offsets all seeds. `npm run test:repeat` sets a different value for each repetition. */

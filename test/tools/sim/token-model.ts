@@ -3,7 +3,7 @@
  * rejected accordingly. A token's permissions are unknown while an update is in flight.
  */
 import { matchRoute, routeOf } from "../../../src/api/routes.ts";
-import type { SimHttpResponse, HttpRequestSent } from "./member.ts";
+import type { HttpRequestSent, SimHttpResponse } from "./member.ts";
 import { type Recorder, Violation } from "./recorder.ts";
 
 export interface SimGrant {
@@ -78,14 +78,18 @@ export class TokenModel {
       const isRejected = isAuthFailure(sent, response);
       const now = this.#permissionsOf(secret);
       const isAllowed =
-        now.grants === undefined || now.changes !== before.changes ? undefined : isPermitted(now.grants, sent);
+        now.grants === undefined || now.changes !== before.changes
+          ? undefined
+          : isPermitted(now.grants, sent);
       const isDecided = response.status !== 307 && response.status !== 503;
       if (isAllowed === true && isRejected)
         throw new Violation("rights-are-kept", `${sent.target}: ${JSON.stringify(response.body)}`);
       if (isAllowed === false && !isRejected && isDecided)
         throw new Violation("no-rights-no-answer", `${sent.target}: ${JSON.stringify(response.body)}`);
       if (!isRejected) return response;
-      this.#recorder.count(isAllowed === undefined ? "refused while rights change" : "refused for lack of rights");
+      this.#recorder.count(
+        isAllowed === undefined ? "refused while rights change" : "refused for lack of rights",
+      );
       return { ...response, status: 503 };
     };
   }

@@ -7,7 +7,7 @@ import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { AccessOptions } from "../../../src/server/frontend/listener/authenticate.ts";
 import { isUndecided } from "../check/responses.ts";
 import { ClientHttp, type ClientHttpOptions } from "./client-http.ts";
-import type { SimHttpResponse, HttpRequestSent } from "./member.ts";
+import type { HttpRequestSent, SimHttpResponse } from "./member.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
 import { Violation } from "./recorder.ts";
 import type { SimGrant, TokenModel } from "./token-model.ts";

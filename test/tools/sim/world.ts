@@ -16,23 +16,23 @@ import type { History } from "../check/history.ts";
 import { Resource } from "../check/resource.ts";
 import { latestCancelMs } from "../check/unattended.ts";
 import { HistoryWriter } from "../check/writer.ts";
+import { SimApplication } from "./application.ts";
 import { ChangeWatcher } from "./change-watcher.ts";
 import { SimClient } from "./client.ts";
 import { SimDisk } from "./disk.ts";
 import { Faults, type FaultWorld } from "./faults.ts";
 import { JobRunner, SharedHolder } from "./job-runner.ts";
 import { SimMember } from "./member.ts";
+import { MembershipChanger } from "./membership-changes.ts";
 import { NamedHolderCheck } from "./named-holder-check.ts";
 import { createSimNetwork, type SimNetwork } from "./network.ts";
 import { Pipeline } from "./pipeline.ts";
 import { isCalm, type Plan, planOf } from "./plan.ts";
-import { SimApplication } from "./application.ts";
 import { isQuorumOf, Recorder, Violation } from "./recorder.ts";
 import { RedisClient } from "./redis-client.ts";
 import { createScheduler, type Scheduler } from "./scheduler.ts";
 import { TokenModel } from "./token-model.ts";
 import { access, TokenOperator } from "./token-operator.ts";
-import { MembershipChanger } from "./membership-changes.ts";
 
 /** The operations completed in a phase, and its duration in true milliseconds. */
 export interface Traffic {
@@ -170,7 +170,7 @@ export class World implements FaultWorld {
     this.#faults = new Faults(this, plan);
   }
 
-  // ---- participants ----
+  // ---- participants ---------------------------------------------------------------------------------------
 
   get #everyClient(): readonly (SimClient | SimApplication | RedisClient | Pipeline | JobRunner)[] {
     return [...this.#leaseHolders, ...this.jobRunners];
@@ -236,7 +236,9 @@ export class World implements FaultWorld {
           snapshotPartBytes: this.plan.snapshotPartBytes,
           // Nodes that join later run the new build.
           knownVersion: () =>
-            isUpgraded && initialMembers.includes(id) && !this.#upgraded.has(id) ? olderVersion : newestVersion,
+            isUpgraded && initialMembers.includes(id) && !this.#upgraded.has(id)
+              ? olderVersion
+              : newestVersion,
           access: hasTokens ? access : undefined,
           peers: (from) => this.#peersOf(from),
           send: (from, to, message) => {
@@ -285,7 +287,7 @@ export class World implements FaultWorld {
   }
 
   /**
-   * Only the bootstrap leader's settings take effect. Those of the other members must not matter (SEMANTICS
+   * Only the bootstrap leader's settings take effect. Those of the other members must not matter (Guarantees
    * rule 8).
    */
   #settingsOf(between: (low: number, high: number) => number): Settings {
@@ -431,7 +433,7 @@ export class World implements FaultWorld {
     return this.members.find((member) => member.driver?.status().isServing === true);
   }
 
-  // ---- crashes and connections ----
+  // ---- crashes and connections ----------------------------------------------------------------------------
 
   /** Simulates a refused connection, which requires a reachable host whose process has exited. */
   #showDeath(observer: SimMember, dead: SimMember): void {
@@ -507,8 +509,7 @@ export class World implements FaultWorld {
   /** Disks that have been damaged, always a minority. */
   readonly #marked = new Set<SimDisk>();
 
-  // ---- the run
-  // -------------------------------------------------------------------------------------------------------
+  // ---- the run --------------------------------------------------------------------------------------------
 
   async run(untilMs?: number): Promise<RunResult> {
     let violation: Violation | undefined;
@@ -664,8 +665,7 @@ export class World implements FaultWorld {
     return counted === undefined || isQuorumOf(counted, heard);
   }
 
-  // ---- liveness
-  // ------------------------------------------------------------------------------------------------------
+  // ---- liveness -------------------------------------------------------------------------------------------
 
   /** Heals at least a quorum. In some runs, the remaining members stay down or partitioned. */
   #heal(): void {
@@ -720,12 +720,18 @@ export class World implements FaultWorld {
       const isFetched = this.#core.some(({ driver }) => driver?.status().fetching !== undefined);
       if (isFetched && scheduler.now < fetchedBy) by = Math.max(by, scheduler.now + this.#electionMs);
       if (scheduler.now >= by)
-        throw new Violation("liveness-leader", `no leader is serving ${this.#electionMs} ms after the faults were healed`);
+        throw new Violation(
+          "liveness-leader",
+          `no leader is serving ${this.#electionMs} ms after the faults were healed`,
+        );
     }
     const settledBy = scheduler.now + this.#electionMs + 5_000;
     while (this.#operators.some(({ isSettled }) => !isSettled)) {
       if (scheduler.now >= settledBy)
-        throw new Violation("liveness-tokens", "a token update did not complete although a leader is serving");
+        throw new Violation(
+          "liveness-tokens",
+          "a token update did not complete although a leader is serving",
+        );
       await this.#pass(250);
     }
     this.#healthySince = scheduler.now;

@@ -19,7 +19,10 @@ function collect(prefix: string, since?: number) {
   const done = (async () => {
     for await (const change of holdfast.changes(prefix, { since, signal: stop.signal })) {
       if (change.state === "missed") reported.push("missed");
-      else reported.push(`${JSON.stringify(change.resources[0]).split('"')[3]} ${change.reason ?? change.state}`);
+      else
+        reported.push(
+          `${JSON.stringify(change.resources[0]).split('"')[3]} ${change.reason ?? change.state}`,
+        );
     }
   })();
   return { reported, stop: () => cluster.until((stop.abort(), done)) };

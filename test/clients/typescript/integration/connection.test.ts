@@ -78,7 +78,10 @@ async function stub(
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, frames, plain };
 }
 
-function createClient(endpoints: readonly string[], beatMs?: number): { requests: Requests; host: ClientHost } {
+function createClient(
+  endpoints: readonly string[],
+  beatMs?: number,
+): { requests: Requests; host: ClientHost } {
   const host = createConnectedHost(beatMs);
   cleanups.push(() => host.close?.());
   return { requests: createRequests({ endpoints, timeoutMs: 5_000, host }), host };
@@ -199,7 +202,9 @@ describe("a request rejected because the connection's token is no longer valid",
    * Starts a stub node that records each connection's token, in order. It rejects a request unless its
    * connection's token is the last in `valid`.
    */
-  async function authenticatingStub(valid: readonly string[]): Promise<Stub & { readonly tokens: readonly string[] }> {
+  async function authenticatingStub(
+    valid: readonly string[],
+  ): Promise<Stub & { readonly tokens: readonly string[] }> {
     const tokens: string[] = [];
     const tokenOfSocket = new WeakMap<WebSocket, string>();
     const node = await stub(

@@ -1,25 +1,27 @@
 /**
- * Checks that the code samples in docs/CLIENT.md and the README match the files in docs/examples, and that
+ * Checks that the code samples in docs/reference/typescript.md and the README match the files in docs/examples, and that
  * each example runs.
  */
+
 import { readdirSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { createHoldfast } from "../../../../src/index.ts";
 import { type ServerFixture, startServer, until } from "../../../server/frontend/http/harness.ts";
+import { readManual } from "../../../support/manual.ts";
 import { freePorts } from "../../../support/ports.ts";
 
 const docs = new URL("../../../../docs/", import.meta.url);
 const examples = readdirSync(new URL("examples/", docs))
   .filter((name) => name.endsWith(".ts"))
   .sort();
-const page = readFileSync(new URL("CLIENT.md", docs), "utf8");
+const page = readManual("reference/typescript.md", "guides/fencing.md", "guides/leader-election.md");
 
 /** Expected output of each example. Fencing tokens vary, so they are replaced by N. */
 const printed: Readonly<Record<string, readonly string[]>> = {
   "api.ts": ["serves"],
   "changes.ts": ["ann: held", "ann: released"],
   "connections.ts": ["two rows"],
-  "errors.ts": ["somebody else has it"],
+  "errors.ts": ["held by another client"],
   "first-lock.ts": ["closing the month, fence N", "closed: 42"],
   "guarded-server.ts": ["200 and 409: /in-time"],
   "import.ts": ["imports ann", "imports bob", "imports cem"],
@@ -27,7 +29,7 @@ const printed: Readonly<Record<string, readonly string[]>> = {
   "lost-lock.ts": ["begun, put back"],
   "only-once.ts": ["writing the report"],
   "pool.ts": ["rendered 1", "rendered 2", "rendered 3", "rendered 4", "rendered 5"],
-  "service.ts": ["leads", "leads no more"],
+  "service.ts": ["elected", "stepped down"],
   "pipeline.ts": ["migrates under the same hold: true"],
   "transfer.ts": ["80 and 120"],
 };
@@ -68,7 +70,7 @@ afterAll(async () => {
 
 it("every snippet in the client docs matches its example file, and all other examples are linked", () => {
   const shown = [...page.matchAll(/<!-- examples\/(\S+) -->\n```ts\n([\s\S]*?)```/g)];
-  const linked = [...page.matchAll(/\]\(examples\/(\S+?\.ts)\)/g)];
+  const linked = [...page.matchAll(/\]\(\.\.\/examples\/(\S+?\.ts)\)/g)];
 
   expect([...shown, ...linked].map(([, name]) => name).sort()).toEqual(examples);
   for (const [, name, text] of shown)
@@ -86,7 +88,7 @@ it("the README snippet matches examples/first-lock.ts", () => {
 
 it.each(examples)("the example %s runs and leaves no locks held", async (name) => {
   const log = vi.spyOn(console, "log").mockImplementation((text) => {
-    if (text === "leads") process.emit("SIGTERM", "SIGTERM");
+    if (text === "elected") process.emit("SIGTERM", "SIGTERM");
   });
 
   await import(new URL(`examples/${name}`, docs).href);

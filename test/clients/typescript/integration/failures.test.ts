@@ -231,7 +231,9 @@ describe("no claim is leaked", () => {
     });
     setup.proposals = { after: 60 };
 
-    const failure = await withTimeout(failureOf(client({ endpoints: [url] }).lock("short", { maxHoldMs: 20 })));
+    const failure = await withTimeout(
+      failureOf(client({ endpoints: [url] }).lock("short", { maxHoldMs: 20 })),
+    );
 
     expect(failure).toMatchObject({ name: "LockLostError", reason: "max-hold" });
     expect(count).toBe(1);
@@ -241,18 +243,21 @@ describe("no claim is leaked", () => {
 it.each([
   ["locked", 0, ""],
   ["wait-timeout", 50, " in time"],
-])("an acquire during lock-delay reports the crashed holder and the remaining time (%s)", async (code, waitMs, late) => {
-  const crashed = { ttlMs: 1_500, lockDelayMs: 60_000, label: "ann" };
-  const sessionId = await setup.server.openSession(crashed);
-  await setup.server.request("POST", "/v1/locks/job:acquire", { sessionId, claimId: "crashed-1" });
-  await until(() => state().tombstones.has(sessionId));
+])(
+  "an acquire during lock-delay reports the crashed holder and the remaining time (%s)",
+  async (code, waitMs, late) => {
+    const crashed = { ttlMs: 1_500, lockDelayMs: 60_000, label: "ann" };
+    const sessionId = await setup.server.openSession(crashed);
+    await setup.server.request("POST", "/v1/locks/job:acquire", { sessionId, claimId: "crashed-1" });
+    await until(() => state().tombstones.has(sessionId));
 
-  const failure = await failureOf(client().lock("job", { waitMs }));
+    const failure = await failureOf(client().lock("job", { waitMs }));
 
-  expect(failure).toMatchObject({ code, blockedBy: [], delayedBy: { label: "ann" } });
-  const pattern = `^job was not acquired${late}: it opens in \\d+ s, because its holder ann vanished$`;
-  expect((failure as Error).message).toMatch(new RegExp(pattern));
-});
+    expect(failure).toMatchObject({ code, blockedBy: [], delayedBy: { label: "ann" } });
+    const pattern = `^job was not acquired${late}: it opens in \\d+ s, because its holder ann vanished$`;
+    expect((failure as Error).message).toMatch(new RegExp(pattern));
+  },
+);
 
 describe("inside a withLock callback", () => {
   it("an upgrade from shared to exclusive fails immediately with AlreadyHeldError", async () => {
@@ -275,7 +280,9 @@ describe("inside a withLock callback", () => {
   });
 
   it("an aborted acquire is canceled before the next acquire is sent", async () => {
-    const url = await startProxy((requestLine) => (requestLine.startsWith("DELETE") ? { delayMs: 100 } : undefined));
+    const url = await startProxy((requestLine) =>
+      requestLine.startsWith("DELETE") ? { delayMs: 100 } : undefined,
+    );
     const one = client({ endpoints: [url] });
     await client().lock("taken");
 
@@ -429,7 +436,9 @@ it("the error for an endpoint that closes the connection suggests that it may be
 });
 
 it("an aborted acquire does not release a named holder's lock that another client is using", async () => {
-  const url = await startProxy((requestLine) => (requestLine === acquireRequest ? { responseDelayMs: 500 } : undefined));
+  const url = await startProxy((requestLine) =>
+    requestLine === acquireRequest ? { responseDelayMs: 500 } : undefined,
+  );
   const [hasty, other] = [client({ endpoints: [url], as: "pipe" }), client({ as: "pipe" })];
   const controller = new AbortController();
   const taken = hasty.lock("job", { signal: controller.signal }).catch((error: Error) => error.name);

@@ -112,7 +112,7 @@ describe("a fence guard", () => {
     expect(await codeOf(guard.use("ledger", { fence: 3 }, () => undefined))).toBe("done");
   });
 
-  it("never accepts a use after a conflicting use with a newer fencing token (SEMANTICS §6)", () => {
+  it("never accepts a use after a conflicting use with a newer fencing token (Guarantees §6)", () => {
     const uses = fc.array(
       fc.record({ fence: fc.integer({ min: 1, max: 20 }), mode: fc.constantFrom("exclusive", "shared") }),
       { maxLength: 30 },
@@ -227,9 +227,9 @@ describe("a fenced HTTP handler", () => {
   });
 });
 
-it("the fencing SQL in docs/CLIENT.md rejects a stale write within the same transaction", async () => {
+it("the fencing SQL in docs/guides/fencing.md rejects a stale write within the same transaction", async () => {
   const { readFileSync } = await import("node:fs");
-  const page = readFileSync(new URL("../../../../docs/CLIENT.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/guides/fencing.md", import.meta.url), "utf8");
   const [table = "", mark = ""] = [...page.matchAll(/```sql\n([\s\S]*?)```/g)].map(([, text]) => text ?? "");
   const { Database } = await initSqlJs();
   const database = new Database();

@@ -22,13 +22,16 @@ it("an error strips terminal control characters from a label in its message, but
   expect(blockedBy).toMatchObject([{ label }]);
 });
 
-it.runIf(hasPython)("the Python client strips terminal control characters from labels in error messages", async () => {
-  await setup.client({ label }).lock("a");
+it.runIf(hasPython)(
+  "the Python client strips terminal control characters from labels in error messages",
+  async () => {
+    await setup.client({ label }).lock("a");
 
-  const code = 'from holdfast import Holdfast\nwith Holdfast() as h, h.lock("a", wait=0): pass';
-  const program = new Program(["-c", code], { HOLDFAST_ENDPOINTS: setup.server.url });
-  await program.ended;
+    const code = 'from holdfast import Holdfast\nwith Holdfast() as h, h.lock("a", wait=0): pass';
+    const program = new Program(["-c", code], { HOLDFAST_ENDPOINTS: setup.server.url });
+    await program.ended;
 
-  expect(program.output).toMatch(/all is well/);
-  expect(program.output.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\u202e]/u);
-});
+    expect(program.output).toMatch(/all is well/);
+    expect(program.output.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\u202e]/u);
+  },
+);

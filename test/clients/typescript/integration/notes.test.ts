@@ -1,4 +1,4 @@
-/** Tests reading and writing lock notes through the client library (SEMANTICS §4). */
+/** Tests reading and writing lock notes through the client library (Guarantees §4). */
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { writeNote } from "../../../../src/clients/typescript/notes.ts";
 import {
@@ -31,7 +31,8 @@ function connect(options: HoldfastOptions = {}): Holdfast {
 }
 
 /** Returns the parts of the job that remain after the checkpoint in `note`. */
-const partsAfter = (note: string): readonly string[] => ["1", "2", "3", "4", "5"].filter((part) => part > note);
+const partsAfter = (note: string): readonly string[] =>
+  ["1", "2", "3", "4", "5"].filter((part) => part > note);
 
 it("a job resumes from the previous holder's note, whether that holder released or expired", async () => {
   const [one, two, three] = [connect(), connect(), connect()];

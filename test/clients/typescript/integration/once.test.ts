@@ -1,4 +1,4 @@
-/** Tests the client's `once` (SEMANTICS §4). */
+/** Tests the client's `once` (Guarantees §4). */
 import { afterEach, beforeEach, expect, it } from "vitest";
 import {
   createHoldfast,

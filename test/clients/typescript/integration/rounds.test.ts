@@ -84,20 +84,23 @@ async function round(cluster: TestCluster, fault: Fault, random: Prng): Promise<
   return atMs === undefined ? undefined : atMs - lastValidAtMs;
 }
 
-it.each(Object.entries(faults))("two clients never both consider one lock held when %s", async (name, fault) => {
-  const random = createPrng(Number(process.env["VIRTUAL_SEED"] ?? 1), name);
-  const gapsMs: number[] = [];
-  let cluster = await createTestCluster();
-  for (let i = 0; i < rounds; i++) {
-    // Replace the cluster regularly, because its log is never compacted.
-    if (i % 10 === 9) cluster = await createTestCluster({ seed: i });
-    const ms = await round(cluster, fault, random);
-    expect(ms === undefined, `round ${i}: whether the holder kept its lock`).toBe(fault.isKept);
-    if (ms !== undefined) gapsMs.push(ms);
-  }
-  const least = gapsMs.length === 0 ? "every lock was kept" : `at least ${Math.min(...gapsMs)} ms apart`;
-  console.log(`${name}: ${rounds} rounds, ${least}`);
-});
+it.each(Object.entries(faults))(
+  "two clients never both consider one lock held when %s",
+  async (name, fault) => {
+    const random = createPrng(Number(process.env["VIRTUAL_SEED"] ?? 1), name);
+    const gapsMs: number[] = [];
+    let cluster = await createTestCluster();
+    for (let i = 0; i < rounds; i++) {
+      // Replace the cluster regularly, because its log is never compacted.
+      if (i % 10 === 9) cluster = await createTestCluster({ seed: i });
+      const ms = await round(cluster, fault, random);
+      expect(ms === undefined, `round ${i}: whether the holder kept its lock`).toBe(fault.isKept);
+      if (ms !== undefined) gapsMs.push(ms);
+    }
+    const least = gapsMs.length === 0 ? "every lock was kept" : `at least ${Math.min(...gapsMs)} ms apart`;
+    console.log(`${name}: ${rounds} rounds, ${least}`);
+  },
+);
 
 it("a stale write causes a lost update without fencing, and is rejected with fencing", async () => {
   const cluster = await createTestCluster();

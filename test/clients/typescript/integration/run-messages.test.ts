@@ -50,20 +50,23 @@ it.each([
     /^holdfast: killed is lost: its session was killed: stuck, ask Ann; the command gets TERM/,
   ],
   ["just before the command exits", "60s", /ran on unprotected: its session was killed: stuck, ask Ann$/m],
-])("`holdfast run` prints the operator's reason when its session is killed %s", async (_when, ttl, pattern) => {
-  const { path, remove } = temporaryDirectory();
-  const end = join(path, "end");
-  const begun = join(path, "begun");
-  const work = `touch ${begun}; while [ ! -e ${end} ]; do sleep 0.02; done`;
-  const running = run("killed", "--ttl", ttl, "-c", work);
-  await until(() => existsSync(begun));
-  const [session] = [...state().sessions.values()];
-  await server.request("POST", `/v1/sessions/${session?.ref}:kill`, { reason: "stuck, ask Ann" });
-  if (ttl === "60s") writeFileSync(end, "");
+])(
+  "`holdfast run` prints the operator's reason when its session is killed %s",
+  async (_when, ttl, pattern) => {
+    const { path, remove } = temporaryDirectory();
+    const end = join(path, "end");
+    const begun = join(path, "begun");
+    const work = `touch ${begun}; while [ ! -e ${end} ]; do sleep 0.02; done`;
+    const running = run("killed", "--ttl", ttl, "-c", work);
+    await until(() => existsSync(begun));
+    const [session] = [...state().sessions.values()];
+    await server.request("POST", `/v1/sessions/${session?.ref}:kill`, { reason: "stuck, ask Ann" });
+    if (ttl === "60s") writeFileSync(end, "");
 
-  const { code, stderr } = await running;
-  remove();
+    const { code, stderr } = await running;
+    remove();
 
-  expect(code).toBe(90);
-  expect(stderr).toMatch(pattern);
-});
+    expect(code).toBe(90);
+    expect(stderr).toMatch(pattern);
+  },
+);

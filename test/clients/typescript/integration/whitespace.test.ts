@@ -22,14 +22,17 @@ it("clients of one named holder share a hold even if the lock name has trailing 
   expect(first?.fence).toBe(second?.fence);
 });
 
-it.runIf(hasPython)("Python clients of one named holder share a hold despite trailing whitespace in the lock name", async () => {
-  const code = `from holdfast import Holdfast
+it.runIf(hasPython)(
+  "Python clients of one named holder share a hold despite trailing whitespace in the lock name",
+  async () => {
+    const code = `from holdfast import Holdfast
 fences = []
 for name in "prod ", "prod", "prod ":
     with Holdfast(as_="release 42") as h, h.lock(name) as lock:
         fences.append(lock.fence)
 print(len(set(fences)))`;
-  const program = new Program(["-c", code], { HOLDFAST_ENDPOINTS: setup.server.url });
-  await program.ended;
-  expect(program.output).toBe("1\n");
-});
+    const program = new Program(["-c", code], { HOLDFAST_ENDPOINTS: setup.server.url });
+    await program.ended;
+    expect(program.output).toBe("1\n");
+  },
+);

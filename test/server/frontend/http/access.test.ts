@@ -3,13 +3,20 @@
  */
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { isAllowed, type AccessRole, roles } from "../../../../src/api/access.ts";
+import { type AccessRole, isAllowed, roles } from "../../../../src/api/access.ts";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { isToken, tokenBytes, tokenIdOf, tokenOf } from "../../../../src/api/tokens.ts";
 import type { AuditEntry } from "../../../../src/server/frontend/handlers/contract.ts";
 import { refOf } from "../../../../src/server/frontend/handlers/request/session-ref.ts";
-import { type ApiTestResponse, appFor, followerOf, type ServerFixture, startServer, stubNode } from "./harness.ts";
+import {
+  type ApiTestResponse,
+  appFor,
+  followerOf,
+  type ServerFixture,
+  startServer,
+  stubNode,
+} from "./harness.ts";
 
 const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
 const other = tokenOf(new Uint8Array(tokenBytes).fill(8));
@@ -29,7 +36,10 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 /** Requests the route with a name or ID that does not exist. */
-function send(id: (typeof routeIds)[number], headers: Readonly<Record<string, string>> = {}): Promise<ApiTestResponse> {
+function send(
+  id: (typeof routeIds)[number],
+  headers: Readonly<Record<string, string>> = {},
+): Promise<ApiTestResponse> {
   const route = routeOf(id);
   const path = templateOf(route).replace(/\{\w+\}/, "a-name-of-nothing");
   return server.request(route.method, path, undefined, headers);

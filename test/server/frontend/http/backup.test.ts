@@ -3,7 +3,14 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createLockState } from "../../../../src/core/locks/packed/state.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { SnapshotReader } from "../../../../src/server/node/snapshot-reader.ts";
-import { type ServerFixture, type ServedNode, type ServeOptions, serve, startServer, stubNode } from "./harness.ts";
+import {
+  type ServedNode,
+  type ServeOptions,
+  type ServerFixture,
+  serve,
+  startServer,
+  stubNode,
+} from "./harness.ts";
 
 let server: ServerFixture;
 

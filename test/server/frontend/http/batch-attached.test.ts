@@ -1,4 +1,4 @@
-/** Tests that a batch in flight stays attached to the claims it requests (SEMANTICS §3, connection loss). */
+/** Tests that a batch in flight stays attached to the claims it requests (Guarantees §3, connection loss). */
 import { expect, it } from "vitest";
 import { delegate, rawConnection, startServer, until } from "./harness.ts";
 

@@ -10,8 +10,8 @@ import {
   delegate,
   followerOf,
   type Json,
-  type ServerFixture,
   rawConnection,
+  type ServerFixture,
   startServer,
   stubNode,
   until,
@@ -292,7 +292,10 @@ describe("a batch during a leader change", () => {
 
     const response = await app.inject({ method: "POST", url: "/v1/batch", payload: { operations } });
 
-    expect([response.statusCode, response.headers["location"]]).toEqual([307, "http://127.0.0.1:7401/v1/batch"]);
+    expect([response.statusCode, response.headers["location"]]).toEqual([
+      307,
+      "http://127.0.0.1:7401/v1/batch",
+    ]);
     expect(response.json().code).toBe("not-leader");
   });
 });
@@ -352,7 +355,7 @@ describe("a client disconnect during a batch", () => {
     return { running, sessionId: await running.openSession(), stuck: () => stuck };
   }
 
-  it("ends only the claims with onDisconnect \"cancel\"", async () => {
+  it('ends only the claims with onDisconnect "cancel"', async () => {
     const { running, sessionId, stuck } = await withStuck();
     await running.request("POST", "/v1/claims", { sessionId, lock: "a" });
     const waiting = { op: "acquire", sessionId, lock: "a", waitMs: 60_000 };

@@ -44,11 +44,14 @@ describe.each(foreignRequests)("%s", (_name, headers, status, code) => {
   });
 });
 
-it.each(["main.js", "style.css"])("the status page's %s loads behind a proxy that rewrites Host", async (file) => {
-  const headers = { ...own, origin: "https://ops.example", "sec-fetch-site": "same-origin" };
+it.each(["main.js", "style.css"])(
+  "the status page's %s loads behind a proxy that rewrites Host",
+  async (file) => {
+    const headers = { ...own, origin: "https://ops.example", "sec-fetch-site": "same-origin" };
 
-  expect((await app.inject({ url: `/page/${file}`, headers })).statusCode).toBe(200);
-});
+    expect((await app.inject({ url: `/page/${file}`, headers })).statusCode).toBe(200);
+  },
+);
 
 it("/readyz lists its reasons for a request addressed by IP", async () => {
   expect((await send("readyz", own)).body.reasons).not.toEqual([]);

@@ -1,13 +1,13 @@
 /** Tests the cost of one scan of the change log, measured in resource names visited. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { type Caller, hasRole, createRoleFilter, roles } from "../../../../src/api/access.ts";
+import { type Caller, createRoleFilter, hasRole, roles } from "../../../../src/api/access.ts";
 import { present } from "../../../../src/base/assert.ts";
 import { ChangeJsonCache } from "../../../../src/server/frontend/handlers/watch/change-json.ts";
 import {
   ChangeFilter,
-  changesAfter,
   type ChangeScanResult,
+  changesAfter,
   LatestChangesScan,
 } from "../../../../src/server/frontend/handlers/watch/change-search.ts";
 import type { Change, Changes } from "../../../../src/server/node/change-feed.ts";
@@ -39,7 +39,7 @@ const grants = Array.from({ length: 64 }, (_, i) => ({ role: "read", names: `tea
 const filterFor = (caller: Caller): ChangeFilter => new ChangeFilter(caller, {});
 const reader = filterFor({ grants: [...grants, { role: "read", names: "open/" }] });
 
-const idsIn = ({ serialized: texts }: Pick<ChangeScanResult, "texts">): readonly string[] =>
+const idsIn = ({ serialized: texts }: Pick<ChangeScanResult, "serialized">): readonly string[] =>
   texts.changes.map((text) => JSON.parse(text).claimId);
 
 it("a change log scan stops at a revision boundary, and the next scan resumes there", () => {
@@ -84,7 +84,9 @@ it("the precompiled permission check agrees with hasRole for any grants and name
   const grant = fc.record({ role: fc.constantFrom(...roles), names });
   check(
     fc.property(fc.array(grant, { maxLength: 6 }), names, (given, requested) => {
-      expect(createRoleFilter({ grants: given }, "read")(requested)).toBe(hasRole({ grants: given }, "read", requested));
+      expect(createRoleFilter({ grants: given }, "read")(requested)).toBe(
+        hasRole({ grants: given }, "read", requested),
+      );
     }),
     2_000,
     200,

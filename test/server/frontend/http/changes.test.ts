@@ -3,13 +3,13 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Changes } from "../../../../src/server/node/change-feed.ts";
 import {
   type ApiTestResponse,
-  securedAccess,
   delegate,
   firstToken as first,
   followerOf,
   type Json,
-  type ServerFixture,
   rawConnection,
+  type ServerFixture,
+  securedAccess,
   serve,
   startServer,
   stubNode,
@@ -51,7 +51,8 @@ async function acquire(lock: string, more: object = {}): Promise<string> {
   return body["claimId"] as string;
 }
 
-const release = (claimId: string): Promise<ApiTestResponse> => send("DELETE", `/v1/claims/${claimId}`, { sessionId });
+const release = (claimId: string): Promise<ApiTestResponse> =>
+  send("DELETE", `/v1/claims/${claimId}`, { sessionId });
 
 const now = async (): Promise<number> => (await changes()).body["revision"] as number;
 
@@ -103,7 +104,11 @@ describe("GET /v1/changes", () => {
     for (let i = 0; i < 3; i++) await release(await acquire("last"));
     await acquire("last/other");
 
-    expect(summarize(await changes("?name=last&last=3"))).toEqual(["last released", "last held", "last released"]);
+    expect(summarize(await changes("?name=last&last=3"))).toEqual([
+      "last released",
+      "last held",
+      "last released",
+    ]);
     expect(summarize(await changes("?prefix=last&last=2"))).toEqual(["last released", "last/other held"]);
   });
 

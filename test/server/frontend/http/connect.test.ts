@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { NodeStatus, NotLeading } from "../../../../src/server/node/contract.ts";
 import { expectDocumented } from "./documented.ts";
 import { type FrameClient, openFrames } from "./frame-client.ts";
-import { delegate, type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
+import { delegate, rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
 
 let server: ServerFixture;
 let client: FrameClient;
@@ -27,7 +27,10 @@ async function rejectionOf(opening: Promise<FrameClient>): Promise<string> {
 
 describe("a request over WebSocket", () => {
   it("gets the same response as over HTTP", async () => {
-    const opened = await client.request("POST", "/v1/sessions", { sessionId: "framed-session-1", ttlMs: 15_000 });
+    const opened = await client.request("POST", "/v1/sessions", {
+      sessionId: "framed-session-1",
+      ttlMs: 15_000,
+    });
     expect(opened.status).toBe(201);
     expectDocumented("POST", "/v1/sessions", opened);
     const held = await client.request("POST", "/v1/locks/a:acquire", { claimId: "a-1" }, "framed-session-1");
@@ -77,7 +80,10 @@ describe("a waiting claim over WebSocket", () => {
     await until(() => client.frames.flat().some(({ n, status }) => n === 1001 && status === 102));
     expect((await client.request("GET", "/v1/claims/w-2?pollMs=0")).status).toBe(202);
     await client.request("DELETE", "/v1/claims/w-1", {}, session);
-    expect(await client.responseTo(1001)).toMatchObject({ status: 200, body: { state: "held", claimId: "w-2" } });
+    expect(await client.responseTo(1001)).toMatchObject({
+      status: 200,
+      body: { state: "held", claimId: "w-2" },
+    });
   });
 
   it("is cancelled when the connection closes", async () => {
@@ -264,7 +270,8 @@ describe("WebSocket requests to a node that is not the leader", () => {
     let isRedirecting = false;
     const node = await startServer({
       http: { urlOf: () => longUrl },
-      wrap: (real) => delegate(real, { read: (reply) => (isRedirecting ? reply(elsewhere) : real.read(reply)) }),
+      wrap: (real) =>
+        delegate(real, { read: (reply) => (isRedirecting ? reply(elsewhere) : real.read(reply)) }),
     });
     const moved = await openFrames(node.url);
     isRedirecting = true;
@@ -340,7 +347,10 @@ describe("an HTTP request with an Upgrade header that the server does not act on
       const requestLine = body === "" ? "GET /v1/locks/b" : "POST /v1/sessions";
       const length = `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
       const head = `${requestLine} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n`;
-      const { receive: readResponse } = rawConnection(server.server.port, `${first}${head}${headers}${length}\r\n${body}`);
+      const { receive: readResponse } = rawConnection(
+        server.server.port,
+        `${first}${head}${headers}${length}\r\n${body}`,
+      );
       const statusesIn = (text: string): readonly string[] =>
         [...text.matchAll(/HTTP\/1.1 (\d+)/g)].map(([, status = ""]) => status);
 

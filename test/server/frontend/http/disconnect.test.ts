@@ -1,5 +1,5 @@
 /**
- * Tests what a closed connection does to a claim (SEMANTICS §3). Requests use raw sockets so that each test
+ * Tests what a closed connection does to a claim (Guarantees §3). Requests use raw sockets so that each test
  * controls when they close. The test then waits for the effect in the state machine.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -9,8 +9,8 @@ import {
   appFor,
   delegate,
   type RawConnection,
-  type ServerFixture,
   rawConnection,
+  type ServerFixture,
   startServer,
   until,
 } from "./harness.ts";
@@ -80,7 +80,7 @@ describe("a client that disconnects while its claim waits", () => {
     expect(claimOf(first)?.state).toBe("held");
   });
 
-  it("keeps the claim with onDisconnect \"keep\"", async () => {
+  it('keeps the claim with onDisconnect "keep"', async () => {
     const { lock, mine, second, release } = await arrange();
     const body = { sessionId: mine, claimId: second, waitMs: 60_000, onDisconnect: "keep" };
     const connection = rawConnection(server.server.port, formatAcquire(lock, body));
@@ -274,7 +274,8 @@ describe("a connection that closes before its request is handled", () => {
     await shortGrace.request("POST", "/v1/locks/a:acquire", body);
 
     const otherBody = { sessionId: "stranger-stranger-1", claimId: "victim", waitMs: 60_000 };
-    for (let i = 0; i < 5; i++) rawConnection(shortGrace.server.port, formatAcquire("a", otherBody) + garbage);
+    for (let i = 0; i < 5; i++)
+      rawConnection(shortGrace.server.port, formatAcquire("a", otherBody) + garbage);
     const { state } = shortGrace.node.staleView();
     await until(() => state.claims.get("victim")?.state === "ended");
 

@@ -1,10 +1,10 @@
-/** Tests the example client docs/client.mjs against a real server, through a follower, and under failures. */
+/** Tests the example client docs/examples/client.mjs against a real server, through a follower, and under failures. */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import {
   delegate,
   followerOf,
-  type ServerFixture,
   type ServedNode,
+  type ServerFixture,
   serve,
   startServer,
   stubNode,
@@ -24,7 +24,7 @@ interface Session {
   close(): Promise<unknown>;
 }
 
-const page = new URL("../../../../docs/client.mjs", import.meta.url);
+const page = new URL("../../../../docs/examples/client.mjs", import.meta.url);
 const { openSession } = (await import(page.href)) as {
   openSession(url: string, options?: object): Promise<Session>;
 };
@@ -63,7 +63,7 @@ afterAll(async () => {
 describe.each([
   ["the leader", () => server.url],
   ["a follower that redirects", () => follower.url],
-])("docs/client.mjs connected to %s", (_where, url) => {
+])("docs/examples/client.mjs connected to %s", (_where, url) => {
   it("passes a lock between sessions with increasing fencing tokens", async () => {
     const [one, two] = [await openSession(url(), { label: "one" }), await openSession(url())];
     const first = await one.acquire("turns/a:b");
@@ -131,7 +131,7 @@ describe.each([
   });
 });
 
-describe("docs/client.mjs", () => {
+describe("docs/examples/client.mjs", () => {
   it("aborts a hold when the grace period of a revoke expires", async () => {
     const stub = vi.spyOn(globalThis, "fetch");
     onTestFinished(() => stub.mockRestore());

@@ -40,8 +40,7 @@ export function expectDocumented(
   }[]) {
     if (match.id !== "batch" || result.body === undefined) continue;
     const hasMatch = batchRoutes.some((id) => isDocumented(id, result.status, result.body ?? {}));
-    if (!hasMatch)
-      throw new Error(`no batch operation is documented to return ${JSON.stringify(result)}`);
+    if (!hasMatch) throw new Error(`no batch operation is documented to return ${JSON.stringify(result)}`);
   }
 }
 
@@ -80,7 +79,9 @@ function expectShape(id: RouteId, status: number, body: Readonly<Record<string, 
 function withClosedObjects(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withClosedObjects);
   if (typeof value !== "object" || value === null) return value;
-  const copy = Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withClosedObjects(inner)]));
+  const copy = Object.fromEntries(
+    Object.entries(value).map(([key, inner]) => [key, withClosedObjects(inner)]),
+  );
   const { type, properties, additionalProperties } = value as Schema;
   const isClosed = type === "object" && properties !== undefined && additionalProperties === undefined;
   return isClosed && !("openapi" in properties) ? { ...copy, additionalProperties: false } : copy;

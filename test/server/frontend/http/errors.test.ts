@@ -13,9 +13,9 @@ import { Files, issued } from "../../../support/certificates.ts";
 import { expectDocumented } from "./documented.ts";
 import {
   type ApiTestResponse,
-  type ServerFixture,
   rawConnection,
   type ServeOptions,
+  type ServerFixture,
   serve,
   startServer,
   stubNode,
@@ -98,7 +98,9 @@ const triggers: Readonly<Record<ErrorCode, () => Promise<ApiTestResponse>>> = {
   "not-found": () => send("GET", "/v1/claims/never-was"),
   "method-not-allowed": () => send("PATCH", "/v1/locks/a"),
   "request-timeout": async () => {
-    const shortTimeouts = await serve(stubNode(), { limits: { headersMs: 100, requestMs: 100, checkMs: 20 } });
+    const shortTimeouts = await serve(stubNode(), {
+      limits: { headersMs: 100, requestMs: 100, checkMs: 20 },
+    });
     const response = await sendRaw("GET /livez HTTP/1.1\r\n", ["GET", "/livez"], shortTimeouts.server);
     await shortTimeouts.server.close();
     return response;
@@ -206,7 +208,10 @@ const triggers: Readonly<Record<ErrorCode, () => Promise<ApiTestResponse>>> = {
   },
   "no-leader": () => sendToStub(undefined, ["GET", "/v1/locks/a"]),
   indeterminate: () =>
-    sendToStub({ propose: (_proposal, reply) => reply({ kind: "indeterminate" }) }, ["DELETE", "/v1/claims/a"]),
+    sendToStub({ propose: (_proposal, reply) => reply({ kind: "indeterminate" }) }, [
+      "DELETE",
+      "/v1/claims/a",
+    ]),
   overloaded: () =>
     sendToStub({ keepAlive: (_item, reply) => reply({ kind: "overloaded", reason: "log-full" }) }, [
       "POST",

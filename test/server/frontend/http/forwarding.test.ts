@@ -186,7 +186,8 @@ it("a follower disconnects a client whose forwarded request has an unknown outco
 it.each([
   [
     "loses its connection to the leader",
-    async () => ["a", "b"].map((name, i) => nodes[name as Name].server.handlePeerDisconnect(i === 0 ? "b" : "a")),
+    async () =>
+      ["a", "b"].map((name, i) => nodes[name as Name].server.handlePeerDisconnect(i === 0 ? "b" : "a")),
   ],
   ["stops", () => nodes.b.server.close()],
 ])("a waiter keeps its queue position when its follower %s", async (_, lose) => {

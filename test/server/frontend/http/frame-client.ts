@@ -33,10 +33,12 @@ export async function openFrames(url: string, headers: Record<string, string> = 
   const send = (frame: unknown): void =>
     socket.send(typeof frame === "string" || Buffer.isBuffer(frame) ? frame : JSON.stringify(frame));
   const responseTo = async (n: number): Promise<ReceivedResponse> => {
-    const find = (): ReceivedResponse | undefined => frames.flat().find((each) => each.n === n && each.status !== 102);
+    const find = (): ReceivedResponse | undefined =>
+      frames.flat().find((each) => each.n === n && each.status !== 102);
     await until(() => find() !== undefined || closed !== undefined);
     const found = find();
-    if (found === undefined) throw new Error(`connection closed without a response to request ${n}: ${closed}`);
+    if (found === undefined)
+      throw new Error(`connection closed without a response to request ${n}: ${closed}`);
     return found;
   };
   return {

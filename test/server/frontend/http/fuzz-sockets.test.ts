@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { scaled } from "../../../support/scale.ts";
-import { type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
+import { rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
 
 const seed = Number(process.env["HTTP_SEED"] ?? 6_000);
 const concurrency = 40;
@@ -91,7 +91,12 @@ const validRequests: readonly string[] = [
   formatRequest("POST", "/v1/sessions", { label: "x", metadata: { a: "b" } }),
   formatRequest("POST", `/v1/sessions/${session}:keepalive`, { seen: 0 }),
   formatRequest("GET", "/v1/sessions?limit=2"),
-  formatRequest("POST", "/v1/locks/a%2Fb:c:acquire", { claimId: "c-1", mode: "shared", waitMs: 5, pollMs: 0 }),
+  formatRequest("POST", "/v1/locks/a%2Fb:c:acquire", {
+    claimId: "c-1",
+    mode: "shared",
+    waitMs: 5,
+    pollMs: 0,
+  }),
   formatRequest("POST", "/v1/claims", {
     claimId: "c-2",
     resources: [{ semaphore: "p", permits: 1, capacity: 2 }],
@@ -163,7 +168,9 @@ function mutate(random: Prng): Buffer {
     return Buffer.from(Array.from({ length: random.between(0, 300) }, () => random.between(0, 255)));
   }
   let bytes = Buffer.from(
-    Array.from({ length: random.chance(0.3) ? random.between(2, 6) : 1 }, () => random.pick(validRequests)).join(""),
+    Array.from({ length: random.chance(0.3) ? random.between(2, 6) : 1 }, () =>
+      random.pick(validRequests),
+    ).join(""),
     "latin1",
   );
   for (let n = random.between(0, 4); n > 0; n--) {

@@ -143,7 +143,8 @@ describe("an invalid value in any field", () => {
         if (isWrong) expect([id, name, value, status]).toEqual([id, name, value, 422]);
       }
     }
-    for (const value of badValues) await send(method, url, JSON.stringify(value), { "holdfast-session": session });
+    for (const value of badValues)
+      await send(method, url, JSON.stringify(value), { "holdfast-session": session });
   });
 
   it.each(Object.keys(batchOperations))("of the batch operation %s does not fail the batch", async (op) => {
@@ -188,8 +189,7 @@ describe("an invalid value in any field", () => {
   );
 });
 
-// ---- names
-// ---------------------------------------------------------------------------------------------------------
+// ---- names ------------------------------------------------------------------------------------------------
 
 describe("fuzzed lock names", () => {
   const pieces = [

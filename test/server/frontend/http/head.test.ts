@@ -26,7 +26,8 @@ function urlOf(id: RouteId): string {
   const template = templateOf(routeOf(id));
   const resourceId = template.startsWith("/v1/claims") ? "waiting" : sessionId;
   return (
-    server.url + template.replace("{id}", resourceId).replace("{name}", template.includes("sem") ? "pool" : "a")
+    server.url +
+    template.replace("{id}", resourceId).replace("{name}", template.includes("sem") ? "pool" : "a")
   );
 }
 

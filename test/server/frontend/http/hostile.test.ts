@@ -3,7 +3,7 @@
  * serving. They use raw sockets and short timeouts, and never measure a timeout.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { type RawConnection, type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
+import { type RawConnection, rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
 
 let server: ServerFixture;
 let open: RawConnection[] = [];
@@ -80,7 +80,10 @@ describe("malformed HTTP", () => {
     ["a space before the colon", "GET /livez HTTP/1.1\r\nHost : x\r\n\r\n"],
     ["a NUL in a header", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: b\u0000c\r\n\r\n"],
     ["an unknown version", "GET /livez HTTP/9.9\r\nHost: 127.0.0.1\r\n\r\n"],
-    ["a negative Content-Length", "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: -1\r\n\r\n"],
+    [
+      "a negative Content-Length",
+      "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: -1\r\n\r\n",
+    ],
     [
       "two Content-Length headers",
       "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\n{}",
@@ -269,7 +272,12 @@ describe("HTTP request validation", () => {
     ["an array body", post("/v1/sessions", "[]"), 422, "invalid"],
     ["a number body", post("/v1/sessions", "7"), 422, "invalid"],
     ["an unknown field", post("/v1/sessions", '{"tllMs":1}'), 422, "invalid"],
-    ["arrays nested 30,000 deep", post("/v1/sessions", "[".repeat(30_000) + "]".repeat(30_000)), 422, "invalid"],
+    [
+      "arrays nested 30,000 deep",
+      post("/v1/sessions", "[".repeat(30_000) + "]".repeat(30_000)),
+      422,
+      "invalid",
+    ],
     [
       "objects nested 9,000 deep",
       post("/v1/sessions", '{"a":'.repeat(9_000) + "1" + "}".repeat(9_000)),
@@ -277,7 +285,12 @@ describe("HTTP request validation", () => {
       "invalid",
     ],
     ["5,000 unknown fields", post("/v1/sessions", JSON.stringify(manyFields(5_000))), 422, "invalid"],
-    ["a body just over the size limit", post("/v1/sessions", `{"label":"${"x".repeat(70_000)}"}`), 413, "too-large"],
+    [
+      "a body just over the size limit",
+      post("/v1/sessions", `{"label":"${"x".repeat(70_000)}"}`),
+      413,
+      "too-large",
+    ],
     ["a 2 MB body", post("/v1/sessions", "x".repeat(2_000_000)), 413, "too-large"],
     ["a text/plain body", post("/v1/sessions", "{}", text), 415, "unsupported-media-type"],
     ["a missing Content-Type", post("/v1/sessions", "{}", ""), 415, "unsupported-media-type"],

@@ -1,6 +1,9 @@
 /** Tests how the inbox queues and prioritizes a burst of requests. */
 import { expect, it } from "vitest";
-import { type IncomingRequest, Inbox } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
+import {
+  Inbox,
+  type IncomingRequest,
+} from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { until } from "./harness.ts";
 
 function arrival(handle: () => void, reject: () => void = unexpected): IncomingRequest {

@@ -114,7 +114,7 @@ describe("a follower", () => {
     },
   );
 
-  it("does not validate against its settings, which may be stale (SEMANTICS rule 1)", async () => {
+  it("does not validate against its settings, which may be stale (Guarantees rule 1)", async () => {
     const { app } = appFor(followerStub("n2"));
     const payload = { sessionId, lockDelayMs: 60_001, waitMs: 1e12, metadata: { a: "x".repeat(5_000) } };
 

@@ -1,8 +1,20 @@
 /** Tests /v1/cluster/members: the request passed to the node, the response, and the rejection reasons. */
 import { afterEach, describe, expect, it } from "vitest";
 import { createLockState } from "../../../../src/core/locks/packed/state.ts";
-import type { HoldfastNode, MembershipResult, MembershipRequest } from "../../../../src/server/node/contract.ts";
-import { type ApiTestResponse, followerOf, memberOf, type ServedNode, serve, startServer, stubNode } from "./harness.ts";
+import type {
+  HoldfastNode,
+  MembershipRequest,
+  MembershipResult,
+} from "../../../../src/server/node/contract.ts";
+import {
+  type ApiTestResponse,
+  followerOf,
+  memberOf,
+  type ServedNode,
+  serve,
+  startServer,
+  stubNode,
+} from "./harness.ts";
 
 let served: ServedNode | undefined;
 let requests: [MembershipRequest, object][] = [];
@@ -19,7 +31,10 @@ const quorums = {
 };
 const state = createLockState();
 
-async function serveReturning(result: MembershipResult, more: Partial<HoldfastNode> = {}): Promise<ServedNode> {
+async function serveReturning(
+  result: MembershipResult,
+  more: Partial<HoldfastNode> = {},
+): Promise<ServedNode> {
   const node = stubNode({
     read: (reply) => reply({ kind: "confirmed", view: { state, clusterTimeMs: 0, revision: 0 } }),
     changeMembers: (request, options) => {
@@ -32,8 +47,10 @@ async function serveReturning(result: MembershipResult, more: Partial<HoldfastNo
   return served;
 }
 
-const serveRejecting = (reason: Extract<MembershipResult, { kind: "refused" }>["reason"], ...names: string[]) =>
-  serveReturning({ kind: "refused", reason, names });
+const serveRejecting = (
+  reason: Extract<MembershipResult, { kind: "refused" }>["reason"],
+  ...names: string[]
+) => serveReturning({ kind: "refused", reason, names });
 const add = (from: ServedNode, body: object = { id: "n4" }): Promise<ApiTestResponse> =>
   from.request("POST", "/v1/cluster/members", body);
 const remove = (from: ServedNode, id: string, body?: object): Promise<ApiTestResponse> =>

@@ -1,13 +1,13 @@
-/** Tests atomic multi-lock acquisition with `POST /v1/claims` (SEMANTICS §7). */
+/** Tests atomic multi-lock acquisition with `POST /v1/claims` (Guarantees §7). */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { resourcesMax } from "../../../../src/api/schemas.ts";
 import type { HeldClaimView } from "../../../../src/api/types.ts";
 import {
   type ApiTestResponse,
-  securedAccess,
   delegate,
   firstToken as first,
   type ServerFixture,
+  securedAccess,
   startServer,
 } from "./harness.ts";
 
@@ -26,7 +26,11 @@ function claim(sessionId: string, resources: readonly object[], more: object = {
 it("a multi-lock claim gets one fencing token and a sequencer per resource, and a conflict names the lock", async () => {
   const mine = await server.openSession();
   const theirs = await server.openSession();
-  const resources = [{ lock: "one/a" }, { lock: "one/b", mode: "shared" }, { semaphore: "one/p", capacity: 2 }];
+  const resources = [
+    { lock: "one/a" },
+    { lock: "one/b", mode: "shared" },
+    { semaphore: "one/p", capacity: 2 },
+  ];
 
   const { status, body } = await claim(mine, resources, { claimId: "one-1" });
   const held = body as unknown as HeldClaimView;

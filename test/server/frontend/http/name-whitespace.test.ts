@@ -1,6 +1,12 @@
 /** Tests that whitespace around a name changes neither the lock it identifies nor the permissions for it. */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type ApiTestResponse, securedAccess, firstToken, type ServerFixture, startServer } from "./harness.ts";
+import {
+  type ApiTestResponse,
+  firstToken,
+  type ServerFixture,
+  securedAccess,
+  startServer,
+} from "./harness.ts";
 
 let server: ServerFixture;
 
@@ -10,7 +16,10 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-async function tokenFor(name: string, names: string): Promise<(...args: RequestArgs) => Promise<ApiTestResponse>> {
+async function tokenFor(
+  name: string,
+  names: string,
+): Promise<(...args: RequestArgs) => Promise<ApiTestResponse>> {
   const header = (token: string) => ({ "holdfast-token": token });
   const body = { grants: [{ role: "acquire", names }] };
   const created = await server.request("PUT", `/v1/tokens/${name}`, body, header(firstToken));
@@ -22,27 +31,30 @@ type RequestArgs = [method: string, path: string, body?: object];
 it.each([
   ["one", "nightly"],
   ["two", "nightly "],
-])("a token covers a lock name with or without trailing whitespace, as the same lock (%s)", async (token, names) => {
-  const send = await tokenFor(token, names);
-  const sessionId = `blanks-of-token-${token}`;
-  await send("POST", "/v1/sessions", { sessionId });
+])(
+  "a token covers a lock name with or without trailing whitespace, as the same lock (%s)",
+  async (token, names) => {
+    const send = await tokenFor(token, names);
+    const sessionId = `blanks-of-token-${token}`;
+    await send("POST", "/v1/sessions", { sessionId });
 
-  const acquired = await send("POST", "/v1/claims", { sessionId, lock: "nightly " });
-  const seen = await Promise.all(
-    ["nightly", "nightly%20"].map((spelling) => send("GET", `/v1/locks/${spelling}`)),
-  );
-  const claim = await send("GET", `/v1/claims/${String(acquired.body["claimId"])}`);
-  await send("DELETE", `/v1/sessions/${sessionId}`);
+    const acquired = await send("POST", "/v1/claims", { sessionId, lock: "nightly " });
+    const seen = await Promise.all(
+      ["nightly", "nightly%20"].map((spelling) => send("GET", `/v1/locks/${spelling}`)),
+    );
+    const claim = await send("GET", `/v1/claims/${String(acquired.body["claimId"])}`);
+    await send("DELETE", `/v1/sessions/${sessionId}`);
 
-  expect([acquired, claim].map(({ status, body }) => [status, body["resources"]])).toMatchObject([
-    [200, [{ lock: "nightly" }]],
-    [200, [{ lock: "nightly" }]],
-  ]);
-  expect(seen.map(({ body }) => [body["lock"], body["state"]])).toEqual([
-    ["nightly", "held"],
-    ["nightly", "held"],
-  ]);
-});
+    expect([acquired, claim].map(({ status, body }) => [status, body["resources"]])).toMatchObject([
+      [200, [{ lock: "nightly" }]],
+      [200, [{ lock: "nightly" }]],
+    ]);
+    expect(seen.map(({ body }) => [body["lock"], body["state"]])).toEqual([
+      ["nightly", "held"],
+      ["nightly", "held"],
+    ]);
+  },
+);
 
 it("a prefix grant with whitespace covers both spellings of the prefix and nothing else", async () => {
   const send = await tokenFor("three", "billing /");

@@ -1,11 +1,11 @@
-/** Tests named holders' sessions over HTTP (SEMANTICS §9). */
+/** Tests named holders' sessions over HTTP (Guarantees §9). */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import {
   type ApiTestResponse,
-  securedAccess,
   delegate,
   firstToken as first,
   type ServerFixture,
+  securedAccess,
   startServer,
 } from "./harness.ts";
 

@@ -1,9 +1,16 @@
 /**
- * Tests `POST /v1/claims/{id}:note` and where notes are shown (SEMANTICS §4). The lock machine's handling of
+ * Tests `POST /v1/claims/{id}:note` and where notes are shown (Guarantees §4). The lock machine's handling of
  * notes is tested in `test/core/locks/notes.test.ts`.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type ApiTestResponse, securedAccess, delegate, firstToken, type ServerFixture, startServer } from "./harness.ts";
+import {
+  type ApiTestResponse,
+  delegate,
+  firstToken,
+  type ServerFixture,
+  securedAccess,
+  startServer,
+} from "./harness.ts";
 
 let server: ServerFixture;
 let session: string;

@@ -25,25 +25,28 @@ function startPings(sockets: ReadonlySet<Socket>): Pings {
   return new Pings(sockets as unknown as ReadonlySet<WebSocket>, everyMs, () => undefined);
 }
 
-it.each([1, 2, 49, 60, 101, 1_000])("each of %i WebSocket clients gets a full interval to respond to a ping", (count) => {
-  const sockets = new Set(Array.from({ length: count }, () => new Socket()));
-  const pings = startPings(sockets);
-  for (let i = 0; i < 400; i++) {
-    vi.advanceTimersByTime(everyMs / 50);
-    // Each client responds at the last moment before its next ping is due.
-    for (const socket of sockets)
-      if (Date.now() - (socket.pinged.at(-1) ?? 0) >= everyMs - everyMs / 50)
-        pings.recordRead(socket as unknown as WebSocket);
-  }
-  pings.stop();
+it.each([1, 2, 49, 60, 101, 1_000])(
+  "each of %i WebSocket clients gets a full interval to respond to a ping",
+  (count) => {
+    const sockets = new Set(Array.from({ length: count }, () => new Socket()));
+    const pings = startPings(sockets);
+    for (let i = 0; i < 400; i++) {
+      vi.advanceTimersByTime(everyMs / 50);
+      // Each client responds at the last moment before its next ping is due.
+      for (const socket of sockets)
+        if (Date.now() - (socket.pinged.at(-1) ?? 0) >= everyMs - everyMs / 50)
+          pings.recordRead(socket as unknown as WebSocket);
+    }
+    pings.stop();
 
-  for (const { pinged, isEnded } of sockets) {
-    expect(isEnded).toBe(false);
-    expect(pinged.length).toBeGreaterThanOrEqual(5);
-    for (const [i, at] of pinged.slice(1).entries())
-      expect(at - (pinged[i] ?? 0)).toBeGreaterThanOrEqual(everyMs);
-  }
-});
+    for (const { pinged, isEnded } of sockets) {
+      expect(isEnded).toBe(false);
+      expect(pinged.length).toBeGreaterThanOrEqual(5);
+      for (const [i, at] of pinged.slice(1).entries())
+        expect(at - (pinged[i] ?? 0)).toBeGreaterThanOrEqual(everyMs);
+    }
+  },
+);
 
 it("a client that ignores a ping is disconnected, and departed clients do not delay the check", () => {
   const sockets = new Set(Array.from({ length: 3 }, () => new Socket()));

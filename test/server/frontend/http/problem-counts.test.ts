@@ -3,7 +3,7 @@
  * was parsed.
  */
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
-import { type ServerFixture, rawConnection, startServer } from "./harness.ts";
+import { rawConnection, type ServerFixture, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 let sessionId: string;

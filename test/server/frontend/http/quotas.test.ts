@@ -3,7 +3,7 @@
  * serving.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type ApiTestResponse, type ServerFixture, rawConnection, startServer, until } from "./harness.ts";
+import { type ApiTestResponse, rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
 
 const waiters = 20;
 let server: ServerFixture;

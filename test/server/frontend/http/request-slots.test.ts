@@ -1,7 +1,7 @@
 /** Tests that one caller cannot occupy all in-flight request slots. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { openFrames } from "./frame-client.ts";
-import { securedAccess, firstToken, type ServerFixture, startServer, until } from "./harness.ts";
+import { firstToken, type ServerFixture, securedAccess, startServer, until } from "./harness.ts";
 
 let server: ServerFixture;
 

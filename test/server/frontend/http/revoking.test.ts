@@ -1,8 +1,14 @@
-/** `POST /v1/claims/{id}:revoke` (SEMANTICS §8). */
+/** `POST /v1/claims/{id}:revoke` (Guarantees §8). */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { openFrames } from "./frame-client.ts";
-import { type ApiTestResponse, securedAccess, firstToken as first, type ServerFixture, startServer } from "./harness.ts";
+import {
+  type ApiTestResponse,
+  firstToken as first,
+  type ServerFixture,
+  securedAccess,
+  startServer,
+} from "./harness.ts";
 
 let server: ServerFixture;
 
@@ -17,7 +23,12 @@ const revoke = (claimId: string, body: object): Promise<ApiTestResponse> =>
 
 const statusOf = ({ status, body }: ApiTestResponse) => [status, body["code"] ?? body["reason"]];
 
-async function acquire(sessionId: string, claimId: string, lock: string, more: object = {}): Promise<ApiTestResponse> {
+async function acquire(
+  sessionId: string,
+  claimId: string,
+  lock: string,
+  more: object = {},
+): Promise<ApiTestResponse> {
   return server.request("POST", "/v1/claims", { sessionId, claimId, lock, lockDelayMs: 0, ...more });
 }
 
@@ -111,7 +122,9 @@ it("every claim route treats a claim on names that the caller may not read as un
     );
   const [app, pay] = [await tokenFor("app", "operate"), await tokenFor("pay", "acquire")];
   const [mine, theirs] = await Promise.all(
-    [app, pay].map(async (token) => String((await send(token, "POST", "/v1/sessions", {})).body["sessionId"])),
+    [app, pay].map(async (token) =>
+      String((await send(token, "POST", "/v1/sessions", {})).body["sessionId"]),
+    ),
   );
   const bodies: Partial<Record<RouteId, object | undefined>> = {
     "get-claim": undefined,

@@ -23,7 +23,8 @@ const put = (name: string, capacity: number): Promise<ApiTestResponse> =>
   server.request("PUT", `/v1/semaphores/${name}`, { capacity });
 const acquire = (name: string, body: object): Promise<ApiTestResponse> =>
   server.request("POST", `/v1/semaphores/${name}:acquire`, body);
-const getSemaphore = (name: string): Promise<ApiTestResponse> => server.request("GET", `/v1/semaphores/${name}`);
+const getSemaphore = (name: string): Promise<ApiTestResponse> =>
+  server.request("GET", `/v1/semaphores/${name}`);
 const remove = (name: string): Promise<ApiTestResponse> => server.request("DELETE", `/v1/semaphores/${name}`);
 const release = (claimId: string, sessionId: string): Promise<ApiTestResponse> =>
   server.request("DELETE", `/v1/claims/${claimId}`, undefined, { "holdfast-session": sessionId });
@@ -59,7 +60,11 @@ describe("numbered permit slots", () => {
 
   it("are limited to semaphores and to 64 permits", async () => {
     const many = await acquire(freshName(), { sessionId: mine, permits: 65, capacity: 100, slots: true });
-    const lock = await server.request("POST", "/v1/claims", { sessionId: mine, lock: freshName(), slots: true });
+    const lock = await server.request("POST", "/v1/claims", {
+      sessionId: mine,
+      lock: freshName(),
+      slots: true,
+    });
 
     expect([many, lock].map(({ status, body }) => [status, body["errors"]])).toEqual([
       [422, [{ path: "/permits", message: "must be at most 64 with `slots`" }]],
@@ -100,7 +105,10 @@ describe("creating a semaphore", () => {
     [{ capacity: 1e12 }],
     [{ capacity: 1, x: 1 }],
   ])("rejects the PUT body %j", async (body) => {
-    expect(codeOf(await server.request("PUT", `/v1/semaphores/${freshName()}`, body))).toEqual([422, "invalid"]);
+    expect(codeOf(await server.request("PUT", `/v1/semaphores/${freshName()}`, body))).toEqual([
+      422,
+      "invalid",
+    ]);
   });
 });
 

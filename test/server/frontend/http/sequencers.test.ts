@@ -153,7 +153,10 @@ describe("a signed sequencer", () => {
       waitMs: 60_000,
       pollMs: 0,
     });
-    expect([waiting.status, (await sign("signed-waiting", otherSession)).body["code"]]).toEqual([202, "invalid"]);
+    expect([waiting.status, (await sign("signed-waiting", otherSession)).body["code"]]).toEqual([
+      202,
+      "invalid",
+    ]);
     await release(claimId);
     expect((await sign(claimId, mine)).body["code"]).toBe("claim-ended");
   });

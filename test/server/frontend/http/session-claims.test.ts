@@ -11,8 +11,8 @@ import {
   delegate,
   followerOf,
   type Json,
-  type ServerFixture,
   rawConnection,
+  type ServerFixture,
   startServer,
   stubNode,
   until,
@@ -50,7 +50,10 @@ function release(claimId: string, sessionId: string): Promise<ApiTestResponse> {
 }
 
 /** Starts a long poll and resolves once the server is holding it. */
-async function startPoll(sessionId: string, query: string): Promise<{ readonly response: Promise<ApiTestResponse> }> {
+async function startPoll(
+  sessionId: string,
+  query: string,
+): Promise<{ readonly response: Promise<ApiTestResponse> }> {
   const before = watched;
   const response = poll(sessionId, query);
   await until(() => watched > before);
@@ -339,7 +342,10 @@ describe("a leader change", () => {
     leader = undefined;
     const lost = await pollUntilDeposed();
 
-    expect([redirected.statusCode, redirected.headers["location"]]).toEqual([307, `http://127.0.0.1:7401${url}`]);
+    expect([redirected.statusCode, redirected.headers["location"]]).toEqual([
+      307,
+      `http://127.0.0.1:7401${url}`,
+    ]);
     expect([lost.statusCode, lost.json().code]).toEqual([503, "no-leader"]);
   });
 });

@@ -7,7 +7,7 @@ import { afterEach, expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
 import { exchange } from "../../../../src/clients/typescript/http.ts";
 import type { HttpServerOptions } from "../../../../src/server/frontend/handlers/contract.ts";
-import { authority, Files, filesOf, issued, foreignCa } from "../../../support/certificates.ts";
+import { authority, Files, filesOf, foreignCa, issued } from "../../../support/certificates.ts";
 import { openFrames } from "./frame-client.ts";
 import { type ServerFixture, startServer, until } from "./harness.ts";
 
@@ -137,7 +137,8 @@ it("spreads a burst of TLS handshakes over many event loop turns", async () => {
     event: string | symbol,
     ...values: unknown[]
   ) {
-    if (event === "connection") handshakesPerTurn[handshakesPerTurn.length - 1] = (handshakesPerTurn.at(-1) ?? 0) + 1;
+    if (event === "connection")
+      handshakesPerTurn[handshakesPerTurn.length - 1] = (handshakesPerTurn.at(-1) ?? 0) + 1;
     return EventEmitter.prototype.emit.call(this, event, ...values);
   });
   let turn: NodeJS.Immediate | undefined;

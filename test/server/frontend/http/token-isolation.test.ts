@@ -2,7 +2,13 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Claim } from "../../../../src/core/locks/records.ts";
 import { keptClaimId } from "../../../../src/server/frontend/handlers/request/session-ref.ts";
-import { type ApiTestResponse, securedAccess, firstToken as first, type ServerFixture, startServer } from "./harness.ts";
+import {
+  type ApiTestResponse,
+  firstToken as first,
+  type ServerFixture,
+  securedAccess,
+  startServer,
+} from "./harness.ts";
 
 let server: ServerFixture;
 

@@ -6,11 +6,11 @@ import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { openFrames } from "./frame-client.ts";
 import {
   type ApiTestResponse,
-  securedAccess,
   firstToken as first,
   followerOf,
   type Json,
   type ServerFixture,
+  securedAccess,
   serve,
   startServer,
   stubNode,
@@ -26,7 +26,10 @@ const as = (token: string) => ({ "holdfast-token": token });
 const send = (token: string, method: string, path: string, body?: object): Promise<ApiTestResponse> =>
   server.request(method, path, body, as(token));
 
-async function createToken(name: string, ...grants: readonly { role: string; names: string }[]): Promise<string> {
+async function createToken(
+  name: string,
+  ...grants: readonly { role: string; names: string }[]
+): Promise<string> {
   const { status, body } = await send(first, "PUT", `/v1/tokens/${name}`, { grants });
   expect(status).toBe(201);
   return body["token"] as string;
@@ -42,7 +45,11 @@ beforeAll(async () => {
   server = await startServer({ http: { access: () => securedAccess } });
   await until(() => server.node.staleView().state.version >= 3);
   billing = await createToken("billing", { role: "operate", names: "billing/" });
-  reader = await createToken("reader", { role: "read", names: "billing/" }, { role: "read", names: "public" });
+  reader = await createToken(
+    "reader",
+    { role: "read", names: "billing/" },
+    { role: "read", names: "public" },
+  );
 });
 
 afterAll(() => server.close());
@@ -234,7 +241,9 @@ describe("a token", () => {
     await send(first, "DELETE", "/v1/tokens/reborn");
     await new Promise((resolve) => setTimeout(resolve, 5));
 
-    expect((await send(await createToken("reborn", grant), "POST", `/v1/sessions/${id}:keepalive`)).status).toBe(404);
+    expect(
+      (await send(await createToken("reborn", grant), "POST", `/v1/sessions/${id}:keepalive`)).status,
+    ).toBe(404);
   });
 
   it("deleted during a poll is rejected from the next request, and its locks are freed on lease expiry", async () => {
@@ -302,7 +311,12 @@ describe("a token", () => {
         }).on("error", reject);
       });
 
-    const seen = [await statusWith(billing), await statusWith(undefined), await statusWith(first), await statusWith(`${billing}x`)];
+    const seen = [
+      await statusWith(billing),
+      await statusWith(undefined),
+      await statusWith(first),
+      await statusWith(`${billing}x`),
+    ];
     expect([status, ...seen]).toEqual([200, 200, 401, 200, 401]);
     agent.destroy();
   });

@@ -88,24 +88,29 @@ function isIndeterminate({ code }: Json): boolean {
   return code === "indeterminate";
 }
 
-describe.each(Object.entries(requests))("a burst of %s from a client that does not read", (_name, createRequest) => {
-  it("produces a bounded amount of output over WebSocket", async () => {
-    const client = await openFrames(server.url);
-    client.socket.pause();
+describe.each(Object.entries(requests))(
+  "a burst of %s from a client that does not read",
+  (_name, createRequest) => {
+    it("produces a bounded amount of output over WebSocket", async () => {
+      const client = await openFrames(server.url);
+      client.socket.pause();
 
-    // Use few frames, because the node stops reading from a client that does not read.
-    const numbered = Array.from({ length: requestCount }, (_, n) => ({ n, ...createRequest() }));
-    for (let i = 0; i < requestCount; i += 50) client.send(numbered.slice(i, i + 50));
-    await allDone();
-    client.socket.resume();
-    const responses = await Promise.all(Array.from({ length: requestCount }, (_, n) => client.responseTo(n)));
-    const afterwards = await client.request("GET", "/v1/locks/free");
-    client.socket.terminate();
+      // Use few frames, because the node stops reading from a client that does not read.
+      const numbered = Array.from({ length: requestCount }, (_, n) => ({ n, ...createRequest() }));
+      for (let i = 0; i < requestCount; i += 50) client.send(numbered.slice(i, i + 50));
+      await allDone();
+      client.socket.resume();
+      const responses = await Promise.all(
+        Array.from({ length: requestCount }, (_, n) => client.responseTo(n)),
+      );
+      const afterwards = await client.request("GET", "/v1/locks/free");
+      client.socket.terminate();
 
-    expectBoundedOutput(responses);
-    expect(afterwards.status).toBe(200);
-  });
-});
+      expectBoundedOutput(responses);
+      expect(afterwards.status).toBe(200);
+    });
+  },
+);
 
 it("pipelined HTTP requests from a client that does not read produce a bounded amount of output", async () => {
   const socket = connect(server.server.port, "127.0.0.1");

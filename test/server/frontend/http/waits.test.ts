@@ -1,6 +1,12 @@
 /** Tests wait-for chains (what a holder waits for, and who blocks it) and deadlock rejection. */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type ApiTestResponse, securedAccess, firstToken as first, type ServerFixture, startServer } from "./harness.ts";
+import {
+  type ApiTestResponse,
+  firstToken as first,
+  type ServerFixture,
+  securedAccess,
+  startServer,
+} from "./harness.ts";
 
 let server: ServerFixture;
 
@@ -56,7 +62,9 @@ it("a lock shows its wait-for chain as far as the caller may read, and a cycle i
   ]);
   expect(JSON.stringify(body)).not.toContain('"dan","waitsFor"');
   const restricted = (await send("GET", "/v1/locks/db%2F1", undefined, token)).body;
-  expect(restricted["holders"]).toMatchObject([{ waitsFor: { lock: "db/2", blockedBy: [{ label: "bob" }] } }]);
+  expect(restricted["holders"]).toMatchObject([
+    { waitsFor: { lock: "db/2", blockedBy: [{ label: "bob" }] } },
+  ]);
   expect(JSON.stringify(restricted)).not.toContain("db/3");
 
   const rejected = await acquire(sessions[3] ?? "", "db/1");

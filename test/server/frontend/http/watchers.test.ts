@@ -98,7 +98,10 @@ class WatcherFixture {
           .filter(({ asked: resources }) => resources[0]?.name.startsWith(about));
         watcher.since = this.bench.state.revision;
         if (found.length === 0) return { work: 1, next: "wait" };
-        this.notified.set(about, [...(this.notified.get(about) ?? []), ...found.map(({ revision }) => revision)]);
+        this.notified.set(about, [
+          ...(this.notified.get(about) ?? []),
+          ...found.map(({ revision }) => revision),
+        ]);
         this.#timers.push({ at: this.#now + 1, run: () => this.#watch(about, watcher.since) });
         return { work: 100_000, next: "over" };
       },

@@ -5,7 +5,15 @@ import { defaultLimits } from "../../../../src/server/frontend/listener/limits.t
 import { ProgressTimeout } from "../../../../src/server/frontend/listener/timeouts.ts";
 import { authority, Files, issued } from "../../../support/certificates.ts";
 import { until } from "../http/harness.ts";
-import { type ListenerFixture, dial, encoded, type RecordedSocket, sendAndRecord, startListenerFixture, token } from "./harness.ts";
+import {
+  dial,
+  encoded,
+  type ListenerFixture,
+  type RecordedSocket,
+  sendAndRecord,
+  startListenerFixture,
+  token,
+} from "./harness.ts";
 
 const open: ListenerFixture[] = [];
 const clients: RecordedSocket[] = [];
@@ -51,8 +59,8 @@ it("a client that never completes its request is disconnected", async () => {
   const server = await start({ limits: { requestMs: 200, headersMs: 200 } });
   const idle = client(server, login);
 
-  const incomplete = ["*", "*2\r\n$4\r\nPI", `${login}*3\r\n$3\r\nSET`, "GET /livez HTTP/1.1\r\nHo"].map((text) =>
-    client(server, text),
+  const incomplete = ["*", "*2\r\n$4\r\nPI", `${login}*3\r\n$3\r\nSET`, "GET /livez HTTP/1.1\r\nHo"].map(
+    (text) => client(server, text),
   );
 
   await until(() => incomplete.every(({ isClosed }) => isClosed));

@@ -37,7 +37,7 @@ export async function startListenerFixture({
   };
   const redis = new RedisServer(redisOptions(clients, () => undefined));
   const others = {
-    noRoom: redis.connectionLimitReply,
+    connectionLimitReply: redis.connectionLimitReply,
     takes: (firstBytes: Buffer) => redis.takes(firstBytes),
     close: () => redis.close(),
     serve(socket: Socket) {

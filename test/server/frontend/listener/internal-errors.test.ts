@@ -5,7 +5,14 @@
 import { afterEach, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { until } from "../http/harness.ts";
-import { type ListenerFixture, dial, encoded, sendAndRecord, startListenerFixture, token } from "./harness.ts";
+import {
+  dial,
+  encoded,
+  type ListenerFixture,
+  sendAndRecord,
+  startListenerFixture,
+  token,
+} from "./harness.ts";
 
 const open: ListenerFixture[] = [];
 

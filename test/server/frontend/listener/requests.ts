@@ -87,7 +87,11 @@ function bodyOf(random: Prng, sessions: readonly string[]): object {
     };
   };
   const one = random.pick([
-    () => ({ ...acquire(), ...manyResources(), ...random.pick([{}, { owner: "one" }, { latest: "newest" }]) }),
+    () => ({
+      ...acquire(),
+      ...manyResources(),
+      ...random.pick([{}, { owner: "one" }, { latest: "newest" }]),
+    }),
     () => ({ ...acquire(), ...manyResources() }),
     () => ({ sessionId: random.pick(sessions), ttlMs: 86_400_000, label: randomString(random, 300) }),
     acquire,

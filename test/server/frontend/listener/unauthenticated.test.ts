@@ -9,7 +9,15 @@ import { ConnectionSlots, noteRequestOf } from "../../../../src/server/frontend/
 import { authority, Files, issued } from "../../../support/certificates.ts";
 import { openFrames } from "../http/frame-client.ts";
 import { serve, until } from "../http/harness.ts";
-import { type ListenerFixture, dial, encoded, type RecordedSocket, sendAndRecord, startListenerFixture, token } from "./harness.ts";
+import {
+  dial,
+  encoded,
+  type ListenerFixture,
+  type RecordedSocket,
+  sendAndRecord,
+  startListenerFixture,
+  token,
+} from "./harness.ts";
 
 /** Well-formed, but unknown to this cluster. */
 const otherToken = tokenOf(new Uint8Array(tokenBytes).fill(8));
@@ -48,7 +56,8 @@ it("a client is disconnected when responses queued behind a pending request exce
   const server = await start({ limits: { keptBytes: 500_000 } });
   const request = (line: string, body = ""): string =>
     `${line} HTTP/1.1\r\nHost: 127.0.0.1\r\nHoldfast-Token: ${token}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
-  const post = (path: string, body: object) => server.request("POST", path, body, { "holdfast-token": token });
+  const post = (path: string, body: object) =>
+    server.request("POST", path, body, { "holdfast-token": token });
   await post("/v1/sessions", { sessionId: "session-of-the-holder" });
   await post("/v1/locks/a:acquire", { sessionId: "session-of-the-holder" });
 
@@ -151,7 +160,8 @@ it("an authenticated client gets and keeps a connection slot during a flood of u
     () => sendAndRecord(dial(server), hello),
     () => sendAndRecord(connectSecurely(securely), health),
   ];
-  const flood = (): RecordedSocket[] => Array.from({ length: 264 }, (_, i) => (connectors[i % connectors.length] as () => RecordedSocket)());
+  const flood = (): RecordedSocket[] =>
+    Array.from({ length: 264 }, (_, i) => (connectors[i % connectors.length] as () => RecordedSocket)());
 
   const unauthenticated = flood();
   await until(() => unauthenticated.filter(({ text }) => text() !== "").length > 150);

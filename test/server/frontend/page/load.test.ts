@@ -43,9 +43,9 @@ describe("an item that the status page cannot load", () => {
       expect(await missingMessage(location, 503, { code: "no-leader", detail: "No node leads." })).toBe(
         "This is not known here. No node leads.",
       );
-      expect(await missingMessage(location, 403, { code: "forbidden", detail: "The token lacks a role." })).toBe(
-        "This is not known here. The token lacks a role.",
-      );
+      expect(
+        await missingMessage(location, 403, { code: "forbidden", detail: "The token lacks a role." }),
+      ).toBe("This is not known here. The token lacks a role.");
       expect(await missingMessage(location, 307)).toBe(
         "This is not known here. Only the leader knows this: look at http://n2:7400.",
       );
@@ -72,7 +72,9 @@ it("the status page distinguishes an unavailable lock history from an empty one"
     return found.kind === "name" ? found.changes : found.kind;
   };
 
-  expect(await loadChanges({ status: 503, body: { code: "no-leader", detail: "No node leads." } })).toBeUndefined();
+  expect(
+    await loadChanges({ status: 503, body: { code: "no-leader", detail: "No node leads." } }),
+  ).toBeUndefined();
   expect(await loadChanges({ status: 200, body: { revision: 1, changes: [] } })).toEqual([]);
 });
 

@@ -18,8 +18,12 @@ const cluster: ClusterView = {
 };
 
 /** Renders the page and strips the tags. */
-function textOf(location: PageLocation, found: PageContent, more: { readonly leader?: undefined } = {}): string {
-  const seen = { place: location, cluster: { ...cluster, ...more } as ClusterView, isReader: true, found };
+function textOf(
+  location: PageLocation,
+  found: PageContent,
+  more: { readonly leader?: undefined } = {},
+): string {
+  const seen = { location, cluster: { ...cluster, ...more } as ClusterView, isReader: true, found };
   return htmlOf(part("body", {}, pageOf({ seen, at: "" }))).replace(/<[^>]*>/g, "");
 }
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { type KeyEntry, execute, type KeySpace } from "../../../../src/server/frontend/redis/commands.ts";
+import { execute, type KeyEntry, type KeySpace } from "../../../../src/server/frontend/redis/commands.ts";
 import { compileScript } from "../../../../src/server/frontend/redis/lua.ts";
 import { ErrorReply, ok } from "../../../../src/server/frontend/redis/reply.ts";
 import { encodeReply } from "../../../../src/server/frontend/redis/resp.ts";

@@ -16,7 +16,11 @@ afterEach(() => {
   for (const member of members.splice(0)) member.stop();
 });
 
-const adminContext = { database: 0, caller: { grants: [{ role: "admin", names: "*" }] }, values: [] } as const;
+const adminContext = {
+  database: 0,
+  caller: { grants: [{ role: "admin", names: "*" }] },
+  values: [],
+} as const;
 
 async function start(
   settings: Partial<Settings> = {},
@@ -169,7 +173,10 @@ describe("a Redis command gets no reply", () => {
   });
 
   it("when the node cannot confirm that its state is current", async () => {
-    const { say: send } = await start({}, { read: (reply) => reply({ kind: "not-leader", leader: undefined }) });
+    const { say: send } = await start(
+      {},
+      { read: (reply) => reply({ kind: "not-leader", leader: undefined }) },
+    );
 
     expect(await send("GET a")).toBeUndefined();
   });

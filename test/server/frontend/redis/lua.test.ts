@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { LuaCompileError, compileScript } from "../../../../src/server/frontend/redis/lua.ts";
+import { compileScript, LuaCompileError } from "../../../../src/server/frontend/redis/lua.ts";
 import { ErrorReply } from "../../../../src/server/frontend/redis/reply.ts";
 import { encodeReply } from "../../../../src/server/frontend/redis/resp.ts";
 import { runScript } from "../../../../src/server/frontend/redis/script.ts";
@@ -35,9 +35,12 @@ const unsupported = [
   'return "tab\\there"',
 ];
 
-it.each(snippets.filter((source) => !unsupported.includes(source)))("matches the reply recorded from Redis for the script %s", (source) => {
-  expect(replyOf(source)).toBe(recorded[source]);
-});
+it.each(snippets.filter((source) => !unsupported.includes(source)))(
+  "matches the reply recorded from Redis for the script %s",
+  (source) => {
+    expect(replyOf(source)).toBe(recorded[source]);
+  },
+);
 
 it.each([
   ["while true do end", "'while' is not understood here"],

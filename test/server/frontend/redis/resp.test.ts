@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { ErrorReply, ok, type RedisReply } from "../../../../src/server/frontend/redis/reply.ts";
 import {
   encodeReply,
-  RespProtocolError,
   RequestReader,
+  RespProtocolError,
   requestLimits,
 } from "../../../../src/server/frontend/redis/resp.ts";
 import { check } from "../../../support/prop.ts";

@@ -5,7 +5,7 @@
 import type { ContendedSpec, LoadEvent } from "../spec.ts";
 import { Contention } from "./contention.ts";
 import type { Library, LibraryClient } from "./library.ts";
-import { measure, type MeasurementWindow } from "./window.ts";
+import { type MeasurementWindow, measure } from "./window.ts";
 
 const ttlMs = 60_000;
 

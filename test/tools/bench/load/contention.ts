@@ -31,7 +31,7 @@ export class Contention {
     this.#permits = permits;
     this.#clients = Array.from({ length: clients }, () => ({
       isWaiting: false,
-      askedMs: 0,
+      requestedMs: 0,
       grants: 0,
       fence: 0,
     }));
@@ -81,7 +81,9 @@ export class Contention {
     if ([this.#waits, this.#pairs, this.#handOffs].some(({ length }) => length === 0))
       throw new Error("no hand-off completed within the window");
     const grants = this.#clients.map((client) => client.grants);
-    const open = this.#clients.flatMap(({ isWaiting, requestedMs }) => (isWaiting ? [nowMs - requestedMs] : []));
+    const open = this.#clients.flatMap(({ isWaiting, requestedMs }) =>
+      isWaiting ? [nowMs - requestedMs] : [],
+    );
     const acquireMs = distribution(this.#waits);
     return {
       pairs: this.#pairs.length,

@@ -125,8 +125,11 @@ class LightClient {
       },
       text: (text) => {
         const parsed = JSON.parse(text) as FrameResponse | readonly FrameResponse[];
-        const responses = Array.isArray(parsed) ? (parsed as readonly FrameResponse[]) : [parsed as FrameResponse];
-        for (const response of responses) if (!this.#handleResponse(response, begun, failed)) return socket.destroy();
+        const responses = Array.isArray(parsed)
+          ? (parsed as readonly FrameResponse[])
+          : [parsed as FrameResponse];
+        for (const response of responses)
+          if (!this.#handleResponse(response, begun, failed)) return socket.destroy();
       },
       closed: (code, reason) => {
         if (this.#isEnded) return;
@@ -160,7 +163,11 @@ class LightClient {
   }
 
   /** Handles a response. Returns false if the connection should be closed. */
-  #handleResponse({ status, body }: FrameResponse, begun: () => void, failed: (error: Error) => void): boolean {
+  #handleResponse(
+    { status, body }: FrameResponse,
+    begun: () => void,
+    failed: (error: Error) => void,
+  ): boolean {
     // The request had no effect, because this node is not the leader, or not yet.
     if (status === 307 || status === 503) return false;
     if (status >= 400) {

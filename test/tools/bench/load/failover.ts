@@ -6,7 +6,7 @@
  */
 import { type HttpResponse, headerOf } from "../http-response.ts";
 import { type FailoverSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
-import { Connection, type Request, encodeHttpRequest } from "./connection.ts";
+import { Connection, encodeHttpRequest, type Request } from "./connection.ts";
 import { type BenchResponse, ClientScript } from "./requests.ts";
 
 /** Rejects on the first invalid response. */

@@ -4,15 +4,19 @@
  */
 import type { LoadEvent, PairsSpec } from "../spec.ts";
 import { distribution } from "../stats.ts";
-import { Connection, type Request, encodeHttpRequest } from "./connection.ts";
+import { Connection, encodeHttpRequest, type Request } from "./connection.ts";
 import { libraryCallers } from "./library.ts";
 import { redisCallers } from "./redis.ts";
 import { type BenchResponse, ClientScript } from "./requests.ts";
-import { measure, type MeasurementWindow } from "./window.ts";
+import { type MeasurementWindow, measure } from "./window.ts";
 
 /** A transport that sends one request at a time. */
 interface Caller {
-  call(request: Request, onResponse: (response: BenchResponse) => void, onError: (error: Error) => void): void;
+  call(
+    request: Request,
+    onResponse: (response: BenchResponse) => void,
+    onError: (error: Error) => void,
+  ): void;
   close(): void;
 }
 
@@ -160,5 +164,8 @@ function fetchCaller(endpoint: string): Caller {
     });
     return { status: response.status, body: await response.text() };
   };
-  return { call: (request, onResponse, onError) => void send(request).then(onResponse, onError), close: () => {} };
+  return {
+    call: (request, onResponse, onError) => void send(request).then(onResponse, onError),
+    close: () => {},
+  };
 }

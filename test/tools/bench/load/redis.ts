@@ -72,7 +72,8 @@ export function redisCallers(
           const setReply = await line.call("SET", name, token, "NX", "PX", "60000");
           const acquired = performance.now();
           const releaseReply = await line.call("EVALSHA", sha, "1", name, token);
-          if (setReply !== "+OK" || releaseReply !== ":1") throw new Error(`${name}: ${setReply}, then ${releaseReply}`);
+          if (setReply !== "+OK" || releaseReply !== ":1")
+            throw new Error(`${name}: ${setReply}, then ${releaseReply}`);
           if (!isCounted || !run.isMeasuring) continue;
           run.acquires.push(acquired - begun);
           run.pairs.push(performance.now() - begun);

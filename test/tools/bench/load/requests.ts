@@ -80,7 +80,8 @@ export class ClientScript {
 
   checkRenewed(response: BenchResponse): number {
     const { renewAfterMs } = fieldsOf(response);
-    if (response.status !== 200 || typeof renewAfterMs !== "number") throw unexpectedResponse("renewing a session", response);
+    if (response.status !== 200 || typeof renewAfterMs !== "number")
+      throw unexpectedResponse("renewing a session", response);
     return renewAfterMs;
   }
 
