@@ -69,7 +69,7 @@ function conflicts(agents: readonly Agent[]): readonly string[] {
   });
   return held.flatMap((one) =>
     held
-      .filter((other) => other.agent > one.agent && overlap(one.resource: thing, other.thing))
+      .filter((other) => other.agent > one.agent && overlap(one.thing, other.thing))
       .map((other) => `${one.agent} has ${one.thing.shown}, and ${other.agent} ${other.thing.shown}`),
   );
 }

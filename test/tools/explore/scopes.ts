@@ -86,7 +86,7 @@ export const seededRaftBugs: readonly SeededRaftBug[] = [
     name: "truncates without a conflict",
     file: "src/core/raft/append.ts",
     changes: [
-      ["if (heldTerm === entry.term)", "if (heldTerm === entry.term && entry.index <= state.commitIndex)"],
+      ["if (existingTerm === entry.term)", "if (existingTerm === entry.term && entry.index <= state.commitIndex)"],
     ],
     scope: "timeouts=1 proposals=1 heartbeats=1 overtakes=1",
   },
@@ -101,9 +101,9 @@ export const seededRaftBugs: readonly SeededRaftBug[] = [
     file: "src/core/raft/election.ts",
     changes: [
       [
-        "const reason = preVoteRefusal(state, from, request);",
+        "const reason = preVoteRejectionOf(state, from, request);",
         `if (request.nextTerm > state.currentTerm) becomeFollower(state, request.nextTerm, undefined, "");
-         const reason = preVoteRefusal(state, from, request);`,
+         const reason = preVoteRejectionOf(state, from, request);`,
       ],
     ],
     scope: "timeouts=1",
@@ -125,9 +125,9 @@ export const seededRaftBugs: readonly SeededRaftBug[] = [
     file: "src/core/raft/raft.ts",
     changes: [
       [
-        `if (isFromNewerTerm(state, message.term) || message.term < state.currentTerm) return;
+        `if (maybeAdoptTerm(state, message.term) || message.term < state.currentTerm) return;
       return handleAppendResponse`,
-        `if (isFromNewerTerm(state, message.term)) return;
+        `if (maybeAdoptTerm(state, message.term)) return;
       return handleAppendResponse`,
       ],
     ],

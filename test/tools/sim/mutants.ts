@@ -147,7 +147,7 @@ export const mutants: readonly Mutant[] = [
     changes: [["return first !== undefined && first !== claim;", "return false;"]],
     also: {
       file: "src/core/locks/next-claims.ts",
-      changes: [["return isWhole ? resource.queue :", "return isWhole ? [...resource.queue].reverse() :"]],
+      changes: [["return hasNoSkipped ? resource.queue :", "return hasNoSkipped ? [...resource.queue].reverse() :"]],
     },
     killedBy: ["I6-fifo"],
   },
@@ -428,8 +428,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/raft/append.ts",
     changes: [
       [
-        "if (heldTerm === entry.term) return;",
-        "if (heldTerm === entry.term && entry.index <= state.commitIndex) return;",
+        "if (existingTerm === entry.term) return;",
+        "if (existingTerm === entry.term && entry.index <= state.commitIndex) return;",
       ],
     ],
     killedBy: ["acknowledged-means-durable", "no-crash", "durable-before-sent", "one-entry-per-index"],
@@ -516,8 +516,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/raft/raft.ts",
     changes: [
       [
-        'case "append-response":\n      if (isFromNewerTerm(state, message.term) || message.term < state.currentTerm) return;',
-        'case "append-response":\n      if (isFromNewerTerm(state, message.term)) return;',
+        'case "append-response":\n      if (maybeAdoptTerm(state, message.term) || message.term < state.currentTerm) return;',
+        'case "append-response":\n      if (maybeAdoptTerm(state, message.term)) return;',
       ],
     ],
     killedBy: ["no-crash", "acknowledged-means-durable", "one-entry-per-index"],
@@ -547,7 +547,7 @@ export const mutants: readonly Mutant[] = [
     changes: [
       [
         "if (error !== undefined) return this.#finish(this.#fail(error), done);",
-        "if (error !== undefined)\n          return this.#parts.store.commit(\n            (batch) => this.#fill(batch, step, gone, head),\n            (again) => {\n              if (again !== undefined) return this.#finish(this.#fail(again), done);\n              this.#follow(step, end);\n              this.#stored(head, done);\n            },\n          );",
+        "if (error !== undefined)\n          return this.#parts.store.commit(\n            (batch) => this.#fill(batch, step, toDelete, head),\n            (again) => {\n              if (again !== undefined) return this.#finish(this.#fail(again), done);\n              this.#updateAfterCommit(step, end);\n              this.#stored(head, done);\n            },\n          );",
       ],
     ],
     killedBy: ["restart-finds-all", "no-crash"],
@@ -582,7 +582,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the anchor runs ahead of the store",
     file: "src/server/storage/durable-steps.ts",
-    changes: [["const [gone, stale] = divide(", "this.#head = head;\n    const [gone, stale] = divide("]],
+    changes: [["const [toDelete, stale] = splitRanges(", "this.#head = head;\n    const [toDelete, stale] = splitRanges("]],
     killedBy: ["restart-finds-all"],
     plan: { faults: ["crash", "fuse", "disk-stall"], diskMaxMs: 10, everyMs: 600 },
   },
@@ -613,8 +613,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/storage/level-log.ts",
     changes: [
       [
-        'return { kind: goesOn ? "damaged" : "torn", batches, at: from };',
-        'return { kind: "damaged", batches: goesOn ? batches : 0, at: from };',
+        'return { kind: hasLaterBatch ? "damaged" : "torn", batches, at: from };',
+        'return { kind: "damaged", batches: hasLaterBatch ? batches : 0, at: from };',
       ],
     ],
     killedBy: ["restart-finds-all"],
@@ -625,8 +625,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/node/snapshot-maker.ts",
     changes: [
       [
-        "file.finish((unfinished) => {",
-        "file.finish(() => undefined);\n        [undefined as Error | undefined].forEach((unfinished) => {",
+        "file.finish((finishError) => {",
+        "file.finish(() => undefined);\n        [undefined as Error | undefined].forEach((finishError) => {",
       ],
     ],
     killedBy: ["restart-finds-all", "acknowledged-means-durable", "no-crash"],
@@ -725,8 +725,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/node/leader-term.ts",
     changes: [
       [
-        'this.#queue.addKeepAlive(item, (fate) => reply(fate.kind === "applied" ? fate : this.#unanswered(fate)));',
-        'const renewed = this.#state.sessions.get(item.sessionId);\n    if (renewed !== undefined) {\n      const outcome = { kind: "renewed", session: renewed, unseenEnds: renewed.unseenEnds } as const;\n      reply({ kind: "applied", outcome, revision: this.#state.revision });\n    }\n    this.#queue.addKeepAlive(item, (fate) => {\n      if (renewed === undefined) reply(fate.kind === "applied" ? fate : this.#unanswered(fate));\n    });',
+        'this.#queue.addKeepAlive(item, (result) =>\n      reply(result.kind === "applied" ? result : this.#toFailureReply(result)),\n    );',
+        'const renewed = this.#state.sessions.get(item.sessionId);\n    if (renewed !== undefined) {\n      const outcome = { kind: "renewed", session: renewed, unseenEnds: renewed.unseenEnds } as const;\n      reply({ kind: "applied", outcome, revision: this.#state.revision });\n    }\n    this.#queue.addKeepAlive(item, (result) => {\n      if (renewed === undefined) reply(result.kind === "applied" ? result : this.#toFailureReply(result));\n    });',
       ],
     ],
     killedBy: ["I10-expiry-too-early", "I10-belief", "witness-order", "witness-claim", "L9-never-early"],
@@ -755,8 +755,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/node/clock.ts",
     changes: [
       [
-        "if (mayRun) value += Math.min(passed, stepMaxMs);",
-        "if (mayRun) value += 1.2 * Math.min(passed, stepMaxMs);",
+        "if (mayRun) value += Math.min(elapsed, stepMaxMs);",
+        "if (mayRun) value += 1.2 * Math.min(elapsed, stepMaxMs);",
       ],
     ],
     killedBy: ["L5-linearizability", "I10-expiry-too-early", "L9-never-early", "truth-cause", "I6-fifo"],
@@ -784,8 +784,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/node/leader-term.ts",
     changes: [
       [
-        "if (this.#undelivered.isEmpty) this.#reads.answerReady(",
-        "if (this.#reads !== undefined) this.#reads.answerReady(",
+        "if (this.#undelivered.isEmpty) this.#reads.completeReady(",
+        "if (this.#reads !== undefined) this.#reads.completeReady(",
       ],
     ],
     killedBy: ["L12-given-back-unheard", "I10-belief", "L5-linearizability"],
@@ -819,7 +819,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a delivered grant is treated as undelivered",
     file: "src/server/node/attachments.ts",
-    changes: [["this.#noteHeard(claim.id);", "this.#gone.delete(claim.id);"]],
+    changes: [["this.#noteReported(claim.id);", "this.#disconnected.delete(claim.id);"]],
     killedBy: ["L12-given-back-unheard", "I10-belief", "truth-cause", "L5-linearizability"],
   },
   // ---- the lock machine -----------------------------------------------------------------------------------
@@ -828,8 +828,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/grants.ts",
     changes: [
       [
-        "function endDueProspects(state: LockState, touched: Touched): void {\n  if (!state.deadlines.isBehind(state.now)) return;",
-        "function endDueProspects(state: LockState, touched: Touched): void {\n  if (!state.deadlines.isBehind(state.now) || state.now >= 0) return;",
+        "function endDueCandidates(state: LockState, touched: Touched): void {\n  if (!state.deadlines.isBehind(state.now)) return;",
+        "function endDueCandidates(state: LockState, touched: Touched): void {\n  if (!state.deadlines.isBehind(state.now) || state.now >= 0) return;",
       ],
       ["const isBehind = state.deadlines.isBehind(state.now);", "const isBehind = false;"],
       ["assert(claim.session.expiresAt > state.now,", "assert(claim.session.expiresAt > 0,"],
@@ -930,8 +930,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/endings.ts",
     changes: [
       [
-        'const delayMs = leaves === "nothing" ? 0',
-        'const delayMs = leaves === "nothing" || how.reason === "session-expired" ? 0',
+        'const delayMs = barrierKind === "nothing" ? 0',
+        'const delayMs = barrierKind === "nothing" || details.reason === "session-expired" ? 0',
       ],
     ],
     killedBy: ["I8-lock-delay"],
@@ -999,7 +999,7 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/claims.ts",
     changes: [
       [
-        'if (claim.state === "ended") return isLost(claim) ? lost(claim) : { kind: "released", claim };',
+        'if (claim.state === "ended") return isLost(claim) ? lostOutcome(claim) : { kind: "released", claim };',
         'if (claim.state === "ended") return { kind: "released", claim };',
       ],
     ],
@@ -1027,7 +1027,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a read is served from stale local state",
     file: "src/server/frontend/handlers/exchange.ts",
-    changes: [["    this.readConfirmed(show);\n", "    show(node.staleView());\n"]],
+    changes: [["    this.readConfirmed(render);\n", "    render(node.staleView());\n"]],
     killedBy: ["R10-stale-read", "witness-order", "acknowledged-means-durable"],
   },
   {
@@ -1035,8 +1035,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/frontend/handlers/routes/claims.ts",
     changes: [
       [
-        "else show(still, view);",
-        'else if (still.state !== "waiting") show(still, view);\n      else exchange.refuse("wait-timeout", "It was not free.", { claimId: id, reason: "held", blockedBy: [] });',
+        "else respond(still, view);",
+        'else if (still.state !== "waiting") respond(still, view);\n      else exchange.reject("wait-timeout", "It was not free.", { claimId: id, reason: "held", blockedBy: [] });',
       ],
     ],
     killedBy: ["truth-cause", "no-ghost-grants"],
@@ -1061,7 +1061,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "disconnecting during a retried acquire cancels the hold",
     file: "src/server/frontend/handlers/routes/claims.ts",
-    changes: [["claimView(claim, view, exchange.room()), [claim.id]);", "claimView(claim, view));"]],
+    changes: [["claimView(claim, view, exchange.budget()), [claim.id]);", "claimView(claim, view));"]],
     killedBy: ["L12-given-back-unheard", "I10-belief", "truth-cause", "L5-linearizability"],
   },
   {
@@ -1098,7 +1098,7 @@ export const mutants: readonly Mutant[] = [
     file: "src/clients/typescript/elapsed.ts",
     changes: [
       [
-        "const stepMs = Math.max(ranMs, isOver ? wallRanMs : wallRanMs - wallGrainMs, 0);",
+        "const stepMs = Math.max(ranMs, endsStep ? wallRanMs : wallRanMs - wallGrainMs, 0);",
         "const stepMs = Math.max(ranMs, 0);",
       ],
     ],
@@ -1110,8 +1110,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/node/attachments.ts",
     changes: [
       [
-        "return old.filter((claim) => !this.#isRequested(claim));",
-        'return old.filter((claim) => claim.id === "");',
+        "return expired.filter((claim) => !this.#hasRequestInFlight(claim));",
+        'return expired.filter((claim) => claim.id === "");',
       ],
     ],
     killedBy: ["L11-never-unattended"],
@@ -1120,7 +1120,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a lock-delay lasts twice as long as requested",
     file: "src/core/locks/endings.ts",
-    changes: [["how.at + delayMs", "how.at + 2 * delayMs"]],
+    changes: [["details.at + delayMs", "details.at + 2 * delayMs"]],
     killedBy: ["I6-handed-on"],
     plan: { lockDelayMs: 1_000, faults: ["client-crash"] },
   },
@@ -1214,8 +1214,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/raft/snapshots.ts",
     changes: [
       [
-        "  noteConfigurationInstalled(state, configuration);\n",
-        "  if (state.ticks < 0) noteConfigurationInstalled(state, configuration);\n",
+        "  installConfiguration(state, configuration);\n",
+        "  if (state.ticks < 0) installConfiguration(state, configuration);\n",
       ],
     ],
     killedBy: ["no-crash", "one-leader-per-term", "liveness", "liveness-leader"],
@@ -1247,7 +1247,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a follower rejects requests based on stale tokens",
     file: "src/server/frontend/handlers/request/authorize.ts",
-    changes: [["isDoubtful: isClusters && (isUnsure || realm !== undefined)", "isDoubtful: false"]],
+    changes: [["isDoubtful: needsCluster && (isUnsure || realm !== undefined)", "isDoubtful: false"]],
     killedBy: ["rights-are-kept"],
     plan: withTokens,
   },
@@ -1258,7 +1258,7 @@ export const mutants: readonly Mutant[] = [
     changes: [
       [
         'node.propose({ kind: "change-keys", keys }, (reply) => {',
-        'for (const [i, { answer }] of requests.entries()) answer(decided.replies[i]);\n    for (const { flush } of requests) flush();\n    node.propose({ kind: "change-keys", keys }, (reply) => {',
+        'for (const [i, { onReply }] of requests.entries()) onReply(decided.replies[i]);\n    for (const { flush } of requests) flush();\n    node.propose({ kind: "change-keys", keys }, (reply) => {',
       ],
     ],
     killedBy: ["acknowledged-means-durable"],
@@ -1267,7 +1267,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "keys are updated without checking for concurrent changes",
     file: "src/core/locks/keys.ts",
-    changes: [['if (!keys.every((key) => isAsSeen(state, key))) return { kind: "keys-moved" };', ""]],
+    changes: [['if (!keys.every((key) => isApplicable(state, key))) return { kind: "keys-moved" };', ""]],
     killedBy: ["no-crash", "I10-belief"],
     plan: withRedis,
   },
@@ -1331,7 +1331,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a named holder reacquires a lost lock without being notified",
     file: "src/core/locks/claims.ts",
-    changes: [["if (loss !== undefined && isNamed(state, session.id)) return lost(loss);", ""]],
+    changes: [["if (loss !== undefined && isNamedHolderSession(state, session.id)) return lostOutcome(loss);", ""]],
     killedBy: ["names-learn"],
     plan: withNamedHolders,
   },
@@ -1340,8 +1340,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/sessions.ts",
     changes: [
       [
-        'if (!isOfName || found.session.end?.lost === "untold") return found;',
-        "if (!isOfName) return found;",
+        'if (!isNamedHolder || found.session.end?.lost === "untold") return found;',
+        "if (!isNamedHolder) return found;",
       ],
     ],
     killedBy: ["names-learn"],
@@ -1350,7 +1350,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a lost holder's slot is freed immediately",
     file: "src/core/locks/endings.ts",
-    changes: [["if (!isKeptBack) for (const claimed", "for (const claimed"]],
+    changes: [["if (!hasBarrier) for (const claimed", "for (const claimed"]],
     killedBy: ["I13-slots", "lock-invariants"],
     plan: withSlots,
   },
@@ -1439,7 +1439,7 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/owners.ts",
     changes: [
       [
-        "return session.isOneHolder && keyOf(session, terms.owner, asked) === wholeName;",
+        "return session.isOneHolder && keyOf(session, terms.owner, asked) === namedHolderKey;",
         "return session.isOneHolder;",
       ],
     ],
@@ -1451,8 +1451,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/claims.ts",
     changes: [
       [
-        "? heldByName(state, session, command)",
-        "? (heldByName(state, session, command) ?? ownerConflict(state, session, command))",
+        "? namedHolderConflict(state, session, command)",
+        "? (namedHolderConflict(state, session, command) ?? ownerConflict(state, session, command))",
       ],
     ],
     killedBy: ["names-side-by-side"],
@@ -1461,7 +1461,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a named holder ignores a longer TTL",
     file: "src/core/locks/sessions.ts",
-    changes: [["if (found.isOneHolder) lengthen(state, found, command.ttlMs);", ""]],
+    changes: [["if (found.isOneHolder) extendTtl(state, found, command.ttlMs);", ""]],
     killedBy: ["names-ttl"],
     plan: withNamedHolders,
   },
