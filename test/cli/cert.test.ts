@@ -16,8 +16,10 @@ it("cert prints the security settings for a new cluster and for one running with
   const { code, stdout } = await run(["cert", "--config", writeClusterFile(directory.path, 8100)]);
 
   expect(code).toBe(0);
-  expect(stdout).toMatch(/for a new cluster: {2}security: \{ tls: tls \}$/m);
-  expect(stdout).toMatch(/runs already: {2}security: \{ tls: tls, plain: true, anonymous: admin \}/);
+  expect(stdout).toMatch(/^For a new cluster, add to the cluster file: {2}security: \{ tls: tls \}$/m);
+  expect(stdout).toMatch(
+    /For a running cluster, use {2}security: \{ tls: tls, plain: true, anonymous: admin \}/,
+  );
 });
 
 it("cert reports an unusable output directory with the cause", async () => {
@@ -28,7 +30,9 @@ it("cert reports an unusable output directory with the cause", async () => {
 
   expect(code).toBe(73);
   expect(stderr).toContain(`cannot use ${folder}: `);
-  expect(stderr).toMatch(/\nRun this as a user who may read and write all that is in it\.\n$/);
+  expect(stderr).toMatch(
+    /\nRun this command as a user with read and write access to everything in that directory\.\n$/,
+  );
 });
 
 it.each([

@@ -115,7 +115,7 @@ describe("the container image", () => {
     const config = writeClusterFile(temporary.path, base);
     const data = join(temporary.path, "volume");
     mkdirSync(join(data, "lost+found"), { recursive: true });
-    for (const message of ["is the data directory of n1 now", "is a data directory already"]) {
+    for (const message of [`Initialized ${data} for node n1`, `${data} is already initialized`]) {
       const node = startContainer("n1", config, data);
       await node.waitForOutput("stderr", /role=leader/);
       node.child.kill("SIGTERM");

@@ -129,7 +129,7 @@ describe("`holdfast dev` with one node", () => {
         /^lock +a\/b\nmode +exclusive\nclaim +\w+_1\nfence +\d+\nsequencer +hf1\.\S+\n$/,
       ),
     });
-    expect(acquired.stderr).toMatch(/nothing renews this claim: it can be relied on for 5\ds/);
+    expect(acquired.stderr).toMatch(/this claim is not being renewed: it is valid for another 5\ds/);
     expect(acquired.stderr).toContain(`holdfast release --claim-file ${file}`);
     const { claimId, sessionId } = json(readFileSync(file, "utf8"));
     expect(acquired.stdout).not.toContain(String(sessionId));
@@ -269,7 +269,7 @@ describe("`holdfast dev` with one node", () => {
     await holder.waitForOutput("stdout", /fence/);
     for (const signal of ["SIGTERM", "SIGINT"] as const) {
       const waiter = start(["acquire", "k", "--keep"], options);
-      await waiter.waitForOutput("stderr", /waiting for k at place 1, held by /);
+      await waiter.waitForOutput("stderr", /waiting for k at position 1, held by /);
 
       holder.child.kill(signal);
       await waiter.waitForOutput("stdout", /fence/);
@@ -295,7 +295,7 @@ describe("`holdfast dev` with one node", () => {
 
     await run(["session", "close", String(sessionId)], options);
 
-    expect(await borrowed.ended).toMatchObject({ code: 90, stderr: expect.stringMatching(/m is lost/) });
+    expect(await borrowed.ended).toMatchObject({ code: 90, stderr: expect.stringMatching(/m was lost/) });
   });
 
   test("an interrupted acquire leaves no waiter in the queue", async () => {
@@ -336,11 +336,11 @@ describe("`holdfast dev` with one node", () => {
 
     expect(running).toMatchObject({
       code: 73,
-      stderr: expect.stringMatching(/a cluster runs on .* already \(n1\)/),
+      stderr: expect.stringMatching(/a cluster is already running in .* \(n1\)/),
     });
     expect(more).toMatchObject({
       code: 78,
-      stderr: expect.stringMatching(/holds a cluster of 1 nodes.*\n.*--fresh/),
+      stderr: expect.stringMatching(/contains a cluster of 1 nodes.*\n.*--fresh/),
     });
   });
 
@@ -406,7 +406,7 @@ describe("`holdfast dev` with three nodes", () => {
     const other = ready.nodes.find(({ id }) => id !== ready.leader)?.id ?? "";
     expect(await run(["cluster", "transfer-leadership", "--to", other], options)).toMatchObject({
       code: 0,
-      stdout: `${other} leads\n`,
+      stdout: `${other} is now the leader\n`,
     });
     expect(json((await run(["cluster", "status", "-o", "json"], options)).stdout)["leader"]).toBe(other);
     expect((await run(["cluster", "transfer-leadership", "--to", "n9"], options)).code).toBe(64);
@@ -440,20 +440,20 @@ test.skipIf(!hasScript)(
     await dev.waitForOutput("stdout", /k kills the leader/);
 
     type("k");
-    await dev.waitForOutput("stdout", /n\d leads/);
+    await dev.waitForOutput("stdout", /n\d is the leader/);
     type("k");
     await dev.waitForOutput(
       "stdout",
-      /no majority runs: no lock can be taken or kept; r starts again what is down/,
+      /quorum lost: locks cannot be acquired or renewed; press r to restart the stopped nodes/,
     );
     type("k");
-    await dev.waitForOutput("stdout", /nobody leads at this moment/);
+    await dev.waitForOutput("stdout", /there is no leader at the moment/);
     type("r");
-    await dev.waitForOutput("stdout", /starting [^]*n\d leads/);
+    await dev.waitForOutput("stdout", /restarting [^]*n\d is the leader/);
     type("q");
 
     expect((await dev.ended).code).toBe(0);
-    expect(dev.stdout().match(/no majority/g)).toHaveLength(1);
+    expect(dev.stdout().match(/quorum lost/g)).toHaveLength(1);
   },
 );
 
@@ -468,7 +468,7 @@ describe("`holdfast dev` rejects", () => {
     expect(result).toMatchObject({ code: 71, stdout: "" });
     expect(result.stderr).toMatch(
       new RegExp(
-        `port ${base + offset} is in use by another process\nChoose others with --port: .holdfast dev --port \\d+`,
+        `port ${base + offset} is in use by another process\nChoose other ports with --port: .holdfast dev --port \\d+`,
       ),
     );
     expect(existsSync(data)).toBe(false);
@@ -486,7 +486,7 @@ describe("`holdfast dev` rejects", () => {
     for (const result of [plain, fresh]) {
       expect(result).toMatchObject({
         code: 73,
-        stderr: expect.stringMatching(/was not made by `holdfast dev`\nName another/),
+        stderr: expect.stringMatching(/was not created by `holdfast dev`\nChoose another directory/),
       });
     }
     expect(readdirSync(data).sort()).toEqual(["cluster.yaml", "n1"]);

@@ -265,7 +265,7 @@ describe("doctor", () => {
       verdict: {
         kind: "sound",
         exitCode: 0,
-        text: expect.stringMatching(/^n1 of the cluster test would start, in term 2 at step \d+$/),
+        text: expect.stringMatching(/^node n1 of cluster test would start \(term 2, step \d+\)$/),
       },
       warnings: [],
       identity: {
@@ -320,7 +320,7 @@ describe("doctor", () => {
     const text = await runReadOnly(["doctor", data]);
     expect(text).toMatchObject({ code: 0, stderr: "" });
     expect(text.stdout.split("\n")[0]).toBe(`sound: ${report.verdict.text}`);
-    for (const word of [self, `step      ${store.step}`, `${newest}.snap`, "whole; the newest"])
+    for (const word of [self, `step      ${store.step}`, `${newest}.snap`, "intact; the latest snapshot"])
       expect(text.stdout).toContain(word);
   });
 
@@ -351,17 +351,19 @@ describe("doctor", () => {
     const older = await runDoctor();
 
     expect(gone.verdict).toMatchObject({ kind: "lost", exitCode: 70 });
-    expect(gone.verdict.text).toMatch(/has lost data: the store has gone\nThis node does not start, because/);
+    expect(gone.verdict.text).toMatch(
+      /has lost data: the store is missing\nThis node will not start, because/,
+    );
     expect(gone.store).toBeUndefined();
     expect(dump).toMatchObject({ ran: { code: 70, stdout: "" } });
-    expect(dump.ran.stderr).toContain("the store has gone");
+    expect(dump.ran.stderr).toContain("the store is missing");
     expect(older.verdict).toMatchObject({ kind: "lost", exitCode: 70 });
-    expect(older.verdict.text).toMatch(/the store stands at step 2; step 3 was acknowledged/);
+    expect(older.verdict.text).toMatch(/the store is at step 2, but step 3 was acknowledged/);
     expect(older).toMatchObject({ anchor: { step: 3 }, store: { step: 2 } });
   });
 
   test.each([
-    ["identity", () => "identity.json", /the identity file has a wrong CRC/],
+    ["identity", () => "identity.json", /the identity file has a CRC mismatch/],
     ["log", () => fileOf("store", /\.log$/), /is unreadable at byte/],
   ])("reports a flipped bit in the %s file as damage and explains what to do", async (_part, file, text) => {
     copyBase();
@@ -409,17 +411,15 @@ describe("doctor", () => {
     const both = await runDoctor();
 
     expect(one.verdict.kind).toBe("sound");
-    expect(one.warnings).toEqual([`the snapshot at ${newest} is of no use: snapshot has a wrong sum`]);
+    expect(one.warnings).toEqual([`the snapshot at ${newest} is unusable: snapshot checksum mismatch`]);
     expect(one.snapshots).toMatchObject([
       { index: 5, place: "unknown", whole: false },
       { place: "older", whole: true },
-      { index: newest, place: "newest", whole: false, why: "snapshot has a wrong sum" },
+      { index: newest, place: "newest", whole: false, why: "snapshot checksum mismatch" },
     ]);
     expect(one.unfinished).toEqual([{ file: "77.part", bytes: 4 }]);
     expect(both.verdict.kind).toBe("damaged");
-    expect(both.verdict.text).toMatch(
-      /the snapshot at \d+ is of no use: .*; the snapshot at \d+ is of no use/,
-    );
+    expect(both.verdict.text).toMatch(/the snapshot at \d+ is unusable: .*; the snapshot at \d+ is unusable/);
   });
 
   test("keeps reporting an earlier failed start even if the damage is no longer visible", async () => {
@@ -434,10 +434,10 @@ describe("doctor", () => {
 
     expect(server.code).toBe(70);
     expect(report.verdict).toMatchObject({ kind: "damaged", exitCode: 70 });
-    expect(report.verdict.text).toContain("was refused before");
+    expect(report.verdict.text).toContain("was rejected by an earlier startup");
     expect(report.refused?.text).toMatch(/^damaged: .* is unreadable at byte/);
     expect(report.refused?.without.kind).toBe("sound");
-    expect(text.stdout).toMatch(/^REFUSED\n {2}damaged: .*\n {2}Nothing of that shows any more/m);
+    expect(text.stdout).toMatch(/^REFUSED\n {2}damaged: .*\n {2}The problem is no longer detectable/m);
   });
 
   test("reports a store that belongs to another node as damage", async () => {
@@ -483,7 +483,7 @@ describe("doctor", () => {
 
     for (const result of [doctor, dump]) {
       expect(result).toMatchObject({ code: 73, stdout: "" });
-      expect(result.stderr).toMatch(/is open in another process\nStop the process/);
+      expect(result.stderr).toMatch(/is in use by another process\nStop the process/);
     }
     expect(inodes()).toEqual(before);
     expect(readdirSync(join(temporary.path, "tmp"))).toEqual([]);
@@ -506,11 +506,11 @@ describe("doctor", () => {
     expect(JSON.parse(doctor.stdout)).toMatchObject({
       verdict: {
         kind: "damaged",
-        text: expect.stringMatching(/reading the store ends the process \(SIGABRT/),
+        text: expect.stringMatching(/reading the store crashes the process \(SIGABRT/),
       },
       identity: { readable: true },
       anchor: { readable: true },
-      store: { readable: false, why: "reading it ends the process" },
+      store: { readable: false, why: "reading the store crashes the process" },
       snapshots: [{ whole: true }, { whole: true }],
     });
     expect(doctor.stdout).not.toContain('"place"');
@@ -553,8 +553,8 @@ describe("doctor", () => {
     const result = await run(["recover", data, "--to", join(temporary.path, "gone.backup")]);
 
     expect(result.code, result.stderr).toBe(0);
-    expect(result.stdout).toContain("That directory is of a member that was let go");
-    expect(result.stdout).not.toContain("damaged");
+    expect(result.stdout).toContain("That directory belongs to a removed member");
+    expect(result.stdout).not.toMatch(/damaged|corrupt/);
   });
 
   test("leaves no temporary copy behind when it is terminated or cannot create one", async () => {
@@ -571,7 +571,7 @@ describe("doctor", () => {
     expect(ended).toMatchObject({ code: 143, stdout: "", stderr: "" });
     expect(readdirSync(folder)).toEqual([]);
     expect(nowhere).toMatchObject({ code: 73, stdout: "" });
-    expect(nowhere.stderr).toMatch(/cannot make a temporary folder in .*nowhere, where TMPDIR says/);
+    expect(nowhere.stderr).toMatch(/cannot create a temporary directory in .*nowhere \(TMPDIR\)/);
   });
 
   test("removes its temporary copy even while another process is still writing to it", async () => {
@@ -602,9 +602,13 @@ describe("doctor", () => {
       await runReadOnly(["doctor", data, "-o", "json"]),
     ];
 
-    expect(missing.stderr).toMatch(/there is no data directory .*\nCreate it once with `holdfast init`/);
-    expect(file.stderr).toMatch(/file is not a directory\nCorrect the path/);
-    expect(empty.stderr).toMatch(/is not a data directory: it has no identity\.json\nCreate it once/);
+    expect(missing.stderr).toMatch(
+      /data directory .* does not exist\nFor a new node, create it with `holdfast init`/,
+    );
+    expect(file.stderr).toMatch(/file is not a directory\nFix the path/);
+    expect(empty.stderr).toMatch(
+      /is not a data directory: it has no identity\.json\nFor a new node, create it/,
+    );
     expect(JSON.parse(json.stderr)).toMatchObject({ code: "missing", exitCode: 73 });
     for (const result of [missing, file, empty, json]) expect(result).toMatchObject({ code: 73, stdout: "" });
   });
@@ -675,7 +679,7 @@ describe("doctor compared with a real start, on a sample of corruptions", () => 
       const { text, ...bare } = verdict;
       // Only the doctor reads data that a start skips, and where LevelDB puts that data varies between runs.
       const comparable = warnings.filter(
-        (one) => !one.startsWith("the log is damaged where a start reads it only"),
+        (one) => !one.startsWith("the log is corrupt in a section that is read only if"),
       );
       verdicts.push(verdict.exitCode === 0 ? { ...bare, warnings: comparable } : { ...bare, text });
     }
@@ -697,7 +701,7 @@ function progressOf({ store }: DoctorReport): unknown {
 }
 
 describe("a data directory from a newer lock machine version", () => {
-  const message = `version ${later} of the lock machine, and this build knows ${newestVersion}`;
+  const message = `lock machine version ${later}, but this build supports only up to ${newestVersion}`;
 
   /** Rewrites the newest snapshot with the next version, leaving it otherwise valid. */
   async function upgradeSnapshot(): Promise<void> {
@@ -770,8 +774,8 @@ describe("a data directory from a newer lock machine version", () => {
     const restored = await run(args);
 
     expect([recovered.code, restored.code]).toEqual([78, 78]);
-    expect(recovered.stderr).toContain("Recover with that release, or a later one.");
-    expect(restored.stderr).toContain("needs another version of Holdfast");
+    expect(recovered.stderr).toContain("Run `holdfast recover` with that release or a later one.");
+    expect(restored.stderr).toContain("requires a newer version of Holdfast");
     expect(existsSync(file)).toBe(false);
   });
 });
@@ -898,7 +902,7 @@ describe("log dump", () => {
     // The last command raises the version beyond what this build supports.
     expect(result).toMatchObject({
       code: 78,
-      stderr: expect.stringContaining(`version ${later} of the lock machine`),
+      stderr: expect.stringContaining(`lock machine version ${later}`),
     });
     expect(result.stdout).not.toContain("sessionId");
     expect(result.stdout).not.toContain(secret);
@@ -965,6 +969,9 @@ describe("log dump", () => {
   test("rejects a --from that is greater than --to", async () => {
     const result = await run(["log", "dump", data, "--from", "3", "--to", "2"]);
 
-    expect(result).toMatchObject({ code: 64, stderr: expect.stringMatching(/--from 3 is behind --to 2/) });
+    expect(result).toMatchObject({
+      code: 64,
+      stderr: expect.stringMatching(/--from \(3\) must not be greater than --to \(2\)/),
+    });
   });
 });

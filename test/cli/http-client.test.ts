@@ -27,7 +27,7 @@ async function stub(respond: Parameters<typeof createStub>[0]): Promise<Stub> {
 const success: StubResponse = { status: 200, body: { ok: true } };
 const noLeader: StubResponse = {
   status: 503,
-  body: { code: "no-leader", detail: "No node leads.", retryAfterMs: 5 },
+  body: { code: "no-leader", detail: "No leader is known.", retryAfterMs: 5 },
 };
 const post = {
   method: "POST",
@@ -131,20 +131,20 @@ describe("the CLI's HTTP client", () => {
     );
 
     expect(failure).toMatchObject({ exitCode: 69, code: "no-leader" });
-    expect(failure.detail).toMatch(/No node leads/);
+    expect(failure.detail).toMatch(/No leader is known/);
   });
 
   test("prefers a member's error to that of a node waiting to join", async () => {
     const waiting = await stub(() => ({
       status: 503,
-      body: { code: "no-leader", detail: "n4 takes no part in a cluster yet.", reason: "not-started" },
+      body: { code: "no-leader", detail: "Node n4 has not joined a cluster yet.", reason: "not-started" },
     }));
     const member = await stub(() => noLeader);
     const endpoints = [waiting.origin, member.origin];
 
     for (const order of [endpoints, [...endpoints].reverse()]) {
       const failure = await failureOf(createHttpClient({ endpoints: order, timeoutMs: 300 }).request(post));
-      expect(failure.detail).toMatch(/No node leads/);
+      expect(failure.detail).toMatch(/No leader is known/);
     }
     // With a single node, its latest error is reported.
     const reading = await stub((_, count) => ({
@@ -156,7 +156,7 @@ describe("the CLI's HTTP client", () => {
     expect(Number(last)).toBeGreaterThan(1);
     const alone = createHttpClient({ endpoints: [waiting.origin], timeoutMs: 100 });
     // The error contains only what the node is waiting for, with no further advice.
-    expect((await failureOf(alone.request(post))).detail).toMatch(/n4 takes no part .*\. Asked: \S+$/);
+    expect((await failureOf(alone.request(post))).detail).toMatch(/n4 has not joined .*\. Tried: \S+$/);
   });
 
   test.each(["silence", "hang-up"] as const)(
@@ -253,7 +253,7 @@ describe("the CLI's HTTP client", () => {
     );
 
     expect(failure).toMatchObject({ exitCode: 69, code: "unreachable" });
-    expect(failure.detail).toContain(`${follower.origin} names ${leader} as the leader`);
+    expect(failure.detail).toContain(`${follower.origin} redirected to the leader at ${leader}`);
   });
 
   test("reports an unknown outcome only if the request was sent", async () => {
@@ -302,7 +302,7 @@ describe("the CLI's HTTP client", () => {
 
     expect(await failureOf(asked)).toMatchObject({
       exitCode: 69,
-      detail: expect.stringMatching(/speaks no TLS/),
+      detail: expect.stringMatching(/does not use TLS/),
     });
     expect(plain.requests).toEqual([]);
     secure.close();
@@ -347,9 +347,9 @@ describe("API errors in the CLI", () => {
   });
 
   test.each([
-    ["semaphore", "db", "`holdfast semaphore show db` shows it."],
-    ["lock", "billing/close", "`holdfast show billing/close` shows it."],
-    ["semaphore", "a; b", "`holdfast semaphore show NAME` shows it."],
+    ["semaphore", "db", "Inspect it with `holdfast semaphore show db`."],
+    ["lock", "billing/close", "Inspect it with `holdfast show billing/close`."],
+    ["semaphore", "a; b", "Inspect it with `holdfast semaphore show NAME`."],
   ])('a kind-mismatch on the %s "%s" suggests the matching show command', (is, name, remedy) => {
     const body = { code: "kind-mismatch", detail: "Words.", name, is };
 
@@ -359,7 +359,7 @@ describe("API errors in the CLI", () => {
   test.each([
     [
       "claimsMax",
-      "Words.\nThe note of a lock counts as a claim, too: `holdfast notes ls` lists them, and `holdfast run NAME -- holdfast note ''` removes one.",
+      "Words.\nA lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast run NAME -- holdfast note ''`.",
     ],
     ["sessionsMax", "Words."],
   ])("a quota error mentions notes only if they count toward the limit: %s", (limit, detail) => {
@@ -372,7 +372,7 @@ describe("API errors in the CLI", () => {
     const blockedBy = [
       { claimId: "c", sessionRef: "3f9a", label: "evil\u001b[2J", heldMs: 25_010, metadata: {} },
     ];
-    const body = { code: "locked", reason: "held", detail: "name a waitMs", blockedBy, availableInMs: 3400 };
+    const body = { code: "locked", reason: "held", detail: "Set waitMs.", blockedBy, availableInMs: 3400 };
 
     const { failure } = apiFailure({ status: 423, text: "", body });
 
@@ -389,7 +389,7 @@ test("a lock-delay error reports the previous holder and when the lock becomes a
   const { failure } = apiFailure({ status: 423, text: "", body });
 
   expect(failure.detail).toBe(
-    "not acquired (lock-delay)\n  available in 14s (lock-delay), closed after ann\ufffd[2J (session-expired)",
+    "not acquired (lock-delay)\n  available in 14s (lock-delay), previously held by ann\ufffd[2J (session-expired)",
   );
 });
 
@@ -408,7 +408,7 @@ test.each(["released", "session-closed"])(
     };
     const body = { code: "locked", reason: "lock-delay", blockedBy: [], ...closed };
     const { origin } = await stub(() => ({ status: 200, body: { ...lock, items: [lock], changes: [] } }));
-    const message = "closed for 57s more, as ann\ufffd[2J asked (--at-least)";
+    const message = "unavailable for another 57s (--at-least of ann\ufffd[2J)";
 
     const rejection = apiFailure({ status: 423, text: "", body }).failure.detail;
     const [show, tried, ls] = await Promise.all(
@@ -417,10 +417,10 @@ test.each(["released", "session-closed"])(
 
     expect(rejection).toBe(`not acquired\n  ${message}`);
     expect(formatWaiting("backup", { position: 1, ...body })).toBe(
-      `waiting for backup at place 1, ${message}`,
+      `waiting for backup at position 1, ${message}`,
     );
-    expect(show?.stdout).toMatch(/^backup is closed for 57s more/);
-    expect(show?.stdout).not.toContain("closed after");
+    expect(show?.stdout).toMatch(/^backup is unavailable for another 57s/);
+    expect(show?.stdout).not.toMatch(/delayed by|previously held by/);
     expect(tried).toMatchObject({ code: 75, stdout: `backup is ${message}, 1 waiting\n` });
     expect(ls?.stdout).toContain(`backup\t${message}\t`);
   },
@@ -429,7 +429,7 @@ test.each(["released", "session-closed"])(
 test("a command with an explicit --timeout keeps retrying even if connections are refused", async () => {
   const { stderr } = await run(["ls", "--timeout", "5s", "--endpoint", await unreachableOrigin()]);
 
-  expect(stderr).toMatch(/^no answer yet: asking for up to 5s/);
+  expect(stderr).toMatch(/^no response yet; retrying for up to 5s/);
 });
 
 test("a command that keeps retrying prints a notice with its timeout", async () => {
@@ -438,7 +438,9 @@ test("a command that keeps retrying prints a notice with its timeout", async () 
 
   const [text, json] = await Promise.all([ls("text"), ls("json")]);
 
-  expect(text.stderr).toMatch(/^no answer yet: asking for up to 3\.2s, as --timeout says\n.*No node leads/);
+  expect(text.stderr).toMatch(
+    /^no response yet; retrying for up to 3\.2s \(--timeout\)\n.*No leader is known/,
+  );
   expect(JSON.parse(json.stderr.split("\n")[0] ?? "")).toMatchObject({ event: "waiting" });
   expect([text.code, json.code]).toEqual([69, 69]);
 });

@@ -83,7 +83,7 @@ describe("cluster members", () => {
       ["n1", "leader", "up", "0"],
       ["n2", "follower, leaving", "up", "0"],
       ["n4", "learner", "up", "70"],
-      ["n5", "waits to be added", "up", "-"],
+      ["n5", "waiting to join", "up", "-"],
       [""],
     ]);
   });
@@ -108,12 +108,12 @@ describe("a membership change", () => {
     const { code, stdout, stderr } = await cli(stub, "add", "n4");
 
     expect(code).toBe(0);
-    expect(stdout).toBe("done: 4 members (n1, n2, n3, n4), of which 3 must run: 1 may be down\n");
+    expect(stdout).toBe("done: 4 members (n1, n2, n3, n4), quorum 3, tolerates 1 failure\n");
     expect(stderr.split("\n").slice(0, 4)).toEqual([
-      "catching up: n4 is being connected",
-      "catching up: n4 fetches a snapshot, 1.5 MiB so far",
+      "catching up: connecting to n4",
+      "catching up: n4 is receiving a snapshot (1.5 MiB so far)",
       "catching up: n4 is 12 entries behind",
-      "joint: a majority of the old members and one of the new decide together",
+      "joint consensus: a quorum of both the old and the new members is required",
     ]);
     const requests = stub.requests.filter(({ method }) => method === "POST");
     expect(requests.map(({ body }) => JSON.parse(body))).toEqual([{ id: "n4", configuration: 4 }]);
@@ -137,7 +137,7 @@ describe("a membership change", () => {
       "n3",
     );
 
-    expect([lost.code, lost.stderr.includes("was undone")]).toEqual([1, true]);
+    expect([lost.code, lost.stderr.includes("was rolled back")]).toEqual([1, true]);
     expect([done.code, done.stdout.slice(0, 5)]).toEqual([0, "done:"]);
   });
 
@@ -146,8 +146,8 @@ describe("a membership change", () => {
     const { code, stdout } = await cli(stub, "add", "n4", "--dry-run");
 
     expect(code).toBe(0);
-    expect(stdout).toContain("now:  3 members (n1, n2, n3), of which 2 must run: 1 may be down");
-    expect(stdout).toContain("then: 4 members");
+    expect(stdout).toContain("before: 3 members (n1, n2, n3), quorum 2, tolerates 1 failure");
+    expect(stdout).toContain("after:  4 members");
     expect(JSON.parse(stub.requests.at(-1)?.body ?? "")).toEqual({
       id: "n4",
       dryRun: true,
@@ -160,7 +160,7 @@ describe("a membership change", () => {
 
     expect([code, stdout]).toEqual([
       0,
-      "started: 4 members (n1, n2, n3, n4), of which 3 must run: 1 may be down\n",
+      "started: 4 members (n1, n2, n3, n4), quorum 3, tolerates 1 failure\n",
     ]);
   });
 
@@ -173,7 +173,10 @@ describe("a membership change", () => {
   });
 
   describe("whose response was lost", () => {
-    const stale = { status: 409, body: { code: "config-conflict", reason: "stale", detail: "have changed" } };
+    const stale = {
+      status: 409,
+      body: { code: "config-conflict", reason: "stale", detail: "The membership has changed." },
+    };
     const n4 = member("n4", { role: "learner" });
     const leaving = member("n3", { leaving: true });
     const runAfterLostResponse = async (
@@ -192,8 +195,8 @@ describe("a membership change", () => {
     };
 
     test("succeeds if the current members match the requested ones", async () => {
-      const four = "4 members (n1, n2, n3, n4), of which 3 must run: 1 may be down\n";
-      const two = "2 members (n1, n2), of which 2 must run: none may be down\n";
+      const four = "4 members (n1, n2, n3, n4), quorum 3, tolerates 1 failure\n";
+      const two = "2 members (n1, n2), quorum 2, tolerates 0 failures\n";
       const [n1, n2] = [member("n1"), member("n2")];
 
       expect(await runAfterLostResponse({ now: [...three, n4] }, "add", "n4")).toEqual([
@@ -228,7 +231,7 @@ describe("a membership change", () => {
         [{ now: [...three, n4] }, "add", "n4", "--dry-run"],
       ] as const) {
         const [code, text] = await runAfterLostResponse(scenario, ...args);
-        expect([code, text.includes("have changed")], args.join(" ")).toEqual([1, true]);
+        expect([code, text.includes("membership has changed")], args.join(" ")).toEqual([1, true]);
       }
       expect((await runAfterLostResponse({ before: withJoining, now: replaced }, "replace", "n3"))[0]).toBe(
         0,
@@ -248,7 +251,7 @@ describe("a membership change", () => {
 
     expect([undone.code, slow.code]).toEqual([1, 1]);
     expect(undone.stderr).toContain("the members are n1, n2, n3");
-    expect(slow.stderr).toContain("goes on by itself");
+    expect(slow.stderr).toContain("continues in the background");
   });
 
   test("that fails validation is explained in terms of command-line flags", async () => {
@@ -321,8 +324,8 @@ describe("cluster backup", () => {
     const directory = temporaryDirectory();
     const file = join(directory.path, "x.backup");
     for (const response of [
-      { status: 200, body: "these are no records" },
-      { status: 503, body: { code: "overloaded", detail: "No snapshot was made: no memory." } },
+      { status: 200, body: "not a backup" },
+      { status: 503, body: { code: "overloaded", detail: "Could not take a snapshot: out of memory." } },
     ]) {
       const stub = await createStub(({ url }) =>
         url === "/v1/cluster" ? { status: 200, body: viewOf(three) } : response,
@@ -331,7 +334,7 @@ describe("cluster backup", () => {
       const { code, stderr } = await cli(stub, "backup", file);
 
       expect(code).toBe(69);
-      expect(stderr).toContain("no node gave a whole backup");
+      expect(stderr).toContain("could not download a complete backup from any node");
       expect([existsSync(file), existsSync(`${file}.part`)]).toEqual([false, false]);
     }
     directory.remove();

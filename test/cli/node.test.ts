@@ -69,7 +69,12 @@ describe("init", () => {
     mkdirSync(data);
     writeFileSync(join(data, "letter.txt"), "dear");
 
-    expectFailure(await run(nodeArgs("init")), 73, /is not empty: it holds letter\.txt/, /holdfast server/);
+    expectFailure(
+      await run(nodeArgs("init")),
+      73,
+      /is not empty: it contains letter\.txt/,
+      /holdfast server/,
+    );
     expect(readdirSync(data)).toEqual(["letter.txt"]);
   });
 
@@ -77,7 +82,7 @@ describe("init", () => {
     expectFailure(
       await run(nodeArgs("init", { id: "n9" })),
       78,
-      /n9 is not among its members: name one of n1 with --id/,
+      /n9 is not a member: pass one of n1 with --id/,
     );
     expect(existsSync(data)).toBe(false);
   });
@@ -89,7 +94,7 @@ describe("server", () => {
     const server = start([...nodeArgs("server"), "-o", "ndjson"]);
     await server.waitForOutput("stderr", /"event":"listening"/);
     await until(async () => (await fetch(`http://127.0.0.1:${base}/readyz`)).status === 200);
-    expectFailure(await runExpectingFailure(nodeArgs("server")), 73, /is open in another process/);
+    expectFailure(await runExpectingFailure(nodeArgs("server")), 73, /is in use by another process/);
 
     server.child.kill("SIGHUP");
     server.child.kill("SIGTERM");
@@ -122,7 +127,7 @@ describe("server", () => {
     server.child.kill("SIGHUP");
     await server.waitForOutput(
       "stderr",
-      /"event":"reload-failed".*tikMs is not known[^\\]*; [^\\]*heartbeatMs/,
+      /"event":"reload-failed".*tikMs is an unknown key[^\\]*; [^\\]*heartbeatMs/,
     );
     server.child.kill("SIGTERM");
     expect(await server.ended).toMatchObject({ code: 0 });
@@ -178,7 +183,7 @@ describe("server", () => {
     expectFailure(
       await runExpectingFailure(nodeArgs("server")),
       73,
-      /there is no data directory/,
+      /data directory .* does not exist/,
       /holdfast init/,
     );
     expect(existsSync(data)).toBe(false);
@@ -199,12 +204,12 @@ describe("server", () => {
       runExpectingFailure(nodeArgs("server", { file: other })),
     ]);
 
-    expectFailure(node, 78, /belongs to the node n1, not to n2/, /--id/);
-    expectFailure(cluster, 78, /belongs to the cluster test, not to other/);
+    expectFailure(node, 78, /belongs to node n1, not n2/, /--id/);
+    expectFailure(cluster, 78, /belongs to cluster test, not other/);
   });
 
   test.each([
-    ["members", 10, /cannot listen for members on 127\.0\.0\.1:\d+: the port is in use/],
+    ["peers", 10, /cannot listen for peers on 127\.0\.0\.1:\d+: the port is in use/],
     ["clients", 0, /in use/],
   ])("exits with 71 if the port for %s is in use", async (_purpose, offset, text) => {
     await run(nodeArgs("init"));
@@ -226,8 +231,8 @@ describe("server", () => {
     expectFailure(
       text,
       78,
-      /cluster\.yaml:4:11: timing\.tikMs is not known/,
-      /cluster\.yaml:4:34: .* write 1000/,
+      /cluster\.yaml:4:11: timing\.tikMs is an unknown key/,
+      /cluster\.yaml:4:34: .* use 1000/,
     );
     expect(json.code).toBe(78);
     expect(JSON.parse(json.stderr)).toMatchObject({
@@ -270,7 +275,7 @@ describe("config check", () => {
     const right = await run(["config", "check", config]);
     const wrong = await run(["config", "check", config, "--set", "timing.tickMs=x", "-o", "json"]);
 
-    expect(right).toMatchObject({ code: 0, stdout: `${config} is right: test, members n1\n` });
+    expect(right).toMatchObject({ code: 0, stdout: `${config} is valid: cluster test, members n1\n` });
     expect(wrong.code).toBe(78);
     expect(JSON.parse(wrong.stdout)).toMatchObject({
       file: config,
@@ -285,9 +290,9 @@ describe("config check", () => {
       (JSON.parse((await run(["config", "check", config, ...flags])).stdout) as { warnings: string[] })
         .warnings;
 
-    expect(await warnings()).toEqual([expect.stringContaining("no folder for any member: make them with")]);
+    expect(await warnings()).toEqual([expect.stringContaining("no member certificates: create them with")]);
     mkdirSync(join(folder, "n1"), { recursive: true });
-    expect(await warnings()).toEqual([expect.stringMatching(/ca\.crt .*Make it anew with/)]);
+    expect(await warnings()).toEqual([expect.stringMatching(/ca\.crt .*Regenerate it with/)]);
     expect((await run(["cert", "--config", config, "--to", folder])).code).toBe(0);
     expect(await warnings()).toEqual([]);
   });

@@ -50,5 +50,5 @@ test.each([
 });
 
 test("a clock jump is reported rounded to whole seconds", () => {
-  expect(formatClockJump(119_999.7)).toBe("the clock of this machine jumped by 2m");
+  expect(formatClockJump(119_999.7)).toBe("the system clock jumped by 2m");
 });

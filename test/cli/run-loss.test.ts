@@ -139,7 +139,7 @@ describe("a skipped `holdfast run`", () => {
     [
       ["-n", "-E", "0"],
       { reason: "lock-delay", ...closed },
-      /^holdfast: skipped: .*closed for 57s more.*\n$/,
+      /^holdfast: skipped: .*unavailable for another 57s.*\n$/,
     ],
   ])("with %j prints one line on a terminal and nothing under cron", async (flags, why, line) => {
     await serve({ acquire: () => ({ status: 423, body: { code: "locked", ...why } }) });
@@ -183,7 +183,7 @@ test("work completed under the lock is not reported as lost, even if no node res
 });
 
 test("a note that exceeds the cluster's size limit is not retried", async () => {
-  const detail = "/note must have at most 5 bytes";
+  const detail = "/note must be at most 5 bytes";
   const { requests } = await serve({
     release: ({ url, body }) =>
       url.endsWith(":note") && body.includes("monday")
@@ -212,13 +212,13 @@ test("a signal immediately stops a run that is checking its --once key", async (
 });
 
 test.each([
-  [["--once", "monday"], "knows no notes"],
-  [["--latest", "web", "--newer", "7"], "does not know `latestNumber`"],
+  [["--once", "monday"], "does not support notes"],
+  [["--latest", "web", "--newer", "7"], "does not support `latestNumber`"],
 ])("`run` with %j does not start the command while the leader runs an older release", async (flags, why) => {
   const detail = "/latestNumber is not a field of this request";
   const unknownVerb = {
     status: 404,
-    body: { code: "not-found", detail: "A POST here ends in", verbs: ["shrink"] },
+    body: { code: "not-found", detail: "A POST to this path must end in one of :shrink.", verbs: ["shrink"] },
   };
   const errors = [{ path: "/latestNumber", message: "is not a field of this request" }];
   await serve({
@@ -236,7 +236,9 @@ test.each([
   expectNothingRun(result);
   const failed = eventsIn(result.stderr).at(-1);
   expect(failed).toMatchObject({ event: "failed", code: "config-conflict" });
-  expect(failed?.["detail"]).toMatch(new RegExp(`older release .*${why}.*\n.*new release on every member`));
+  expect(failed?.["detail"]).toMatch(
+    new RegExp(`older release .*${why}.*\n.*Upgrade every member to the new release`),
+  );
 });
 
 describe("a keepalive notice that the hold has ended", () => {
@@ -340,7 +342,7 @@ describe("a wall clock jump past the lease deadline", () => {
       expect.objectContaining({
         event: "lost",
         cause: "lapsed",
-        text: expect.stringContaining("the clock of this machine jumped by 2m"),
+        text: expect.stringContaining("the system clock jumped by 2m"),
       }),
     );
   });
@@ -474,7 +476,7 @@ describe("without -v, a stalled run", () => {
 
     await running.waitForOutput(
       "stderr",
-      /^holdfast: waiting for a at place 1, held by deploy@ci \(session 77aa\) for 12m/m,
+      /^holdfast: waiting for a at position 1, held by deploy@ci \(session 77aa\) for 12m/m,
     );
 
     isFree = true;
@@ -505,7 +507,7 @@ describe("without -v, a stalled run", () => {
 
     await running.waitForOutput(
       "stderr",
-      /^holdfast: the command ended \S+ ago; a is kept .*: process (\d+) \(\w+\)\. To end it: kill \1$/m,
+      /^holdfast: the command exited \S+ ago, but a is still held .*: process (\d+) \(\w+\)\. To release it, run: kill \1$/m,
     );
 
     running.child.stdin?.end("\n");

@@ -63,21 +63,25 @@ describe("planRun", () => {
   });
 
   test.each([
-    [{ exclusive: true, shared: true }, ["a", "--", "c"], /-x and -s exclude each other/],
-    [{ shared: true, permits: 1 }, ["a", "--", "c"], /--permits and --slots ask for a semaphore/],
+    [{ exclusive: true, shared: true }, ["a", "--", "c"], /-x and -s are mutually exclusive/],
+    [
+      { shared: true, permits: 1 },
+      ["a", "--", "c"],
+      /--permits and --slots \(for semaphores\) cannot be combined with -x or -s/,
+    ],
     [{ capacity: 1 }, ["a", "--", "c"], /add --permits 1/],
-    [{ nonblock: true, wait: 1 }, ["a", "--", "c"], /-n does not wait/],
+    [{ nonblock: true, wait: 1 }, ["a", "--", "c"], /-n and --wait are mutually exclusive/],
     [{ ifHeld: "skip", wait: 1 }, ["a", "--", "c"], /--if-held does not wait/],
-    [{ ifHeld: "skip", conflictExitCode: 1 }, ["a", "--", "c"], /leave out -E/],
-    [{ maxHold: 0 }, ["a", "--", "c"], /before it starts/],
+    [{ ifHeld: "skip", conflictExitCode: 1 }, ["a", "--", "c"], /cannot be combined with -E/],
+    [{ maxHold: 0 }, ["a", "--", "c"], /--max-hold must be greater than 0/],
     [{ ignore: ["HUP", "TERM"] }, ["a", "--", "c"], /--ignore TERM .* --on-lost/],
-    [{}, ["a"], /the command is missing: holdfast run a -- COMMAND/],
-    [{}, ["a", "--"], /the command is missing/],
+    [{}, ["a"], /missing command: holdfast run a -- COMMAND/],
+    [{}, ["a", "--"], /missing command/],
     [{}, ["a", "ls", "x"], /put -- before the command: holdfast run a -- ls x/],
     [{}, ["run", "ls"], /: holdfast run run -- ls$/],
-    [{}, ["a", "echo hi; date"], /put -c before a line for the shell: holdfast run a -c 'echo hi; date'$/],
-    [{}, ["a", "b", "--", "ls"], /one name stands before --, not 2: 'a' and 'b'/],
-    [{ command: "x" }, ["a", "--", "ls"], /-c is the whole command/],
+    [{}, ["a", "echo hi; date"], /put -c before a shell command line: holdfast run a -c 'echo hi; date'$/],
+    [{}, ["a", "b", "--", "ls"], /expected one name before --, got 2: 'a' and 'b'/],
+    [{ command: "x" }, ["a", "--", "ls"], /-c cannot be combined with a command after --/],
     [{}, ["a//b", "--", "ls"], /must not/],
   ])("rejects options %j with arguments %j", (options, args, text) => {
     expect(() => planOf(options, ...args)).toThrow(text);
@@ -96,14 +100,14 @@ test.each([
 test.each(["STOP", "CONT", "TREM", "", "0", "99"])(
   "parseSignal rejects %j as a termination signal",
   (text) => {
-    expect(() => parseSignal(text, endSignals)).toThrow(/Write one of TERM, HUP/);
+    expect(() => parseSignal(text, endSignals)).toThrow(/Expected one of TERM, HUP/);
   },
 );
 
 test("--ignore accepts HUP but not KILL", () => {
   expect(parseSignal("sighup", forwardedSignals)).toBe("HUP");
   expect(() => parseSignal("KILL", forwardedSignals)).toThrow(
-    "Write one of HUP, INT, QUIT, TERM, USR1, USR2.",
+    "Expected one of HUP, INT, QUIT, TERM, USR1, USR2.",
   );
 });
 

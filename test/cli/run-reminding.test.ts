@@ -49,10 +49,10 @@ test("the waiting message distinguishes a waiter ahead in the queue from a holde
   const ahead = { claimId: "c", sessionRef: "2", label: "writer", metadata: {} };
 
   expect(formatWaiting("cfg", { position: 2, blockedBy: [ahead] })).toBe(
-    "waiting for cfg at place 2, behind writer (session 2), who waits too",
+    "waiting for cfg at position 2, behind writer (session 2), which is also waiting",
   );
   expect(formatWaiting("cfg", { position: 1, blockedBy: [{ ...ahead, heldMs: 3000 }] })).toBe(
-    "waiting for cfg at place 1, held by writer (session 2) for 3s",
+    "waiting for cfg at position 1, held by writer (session 2) for 3s",
   );
 });
 

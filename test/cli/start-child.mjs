@@ -25,7 +25,7 @@ async function outcome(path) {
     const load = await new Promise((resolve) => loadStart(files, storage.restored, scope, resolve));
     await storage.close();
     if (load.kind === "loaded") return { kind: "sound", exitCode: 0, warnings: load.start.damaged };
-    // Same message as in src/server/server.ts.
+    // Same message as in src/server/state-loader.ts.
     const what = `${path} is damaged: ${load.kind === "damaged" ? load.why : load.error.message}`;
     throw new DataDirectoryError({ code: "damaged", path, what });
   } catch (error) {

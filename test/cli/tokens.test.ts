@@ -54,8 +54,8 @@ const renew = (file: string) =>
 const puts = () => node.requests.filter(({ method }) => method === "PUT");
 
 it.each([
-  ["of another token", "admin", /admin\.token holds the token admin, and not ci.*\n.*another file with --to/],
-  ["of another cluster", undefined, /does not know.*\n.*another file with --to, or remove this one/],
+  ["of another token", "admin", /admin\.token contains token admin, not ci.*\n.*another file with --to/],
+  ["of another cluster", undefined, /does not recognize.*\n.*another file with --to, or delete this one/],
 ])(
   "token set does not overwrite a file with the secret %s, and changes nothing",
   async (_, owner, message) => {
@@ -88,7 +88,7 @@ it.each(["nowhere/ci.token", "."])("token set changes nothing if %s cannot be wr
   const rejected = await renew(join(folder, path));
 
   expect(rejected.code).toBe(73);
-  expect(rejected.stderr).toMatch(/cannot write .*\nNothing was changed: name another file/);
+  expect(rejected.stderr).toMatch(/cannot write .*\nNothing was changed\. Choose another file/);
   expect(puts()).toEqual([]);
 });
 
@@ -96,21 +96,23 @@ it("token set warns that a role without a name pattern applies to all names", as
   const set = (...grants: readonly string[]) =>
     run(["token", "set", "ci", ...grants, "--endpoint", node.origin]);
 
-  expect((await set("acquire")).stderr).toMatch(/^acquire is for all names: write acquire:billing\//);
-  expect((await set("acquire:ci/", "read:*")).stderr).not.toMatch(/all names/);
+  expect((await set("acquire")).stderr).toMatch(
+    /^acquire without names applies to all of them: use acquire:billing\//,
+  );
+  expect((await set("acquire:ci/", "read:*")).stderr).not.toMatch(/applies to all/);
 });
 
 it("token delete rejects the initial admin token and explains how to replace it", async () => {
   const rejected = await run(["token", "delete", "admin", "--endpoint", node.origin]);
 
   expect([rejected.code, node.requests]).toEqual([1, []]);
-  expect(rejected.stderr).toMatch(/first token.*\n.*holdfast cert --config FILE --new-admin/);
+  expect(rejected.stderr).toMatch(/initial admin token.*\n.*holdfast cert --config FILE --new-admin/);
 });
 
 it("whoami shows when the token expires", async () => {
   bearer = "ci";
 
-  expect((await run(["whoami", "--endpoint", node.origin])).stdout).toMatch(/until +2030-01-02T00:00:00/);
+  expect((await run(["whoami", "--endpoint", node.origin])).stdout).toMatch(/expires +2030-01-02T00:00:00/);
 });
 
 it("session kill --of-token repeats the request until no sessions are left, and reports the total", async () => {

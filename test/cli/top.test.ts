@@ -111,7 +111,7 @@ describe("`holdfast top` without a terminal", () => {
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
     const rows = stdout.split("\n").map((line) => line.trim().split(/ {2,}/));
     expect(rows).toContainEqual(["n1", "leader", "up", "3", "9", "0", "≤ 10ms", "2 KiB", "0ms ago"]);
-    expect(rows).toContainEqual(["n2", "follower", "silent", "-", "-", "2", "-", "-", "40ms ago"]);
+    expect(rows).toContainEqual(["n2", "follower", "unresponsive", "-", "-", "2", "-", "-", "40ms ago"]);
     expect(rows).toContainEqual(["n3", "follower", "down", "-", "-", "-", "-", "-", "-"]);
     expect(rows.flatMap(([first = ""]) => (/^[ab]$/.test(first) ? [first] : []))).toEqual(["b", "a"]);
     expect(stdout).toContain("evil\ufffd[31m\ufffdlabel");
@@ -175,7 +175,7 @@ describe("`holdfast top` without a terminal", () => {
     expect(code).toBe(69);
     expect(stdout).toContain("NO LEADER");
     expect(stdout).toContain("sessions 2  claims 2 held, 4 waiting");
-    expect(stderr).toContain("no leader at this moment");
+    expect(stderr).toContain("the cluster has no leader");
   });
 
   test("shows counts as unknown if the node has not heard from a leader since it started", async () => {
@@ -189,7 +189,7 @@ describe("`holdfast top` without a terminal", () => {
     const status = await run(["cluster", "status", "--endpoint", stub.origin]);
     const json = await run(["cluster", "status", "--endpoint", stub.origin, "-o", "json"]);
 
-    const why = "(n1 cannot tell before it hears from a leader)";
+    const why = "(unknown until n1 is contacted by a leader)";
     expect(stdout).toContain(`sessions ?  claims ?  locks ?  semaphores ?  ${why}`);
     expect(status.stdout).toMatch(/^sessions +\?$/m);
     expect(status.stdout).toContain(`? ${why}`);
@@ -203,7 +203,7 @@ describe("`holdfast top` without a terminal", () => {
 
     expect(code).toBe(0);
     expect(stdout).toMatch(/n1 +leader/);
-    expect(stdout).toMatch(/nothing to show \(looked at 0 of 3: .*answers 500/);
+    expect(stdout).toMatch(/nothing to show \(scanned 0 of 3: .*responded with status 500/);
   });
 
   test("skips listing locks if there are too many", async () => {
@@ -215,7 +215,7 @@ describe("`holdfast top` without a terminal", () => {
 
     const { stdout } = await top(stub);
 
-    expect(stdout).toContain("looked at 0 of 100002: too many to look at");
+    expect(stdout).toContain("scanned 0 of 100002: too many to scan");
     expect(stub.requests.some(({ url }) => url.startsWith("/v1/locks"))).toBe(false);
   });
 
@@ -229,7 +229,7 @@ describe("`holdfast top` without a terminal", () => {
     const { stdout } = await top(stub);
 
     expect(stub.requests.filter(({ url }) => url.startsWith("/v1/locks"))).toHaveLength(5);
-    expect(stdout).toContain("looked at 5 of 3: the first by name; a prefix narrows it");
+    expect(stdout).toContain("scanned 5 of 3: first pages by name only; pass a prefix to narrow the scan");
   });
 
   test("exits with 69 if no node is reachable, and with 64 if --interval is too short", async () => {
@@ -337,7 +337,7 @@ describe("rendering in `holdfast top`", () => {
       { width: 120, height: 24, failure: undefined, footer: undefined },
     );
 
-    expect(lines.find((line) => line.includes("job"))).toContain("closed, opens in 8s");
+    expect(lines.find((line) => line.includes("job"))).toContain("delayed, available in 8s");
   });
 
   test.each([
@@ -349,8 +349,8 @@ describe("rendering in `holdfast top`", () => {
     const lines = renderLines(picture, {
       width,
       height,
-      failure: "no node answers\u0007",
-      footer: "q quits",
+      failure: "no node is responding\u0007",
+      footer: "press q to quit",
     });
 
     expect(lines.length).toBeLessThanOrEqual(height);
@@ -362,12 +362,12 @@ describe("rendering in `holdfast top`", () => {
     const lines = renderLines(picture, {
       width: 80,
       height: 12,
-      failure: "no node answers",
-      footer: "q quits",
+      failure: "no node is responding",
+      footer: "press q to quit",
     });
 
-    expect(lines.slice(-2)).toEqual(["no node answers", "q quits"]);
-    expect(lines).toContain("a second: grants 1235  proposals 0.25  reads 0  refusals 12");
+    expect(lines.slice(-2)).toEqual(["no node is responding", "press q to quit"]);
+    expect(lines).toContain("per second: grants 1235  proposals 0.25  reads 0  errors 12");
     expect(lines.some((line) => line.includes("> 10s") && line.includes("3 MiB"))).toBe(true);
   });
 
@@ -404,7 +404,7 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     ["Ctrl-C", "\u0003"],
   ])("redraws periodically, exits on %s and restores the terminal", async (_, key) => {
     const running = watch(await clusterStub());
-    await running.waitForOutput("stdout", /a second: [\s\S]*a second: /);
+    await running.waitForOutput("stdout", /per second: [\s\S]*per second: /);
     running.child.stdin?.write(key);
     const { code, stdout } = await running.ended;
 
@@ -441,7 +441,7 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
 
   test("exits with 143 on SIGTERM and restores the terminal", async () => {
     const running = watch(await clusterStub());
-    await running.waitForOutput("stdout", /a second: /);
+    await running.waitForOutput("stdout", /per second: /);
     const pid = Number(/pid (\d+)/.exec(running.stdout())?.[1]);
     process.kill(pid, "SIGTERM");
     const { code, stdout } = await running.ended;
@@ -455,12 +455,12 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     let isSilent = false;
     const stub = await clusterStub(() => (isSilent ? "hang-up" : undefined));
     const running = watch(stub);
-    await running.waitForOutput("stdout", /a second: /);
+    await running.waitForOutput("stdout", /per second: /);
     isSilent = true;
-    const shown = await running.waitForOutput("stdout", /no node answers/);
+    const shown = await running.waitForOutput("stdout", /no node is responding/);
     const after = shown.length;
     isSilent = false;
-    await until(() => /a second: .*/.test(running.stdout().slice(after)));
+    await until(() => /per second: .*/.test(running.stdout().slice(after)));
     running.child.stdin?.write("q");
 
     expect((await running.ended).code).toBe(0);

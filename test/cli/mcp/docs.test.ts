@@ -142,7 +142,7 @@ it("the documented tool table lists every MCP tool, and the agent instructions m
 
 it("the documented MCP versions match the supported ones", () => {
   expect(page).toContain(
-    `Versions of the protocol: ${negotiatedVersions.at(-1)} to ${perRequestVersions[0]}.`,
+    `It supports protocol versions ${negotiatedVersions.at(-1)} to ${perRequestVersions[0]}.`,
   );
 });
 

@@ -96,9 +96,9 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
 });
 
 it.each([
-  ["max-hold", "you had it for longer than is allowed here"],
-  ["partition", "the cluster could not be reached for too long"],
-  ["expire", "the cluster did not hear from your program for too long"],
+  ["max-hold", "you held it for longer than the configured maximum"],
+  ["partition", "the cluster was unreachable for too long"],
+  ["expire", "your session was not renewed in time"],
 ] as const)('a lock lost through %s is reported with the reason "%s"', async (cause, text) => {
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();

@@ -222,16 +222,16 @@ describe("the `path` argument", () => {
   });
 
   it.each([
-    ["src/api/routes.ts:10", /Write src\/api\/routes\.ts without :10/],
+    ["src/api/routes.ts:10", /Pass src\/api\/routes\.ts without :10/],
     ["src/api/routes.ts:10:5", /without :10:5/],
     ["src/api/routes.ts#L10-L20", /without #L10-L20/],
-    ["@src/api/routes.ts", /Write src\/api\/routes\.ts without @/],
+    ["@src/api/routes.ts", /Pass src\/api\/routes\.ts without the @/],
     ["src/a.ts, src/b.ts", /several files/],
     ["`src/a.ts` `src/b.ts`", /several files/],
     ["src/api src", /several files/],
-    ["C:/shop/src/a.ts", /from the top of the repository/],
-    ["https://example.com/a.ts", /from the top of the repository/],
-    ["file://host/a.ts", /no file of this machine/],
+    ["C:/shop/src/a.ts", /relative to the repository root/],
+    ["https://example.com/a.ts", /relative to the repository root/],
+    ["file://host/a.ts", /is not a local file/],
   ])("%j is rejected with a hint on how to write it", (path, text) => {
     expect(() => resources.atPath(path)).toThrow(text);
   });
@@ -241,7 +241,7 @@ describe("the `path` argument", () => {
     (path) => {
       expect(resources.atPath(path)).toMatchObject({
         lock: join("shop", path),
-        doubt: expect.stringContaining("no such file"),
+        warning: expect.stringContaining("does not exist yet"),
       });
     },
   );
@@ -270,9 +270,9 @@ describe("the `path` argument", () => {
 
   it.each([
     ["", /empty/],
-    ["src/**", /one file or folder/],
-    ["../other/x.ts", /is outside of/],
-    ["/etc/hosts", /is outside of/],
+    ["src/**", /one file or directory/],
+    ["../other/x.ts", /is outside /],
+    ["/etc/hosts", /is outside /],
     ["a\nb", /control characters/],
     ["x".repeat(600), /512 bytes/],
   ])("%j is rejected with an explanation", (path, text) => {
